@@ -6,7 +6,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { inTaskFile, msg, option, plainText, setting, subject } from "@dekuper/protocol/internal";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { adviceFor } from "../src/consumer/advice.ts";
-import { callerOf, forCaller, inCallersWords, withSetting } from "../src/output/callers-words.ts";
+import { callerOf, forCaller, renderForCaller, withSetting } from "../src/output/callers-words.ts";
 
 const COMMAND = callerOf({}, {});
 const NO_FILE = { ...COMMAND, hasFile: false };
@@ -125,11 +125,11 @@ describe("a message that names a field", () => {
       ],
     ] as const)
       assert.deepEqual(
-        [COMMAND, NO_FILE, PYTHON].map((caller) => inCallersWords(caller, text)),
+        [COMMAND, NO_FILE, PYTHON].map((caller) => renderForCaller(caller, text)),
         [plainText(text), flag, argument],
       );
     assert.equal(
-      inCallersWords(NO_FILE, msg`Write ${inTaskFile("`project: a`")}.`),
+      renderForCaller(NO_FILE, msg`Write ${inTaskFile("`project: a`")}.`),
       "Write `project: a`. `--save FILE` writes a task file.",
     );
   });
@@ -137,7 +137,7 @@ describe("a message that names a field", () => {
   it("leaves a user's text alone, even if it looks like a setting", () => {
     const path = "my `cpu` --to plots";
     assert.equal(
-      inCallersWords(PYTHON, msg`${path} is full. Give ${option("to")}.`),
+      renderForCaller(PYTHON, msg`${path} is full. Give ${option("to")}.`),
       `${path} is full. Give \`to=\`.`,
     );
   });

@@ -7,7 +7,7 @@ import { DekuperError, toJson } from "@dekuper/protocol";
 import { runHere } from "../../test/kit/in-process.ts";
 import { type Invocation, invocationOf, quoted } from "../src/invocation.ts";
 import { printReport } from "../src/node/doctor.ts";
-import { reachWords } from "../src/node/status.ts";
+import { describeReach } from "../src/node/status.ts";
 import { exitCodeOf, printError, toDekuperError } from "../src/output/errors.ts";
 import {
   formatBytes,
@@ -260,8 +260,8 @@ describe("a doctor's report", () => {
 
 it("does not call a node reached at its public address while it waits for a relay", () => {
   const reach = { announce: ["/ip4/11.0.0.1/tcp/4001"], isPublic: true, relays: [] };
-  assert.equal(reachWords(reach, "auto"), "at 11.0.0.1");
-  assert.match(reachWords(reach, "always"), /^not yet: .* open TCP port 4001$/);
+  assert.equal(describeReach(reach, "auto"), "at 11.0.0.1");
+  assert.match(describeReach(reach, "always"), /^not yet: .* open TCP port 4001$/);
 });
 
 it("counts two columns for an East Asian character, and none for an accent", () => {

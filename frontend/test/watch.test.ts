@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { listingSink } from "@dekuper/client/internal";
 import type { UsageSample } from "@dekuper/protocol/internal";
 import { allFiles, oneFile, type Source } from "../features/files/transfer.ts";
-import { deletionWords, mayBeDeleted } from "../features/watch/deletion.ts";
+import { describeDeletion, mayBeDeleted } from "../features/watch/deletion.ts";
 import { figuresIn, joinedFigures } from "../features/watch/figures.ts";
 import { withStatus } from "../features/watch/history.ts";
 import { LogBook } from "../features/watch/log-book.ts";
@@ -133,14 +133,14 @@ describe("the curves of a run", () => {
 it("the date of deletion is the first provider's, and only an upper bound at one of release 0.2.0", () => {
   const [day, result] = [86_400, { statement: { endedAt: 0 } } as never];
   const words = (now: number, ...times: (number | undefined)[]) =>
-    deletionWords(
+    describeDeletion(
       times.map((deletesAt) => ({ result, deletesAt })),
       now,
     )?.replace(/ on .*\d(\s[AP]M)?/i, " on DATE");
   assert.equal(words(0, 7 * day, day), "The provider deletes the files on DATE.");
   assert.match(words(6.5 * day, undefined) ?? "", /on DATE, or one day after they are all downloaded\.$/);
   assert.equal(words(day, day), "The provider has deleted the files.");
-  assert.equal(deletionWords([{}, undefined], 0), undefined);
+  assert.equal(describeDeletion([{}, undefined], 0), undefined);
   assert.deepEqual(
     [mayBeDeleted([{ result }], day), mayBeDeleted([{ result, deletesAt: 7 * day }], day)],
     [true, false],

@@ -2,19 +2,19 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
-import { paceWords } from "../features/charts/pace.ts";
+import { describePace } from "../features/charts/pace.ts";
 import { gpuGigabytes } from "../features/gpus/models.ts";
 import { linksOf } from "../features/run/site-links.ts";
 import { labelsOf } from "../features/runs/labels.ts";
-import { runWords } from "../features/watch/run-headline.ts";
+import { runHeadline } from "../features/watch/run-headline.ts";
 import { endOf } from "../features/watch/run-view.ts";
-import { countWords } from "../features/workers/worker-words.ts";
+import { describeCount } from "../features/workers/worker-words.ts";
 
 const token = { symbol: "USDC", decimals: 6 };
 const running = { state: "running", phase: "running" } as const;
 /** How a run stands whose node says so, 100 seconds after the order. */
 const wordsOf = (status: object) =>
-  runWords(
+  runHeadline(
     running,
     { status: status as RunStatus, end: "result" in status ? endOf(status as RunStatus) : undefined },
     100,
@@ -51,7 +51,7 @@ describe("words that people read", () => {
     assert.match(stopped({ reason: "idle", by: "follower" }).join(), /^Idle,.*log was silent/);
     const record = { wishes: [{ kind: "stop", why: { reason: "requested", by: "app" } }] } as never;
     assert.match(
-      runWords({ state: "stopped", phase: "stopping", record }, {}, 100).text ?? "",
+      runHeadline({ state: "stopped", phase: "stopping", record }, {}, 100).text ?? "",
       /^The run was stopped by you in the app/,
     );
   });
@@ -64,7 +64,7 @@ describe("words that people read", () => {
       "The run ended with the outcome Preempted, exit code 0.",
     );
     assert.equal(wordsOf({ phase: "unknown", attempt: 1 }).isLive, true);
-    assert.equal(countWords(["unknown"]), "1 unknown");
+    assert.equal(describeCount(["unknown"]), "1 unknown");
   });
 
   it("says that a run starts again, and which attempt runs", () => {
@@ -76,15 +76,15 @@ describe("words that people read", () => {
 
   it("is not green before a provider has answered, or when it is silent", () => {
     const status = { phase: "running", attempt: 1, startedAt: 0 } as RunStatus;
-    assert.equal(runWords(running, {}, 1_000).tone, "info");
-    const { title, text, tone } = runWords(running, { status, silentSince: 880 }, 1_000);
+    assert.equal(runHeadline(running, {}, 1_000).tone, "info");
+    const { title, text, tone } = runHeadline(running, { status, silentSince: 880 }, 1_000);
     assert.deepEqual([title, text, tone], ["No answer for 2m", "You still pay.", "warning"]);
   });
 
   it("names a goal only if the log does, and says if the time limit comes first", () => {
     const steps = { first: 0, last: 2_000, firstAt: 0, lastAt: 2_000, stalled: 0 };
     const pace = (total?: number, timeLimitAt?: number, lastAt = 2_000) =>
-      paceWords({ steps: { ...steps, lastAt }, total, timeLimitAt, ratePerHour: 3_600_000n }, token);
+      describePace({ steps: { ...steps, lastAt }, total, timeLimitAt, ratePerHour: 3_600_000n }, token);
     assert.equal(pace(5_000, 9_000), "At this pace, about 50m and 3.00 USDC more to step 5,000.");
     assert.equal(pace(5_000, 2_500), "At this pace, the time limit ends the run near step 2,500 of 5,000.");
     assert.equal(pace(), "At this pace, 1,000 steps cost about 1.00 USDC.");
@@ -125,7 +125,7 @@ describe("words that people read", () => {
   });
 
   it("counts the workers in each state", () => {
-    assert.equal(countWords(["running", "lost", "running"]), "2 running, 1 lost");
+    assert.equal(describeCount(["running", "lost", "running"]), "2 running, 1 lost");
   });
 
   it("says how two providers of a run are connected, as both see it", () => {

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import {
-  lineWords,
+  describeStatementLine,
   type Period,
   type Spending,
   type Statement,
@@ -113,7 +113,7 @@ function print(
       lines.map((line) => [
         formatTime(line.time),
         `${line.change > 0n ? "+" : ""}${amount(line.change)}`,
-        `${lineWords(line, token, { names })}${"taskId" in line ? ` (${runOf(line.taskId)})` : ""}`,
+        `${describeStatementLine(line, token, { names })}${"taskId" in line ? ` (${runOf(line.taskId)})` : ""}`,
       ]),
     );
   if (printRuns !== undefined) out.line();

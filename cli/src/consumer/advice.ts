@@ -7,10 +7,10 @@ import type { TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import {
   type Caller,
+  describeSetting,
   isInFile,
   SETTINGS,
   type Setting,
-  settingWords,
   withSetting,
 } from "../output/callers-words.ts";
 import { formatAmount, formatMiB, formatSeconds } from "../output/format.ts";
@@ -50,7 +50,7 @@ export function adviceFor(
   const { field } = SETTINGS[name];
   const change =
     caller.isPython || !isInFile(caller, name)
-      ? `give \`${settingWords(caller, name, value)}\``
+      ? `give \`${describeSetting(caller, name, value)}\``
       : "isList" in SETTINGS[name]
         ? `add ${inFile(name, value, record)} to \`${field}\` in ${file}`
         : `set \`${field}\` to ${value} in ${file}`;
@@ -117,7 +117,7 @@ function mending(
     return resources.gpus > 0 ? undefined : { cause: "The code needs a GPU.", setting: "gpu", value: "1" };
   if (lack.kind === "gpu-memory") {
     const gpu =
-      caller.isPython || !isInFile(caller, "gpu") ? settingWords(caller, "gpu") : SETTINGS.gpu.field;
+      caller.isPython || !isInFile(caller, "gpu") ? describeSetting(caller, "gpu") : SETTINGS.gpu.field;
     return {
       cause: "The GPU's memory is full.",
       change: `lower the batch size, or name a larger GPU in \`${gpu}\``,

@@ -1,4 +1,4 @@
-import { type ExtensionProposal, shortfallWords } from "@dekuper/client/internal";
+import { describeShortfall, type ExtensionProposal } from "@dekuper/client/internal";
 import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
@@ -67,7 +67,7 @@ async function agree(
   const { out } = context;
   const { token } = await context.session();
   const money = (amount: bigint) => formatCost(amount, token);
-  if (shortfall !== undefined) out.warn(shortfallWords(shortfall, token));
+  if (shortfall !== undefined) out.warn(describeShortfall(shortfall, token));
   if (budget === null || (budget !== undefined && atMost > budget)) {
     const limit =
       budget === null ? "this machine does not know its budget" : `its budget is ${money(budget)}`;

@@ -1,6 +1,12 @@
 import { join } from "node:path";
 import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
-import { endWords, fetchCheckpoint, fetchEarlier, fetchNewer, listedPaths } from "@dekuper/client/internal";
+import {
+  describeEnd,
+  fetchCheckpoint,
+  fetchEarlier,
+  fetchNewer,
+  listedPaths,
+} from "@dekuper/client/internal";
 import { folderSink, resultName } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -65,7 +71,7 @@ export const fetch: Handler<{
       run,
       handle,
       to,
-      isRefused ? error.message : endWords(undefined),
+      isRefused ? error.message : describeEnd(undefined),
     );
     if (answer === undefined) throw error;
     return answer;

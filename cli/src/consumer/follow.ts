@@ -12,7 +12,7 @@ import { detach, leaveStandby } from "../running/background.ts";
 import { handleOf, idOf, typedPath } from "../running/find-run.ts";
 import type { Reporter } from "../running/reporter.ts";
 import { withResume } from "../running/resume-words.ts";
-import { warmWords } from "../running/run-view.ts";
+import { describeWarmMachine } from "../running/run-view.ts";
 import { adviceFor, printNext } from "./advice.ts";
 import { printResult, resultExitCode, resultJson } from "./result.ts";
 
@@ -125,7 +125,7 @@ export async function followToEnd(
           resume && `--resume continues from what it has saved${isWarm ? ", on a new machine" : ""}`,
         ],
         ["reuse", delivery.files.length > 0 && !isWarm ? reuse : undefined],
-        ["kept", isWarm ? warmWords(run, warmUntil, token) : undefined],
+        ["kept", isWarm ? describeWarmMachine(run, warmUntil, token) : undefined],
       ]);
       if (isWarm) {
         // After an error, the usual next step is a fix and another try on the same machine.

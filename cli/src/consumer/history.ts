@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { type Goodput, goodputOf, goodputWords, type Run } from "@dekuper/client/internal";
+import { describeGoodput, type Goodput, goodputOf, type Run } from "@dekuper/client/internal";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes, formatTime } from "../output/format.ts";
 
@@ -22,7 +22,7 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
   const record = run.record?.run;
   const { former = [], leases = [] } = record ?? {};
   const goodput = goodputOf({ run: record ?? run, tasks, statuses, now: Math.floor(Date.now() / 1000) });
-  const words = goodput && goodputWords(goodput);
+  const words = goodput && describeGoodput(goodput);
   const moments = former.flatMap(({ site, provider, isMoved }, at) => {
     const next = former.slice(at + 1).find((lease) => lease.site === site) ?? leases[site];
     const time = tasks.find(({ taskId }) => taskId === next?.taskId)?.orderedAt;
@@ -37,12 +37,12 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
     fields: [
       ["goodput", words?.share],
       ["the rest", words?.rest.map(([use, time]) => `${time} ${use}`).join(", ") || undefined],
-      ["checkpoints", bucketWords(record, statuses)],
+      ["checkpoints", describeBucket(record, statuses)],
     ],
   };
 }
 
-function bucketWords(
+function describeBucket(
   record: Run | undefined,
   statuses: readonly (RunStatus | undefined)[],
 ): string | undefined {

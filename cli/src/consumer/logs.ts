@@ -29,7 +29,7 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
     progress.clear(); // From here on, only the log writes to the terminal.
     if (event.kind === "gap") {
       merged.clear();
-      return out.note(out.paintNote("yellow", gapWords(event.rank, event.bytes)));
+      return out.note(out.paintNote("yellow", describeGap(event.rank, event.bytes)));
     }
     const { rank, bytes } = event;
     if (out.hasEvents) asEvent(rank, bytes);
@@ -52,5 +52,5 @@ export const logs: Handler<Options> = async (context, [text = ""], { follow = fa
   };
 };
 
-const gapWords = (rank: number, bytes: number) =>
+const describeGap = (rank: number, bytes: number) =>
   `The log of worker-${rank} is very long: ${formatBytes(bytes)} from its middle are missing.`;

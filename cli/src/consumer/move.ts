@@ -1,4 +1,4 @@
-import { leaseAt, moveWords, providersOf, type Run } from "@dekuper/client/internal";
+import { describeMove, leaseAt, providersOf, type Run } from "@dekuper/client/internal";
 import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";
@@ -98,7 +98,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
       pauseSeconds,
     },
     print: (out) => {
-      out.paragraph(moveWords(moved, site));
+      out.paragraph(describeMove(moved, site));
       printFields(out, [
         ["state", bytes > 0 ? formatBytes(bytes) : undefined],
         [

@@ -11,7 +11,7 @@ import { Reporter } from "../running/reporter.ts";
 import { withResume } from "../running/resume-words.ts";
 import { taskOptionsOf } from "../running/task-flags.ts";
 import { type TypedFlags, typedTask } from "../running/typed-task.ts";
-import { sweepWords } from "./sweep-words.ts";
+import { describeSweep } from "./sweep-words.ts";
 
 interface Flags extends TypedFlags, ResumeFlags {
   readonly wait?: boolean | undefined;
@@ -55,7 +55,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     exitCode: proposal.offers.length === 0 ? 1 : 0,
     print: (out) => {
       printPlan(out, proposal, wanted.again);
-      for (const words of trials ? sweepWords(proposal) : []) out.paragraph(`\n${words}`);
+      for (const words of trials ? describeSweep(proposal) : []) out.paragraph(`\n${words}`);
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);
       if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
       for (const run of others) out.paragraph(runLine(session, run));

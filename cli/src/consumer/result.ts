@@ -2,14 +2,14 @@ import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
 import {
   type Delivered,
+  describeSkippedFile,
   endKindOf,
   endMessage,
   type FetchedRun,
   listedPaths,
-  skipWords,
 } from "@dekuper/client/internal";
 import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
-import { inCallersWords } from "../output/callers-words.ts";
+import { renderForCaller } from "../output/callers-words.ts";
 import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -63,17 +63,17 @@ const snapshotPathOf = ({ snapshot, outputPath }: Delivery): string | undefined 
   snapshot?.hasOutput ? join(outputPath, "../snapshot") : undefined;
 
 export const skippedJson = ({ skipped }: Pick<Delivered, "skipped">) =>
-  skipped.map((one) => ({ ...one, words: skipWords(one) }));
+  skipped.map((one) => ({ ...one, words: describeSkippedFile(one) }));
 
 export function printSkipped(out: Terminal, { skipped }: Pick<Delivered, "skipped">): void {
-  for (const one of skipped) out.paragraph(`Left out ${one.path}: ${skipWords(one)}.`, "yellow");
+  for (const one of skipped) out.paragraph(`Left out ${one.path}: ${describeSkippedFile(one)}.`, "yellow");
 }
 
 /** `words`: how the run has ended, if its record knows more than its provider. */
 export function printResult(out: Terminal, result: Delivery, id: string, words?: string): void {
   const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
   const facts = { result: { statement }, ended: result.ended };
-  const ended = inCallersWords(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
+  const ended = renderForCaller(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
   printFields(out, [
     ["outcome", statement.outcome === "Success" ? out.paint("green", ended) : out.paint("red", ended)],
     ["output", `${out.bold(outputPath)}`],
@@ -82,7 +82,7 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
     ["earlier", result.earlierLogsPath],
     [
       "old save",
-      result.earlier && !result.isEarlierPassed ? earlierWords(out, result.earlier, id) : undefined,
+      result.earlier && !result.isEarlierPassed ? describeEarlierSave(out, result.earlier, id) : undefined,
     ],
     ["copy", copiedTo],
     ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
@@ -107,7 +107,7 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
 }
 
 /** Names the save from before a restart, which stays at the provider. */
-export function earlierWords(
+export function describeEarlierSave(
   out: Terminal,
   { step }: NonNullable<FetchedRun["earlier"]>,
   run: string,

@@ -2,14 +2,14 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import type { RunDetails, RunOverview } from "@dekuper/client";
 import {
-  endWords,
+  describeEnd,
+  describeShortfall,
+  describeStatementLine,
+  describeStop,
   isEarlierPassed,
-  lineWords,
   type PayLine,
   readCommitments,
   shortfallOfRunning,
-  shortfallWords,
-  stopWords,
 } from "@dekuper/client/internal";
 import {
   type EndReason,
@@ -26,15 +26,15 @@ import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun, handleOf, idOf } from "../running/find-run.ts";
-import { controllerWords } from "../running/managed.ts";
+import { describeController } from "../running/managed.ts";
 import { withResume } from "../running/resume-words.ts";
-import { runJson, stateOf, warmWords } from "../running/run-view.ts";
+import { describeWarmMachine, runJson, stateOf } from "../running/run-view.ts";
 import { type Session, sessionFor } from "../session.ts";
 import { adviceFor, printNext } from "./advice.ts";
 import { runAgain } from "./follow.ts";
 import { historyOf, type Moment } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
-import { earlierWords } from "./result.ts";
+import { describeEarlierSave } from "./result.ts";
 
 /** The Python package sets this while it waits for a run. It asks every few seconds, which must not download the log each time. */
 const POLLING = "DEKUPER_POLLING";
@@ -78,7 +78,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const figures = wanted.length === 0 ? found : chosenFigures(found, wanted);
   context.progress.clear();
   const timeline = [
-    ...timelineOf(run, payments, (line) => lineWords(line, token, wording)),
+    ...timelineOf(run, payments, (line) => describeStatementLine(line, token, wording)),
     ...history.moments,
   ].sort((one, other) => one.time - other.time);
   const folder = record?.folder;
@@ -159,7 +159,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
             ? `files that no restart takes\n${out.typed(`dekuper fetch ${idOf(run)} --newer`)}`
             : undefined,
         ],
-        ["old save", needed && earlierWords(out, needed, idOf(run))],
+        ["old save", needed && describeEarlierSave(out, needed, idOf(run))],
         [
           run.isActive ? "cost" : "paid",
           run.leases.length === 0
@@ -167,9 +167,9 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
             : `${amount(run.cost)}${run.isActive ? " so far," : ""} at ${amount(run.ratePerHour)} an hour${run.controller ? " plus its controller" : ""}${prepaid}`,
         ],
         ...history.fields,
-        ["kept", warmUntil === undefined ? undefined : warmWords(run, warmUntil, token)],
-        ["balance", shortfall && shortfallWords(shortfall, token)],
-        ["internet", trafficWords(status)],
+        ["kept", warmUntil === undefined ? undefined : describeWarmMachine(run, warmUntil, token)],
+        ["balance", shortfall && describeShortfall(shortfall, token)],
+        ["internet", describeTraffic(status)],
         [
           "supervisor",
           supervisor?.pid
@@ -178,7 +178,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
               ? "none: nobody copies its work, or replaces a lost provider"
               : undefined,
         ],
-        ["controller", controllerWords(run, controllerAt?.offer?.name, token)],
+        ["controller", describeController(run, controllerAt?.offer?.name, token)],
         ["its log", supervisor?.logFile?.replace(homedir(), "~")],
         [record?.isDelivered ? "result" : "files so far", folder && existsSync(folder) ? folder : undefined],
       ]);
@@ -235,7 +235,7 @@ function linkFields(
 }
 
 /** Describes the task's traffic with the Internet. Returns undefined if it has no `network`. */
-function trafficWords(status: RunStatus | undefined): string | undefined {
+function describeTraffic(status: RunStatus | undefined): string | undefined {
   const { sent, received } = status?.traffic ?? {};
   if (sent === undefined || received === undefined) return undefined;
   return `${formatBytes(received)} received, ${formatBytes(sent)} sent`;
@@ -303,9 +303,9 @@ function detailOf(run: RunOverview, status: RunStatus | undefined, ended: EndRea
     return `${phase === "waiting" ? " for a free provider" : " a provider"}${why ?? ""}`;
   }
   if (end?.outcome === undefined && (status?.result ?? status?.left) !== undefined)
-    return `. ${endWords({ ...status, ended })}`;
+    return `. ${describeEnd({ ...status, ended })}`;
   if (end?.words) return `. ${end.words}`;
-  if (phase !== "running" && phase !== "moving") return ended === undefined ? "" : `. ${stopWords(ended)}`;
+  if (phase !== "running" && phase !== "moving") return ended === undefined ? "" : `. ${describeStop(ended)}`;
   if (status === undefined) return ", but the provider does not answer";
   if (status.pause !== undefined) return ": paused, to move to another provider";
   if (status.startedAt === undefined) return `: ${status.phase}`;

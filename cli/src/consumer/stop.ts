@@ -45,7 +45,7 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   return {
     json: { stopped: after.map(jsonOf) },
     print: (out) => {
-      if (runs.length === 0) out.line(nothingWords(listed));
+      if (runs.length === 0) out.line(describeNothing(listed));
       for (const run of runs) out.line(`${nameOf(run)} ${isOver(run) ? "has ended already" : "is stopped"}.`);
       if (all && runs.length > 0 && hasOthers(listed)) out.line("Runs of your allowances keep running.");
       out.next("dekuper list");
@@ -56,7 +56,7 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
 const hasOthers = (listed: readonly RunOverview[]): boolean =>
   listed.some(({ isActive, allowance }) => isActive && allowance !== undefined);
 
-const nothingWords = (listed: readonly RunOverview[]): string =>
+const describeNothing = (listed: readonly RunOverview[]): string =>
   hasOthers(listed) ? "Only runs of your allowances are active. Name those to stop." : "Nothing runs.";
 
 const jsonOf = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
@@ -108,7 +108,7 @@ async function findAll(context: CommandContext, texts: readonly string[], { now,
   const runs = (await session.dekuper.account.list()).filter(({ isActive }) => isActive);
   if (all || runs.length === 1) return { session, runs };
   if (runs.length === 0)
-    throw new DekuperError("USAGE", nothingWords(await session.dekuper.list()), {
+    throw new DekuperError("USAGE", describeNothing(await session.dekuper.list()), {
       hint: "`dekuper list` shows your runs.",
     });
   const lines = [`${runs.length} runs are active.`, ...runs.map((run) => `${idOf(run)} ${run.name}`)];

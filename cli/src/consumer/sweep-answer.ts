@@ -1,7 +1,7 @@
-import { rankTrials, type TrialValues, trialWords } from "@dekuper/client/internal";
+import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal";
 import { quoted } from "../invocation.ts";
 import { formatFigure } from "../output/chart.ts";
-import { type Figures, metricsWords } from "../output/figures.ts";
+import { describeMetrics, type Figures } from "../output/figures.ts";
 import { plural } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Answer } from "../run.ts";
@@ -49,7 +49,7 @@ export function answerOf(
         ranked.map(({ name, values, value, problem, isDiverged }) => [
           name,
           ...names.map((variable) => values[variable] ?? ""),
-          value === undefined ? "-" : valueWords(value),
+          value === undefined ? "-" : describeValue(value),
           isDiverged ? ["diverged", problem].filter(Boolean).join(". ") : (problem ?? "succeeded"),
         ]),
       );
@@ -61,10 +61,10 @@ export function answerOf(
       const sound = ranked.filter(({ isDiverged, isFailed }) => !isDiverged && !isFailed);
       const [worst] = ranked.slice(-1);
       if (sound.length === 0) {
-        out.paragraph(`No trial is the best: ${failureWords(ranked)}.`, "yellow");
+        out.paragraph(`No trial is the best: ${describeFailure(ranked)}.`, "yellow");
         return out.next(`dekuper logs ${worst?.name}`);
       }
-      if (sound.length < ranked.length) out.paragraph(`Ranked last: ${failureWords(ranked)}.`, "yellow");
+      if (sound.length < ranked.length) out.paragraph(`Ranked last: ${describeFailure(ranked)}.`, "yellow");
       if (metrics.length === 0)
         return out.paragraph(
           "There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl, and no loss to its log.",
@@ -76,7 +76,7 @@ export function answerOf(
       }
       if (best === undefined) {
         out.paragraph(
-          `No trial has finished with ${metric || "a result"}. ${metricsWords(metrics)}`,
+          `No trial has finished with ${metric || "a result"}. ${describeMetrics(metrics)}`,
           "yellow",
         );
         return out.next(again("NAME"));
@@ -87,17 +87,19 @@ export function answerOf(
           "yellow",
         );
       const which = direction === "max" ? "highest" : "lowest";
-      out.line(`${out.bold(trialWords(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`);
+      out.line(
+        `${out.bold(describeTrial(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`,
+      );
       out.next(`dekuper show ${best.name}`);
     },
   };
 }
 
-const valueWords = (value: number): string =>
+const describeValue = (value: number): string =>
   Number.isFinite(value) ? String(Number(value.toPrecision(6))) : formatFigure(value);
 
 /** `1 trial diverged, and 2 trials failed` */
-function failureWords(
+function describeFailure(
   trials: readonly { readonly isDiverged: boolean; readonly isFailed: boolean }[],
 ): string {
   const counts = {

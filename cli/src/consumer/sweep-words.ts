@@ -2,7 +2,7 @@ import type { Proposal } from "@dekuper/client";
 import { formatCost } from "../output/format.ts";
 
 /** Says what all trials cost, and how to pass a value that no file reads. */
-export function sweepWords({ task, token, trials, price }: Proposal): string[] {
+export function describeSweep({ task, token, trials, price }: Proposal): string[] {
   const isUnread = task.warnings?.some(({ kind }) => kind === "sweep-not-read");
   return [
     ...(isUnread ? ["Quote a variable for your own shell, as in: train.py -- --lr '$lr'"] : []),

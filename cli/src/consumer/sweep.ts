@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
-import { goalOf, providersOf, type TrialValues, trialsOf, trialWords } from "@dekuper/client/internal";
+import { describeTrial, goalOf, providersOf, type TrialValues, trialsOf } from "@dekuper/client/internal";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
@@ -15,7 +15,7 @@ import { Reporter, WARNINGS } from "../running/reporter.ts";
 import { type NamedTask, taskOptionsOf } from "../running/task-flags.ts";
 import { resultExitCode } from "./result.ts";
 import { answerOf, type Trial } from "./sweep-answer.ts";
-import { sweepWords } from "./sweep-words.ts";
+import { describeSweep } from "./sweep-words.ts";
 
 interface SweepFlags
   extends Readonly<Partial<Record<"detach" | "stopOnExit" | "replace" | "new", boolean | undefined>>> {
@@ -49,7 +49,7 @@ export async function sweep(
   let isSubmitted = false;
   const runs = await session.dekuper
     .sweep(wanted.path, flags.sweep, {
-      ...questionsOf(context, session, flags, reporter, sweepWords),
+      ...questionsOf(context, session, flags, reporter, describeSweep),
       ...(await taskOptionsOf(context, wanted)),
       to: flags.to,
       onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
@@ -167,7 +167,7 @@ async function followTrial(
       if (isBegun || event.kind !== "phase" || event.phase !== "running") continue;
       isBegun = true;
       const { run: own } = await run.record();
-      say(`${trialWords(values)}${own ? ` at ${providersOf(own)}` : ""}`.trim(), false);
+      say(`${describeTrial(values)}${own ? ` at ${providersOf(own)}` : ""}`.trim(), false);
     }
     const { end, delivery } = await run.result();
     if (delivery === undefined) return { ...known, endKind: end.kind, problem: end.words };

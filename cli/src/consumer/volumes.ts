@@ -1,4 +1,4 @@
-import { conflictWords, listVolumes, removeVolumes, type Volume } from "@dekuper/client/internal";
+import { describeConflict, listVolumes, removeVolumes, type Volume } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, formatTime, plural, shortAddress } from "../output/format.ts";
@@ -68,7 +68,7 @@ export const list: Handler = async (context) => {
         );
       // Each provider that has a side lists the conflicts of the whole volume.
       const conflicts = volumes.flatMap(({ project, name, conflicts }) =>
-        conflicts ? conflictWords(`${name} of ${project}`, conflicts) : [],
+        conflicts ? describeConflict(`${name} of ${project}`, conflicts) : [],
       );
       for (const words of new Set(conflicts)) out.paragraph(words, "yellow");
       printSilent(out, silent);

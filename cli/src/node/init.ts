@@ -12,7 +12,7 @@ import type { Handler } from "../run.ts";
 import { refuseToOverwrite, writeWhole } from "../write-whole.ts";
 import { agentImageOf, kubeconfigOf, measureCluster } from "./cluster.ts";
 import { createKey } from "./key.ts";
-import { ratesWords, readRate, writtenRates } from "./rates.ts";
+import { describeRates, readRate, writtenRates } from "./rates.ts";
 
 interface Options {
   readonly dir: string;
@@ -67,7 +67,7 @@ export const init: Handler<Options> = async (context, _, options) => {
           "offers",
           largest ? `${formatResources(largest)} to one task at most` : "nothing: no machine is ready",
         ],
-        ["asks", ratesWords(answers.rates)],
+        ["asks", describeRates(answers.rates)],
         ["settings", files.config],
       ]);
       out.line();

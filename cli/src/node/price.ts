@@ -7,7 +7,7 @@ import { quoted } from "../invocation.ts";
 import type { Handler } from "../run.ts";
 import { writeWhole } from "../write-whole.ts";
 import { releaseOf } from "./own-node.ts";
-import { ratesWords, readRate, writtenRates } from "./rates.ts";
+import { describeRates, readRate, writtenRates } from "./rates.ts";
 
 interface Options {
   readonly config: string;
@@ -27,7 +27,7 @@ export const price: Handler<Options> = async (context, _, { config: path, model,
   else if (gpuRate !== undefined) rates.gpuHour = readRate(gpuRate, "--gpu-rate");
   const isChanged = !isDeepStrictEqual(rates, before);
   if (isChanged) {
-    await context.confirm(`Ask ${ratesWords(rates)} from now on?`);
+    await context.confirm(`Ask ${describeRates(rates)} from now on?`);
     const document = parseDocument(decodeText(readFileSync(path))); // keeps the comments
     document.set("rates", document.createNode(writtenRates(rates)));
     parseConfig(document.toJS(), path);
@@ -36,7 +36,7 @@ export const price: Handler<Options> = async (context, _, { config: path, model,
   return {
     json: { rates: writtenRates(rates), before: writtenRates(before), isChanged },
     print: (out) => {
-      out.paragraph(`The node asks ${out.bold(ratesWords(rates))}.`);
+      out.paragraph(`The node asks ${out.bold(describeRates(rates))}.`);
       if (!isChanged && release !== undefined)
         return out.next(
           `helm upgrade ${release.name} CHART -n ${release.namespace} --reset-then-reuse-values --set rates.gpuHour=PRICE`,

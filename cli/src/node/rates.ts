@@ -29,7 +29,7 @@ export function writtenRates({ gpuHour, vCpuHour, gpus }: PriceList) {
   };
 }
 
-export function ratesWords({ gpuHour, vCpuHour, gpus = {} }: PriceList): string {
+export function describeRates({ gpuHour, vCpuHour, gpus = {} }: PriceList): string {
   const models = Object.entries(gpus).map(([model, rate]) => `${written(rate)} an hour for ${model}`);
   const others = models.length === 0 ? "a GPU hour" : "for other GPUs";
   const all = [...models, ...(models.length > 0 && gpuHour === 0n ? [] : [`${written(gpuHour)} ${others}`])];

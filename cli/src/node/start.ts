@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import type { Handler } from "../run.ts";
 import { createMissingKey } from "./key.ts";
-import { ratesWords } from "./rates.ts";
+import { describeRates } from "./rates.ts";
 
 interface Options {
   readonly config: string;
@@ -20,7 +20,7 @@ export const start: Handler<Options> = async (context, _, options) => {
     return { json: { ok: true }, print: (out) => out.line("The daemon takes these settings.") };
   }
   if (context.out.isInteractive && !existsSync(config.stateDir)) {
-    const question = `Register this node and rent it out for ${ratesWords(config.rates)}?`;
+    const question = `Register this node and rent it out for ${describeRates(config.rates)}?`;
     await context.confirm(`${question} Registering costs gas.`);
   }
   if (options.createKey === true) await createMissingKey(config);

@@ -138,7 +138,7 @@ export function printProblems(
   printFields(out, [
     ...fields,
     ["daemon", state],
-    ["reached", daemon?.reachability && reachWords(daemon.reachability, config.relay.use)],
+    ["reached", daemon?.reachability && describeReach(daemon.reachability, config.relay.use)],
     ...problems.flatMap(
       ({ words, hint }): Fields => [
         ["no orders", out.paint("yellow", words)],
@@ -162,7 +162,7 @@ export function printProblems(
 }
 
 /** Says how consumers reach a node with this setting `relay.use`. */
-export function reachWords(
+export function describeReach(
   { announce, isPublic, relays }: NonNullable<NodeStatus["reachability"]>,
   use: OwnNode["config"]["relay"]["use"],
 ): string {
@@ -184,7 +184,7 @@ function fieldsOf(out: Terminal, { node, owner }: NodeFacts, token: TokenInfo): 
   const state = node.isRetired
     ? out.paint("red", "retired")
     : `on the market, last sign ${formatTime(node.seenAt)}`;
-  const machines = (offer?.machines ?? []).map((machine) => machineWords(machine, token));
+  const machines = (offer?.machines ?? []).map((machine) => describeMachine(machine, token));
   const from = offer?.machines.some(({ gpuHour = 0n }) => gpuHour > offer.rates.gpuHour) ? "from " : "";
   return [
     ["node", `${out.bold(node.address)}  ${offer?.name ?? ""}`],
@@ -202,7 +202,7 @@ function fieldsOf(out: Terminal, { node, owner }: NodeFacts, token: TokenInfo): 
   ];
 }
 
-function machineWords(machine: NodeOffer["machines"][number], token: TokenInfo): string {
+function describeMachine(machine: NodeOffer["machines"][number], token: TokenInfo): string {
   const { count, storageMiB, cuda, interconnect, gpuHour } = machine;
   const words = [
     `${count > 1 ? `${count} with ` : ""}${formatResources(machine)}`,

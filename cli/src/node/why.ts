@@ -39,7 +39,7 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Says in one sentence what became of requests, such as `Took 31 of 40 requests; 6 did not order at your price.` */
-export function requestWords(
+export function describeRequest(
   requests: readonly { readonly outcome: string; readonly count: number }[],
 ): string {
   const total = requests.reduce((sum, { count }) => sum + count, 0);
@@ -65,7 +65,7 @@ export const why: Handler<Days & { config: string }> = async (context, _, option
       const dayOf = (time: number) => new Date(time * 1000).toISOString().slice(0, 10);
       printProblems(out, node, status, [
         ["days", `${dayOf(from)} to ${dayOf(until - 1)}`],
-        ["requests", requestWords(requests)],
+        ["requests", describeRequest(requests)],
         [
           "not counted",
           "Consumers do not ask if your offer shows that it does not fit, or costs more than they allow.",

@@ -42,7 +42,7 @@ export const isInFile = ({ flags, hasFile }: Caller, setting: Setting): boolean 
   hasFile && !flags.includes(SETTINGS[setting].flag);
 
 /** Returns the flag or the argument for a setting, with values if there are any. */
-export function settingWords(
+export function describeSetting(
   { isPython }: Pick<Caller, "isPython">,
   setting: Setting,
   ...values: string[]
@@ -58,7 +58,7 @@ export function withSetting(command: string, setting: Setting, value: string): s
   const words: string[] = command.match(/(?:'[^']*'|\\.|[^\s'\\])+/g) ?? [];
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   const at = "isList" in SETTINGS[setting] ? -1 : words.slice(0, end).indexOf(SETTINGS[setting].flag);
-  const given = settingWords({ isPython: false }, setting, value);
+  const given = describeSetting({ isPython: false }, setting, value);
   return (at < 0 ? words.toSpliced(end, 0, given) : words.toSpliced(at, 2, given)).join(" ");
 }
 
@@ -71,7 +71,7 @@ const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
 };
 
 /** Turns a message of the SDK into text, and names each setting and option as this caller would type it. */
-export function inCallersWords(caller: Caller, message: Message): string {
+export function renderForCaller(caller: Caller, message: Message): string {
   if (typeof message === "string") return message;
   const mentions = message.filter((part) => typeof part !== "string");
   const text = plainText(message, (mention) => {
@@ -83,7 +83,7 @@ export function inCallersWords(caller: Caller, message: Message): string {
         if (isInFile(caller, mention.name) && !caller.isPython) return mention.text;
         // A line of YAML at the end of a message has no full stop, but a flag needs one.
         const isLast = mention === message.findLast((part) => part !== "") && mention.values.length > 0;
-        return `\`${settingWords(caller, mention.name, ...mention.values)}\`${isLast ? "." : ""}`;
+        return `\`${describeSetting(caller, mention.name, ...mention.values)}\`${isLast ? "." : ""}`;
       }
       case "option":
         return caller.isPython ? PYTHON_OPTIONS[mention.name] : mention.text;
@@ -111,8 +111,8 @@ export function forCaller<Thrown>(caller: Caller, error: Thrown): Thrown | Dekup
   if (!isDekuperError(error)) return error;
   // A daemon package of another release has its own error class, without parts.
   const parts = error.parts ?? error;
-  const message = inCallersWords(caller, parts.message);
-  const hint = inCallersWords(caller, parts.hint);
+  const message = renderForCaller(caller, parts.message);
+  const hint = renderForCaller(caller, parts.hint);
   if (message === error.message && hint === error.hint) return error;
   const { code, details, retryable } = error;
   return new DekuperError(code, message, { details, hint, retryable, cause: error });

@@ -28,7 +28,7 @@ export function drawChart(
     return `${(label ?? "").padStart(margin)} |${marks.join("")}`.trimEnd();
   });
   const steps = first === last ? `${first}` : `${first}${`${last}`.padStart(room - `${first}`.length)}`;
-  return [`${title} ${newestWords(points)}`, ...plot, `${" ".repeat(margin + 2)}${steps}`];
+  return [`${title} ${describeNewest(points)}`, ...plot, `${" ".repeat(margin + 2)}${steps}`];
 
   function rowOf(value: number): number {
     return high === low ? height - 1 : Math.round(((high - value) / (high - low)) * (height - 1));
@@ -36,7 +36,7 @@ export function drawChart(
 }
 
 /** `0.25`, or `nan since step 40` for a curve that has diverged. */
-export function newestWords(points: readonly MetricPoint[]): string {
+export function describeNewest(points: readonly MetricPoint[]): string {
   const broken = points[points.findLastIndex(({ value }) => Number.isFinite(value)) + 1];
   return `${formatFigure(points.at(-1)?.value ?? 0)}${broken ? ` since step ${broken.step}` : ""}`;
 }

@@ -1,5 +1,5 @@
 import { curveNamed, DekuperError, type readMetrics } from "@dekuper/protocol";
-import { drawChart, formatFigure, newestWords, sideBySide } from "./chart.ts";
+import { describeNewest, drawChart, formatFigure, sideBySide } from "./chart.ts";
 import { printFields } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -12,7 +12,7 @@ const GAP = 4;
 const MAX_NAMED = 40;
 
 /** `There are loss, acc, and lr.` */
-export function metricsWords(names: readonly string[]): string {
+export function describeMetrics(names: readonly string[]): string {
   const more = names.length > MAX_NAMED ? [`${names.length - MAX_NAMED} more`] : [];
   const list = new Intl.ListFormat("en").format([...names.slice(0, MAX_NAMED), ...more]);
   return names.length === 0
@@ -27,7 +27,7 @@ export function chosenFigures(figures: Figures, wanted: readonly string[]): Figu
     wanted.map((metric) => {
       const name = curveNamed(metrics, metric);
       if (name !== undefined) return [name, figures.get(name) ?? []];
-      throw new DekuperError("NOT_FOUND", `--metric: the run has no ${metric}. ${metricsWords(metrics)}`, {
+      throw new DekuperError("NOT_FOUND", `--metric: the run has no ${metric}. ${describeMetrics(metrics)}`, {
         details: { metric, metrics: metrics.join(",") },
         hint: `Dekuper finds a metric in metrics.jsonl, in the files of TensorBoard, Trainer and Lightning, and in lines of the log such as \`step 10 ${metric} 0.5\`.`,
       });
@@ -64,6 +64,6 @@ export function printFigures(out: Terminal, figures: Figures, drawn = 2): void {
   out.line();
   printFields(
     out,
-    others.map(([title, points]) => [title, newestWords(points)]),
+    others.map(([title, points]) => [title, describeNewest(points)]),
   );
 }

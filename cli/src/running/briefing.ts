@@ -1,21 +1,21 @@
 import type { Proposal } from "@dekuper/client";
-import { commandWords, setupWords, warningsOf } from "@dekuper/client/internal";
-import { type Caller, inCallersWords } from "../output/callers-words.ts";
+import { describeCommand, describeSetup, warningsOf } from "@dekuper/client/internal";
+import { type Caller, renderForCaller } from "../output/callers-words.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { controllerJson } from "./managed.ts";
 import { chosenOffersOf, shortfallWith } from "./offers.ts";
-import { taskFields, warningWords } from "./print-plan.ts";
+import { proposalWarnings, taskFields } from "./print-plan.ts";
 import { shortFields, titleOf } from "./short-plan.ts";
 
 /** What the user must know before a hire, as JSON. The keys are documented in docs/json.md. */
 export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>[0], found?: Proposal) {
   const warnings = warningsOf(task, (found && chosenOffersOf(found)?.chosen) ?? []);
   return {
-    command: commandWords(task),
-    setup: setupWords(task) ?? null,
+    command: describeCommand(task),
+    setup: describeSetup(task) ?? null,
     warnings: warnings.map(({ kind, message, parts }) => ({
       kind,
-      message: inCallersWords(caller, parts ?? message),
+      message: renderForCaller(caller, parts ?? message),
     })),
     shortfall: (found && shortfallWith(found)) ?? null,
     resume: found?.resume ?? null,
@@ -32,5 +32,5 @@ export function printBriefing(out: Terminal, found: Proposal): void {
     const title = label.replace(/^./, (first) => first.toUpperCase());
     out.tell(`${title && `${title}:`}${isBlock ? `\n${text.replace(/^/gm, "  ")}` : ` ${text}`}`);
   }
-  for (const text of warningWords(out, found)) out.warn(text);
+  for (const text of proposalWarnings(out, found)) out.warn(text);
 }

@@ -138,7 +138,7 @@ export function runLine({ token }: Session, run: RunOverview): string {
 }
 
 /** Says which runs of a name are active, with a line for each. */
-export function namesakeWords(session: Session, namesakes: readonly Namesake[]): string {
+export function describeNamesake(session: Session, namesakes: readonly Namesake[]): string {
   const texts = [...Map.groupBy(namesakes, ({ run }) => run.name)].map(([name, found]) => {
     const heads = {
       same: `${name} is running already, and the task has not changed:`,

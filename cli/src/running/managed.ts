@@ -18,7 +18,7 @@ export function managedOf({ managed, controller }: ManagedFlags): Pick<RunOption
 }
 
 /** Returns the flags as a user types them. */
-export function managedWords(flags: ManagedFlags): string[] {
+export function describeManaged(flags: ManagedFlags): string[] {
   const { managed, controller = [] } = managedOf(flags);
   return managed ? ["--managed", ...controller.flatMap((node) => ["--controller", node])] : [];
 }
@@ -47,7 +47,7 @@ export function controllerJson({ controller }: Proposal): object {
 }
 
 /** Describes the controller of a run for `show`. */
-export function controllerWords(
+export function describeController(
   { controller, supervisor }: RunOverview,
   provider: string | undefined,
   token: Token,

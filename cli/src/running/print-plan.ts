@@ -1,15 +1,15 @@
 import type { Proposal } from "@dekuper/client";
 import {
-  commandWords,
+  describeCommand,
+  describeSetup,
+  describeShortfall,
   type InputFacts,
   networkMessage,
   type ProviderRecord,
-  setupWords,
-  shortfallWords,
   warningsOf,
 } from "@dekuper/client/internal";
 import { handOverSeconds } from "@dekuper/protocol";
-import { inCallersWords } from "../output/callers-words.ts";
+import { renderForCaller } from "../output/callers-words.ts";
 import {
   formatBytes,
   formatCost,
@@ -24,7 +24,7 @@ import { linkFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
 import { chosenOffersOf, costWith, shortfallWith } from "./offers.ts";
 import { projectFields, silenceWarning } from "./project-fields.ts";
-import { resumeFields, unusedWords } from "./resume-words.ts";
+import { describeUnusedWork, resumeFields } from "./resume-words.ts";
 import { type Field, fetchFields, secretFields, shortFields, titleOf } from "./short-plan.ts";
 
 /** Maximum number of offers to show on a terminal. */
@@ -43,7 +43,7 @@ function inputFields(facts: InputFacts): [string, string | undefined][] {
     ["uploads", `${plural(files, "file")}, ${formatBytes(bytes)}${most}`],
     ...shareFields(facts),
     ["with", commits.map((name) => name.replace(/(@\w{8})\w+$/, "$1")).join(", ") || undefined],
-    ["excluded", leftOut.length === 0 ? undefined : leftOutWords(facts)],
+    ["excluded", leftOut.length === 0 ? undefined : describeLeftOut(facts)],
   ];
 }
 
@@ -60,7 +60,7 @@ function shareFields({ shares = [] }: InputFacts): [string, string][] {
 }
 
 /** Lists the first files that are not sent. */
-function leftOutWords({ leftOut }: InputFacts): string {
+function describeLeftOut({ leftOut }: InputFacts): string {
   const others = leftOut.length > SHOWN_NAMES ? ` and ${leftOut.length - SHOWN_NAMES} more` : "";
   return `${leftOut.slice(0, SHOWN_NAMES).join(", ")}${others}`;
 }
@@ -70,21 +70,21 @@ function balanceWarning(found: Proposal): string | undefined {
   const { token, trials } = found;
   const shortfall = shortfallWith(found);
   if (shortfall === undefined) return undefined;
-  if (trials === 1) return shortfallWords(shortfall, token);
+  if (trials === 1) return describeShortfall(shortfall, token);
   return `Your balance ends before the ${trials} trials do. Add ${formatCost(shortfall.missing, token)} so that all reach their time limit.`;
 }
 
 /** Returns all warnings about a proposal. */
-export function warningWords({ caller }: Terminal, found: Proposal): string[] {
+export function proposalWarnings({ caller }: Terminal, found: Proposal): string[] {
   const { task } = found;
   return [
     task.missingNetwork && networkMessage(task.missingNetwork),
     ...warningsOf(task, chosenOffersOf(found)?.chosen ?? []).map(({ message, parts }) => parts ?? message),
     silenceWarning(task),
-    unusedWords(found),
+    describeUnusedWork(found),
     balanceWarning(found),
     ...(found.controller?.warnings ?? []),
-  ].flatMap((words) => (words === undefined ? [] : inCallersWords(caller, words)));
+  ].flatMap((words) => (words === undefined ? [] : renderForCaller(caller, words)));
 }
 
 /** Prints what will run, where and for how much, and all warnings. With --verbose: also all offers, and why others decline. */
@@ -95,7 +95,7 @@ export function printPlan(out: Terminal, found: Proposal, next = ""): void {
     printOffers(out, found);
   } else printFields(out, shortFields(found, termFields(out, found), { columns: out.columns, next }));
   if (out.isVerbose || found.offers.length === 0) printDeclined(out, found);
-  const warnings = warningWords(out, found);
+  const warnings = proposalWarnings(out, found);
   if (warnings.length > 0) out.line();
   for (const warning of warnings) out.paragraph(warning, "yellow");
 }
@@ -105,9 +105,9 @@ export function taskFields(found: Proposal): Field[] {
   const { task } = found;
   const { spec } = task;
   return [
-    ["command", commandWords(task)],
+    ["command", describeCommand(task)],
     ["image", spec.image.replace(/(@\w+:\w{12})\w+$/, "$1")],
-    ["setup", setupWords(task)],
+    ["setup", describeSetup(task)],
     ["unused", task.unusedPackageFiles?.join(", ") || undefined],
     ...resumeFields(found.resume),
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
@@ -133,7 +133,7 @@ function termFields(out: Terminal, found: Proposal): Field[] {
   const { ratePerHour, atMost } =
     (warm || found.isWaiting ? found.price : undefined) ?? costWith(hired, found);
   const size = task.spec.minWorkers === undefined ? "" : ` with ${plural(workers, "worker")}`;
-  const start = startWords(found, { hasImage: chosen.every(({ hasImage }) => hasImage) });
+  const start = describeStart(found, { hasImage: chosen.every(({ hasImage }) => hasImage) });
   const others = offers.length > hires ? `; --verbose has ${offers.length - hires} more` : "";
   return [
     [
@@ -150,7 +150,7 @@ function termFields(out: Terminal, found: Proposal): Field[] {
   ];
 }
 
-function startWords({ isWaiting, task }: Proposal, { hasImage }: { readonly hasImage: boolean }): string {
+function describeStart({ isWaiting, task }: Proposal, { hasImage }: { readonly hasImage: boolean }): string {
   if (isWaiting) return "when it is free";
   if (hasImage) return "at once";
   return task.spec.login ? "once it has the image, on paid time" : "after it has the image";
@@ -162,7 +162,7 @@ function passedOver({ offers, hires }: Proposal): Field {
   return ["passed over", words.join("; ") || undefined];
 }
 
-function recordWords({ runs, failed }: ProviderRecord): string {
+function describeRecord({ runs, failed }: ProviderRecord): string {
   return `${runs} there, ${failed === 0 ? "each with" : `${failed} without`} a result`;
 }
 
@@ -191,7 +191,7 @@ function printOffers(out: Terminal, found: Proposal): void {
         region ?? "-",
         ...(isElastic ? [`${workers}`] : []),
         formatCost(ratePerHour, token),
-        startWords(found, { hasImage }),
+        describeStart(found, { hasImage }),
       ]),
   );
   if (offers.length > SHOWN) out.line(out.dim(`and ${offers.length - SHOWN} more`));
@@ -209,7 +209,7 @@ function printOffers(out: Terminal, found: Proposal): void {
           : `${provider}, which has earned ${paid === 0n ? "nothing yet" : formatMoney(paid, token)}`,
       ] as const,
       ["its node", node] as const,
-      ["your runs", record && recordWords(record)] as const,
+      ["your runs", record && describeRecord(record)] as const,
     ]),
     ...offers
       .slice(found.hires, SHOWN)
@@ -234,7 +234,7 @@ function printDeclined(out: Terminal, { declined }: Proposal): void {
       .slice(0, SHOWN_DECLINED)
       .map(({ provider, node, words, parts }) => [
         provider || shortAddress(node),
-        inCallersWords(out.caller, parts ?? words),
+        renderForCaller(out.caller, parts ?? words),
       ]),
   );
   if (declined.length > SHOWN_DECLINED) out.line(out.dim(`and ${declined.length - SHOWN_DECLINED} more`));

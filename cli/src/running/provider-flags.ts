@@ -26,7 +26,7 @@ export function readNode(text: string, flag: string): Address {
 }
 
 /** Returns the flags as a user types them. */
-export function providerWords(flags: ProviderFlags): string[] {
+export function describeProvider(flags: ProviderFlags): string[] {
   const names = ["only", "never", "region"] as const;
   return names.flatMap((name) => (flags[name] ?? []).flatMap((value) => [`--${name}`, quoted(value)]));
 }

@@ -9,7 +9,7 @@ import { formatCost, formatSeconds } from "../output/format.ts";
 import { askText } from "../output/prompt.ts";
 import type { Session } from "../session.ts";
 import { printBriefing } from "./briefing.ts";
-import { nameOf, namesakeWords } from "./find-run.ts";
+import { describeNamesake, nameOf } from "./find-run.ts";
 import { chosenOffersOf, shortfallWith } from "./offers.ts";
 import { printPlan } from "./print-plan.ts";
 import type { Reporter } from "./reporter.ts";
@@ -124,7 +124,7 @@ async function choose(
   const { out, progress, signal } = context;
   if (!out.isInteractive || (preset && context.options.yes)) return preset;
   progress.clear();
-  out.warn(namesakeWords(session, found));
+  out.warn(describeNamesake(session, found));
   const question = `Follow, replace, or pay for both? ${out.paintNote("gray", preset ? "[F/r/b]" : "[f/r/b]")}`;
   for (;;) {
     const answer = (await askText(out, question, signal)).toLowerCase();
@@ -146,7 +146,10 @@ export function inFlags(session: Session, error: unknown): unknown {
     namesakes.length > 1
       ? msg`Stop them with \`dekuper stop ID\`, follow one with \`dekuper logs ID -f\`, or give ${option("new")} to pay for one more.`
       : msg`Give ${option("replace")} to stop it first, or ${option("new")} to pay for both. \`dekuper logs ${String(error.details.run)} -f\` follows it.`;
-  return new DekuperError("RUN_EXISTS", namesakeWords(session, namesakes), { details: error.details, hint });
+  return new DekuperError("RUN_EXISTS", describeNamesake(session, namesakes), {
+    details: error.details,
+    hint,
+  });
 }
 
 /** Names what a provider could misuse: secret variables, and the login for a private image. */

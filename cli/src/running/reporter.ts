@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { Phase, SupervisorEvent } from "@dekuper/client";
-import { moveWords, providersOf, type StartProgress, shortfallWords } from "@dekuper/client/internal";
+import { describeMove, describeShortfall, providersOf, type StartProgress } from "@dekuper/client/internal";
 import type { RunPhase, WorkerState } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes } from "../output/format.ts";
@@ -84,7 +84,7 @@ export class Reporter {
           `The log of worker-${event.rank} is very long: ${formatBytes(event.bytes)} are missing here.`,
         );
       case "replaced":
-        return event.isMoved ? this.#note(moveWords(event.run, event.site)) : undefined;
+        return event.isMoved ? this.#note(describeMove(event.run, event.site)) : undefined;
       case "over":
         progress.clear();
         return out.json ? undefined : this.#merged?.end();
@@ -147,7 +147,7 @@ export class Reporter {
       case "ordering":
         if (event.shortfall !== undefined && token !== undefined && !this.hasWarnedOfBalance) {
           progress.clear();
-          out.warn(shortfallWords(event.shortfall, token));
+          out.warn(describeShortfall(event.shortfall, token));
         }
         [this.together, this.hasWarnedOfBalance] = [undefined, false];
         progress.step(`launching on ${providersOf(event)}`);

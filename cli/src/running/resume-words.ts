@@ -36,7 +36,7 @@ export function resumeFields(facts: ResumeFacts | undefined): (readonly [string,
 }
 
 /** Tells a user who does not resume that there is saved work. */
-export const unusedWords = ({ unused }: Pick<Proposal, "unused">): Message | undefined =>
+export const describeUnusedWork = ({ unused }: Pick<Proposal, "unused">): Message | undefined =>
   unused &&
   msg`This starts from the beginning. With ${option("resume")} it continues from what run ${idOf(unused)} has saved.`;
 

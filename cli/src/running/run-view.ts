@@ -50,7 +50,11 @@ export function stateOf(
 }
 
 /** Says what a kept machine has cost, and will cost. */
-export function warmWords({ ratePerHour, orderedAt }: RunOverview, until: number, token: Token): string {
+export function describeWarmMachine(
+  { ratePerHour, orderedAt }: RunOverview,
+  until: number,
+  token: Token,
+): string {
   const costOf = (seconds: number) =>
     formatCost((ratePerHour * BigInt(Math.max(0, Math.ceil(seconds)))) / 3600n, token);
   const [soFar, atEnd] = [Date.now() / 1000, until].map((time) =>

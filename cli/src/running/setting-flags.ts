@@ -15,7 +15,7 @@ export interface SettingFlags
   readonly input?: readonly string[] | undefined;
 }
 
-export function settingWords(flags: SettingFlags): string[] {
+export function describeSetting(flags: SettingFlags): string[] {
   return [
     ...[...RESOURCES, ...FIELDS].flatMap((name) => {
       const value = flags[name];

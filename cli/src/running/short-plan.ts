@@ -1,7 +1,7 @@
 /** The lines of the default plan: what runs, where, with what installed, and for how much. */
 
 import type { Proposal } from "@dekuper/client";
-import { commandWords, type InputFacts, setupWords } from "@dekuper/client/internal";
+import { describeCommand, describeSetup, type InputFacts } from "@dekuper/client/internal";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../output/format.ts";
 import { LEAST_ROOM } from "../output/table.ts";
@@ -37,7 +37,7 @@ export function titleOf(found: Proposal): string {
 export function fetchFields({ task: { spec } }: Proposal): [Field, Field] {
   const paid = privateBytesOf(spec.remoteInputs);
   return [
-    ["fetches", spec.remoteInputs?.map(fetchedWords).join(", ")],
+    ["fetches", spec.remoteInputs?.map(describeFetched).join(", ")],
     [
       "paid time",
       paid > 0 ? `downloading ${formatBytes(paid)} of that, which needs your HF_TOKEN` : undefined,
@@ -45,7 +45,7 @@ export function fetchFields({ task: { spec } }: Proposal): [Field, Field] {
   ];
 }
 
-function fetchedWords({ from, select }: RemoteInput): string {
+function describeFetched({ from, select }: RemoteInput): string {
   const { path, include, exclude } = select ?? {};
   const address = [from.replace(/([@=]\w{8})\w+$/, "$1"), path, include?.join(" and ")]
     .filter(Boolean)
@@ -87,9 +87,9 @@ export function shortFields(
   const indent = Math.max("command".length, ...whole.map(([label]) => label.length)) + 2;
   const room = Math.max(LEAST_ROOM, Math.min(COLUMNS, columns || COLUMNS) - indent);
   const cuttable: Field[] = [
-    ["setup", setupLine(setupWords(task))],
+    ["setup", setupLine(describeSetup(task))],
     ["unused", task.unusedPackageFiles?.length ? listed(task.unusedPackageFiles, room) : undefined],
-    ["uploads", task.inputFacts && uploadWords(task.inputFacts, room)],
+    ["uploads", task.inputFacts && describeUpload(task.inputFacts, room)],
     fetches,
     [
       "reaches",
@@ -105,7 +105,7 @@ export function shortFields(
     text.split("\n").reduce((sum, line) => sum + Math.ceil(widthOf(line) / room), 0);
   const wraps = Math.floor(`next:${next}`.length / COLUMNS);
   const spare = LINES - wraps - single.length - whole.reduce((sum, [, text]) => sum + linesOf(text), 0);
-  const command = firstLines(commandWords(task), room, Math.max(1, spare));
+  const command = firstLines(describeCommand(task), room, Math.max(1, spare));
   const images: [string, string][] =
     command.length < spare ? [["image", cut(image.replace(/@.*/, ""), room)]] : [];
   return [
@@ -127,7 +127,7 @@ function setupLine(setup: string | undefined): string | undefined {
   return comment ?? lines?.filter((line) => !line.startsWith("#")).join("; ");
 }
 
-function uploadWords({ files, bytes, leftOut }: InputFacts, room: number): string {
+function describeUpload({ files, bytes, leftOut }: InputFacts, room: number): string {
   const sent = `${plural(files, "file")}, ${formatBytes(bytes)}`;
   const excluded = leftOut.filter((path) => !OBVIOUS.test(path));
   const start = `${sent}; excludes `;

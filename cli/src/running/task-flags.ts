@@ -12,7 +12,7 @@ import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 import { type ManagedFlags, managedOf } from "./managed.ts";
 import { choiceOfFlags, type ProviderFlags } from "./provider-flags.ts";
-import { type SettingFlags, settingWords, withSettings } from "./setting-flags.ts";
+import { describeSetting, type SettingFlags, withSettings } from "./setting-flags.ts";
 
 /** Holds the flags as JSON, from the Python package. In its arguments, every user of the machine could read the variables. */
 export const TASK_FLAGS = "DEKUPER_TASK_FLAGS";
@@ -60,7 +60,7 @@ function taskFlagsOf({ options, env: own }: Context): TaskFlags {
 
 export function taskFlagWords({ env = [], duration, keep, ...settings }: TaskFlags): string[] {
   return [
-    ...settingWords(settings),
+    ...describeSetting(settings),
     ...env.flatMap((flag) => ["--env", quoted(flag)]),
     ...(duration === undefined ? [] : ["--duration", quoted(duration)]),
     ...(keep === undefined ? [] : ["--keep", quoted(keep)]),

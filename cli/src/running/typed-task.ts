@@ -5,8 +5,8 @@ import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 import { findTask, type ScriptOptions } from "./find-task.ts";
 import { saveAs } from "./generated-file.ts";
-import { type ManagedFlags, managedWords } from "./managed.ts";
-import { type ProviderFlags, providerWords } from "./provider-flags.ts";
+import { describeManaged, type ManagedFlags } from "./managed.ts";
+import { describeProvider, type ProviderFlags } from "./provider-flags.ts";
 import { type NamedTask, type TaskFlags, taskFlagWords, taskOptionsOf } from "./task-flags.ts";
 
 export interface TypedFlags extends ScriptOptions, ProviderFlags, TaskFlags, ManagedFlags {
@@ -50,8 +50,8 @@ export function runCommand(args: readonly string[], flags: TypedFlags, isCommand
   const options = [
     ...taskFlagWords(flags),
     ...(flags.sweep ?? []).flatMap((values) => ["--sweep", quoted(values)]),
-    ...providerWords(flags),
-    ...managedWords(flags),
+    ...describeProvider(flags),
+    ...describeManaged(flags),
   ];
   const rest = words.length > 0 || flags.afterDashes === 0 ? ["--", ...words] : [];
   return ["dekuper run", ...named, ...options, ...rest].join(" ");

@@ -20,7 +20,7 @@ export function Allowances({ token }: { token: Token }) {
           <li key={allowance.address}>
             <span className={styles.name}>{allowance.name}</span>
             <span className={styles.amount}>{formatCost(allowance.left, token)} left</span>
-            <span className={styles.detail}>{stateWords(allowance, token)}</span>
+            <span className={styles.detail}>{describeState(allowance, token)}</span>
             <span className={styles.after}>{formatCost(allowance.spent, token)} spent</span>
           </li>
         ))}
@@ -29,7 +29,7 @@ export function Allowances({ token }: { token: Token }) {
   );
 }
 
-function stateWords(allowance: Allowance, token: Token): string {
+function describeState(allowance: Allowance, token: Token): string {
   const { running, ratePerHour } = runningOf(allowance);
   const runs =
     running === 0

@@ -1,4 +1,9 @@
-import { lineWords, type Statement, type StatementLine, statementCsv } from "@dekuper/client/internal";
+import {
+  describeStatementLine,
+  type Statement,
+  type StatementLine,
+  statementCsv,
+} from "@dekuper/client/internal";
 import { formatAmount, formatMoney, type Token, toJson } from "@dekuper/protocol";
 import Link from "next/link";
 import { type Hex, stringToBytes } from "viem";
@@ -64,7 +69,7 @@ function Line({
   return (
     <li>
       <span>
-        {lineWords(line, token, { names })}
+        {describeStatementLine(line, token, { names })}
         {"taskId" in line && (
           <Link href={`/runs/${line.taskId}`} className={styles.run}>
             {names.get(line.taskId) ?? "Show run"}

@@ -8,7 +8,7 @@ import { Snippet } from "../../ui/copy.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { useFunds } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
-import { ContractLink, networkWords } from "../network/network-words.tsx";
+import { ContractLink, describeMissingNetwork } from "../network/network-words.tsx";
 import styles from "./account.module.css";
 import { formatExactly } from "./amount.ts";
 
@@ -57,7 +57,7 @@ export function Transfer({ to, amount, coin, token }: Props) {
       <Facts
         facts={[
           ["Send", <strong key="sum">{isGas ? gas : tokens}</strong>],
-          ["Only on", networkWords(network)],
+          ["Only on", describeMissingNetwork(network)],
           isGas
             ? ["Coin", `${coinSymbol(network)}, which pays for transactions there`]
             : ["Token contract", <ContractLink key="token" address={contract} />],

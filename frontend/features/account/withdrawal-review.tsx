@@ -11,7 +11,7 @@ import { Notice } from "../../ui/notice.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
-import { networkWords } from "../network/network-words.tsx";
+import { describeMissingNetwork } from "../network/network-words.tsx";
 import { useWallet } from "../wallet/use-wallet.ts";
 import styles from "./account.module.css";
 import { formatExactly } from "./amount.ts";
@@ -66,7 +66,7 @@ export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: 
         {address}
       </code>,
     ],
-    ["On", networkWords(network)],
+    ["On", describeMissingNetwork(network)],
   ];
   const warnings = [
     address === funds.address &&

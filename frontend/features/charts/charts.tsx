@@ -10,7 +10,7 @@ import { type Figures, mainFigure } from "../watch/figures.ts";
 import type { Shown } from "../watch/run-view.ts";
 import styles from "./charts.module.css";
 import { type ChartProps, LineChart } from "./line-chart.tsx";
-import { paceWords } from "./pace.ts";
+import { describePace } from "./pace.ts";
 
 /** Number of charts to add with each click. */
 const PAGE = 12;
@@ -40,7 +40,7 @@ export function MainChart({ run, view, token }: Props) {
   if (points === undefined) return null;
   const isRunning = run.state === "running" && view.status?.phase === "running";
   const steps = isRunning ? view.sites?.[0]?.attempts?.at(-1)?.steps : undefined;
-  const pace = paceWords({ ...run, steps, total: view.log.curves.progress?.total }, token);
+  const pace = describePace({ ...run, steps, total: view.log.curves.progress?.total }, token);
   return (
     <LineChart name={name} series={series} marks={marksOf(view, figures)}>
       {pace && <p>{pace}</p>}

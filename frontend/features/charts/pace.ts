@@ -14,7 +14,7 @@ interface Pace {
 }
 
 /** Says what further steps will cost. It names a goal only if the log does. */
-export function paceWords(
+export function describePace(
   { steps, total = 0, ratePerHour, timeLimitAt }: Pace,
   token: Token,
 ): string | undefined {

@@ -1,9 +1,9 @@
 import {
+  describeSkippedFile,
   fetchCheckpoint,
   fetchEarlier,
   listedPaths,
   type Skipped,
-  skipWords,
 } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
@@ -26,7 +26,7 @@ import { rowsOf } from "./tree.ts";
 import { asZip, useDownload } from "./use-download.ts";
 
 const listed = (skipped: readonly Skipped[]): string =>
-  listedPaths(skipped.map((one) => `${one.path} (${skipWords(one)})`));
+  listedPaths(skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`));
 
 /** A run's files as a tree, also while it runs. */
 export function FilesTab({ run, view }: Shown) {

@@ -4,7 +4,7 @@ import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
-import { deletionWords } from "../watch/deletion.ts";
+import { describeDeletion } from "../watch/deletion.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { Shown } from "../watch/run-view.ts";
 import { askSites } from "../watch/summaries.ts";
@@ -23,7 +23,7 @@ export function Result({ isMain, now, ...shown }: Shown & { isMain: boolean; now
   });
   if (view.isDeleted) return <p className="muted">The provider has deleted the files.</p>;
   if (view.files.length === 0 || !view.isSettled) return null;
-  const deletion = deletionWords(
+  const deletion = describeDeletion(
     sites ?? (isError ? (view.sites ?? [view.status]) : []),
     now,
     view.result !== undefined,

@@ -5,7 +5,7 @@ import { shortHex } from "../../ui/short-hex.ts";
 import { useNetwork } from "./network-provider.tsx";
 
 /** Names the chain on which a market's money moves. */
-export function networkWords(network: Network): string {
+export function describeMissingNetwork(network: Network): string {
   const name = chainNameAndId(network);
   return network.local && network.chain === undefined ? `The local test network (${name})` : name;
 }

@@ -15,7 +15,7 @@ import { recordIdOfOrder } from "../storage/released-records.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useRunView, useWatch } from "../supervisor/use-watch.ts";
-import { orderWords } from "../watch/order-progress.ts";
+import { describeOrder } from "../watch/order-progress.ts";
 import { idOf, isLeft } from "../watch/run-states.ts";
 import styles from "./order.module.css";
 import { ORDER_PREFIX } from "./place-order.ts";
@@ -82,7 +82,7 @@ function Progress({ run, price }: { run: RunOverview; price: string | undefined 
           </li>
         ))}
       </ol>
-      <p role="status">{orderWords(run, doing)}</p>
+      <p role="status">{describeOrder(run, doing)}</p>
       {error !== undefined && <ErrorNotice error={error} />}
       <div className="row spread">
         <p className="muted">

@@ -4,7 +4,7 @@ import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useMachines } from "../submit/use-draft.ts";
 import { useWatch } from "../supervisor/use-watch.ts";
-import type { RunWords } from "../watch/run-headline.ts";
+import type { RunHeadline } from "../watch/run-headline.ts";
 import type { Shown } from "../watch/run-view.ts";
 import { failedRank } from "../watch/run-view.ts";
 import { remedyFor } from "./remedies.ts";
@@ -16,7 +16,7 @@ const LAST_LINES = 8;
 const SEARCHED_LINES = 100;
 
 /** What can follow a run that has ended. For a failed one, it first shows the cause. */
-export function Again({ run, view, spec, words }: Shown & { words: RunWords }) {
+export function Again({ run, view, spec, words }: Shown & { words: RunHeadline }) {
   const { again, isBusy, error, dialogs } = useAgain(run, spec);
   const machines = useMachines() ?? [];
   const watch = useWatch(run);

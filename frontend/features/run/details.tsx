@@ -10,7 +10,7 @@ import { gigabytes } from "../gpus/models.ts";
 import { useNote } from "../supervisor/use-lineage.ts";
 import type { RunView, Shown } from "../watch/run-view.ts";
 import styles from "./run.module.css";
-import { machineWords } from "./use-spec.ts";
+import { describeMachine } from "./use-spec.ts";
 
 /** Maximum number of events to show, the newest ones. */
 const MOMENTS = 5;
@@ -41,7 +41,7 @@ export function Details({ run, view }: Shown) {
             facts={[
               [
                 "Machine",
-                `${machineWords(note, view.usage?.gpu?.name, run.leases.length)} in ${counted(note.workers, "worker")}`,
+                `${describeMachine(note, view.usage?.gpu?.name, run.leases.length)} in ${counted(note.workers, "worker")}`,
               ],
               [
                 "Each worker",

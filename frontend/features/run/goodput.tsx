@@ -1,4 +1,4 @@
-import { goodputOf, goodputWords } from "@dekuper/client/internal";
+import { describeGoodput, goodputOf } from "@dekuper/client/internal";
 import { useNow } from "../../ui/use-now.ts";
 import type { Shown } from "../watch/run-view.ts";
 import styles from "./run.module.css";
@@ -13,7 +13,7 @@ export function Goodput({ run, view }: Pick<Shown, "run" | "view">) {
     now,
   });
   if (goodput === undefined) return null;
-  const { share, rest } = goodputWords(goodput);
+  const { share, rest } = describeGoodput(goodput);
   return (
     <section className={styles.goodput} aria-label="Goodput">
       <p>

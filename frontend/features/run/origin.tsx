@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { trialWords } from "@dekuper/client/internal";
+import { describeTrial } from "@dekuper/client/internal";
 import type { RunNote } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { shortHex } from "../../ui/short-hex.ts";
@@ -26,7 +26,7 @@ export function Origin({ run, note }: { run: RunOverview; note: RunNote | undefi
       {run.allowance && <li>Ordered with the allowance {run.allowance}</li>}
       {trial && (
         <li>
-          <code>{trialWords(trial.values)}</code> in the sweep{" "}
+          <code>{describeTrial(trial.values)}</code> in the sweep{" "}
           <Link href={{ pathname: "/runs", query: { search: trial.sweep, sweep: trial.sweepId } }}>
             {trial.sweep}
           </Link>

@@ -16,7 +16,7 @@ import { useCommitments } from "../market/market-queries.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
 import { useNote } from "../supervisor/use-lineage.ts";
 import { useWatch } from "../supervisor/use-watch.ts";
-import { runWords } from "../watch/run-headline.ts";
+import { runHeadline } from "../watch/run-headline.ts";
 import type { Shown } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";
 import { Again } from "./again.tsx";
@@ -24,7 +24,7 @@ import { ExtendButton } from "./extend-button.tsx";
 import { Origin } from "./origin.tsx";
 import styles from "./run.module.css";
 import { StopButton } from "./stop-button.tsx";
-import { machineWords } from "./use-spec.ts";
+import { describeMachine } from "./use-spec.ts";
 
 /** A run's state, machine and money, and what the user can do. */
 export function RunHead({ token, ...shown }: Shown & { token: Token }) {
@@ -34,7 +34,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
   const providers = useProviderNames(run);
   const now = useNow();
   const isMine = watch !== undefined;
-  const words = runWords(run, view, now);
+  const words = runHeadline(run, view, now);
   const isPaid = run.state === "running";
   const keptUntil = run.isActive ? (run.warmUntil ?? view.status?.keepsUntil) : undefined;
   const { gpu, samples = [] } = view.usage ?? {};
@@ -70,7 +70,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
             </p>
           </div>
           <p className="muted">
-            <strong>{note ? machineWords(note, gpu?.name, run.leases.length) : "Machine"}</strong> at{" "}
+            <strong>{note ? describeMachine(note, gpu?.name, run.leases.length) : "Machine"}</strong> at{" "}
             {providers}
             {gpu &&
               percent !== null &&

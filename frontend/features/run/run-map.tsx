@@ -2,7 +2,7 @@ import type { LeaseAt } from "@dekuper/client/internal";
 import type { RunStatus } from "@dekuper/protocol";
 import { useNow } from "../../ui/use-now.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
-import { countWords } from "../workers/worker-words.ts";
+import { describeCount } from "../workers/worker-words.ts";
 import styles from "./run-map.module.css";
 import { linksOf, type RunLink } from "./site-links.ts";
 
@@ -33,7 +33,7 @@ function Provider({ lease, status }: { lease: LeaseAt; status: RunStatus | undef
   return (
     <li className={styles.provider}>
       <strong>{useProviderNames({ leases: [lease] })}</strong>
-      <span>{status === undefined ? "No answer yet" : countWords(status.workers)}</span>
+      <span>{status === undefined ? "No answer yet" : describeCount(status.workers)}</span>
     </li>
   );
 }

@@ -17,7 +17,7 @@ import { useRun } from "../supervisor/run-queries.ts";
 import { useRunView, useWatch } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
 import { Log, LogTab } from "../workers/log.tsx";
-import { countWords } from "../workers/worker-words.ts";
+import { describeCount } from "../workers/worker-words.ts";
 import { Workers } from "../workers/workers.tsx";
 import { Details, Moments } from "./details.tsx";
 import { Goodput } from "./goodput.tsx";
@@ -121,7 +121,7 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
           {workers.length > 1 && (
             <>
               <h2>
-                Workers <span className="muted">{countWords(workers)}</span>
+                Workers <span className="muted">{describeCount(workers)}</span>
               </h2>
               <Workers workers={workers} log={view.log} rank={rank} onChoose={onChoose} />
             </>

@@ -31,7 +31,7 @@ export function useSpec(run: RunOverview): { spec: TaskSpec | undefined; isPendi
 }
 
 /** Such as `16 × H100`, for all workers together. `found`: the model that the run has got, as its driver names it. */
-export function machineWords(
+export function describeMachine(
   { workers, resources: { gpus, gpuModel, vCpus } }: Pick<TaskSpec, "workers" | "resources">,
   found?: string,
   providers = 1,

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { trialWords } from "@dekuper/client/internal";
+import { describeTrial } from "@dekuper/client/internal";
 import type { RunNote } from "@dekuper/protocol/internal";
 
 type Labelled = Pick<RunOverview, "id" | "name" | "startedAt"> & {
@@ -40,7 +40,7 @@ const DISTINCTIONS: readonly ((run: Labelled, others: readonly Labelled[]) => st
 export function labelsOf(runs: readonly Labelled[]): string[] {
   const isOneSweep = new Set(runs.map(({ note }) => note?.trial?.sweepId)).size === 1;
   let labels = runs.map(({ name, note }) =>
-    note?.trial ? `${isOneSweep ? "" : `${note.trial.sweep} `}${trialWords(note.trial.values)}` : name,
+    note?.trial ? `${isOneSweep ? "" : `${note.trial.sweep} `}${describeTrial(note.trial.values)}` : name,
   );
   for (const distinction of DISTINCTIONS)
     labels = labels.map((label, at, all) => {

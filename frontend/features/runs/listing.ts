@@ -1,6 +1,6 @@
 /** Which rows the list of runs has, and in which order. */
 import type { RunOverview } from "@dekuper/client";
-import { rankTrials, type TrialValues, trialWords } from "@dekuper/client/internal";
+import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal";
 import type { Entries, Entry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 
@@ -88,7 +88,7 @@ export function rowsOf(
   const trialOf = (run: RunOverview) => entries.get(idOf(run))?.note?.trial ?? run.record?.trial;
   const isShown = (run: RunOverview): boolean => {
     const { sweep = "", values = {} } = trialOf(run) ?? {};
-    const words = `${run.allowance ?? ""}/${run.name} ${sweep} ${trialWords(values)}`.toLowerCase();
+    const words = `${run.allowance ?? ""}/${run.name} ${sweep} ${describeTrial(values)}`.toLowerCase();
     const isFound = words.includes(wanted) || (wanted.startsWith("0x") && run.taskId.startsWith(wanted));
     return isFound && (state === "all" || run.isActive === (state === "running"));
   };

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { trialWords } from "@dekuper/client/internal";
+import { describeTrial } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { memo, useEffect, useEffectEvent, useRef, useState } from "react";
@@ -11,11 +11,11 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { formatFigure } from "../charts/curve.ts";
 import { StopButton } from "../run/stop-button.tsx";
 import { useAgain, withCause } from "../run/use-again.ts";
-import { machineWords, useSpec } from "../run/use-spec.ts";
+import { describeMachine, useSpec } from "../run/use-spec.ts";
 import { useRunView } from "../supervisor/use-watch.ts";
 import type { Entry } from "../watch/entries.ts";
 import { mainFigure } from "../watch/figures.ts";
-import { endingWords, runWords } from "../watch/run-headline.ts";
+import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { EntryReader } from "./entry-reader.ts";
 import { WHEN } from "./labels.ts";
@@ -65,12 +65,12 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
     tone,
     isLive,
     hasFailed,
-  } = end && !run.isActive ? endingWords(end) : runWords(run, view, now);
+  } = end && !run.isActive ? endHeadline(end) : runHeadline(run, view, now);
   const metric = row.metric ?? mainFigure(last);
   const value = lastValue(entry, metric ?? "");
   const about = [
     run.allowance,
-    note?.trial ? trialWords(note.trial.values) : WHEN.format(run.startedAt * 1000),
+    note?.trial ? describeTrial(note.trial.values) : WHEN.format(run.startedAt * 1000),
     note?.resumes && "resumed",
   ];
   return (
@@ -96,7 +96,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
         {run.warmUntil && <small>Machine kept for {formatSeconds(run.warmUntil - now)}</small>}
       </div>
       <div className={styles.machine}>
-        <span>{note && machineWords(note, gpu, run.leases.length)}</span>
+        <span>{note && describeMachine(note, gpu, run.leases.length)}</span>
         <small>{row.providers}</small>
       </div>
       <div className={styles.figure}>
@@ -169,11 +169,11 @@ export function SweepRow({
       </div>
       <div className={styles.state}>
         <Badge tone={running > 0 ? "info" : "neutral"}>{running > 0 ? `${running} running` : "Ended"}</Badge>
-        {best && <small>Best: {trialWords(best)}</small>}
+        {best && <small>Best: {describeTrial(best)}</small>}
         {diverged > 0 && <small>{diverged} diverged</small>}
       </div>
       <div className={styles.machine}>
-        <span>{entry?.note && `${machineWords(entry.note)} each`}</span>
+        <span>{entry?.note && `${describeMachine(entry.note)} each`}</span>
       </div>
       <div className={styles.figure}>
         <span>{value !== undefined && formatFigure(value)}</span>

@@ -24,7 +24,7 @@ import { ORDER_PREFIX } from "../order/place-order.ts";
 import { useListedRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useEntries } from "../watch/entries.ts";
-import { orderWords } from "../watch/order-progress.ts";
+import { describeOrder } from "../watch/order-progress.ts";
 import { idOf } from "../watch/run-states.ts";
 import { Comparison } from "./comparison.tsx";
 import { EntryReader } from "./entry-reader.ts";
@@ -239,7 +239,7 @@ function Unordered({ runs }: { runs: readonly RunOverview[] }) {
           <p>
             <Link href={`/runs/${ORDER_PREFIX}${idOf(first)}`}>{first.name}</Link>
             {some.length > 1 && ` and ${some.length - 1} more`}:{" "}
-            {first.end ? `Not ordered. ${first.end.words}` : `${orderWords(first)} Keep this site open.`}
+            {first.end ? `Not ordered. ${first.end.words}` : `${describeOrder(first)} Keep this site open.`}
           </p>
           {first.isActive && (
             <Button size="small" onClick={() => some.map((run) => supervision?.cancel(run))}>

@@ -3,7 +3,7 @@ import { Facts } from "../../ui/facts.tsx";
 import { Card, Section } from "../../ui/page.tsx";
 import { useToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
-import { ContractLink, networkWords } from "../network/network-words.tsx";
+import { ContractLink, describeMissingNetwork } from "../network/network-words.tsx";
 
 /** The part of the Docs page that the network file decides. */
 export function MarketFacts() {
@@ -14,7 +14,7 @@ export function MarketFacts() {
       <Card>
         <Facts
           facts={[
-            ["Network", networkWords(network)],
+            ["Network", describeMissingNetwork(network)],
             [
               "Runs are paid in",
               <span key="token">

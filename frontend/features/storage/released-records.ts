@@ -1,8 +1,8 @@
 /** Releases up to 0.2.0 spread a run over several stores. This reads them into records, and leaves them as their own backup. */
 import {
   decodeRun,
+  describeEnd,
   endKindOf,
-  endWords,
   isUnreadable,
   newRecord,
   type Run,
@@ -109,7 +109,7 @@ async function recordOfRun(run: Run, order: ReleasedOrder | undefined): Promise<
   const ended = releasedReasonOf(taskId);
   const status = { result: statement && { statement }, ended };
   const end: RunRecord["end"] = statement
-    ? { kind: endKindOf(status), words: endWords(status), outcome: statement.outcome, ended, at: 0 }
+    ? { kind: endKindOf(status), words: describeEnd(status), outcome: statement.outcome, ended, at: 0 }
     : { kind: "unknown", words: "", at: 0 };
   return newRecord({
     id: taskId,

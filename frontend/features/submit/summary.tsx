@@ -1,4 +1,4 @@
-import { commandWords, interactiveKindOf, sizedSpec, warningsOf } from "@dekuper/client/internal";
+import { describeCommand, interactiveKindOf, sizedSpec, warningsOf } from "@dekuper/client/internal";
 import {
   costOf,
   formatCost,
@@ -54,8 +54,8 @@ export function Summary(props: Props) {
   return (
     <div className={styles.summary}>
       <figure>
-        <figcaption className="muted">{machineWords(sizedSpec(task, hired), found.hires)}</figcaption>
-        {kind ? <p>{INTERACTIVE[kind]}</p> : <pre className={styles.command}>{commandWords(task)}</pre>}
+        <figcaption className="muted">{describeMachine(sizedSpec(task, hired), found.hires)}</figcaption>
+        {kind ? <p>{INTERACTIVE[kind]}</p> : <pre className={styles.command}>{describeCommand(task)}</pre>}
       </figure>
       <div className="row spread" role="status">
         <Price {...props} token={token} />
@@ -65,7 +65,7 @@ export function Summary(props: Props) {
   );
 }
 
-function machineWords({ workers, resources }: TaskSpec, providers: number): string {
+function describeMachine({ workers, resources }: TaskSpec, providers: number): string {
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = resources;
   const gpu = gpus === 0 ? "No GPU" : gpuModel === "" ? counted(gpus, "GPU") : `${gpus} × ${gpuModel}`;
   const one = `${gpu}, ${counted(vCpus, "vCPU")}, ${gigabytes(memoryMiB)} memory, ${gigabytes(storageMiB)} disk`;

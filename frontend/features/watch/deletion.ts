@@ -15,7 +15,7 @@ export const mayBeDeleted = (sites: Sites, now: number): boolean =>
   firstOf(sites, KEPT_FETCHED_SECONDS) <= now;
 
 /** Says until when the providers keep a run's files. Undefined if they have not said that it is over. */
-export function deletionWords(sites: Sites, now: number, hasCopy = false): string | undefined {
+export function describeDeletion(sites: Sites, now: number, hasCopy = false): string | undefined {
   const at = firstOf(sites, KEPT_SECONDS);
   if (!Number.isFinite(at)) return undefined;
   if (at <= now) return `The provider has deleted the files${hasCopy ? ", but this browser has them" : ""}.`;

@@ -4,7 +4,7 @@ import { formatBytes } from "@dekuper/protocol";
 import { isLeft } from "./run-states.ts";
 
 /** Says how far a run is that the chain does not have yet. Only the tab that orders it knows `doing`. */
-export function orderWords(run: RunOverview, doing?: string): string {
+export function describeOrder(run: RunOverview, doing?: string): string {
   const { pending, retries, phase } = run.record ?? {};
   if (isLeft(run)) return "This order was left unfinished. Nothing is paid.";
   if (run.supervisor?.isController) return "Its controller looks for a machine. You pay only the controller.";
@@ -13,7 +13,7 @@ export function orderWords(run: RunOverview, doing?: string): string {
   return `${doing ?? "Looking for a machine."} This is free.`;
 }
 
-export function progressWords(progress: StartProgress): string | undefined {
+export function describeProgress(progress: StartProgress): string | undefined {
   switch (progress.step) {
     case "preparing":
       return `${progress.provider}: ${progress.doing.replace(/\.?$/, ".")}`;

@@ -1,10 +1,10 @@
 import type { Phase, RunOverview } from "@dekuper/client";
-import { endKindOf, ruleOf, stopOf, stopWords } from "@dekuper/client/internal";
+import { describeStop, endKindOf, ruleOf, stopOf } from "@dekuper/client/internal";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import type { End, RunView } from "./run-view.ts";
 
-export interface RunWords {
+export interface RunHeadline {
   readonly title: string;
   /** The title without its running time, for the browser's tab. */
   readonly shortTitle?: string;
@@ -20,7 +20,7 @@ type Known = Pick<RunOverview, "state" | "phase" | "end" | "record" | "superviso
 
 const OVER: readonly Phase[] = ["delivering", "warm", "ended"];
 
-export function endingWords({ kind, words }: End): RunWords {
+export function endHeadline({ kind, words }: End): RunHeadline {
   const { label, isFailure } = ruleOf(kind);
   return {
     title: label.replace(/^./, (first) => first.toUpperCase()),
@@ -32,20 +32,20 @@ export function endingWords({ kind, words }: End): RunWords {
 }
 
 /** Describes the state of a run. `now` is Unix time in seconds. */
-export function runWords(run: Known, view: Partial<RunView>, now: number): RunWords {
+export function runHeadline(run: Known, view: Partial<RunView>, now: number): RunHeadline {
   const { status, silentSince, doing, phase = run.phase } = view;
   const end = view.end ?? (OVER.includes(phase) && run.end?.words ? run.end : undefined);
-  if (end !== undefined) return endingWords(end);
+  if (end !== undefined) return endHeadline(end);
   const { why: ended } = (run.record && stopOf(run.record)) ?? {};
   if (run.state === "stopped" && (ended !== undefined || phase === "ended")) {
-    const words = `${stopWords(ended)} The provider has a day to hand over the files.`;
-    return endingWords({ kind: ended ? endKindOf({ ended }) : "stopped", words });
+    const words = `${describeStop(ended)} The provider has a day to hand over the files.`;
+    return endHeadline({ kind: ended ? endKindOf({ ended }) : "stopped", words });
   }
   if (phase === "ended" || phase === "warm")
     return run.state === "left"
-      ? endingWords({ kind: "abandoned", words: "" })
+      ? endHeadline({ kind: "abandoned", words: "" })
       : { title: "Ended", tone: "neutral", isLive: false, hasFailed: false };
-  const live = (title: string, tone: Tone, text?: string): RunWords => ({
+  const live = (title: string, tone: Tone, text?: string): RunHeadline => ({
     title,
     tone,
     text,

@@ -1,5 +1,11 @@
 import type { EndKind, RunOverview } from "@dekuper/client";
-import { endKindOf, endWords, type ListedFile, type LiveState, type Skipped } from "@dekuper/client/internal";
+import {
+  describeEnd,
+  endKindOf,
+  type ListedFile,
+  type LiveState,
+  type Skipped,
+} from "@dekuper/client/internal";
 import type { EndReason, ResultStatement, RunStatus, TaskSpec } from "@dekuper/protocol";
 import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";
@@ -28,9 +34,9 @@ export interface End {
   readonly words: string;
 }
 
-export const endOf = (status: Parameters<typeof endWords>[0]): End => ({
+export const endOf = (status: Parameters<typeof describeEnd>[0]): End => ({
   kind: endKindOf(status),
-  words: endWords(status),
+  words: describeEnd(status),
 });
 
 export const results = browserStore<KeptResult>("results");

@@ -6,9 +6,9 @@
 import type { Dekuper, RunOverview, SupervisorEvent } from "@dekuper/client";
 import {
   changesOf,
+  describeMove,
   FOLLOWED_LOGS,
   listingSink,
-  moveWords,
   type RunCopies,
   type RunReader,
 } from "@dekuper/client/internal";
@@ -22,8 +22,8 @@ import { figuresIn, mainFigure, withOthers } from "./figures.ts";
 import { withStatus } from "./history.ts";
 import { LogBook } from "./log-book.ts";
 import { showNotification } from "./notification.ts";
-import { progressWords } from "./order-progress.ts";
-import { endingWords } from "./run-headline.ts";
+import { describeProgress } from "./order-progress.ts";
+import { endHeadline } from "./run-headline.ts";
 import { idOf, isOpen } from "./run-states.ts";
 import {
   endings,
@@ -157,7 +157,7 @@ export class RunViewStore {
       this.#update({ phase: undefined });
     }
     const { end } = this.view;
-    if (isLive && end) for (const listener of newsListeners) listener(`${name}: ${endingWords(end).title}`);
+    if (isLive && end) for (const listener of newsListeners) listener(`${name}: ${endHeadline(end).title}`);
   }
 
   async #watch(events: AsyncIterable<SupervisorEvent>): Promise<void> {
@@ -200,7 +200,7 @@ export class RunViewStore {
         return this.#tab.onChange();
       case "progress":
         if (event.progress.step === "ordered") this.#tab.onChange();
-        return this.#update({ doing: progressWords(event.progress) });
+        return this.#update({ doing: describeProgress(event.progress) });
       case "activity":
         return this.#update({ doing: this.view.phase === "waiting" ? undefined : event.detail });
       case "message":
@@ -228,7 +228,7 @@ export class RunViewStore {
         return this.#remember(
           { attempt: 1, workers: [] },
           event.isMoved
-            ? moveWords(event.run, event.site)
+            ? describeMove(event.run, event.site)
             : `A provider was lost. ${provider} goes on from ${from}.`,
         );
       }

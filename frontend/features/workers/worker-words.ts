@@ -2,7 +2,7 @@ import type { WorkerState } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 
 /** The state of a worker in one word. */
-export const workerWords: Readonly<Record<WorkerState, { readonly word: string; readonly tone: Tone }>> = {
+export const describeWorker: Readonly<Record<WorkerState, { readonly word: string; readonly tone: Tone }>> = {
   pending: { word: "Starting", tone: "info" },
   waiting: { word: "Ready", tone: "info" },
   running: { word: "Running", tone: "good" },
@@ -13,10 +13,10 @@ export const workerWords: Readonly<Record<WorkerState, { readonly word: string; 
 };
 
 /** How many workers are in which state, such as `7 running, 1 lost`. */
-export function countWords(workers: readonly WorkerState[]): string {
+export function describeCount(workers: readonly WorkerState[]): string {
   const counts = new Map<string, number>();
   for (const state of workers) {
-    const word = workerWords[state].word.toLowerCase();
+    const word = describeWorker[state].word.toLowerCase();
     counts.set(word, (counts.get(word) ?? 0) + 1);
   }
   return [...counts].map(([word, count]) => `${count} ${word}`).join(", ");

@@ -3,7 +3,7 @@ import type { ReactNode } from "react";
 import { Badge } from "../../ui/badge.tsx";
 import type { Tone } from "../../ui/notice.tsx";
 import type { LogBook } from "../watch/log-book.ts";
-import { workerWords } from "./worker-words.ts";
+import { describeWorker } from "./worker-words.ts";
 import styles from "./workers.module.css";
 
 /** Maximum number of workers to show as rows. With more, the page shows a grid. */
@@ -31,7 +31,7 @@ export function Workers({ workers, log, rank, onChoose }: WorkersProps) {
       {[...workers.entries()].map(([each, state]) => (
         <Choice
           key={each}
-          tone={workerWords[state].tone}
+          tone={describeWorker[state].tone}
           isChosen={rank === each}
           onChoose={() => onChoose(each)}
         >
@@ -65,7 +65,7 @@ interface WorkerProps {
 }
 
 function Row({ rank, state, log }: WorkerProps) {
-  const { word, tone } = workerWords[state];
+  const { word, tone } = describeWorker[state];
   return (
     <>
       <span>worker-{rank}</span>
@@ -78,7 +78,7 @@ function Row({ rank, state, log }: WorkerProps) {
 }
 
 function Cell({ rank, state }: WorkerProps) {
-  const { word, tone } = workerWords[state];
+  const { word, tone } = describeWorker[state];
   return (
     <span title={word}>
       <span className="visually-hidden">worker-</span>

@@ -5,18 +5,18 @@ export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
 export { isUsed, rotateKey, type SignedIn, signIn } from "./account/sign-in.ts";
 export { isKeyOfEmptySignature } from "./account/signature-key.ts";
-export { lineWords, statementCsv } from "./account/statement-text.ts";
+export { describeStatementLine, statementCsv } from "./account/statement-text.ts";
 export { systemClock } from "./base/clock.ts";
 export { poll } from "./base/polling.ts";
 export { shellQuoted } from "./base/shell-syntax.ts";
 export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
 export {
+  describeShortfall,
   neededBy,
   readCommitments,
   type Shortfall,
   shortfallOf,
   shortfallOfRunning,
-  shortfallWords,
 } from "./chain/balance.ts";
 export { chainError } from "./chain/errors.ts";
 export type { MarketFacts } from "./chain/inspect.ts";
@@ -38,7 +38,7 @@ export type { Delivered } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { Skipped } from "./data/layout.ts";
-export { skipWords } from "./data/layout.ts";
+export { describeSkippedFile } from "./data/layout.ts";
 export {
   type ByteSink,
   logPath,
@@ -48,7 +48,7 @@ export {
   type ResultFile,
   type ResultSink,
 } from "./data/sink.ts";
-export { conflictWords } from "./data/volumes/conflicts.ts";
+export { describeConflict } from "./data/volumes/conflicts.ts";
 export { listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
 export { type FoundOffers, findOffers } from "./lease/order/find.ts";
 export { affordableSeconds, rateOfAll } from "./lease/order/limits.ts";
@@ -62,7 +62,7 @@ export { listedPaths, type ResumeFacts } from "./lease/resume/resume-task.ts";
 export { FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
-export { endMessage, endWords, moveWords, stopWords } from "./model/end-messages.ts";
+export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
 export { endKindOf, ruleOf } from "./model/ends.ts";
 export type { InputFacts } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
@@ -95,7 +95,7 @@ export type { Choice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
 export { newRecord } from "./run/phase.ts";
 export { diagnose } from "./run/read/advice.ts";
-export { type Goodput, goodputOf, goodputWords } from "./run/read/goodput.ts";
+export { describeGoodput, type Goodput, goodputOf } from "./run/read/goodput.ts";
 export type { LiveState } from "./run/read/live-state.ts";
 export { changesOf } from "./run/read/live-state.ts";
 export { type Lack, lackOf } from "./run/read/log-causes.ts";
@@ -105,14 +105,14 @@ export { type RunRecord, stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
 export { scriptStarter } from "./task/command/interpreter.ts";
-export { networkMessage, networkWords } from "./task/command/missing-network.ts";
+export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";
 export { SCRIPT } from "./task/command/script-search.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
 export { isKeyPath } from "./task/inputs/key-files.ts";
 export { layOutPicked, pickedProject } from "./task/inputs/picked.ts";
 export type { PickedEntry, PickedSelection } from "./task/inputs/picked-folder.ts";
 export { exclusionsIn, folderOfFiles, selectFiles } from "./task/inputs/picked-folder.ts";
-export { commandWords, setupWords, warningsOf } from "./task/preview.ts";
+export { describeCommand, describeSetup, warningsOf } from "./task/preview.ts";
 export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
 export type { TaskRequest } from "./task/project/infer-task.ts";
 export {
@@ -126,6 +126,6 @@ export { ignoredWarnings, typedPathsOf } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";
-export { type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
+export { describeTrial, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";
 export type { RunNews } from "./task/webhook.ts";
 export { createLinks, type Links, type LogPiece } from "./transport/connections.ts";

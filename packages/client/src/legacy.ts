@@ -10,7 +10,7 @@ export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { deriveSpendingKey } from "./account/legacy-key.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
 export { isUsed, rotateKey, type SignedIn, type SignInPlace, signIn } from "./account/sign-in.ts";
-export { lineWords, statementCsv } from "./account/statement-text.ts";
+export { describeStatementLine as lineWords, statementCsv } from "./account/statement-text.ts";
 export { systemClock } from "./base/clock.ts";
 export { poll } from "./base/polling.ts";
 export { shellQuoted } from "./base/shell-syntax.ts";
@@ -20,12 +20,12 @@ export {
   type Commitment,
   type Commitments,
   type Demand,
+  describeShortfall as shortfallWords,
   neededBy,
   readCommitments,
   type Shortfall,
   shortfallOf,
   shortfallOfRunning,
-  shortfallWords,
 } from "./chain/balance.ts";
 export type { DepositOptions } from "./chain/deposit.ts";
 export { chainError } from "./chain/errors.ts";
@@ -54,7 +54,7 @@ export type { Delivered } from "./data/download.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { Skipped } from "./data/layout.ts";
-export { skipWords } from "./data/layout.ts";
+export { describeSkippedFile as skipWords } from "./data/layout.ts";
 export type { Origin, OutputCopy } from "./data/output-copy.ts";
 export type { Restore, Restoring } from "./data/restore.ts";
 export {
@@ -68,7 +68,7 @@ export {
   type ResultSink,
 } from "./data/sink.ts";
 export { blobFile, bytesFile } from "./data/sources.ts";
-export { conflictWords } from "./data/volumes/conflicts.ts";
+export { describeConflict as conflictWords } from "./data/volumes/conflicts.ts";
 export { type FoundVolumes, listVolumes, removeVolumes, type Volume } from "./data/volumes/list.ts";
 export { locateVolumes, type Project } from "./data/volumes/project.ts";
 export { type MoveOptions, moveRun } from "./lease/move/move.ts";
@@ -94,7 +94,11 @@ export { warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
 export type { Notice, RunEvent, WatchOptions } from "./lease/watch/watch-options.ts";
 export { resourcesFor } from "./model/default-resources.ts";
-export { endWords, moveWords, stopWords } from "./model/end-messages.ts";
+export {
+  describeEnd as endWords,
+  describeMove as moveWords,
+  describeStop as stopWords,
+} from "./model/end-messages.ts";
 export { endKindOf, ruleOf } from "./model/ends.ts";
 export type { InputFacts } from "./model/input-facts.ts";
 export { newSpendingKey, runName, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
@@ -123,14 +127,18 @@ export type { Host } from "./run/host.ts";
 export type { Choice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
 export { newRecord } from "./run/phase.ts";
-export { type Goodput, goodputOf, goodputWords } from "./run/read/goodput.ts";
+export { describeGoodput as goodputWords, type Goodput, goodputOf } from "./run/read/goodput.ts";
 export { type Lack, lackOf } from "./run/read/log-causes.ts";
 export { type RunRecord, stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
 export { scriptStarter } from "./task/command/interpreter.ts";
 export { pythonStarter } from "./task/command/launcher.ts";
-export { type MissingNetwork, missingNetworkOf, networkWords } from "./task/command/missing-network.ts";
+export {
+  describeMissingNetwork as networkWords,
+  type MissingNetwork,
+  missingNetworkOf,
+} from "./task/command/missing-network.ts";
 export { SCRIPT } from "./task/command/script-search.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
 export type { EnvFiles } from "./task/env/task-variables.ts";
@@ -139,7 +147,7 @@ export { isKeyPath } from "./task/inputs/key-files.ts";
 export { layOutPicked, pickedProject } from "./task/inputs/picked.ts";
 export { exclusionsIn } from "./task/inputs/picked-folder.ts";
 export type { ProjectFiles } from "./task/inputs/project-files.ts";
-export { commandWords, setupWords, warningsOf } from "./task/preview.ts";
+export { describeCommand as commandWords, describeSetup as setupWords, warningsOf } from "./task/preview.ts";
 export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
 export type { InferredTask, TaskRequest } from "./task/project/infer-task.ts";
 export {
@@ -155,7 +163,13 @@ export type { ReleasedWork } from "./task/released-work.ts";
 export { isSameWork, type Work } from "./task/same-work.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/sources/run-inputs.ts";
 export { imageNameOf, imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
-export { isOverride, type TrialValues, taskOfTrial, trialsOf, trialWords } from "./task/trials.ts";
+export {
+  describeTrial as trialWords,
+  isOverride,
+  type TrialValues,
+  taskOfTrial,
+  trialsOf,
+} from "./task/trials.ts";
 export { callWebhook, type RunNews } from "./task/webhook.ts";
 export {
   type AskedKind,

@@ -7,7 +7,7 @@ import { fetchCheckpoint, memorySink, watchRun } from "@dekuper/client";
 import { checkpointFolder, folderSink } from "@dekuper/client/node";
 import { DekuperError, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { restartWords } from "../src/lease/watch/warnings.ts";
+import { describeRestart } from "../src/lease/watch/warnings.ts";
 import {
   away,
   key,
@@ -61,7 +61,7 @@ describe("restartWords", () => {
     ],
   ] as const)
     it(`tells the truth if ${what}`, () =>
-      equal(restartWords(lease, before, now), `All workers start again from ${words}`));
+      equal(describeRestart(lease, before, now), `All workers start again from ${words}`));
 });
 
 describe("the copy at home, when all workers start again", () => {

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fittedLineage, type TreeFile } from "@dekuper/protocol";
 import { pad } from "viem";
-import { conflictName, conflictsIn, conflictWords } from "../src/data/volumes/conflicts.ts";
+import { conflictName, conflictsIn, describeConflict } from "../src/data/volumes/conflicts.ts";
 import type { Replica, Save } from "../src/data/volumes/history.ts";
 import { Merge } from "../src/data/volumes/merge.ts";
 import { type Files, indexWith, VolumeWorld, type WorldRun } from "./volume-world.ts";
@@ -231,7 +231,7 @@ describe("a merged tree", () => {
     ]);
     deepEqual([index.files.length, index.folders.length], [2, 1]);
     ok(
-      conflictWords("models", conflictsIn(index), "/m").includes(
+      describeConflict("models", conflictsIn(index), "/m").includes(
         "/m/out has the later side, and /m/out.conflict-0x1",
       ),
     );

@@ -13,7 +13,7 @@ interface Wording {
 }
 
 /** Describes one line, such as `Paid 0.5 USDC to Halle 4 for 15m at 2 USDC an hour`. */
-export function lineWords(line: StatementLine, token: Token, wording: Wording = {}): string {
+export function describeStatementLine(line: StatementLine, token: Token, wording: Wording = {}): string {
   const { format = formatAmount, names } = wording;
   const money = (amount: bigint) => format(amount, token);
   if ("party" in line)

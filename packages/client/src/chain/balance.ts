@@ -123,7 +123,7 @@ export function shortfallOfRunning(
 }
 
 /** Describes a shortfall, and the deposit that ends it. */
-export function shortfallWords({ lastsSeconds, missing, othersPerHour }: Shortfall, token: Token): string {
+export function describeShortfall({ lastsSeconds, missing, othersPerHour }: Shortfall, token: Token): string {
   const others =
     othersPerHour === 0n ? "" : `, because your other runs cost ${formatCost(othersPerHour, token)} an hour`;
   const lasts = `it lasts for ${formatSeconds(lastsSeconds)}${others}`;

@@ -11,7 +11,7 @@ import {
 import { type Address, type Hex, isAddressEqual } from "viem";
 import { pause } from "../base/clock.ts";
 import type { Market } from "../chain/market.ts";
-import { endWords } from "../model/end-messages.ts";
+import { describeEnd } from "../model/end-messages.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { LeaseAt, OrderedLease, Run, RunRef } from "../model/run.ts";
 import { isEarlierPassed } from "../model/steps.ts";
@@ -285,7 +285,7 @@ export async function checkOnChain(
 }
 
 function noResult(status: RunStatus): DekuperError {
-  if (status.phase === "over") return new DekuperError("WRONG_STATE", endWords(status));
+  if (status.phase === "over") return new DekuperError("WRONG_STATE", describeEnd(status));
   return new DekuperError("WRONG_STATE", `The run is ${status.phase}: there is no result yet.`, {
     retryable: true,
   });

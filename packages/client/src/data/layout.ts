@@ -141,5 +141,5 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Says why an entry is missing in a result or a checkpoint, as part of a sentence. */
-export const skipWords = ({ reason }: Pick<Skipped, "reason">): string =>
+export const describeSkippedFile = ({ reason }: Pick<Skipped, "reason">): string =>
   Object.hasOwn(WORDS, reason) ? (WORDS[reason] as string) : reason.replaceAll("-", " ");

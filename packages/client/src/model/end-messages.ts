@@ -31,7 +31,7 @@ const MORE_STORAGE = msg`Raise ${setting("storage", "`storage` below `resources`
 const DISK_FULL = msg`The command was stopped because its disk was full. ${MORE_STORAGE}`;
 
 /** Says who stopped a run and why, as far as that is known. Values of a newer release appear as text. */
-export function stopWords(ended: EndReason | undefined): string {
+export function describeStop(ended: EndReason | undefined): string {
   if (ended === undefined) return "The run was stopped.";
   const kind = kindOfReason(ended);
   const { words, cause = refusalWords(ended) } = kind === undefined ? {} : ENDS[kind];
@@ -40,7 +40,7 @@ export function stopWords(ended: EndReason | undefined): string {
 }
 
 /** Tells a consumer when the provider will end the run, at a Unix time, or that it no longer will. */
-export function drainWords(at: number | undefined, canMove = false): string {
+export function describeDrain(at: number | undefined, canMove = false): string {
   if (at === undefined) return "The provider has called off its maintenance. The run continues.";
   const time = new Date(at * 1000).toISOString().slice(0, 16).replace("T", " ");
   if (canMove)
@@ -49,13 +49,13 @@ export function drainWords(at: number | undefined, canMove = false): string {
 }
 
 /** Describes how a run ended. */
-export const endWords = (status: EndFacts | undefined): string => plainText(endMessage(status));
+export const describeEnd = (status: EndFacts | undefined): string => plainText(endMessage(status));
 
 export function endMessage(status: EndFacts | undefined): Message {
   const { result, left, ended } = status ?? {};
   if (result !== undefined) {
     const { outcome, exitCode } = result.statement;
-    if (outcome === "Stopped") return stopWords(ended);
+    if (outcome === "Stopped") return describeStop(ended);
     if (endKindOf(status) === "disk-full") return DISK_FULL;
     const { words = `The run ended with the outcome ${outcome}, exit code {exitCode}.` } =
       ENDS[endKindOf(status)];
@@ -64,19 +64,20 @@ export function endMessage(status: EndFacts | undefined): Message {
   if (left !== undefined) {
     const sentence = `The node ended the run without a result: ${refusalWords(left)}.`;
     if (endKindOf({ left }) === "disk-full") return msg`${sentence} ${MORE_STORAGE}`;
-    return ended?.by === undefined ? sentence : `${stopWords(ended)} ${sentence}`;
+    return ended?.by === undefined ? sentence : `${describeStop(ended)} ${sentence}`;
   }
-  return [ended && stopWords(ended), ENDS.silent.words].filter(Boolean).join(" ");
+  return [ended && describeStop(ended), ENDS.silent.words].filter(Boolean).join(" ");
 }
 
 /** Tells whether a lease was ended in the middle of its work, so that another provider can go on with it. */
 export const isHandedOn = (status: EndFacts | undefined): boolean =>
   status?.left === undefined && ENDS[kindOfReason(status?.ended) ?? "stopped"].next === "move";
 
-export const wordsOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+export const errorMessageOf = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);
 
 /** Says where a site has moved, and with what. */
-export function moveWords(run: Run, site: number): string {
+export function describeMove(run: Run, site: number): string {
   const { provider, checkpoint, output } = run.leases[site] ?? {};
   const what = [checkpoint && "checkpoint", output && "files"].filter(Boolean).join(" and ");
   const old = leasesAt(run, site).at(-2);

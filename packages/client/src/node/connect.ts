@@ -13,7 +13,7 @@ import type { SpendingKey } from "../model/keys.ts";
 import { type ProviderChoice, withChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
 import { Dekuper } from "../run/dekuper.ts";
-import { takeoverWords } from "../run/managed/control.ts";
+import { describeTakeover } from "../run/managed/control.ts";
 import type { Proposal } from "../run/proposal.ts";
 import type { Origin, RunRecord } from "../run/record.ts";
 import type { RunHandle } from "../run/run-handle.ts";
@@ -108,7 +108,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
     options.onTakeover &&
     ((records: readonly RunRecord[]) =>
       options.onTakeover?.({
-        words: takeoverWords(records[0] as RunRecord),
+        words: describeTakeover(records[0] as RunRecord),
         ids: records.flatMap(({ id, task }) => (task ? id : [])),
       }));
   const host = { clock: systemClock, store, locks, files: filesIn(folder, store, env), onTakeover };

@@ -8,7 +8,7 @@ import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { LeaseAt, Run } from "../model/run.ts";
 import { leaseAt } from "../model/run.ts";
 import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
-import { commandWords, setupWords } from "../task/preview.ts";
+import { describeCommand, describeSetup } from "../task/preview.ts";
 import type { Access, Account } from "./account.ts";
 import type { RunOverview } from "./overview.ts";
 import { ordersIn, type RunRecord, type Trial } from "./record.ts";
@@ -40,13 +40,13 @@ function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
         return hasSecretName(name) && isSecret(name, value) ? flag + quote + MASK : whole;
       },
     );
-  const setup = setupWords({ spec: task.spec, secrets });
+  const setup = describeSetup({ spec: task.spec, secrets });
   return {
     workers,
     resources,
     ...(network && { network: [...network] }),
     image: image.replace(/@.*/, ""),
-    command: masked(commandWords({ spec: task.spec, secrets })),
+    command: masked(describeCommand({ spec: task.spec, secrets })),
     ...(setup !== undefined && { setup: masked(setup) }),
     env: Object.entries(env).map(([name, value]) => [name, secrets.includes(name) ? null : masked(value)]),
   };

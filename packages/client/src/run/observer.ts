@@ -149,7 +149,7 @@ export class Observer {
         if (event.kind === "status") files.onStatus?.(record, event.sites);
         await onWatched?.(event);
         if (event.kind === "replaced" && !event.isMoved && isControlled(record) && !rights.mayStop)
-          await this.#onEvent({ kind: "message", words: replacedWords(event), isWarning: false });
+          await this.#onEvent({ kind: "message", words: describeReplaced(event), isWarning: false });
         const news = this.#newsIn(event);
         if (news !== undefined) await this.#onEvent(news);
       },
@@ -195,7 +195,7 @@ export class Observer {
 }
 
 /** What the controller has said goes only into its own log. */
-function replacedWords({
+function describeReplaced({
   run: { former = [], leases },
   site,
 }: RunEvent & { readonly kind: "replaced" }): string {

@@ -9,7 +9,7 @@ import type { SupervisorEvent } from "./events.ts";
 import { stopUnrecorded, waitingForRoom } from "./full-disk.ts";
 import type { Delivery, Release } from "./host.ts";
 import { catchUp } from "./managed/catch-up.ts";
-import { isControlled, takeoverWords } from "./managed/control.ts";
+import { describeTakeover, isControlled } from "./managed/control.ts";
 import { LOOK_MS, Observer } from "./observer.ts";
 import { keyOf, planRequest, planRetry, planRun, type Step } from "./plan.ts";
 import { isOpen, type RunRecord, type RunRequest, requireAt, runOf, stopOf } from "./record.ts";
@@ -90,7 +90,7 @@ export class Supervisor {
       for (let wasControlled = false; this.#lock === undefined; ) {
         const record = await account.current(this.#id);
         if (wasControlled && record.controller?.goneAt !== undefined && !account.host.onTakeover)
-          say({ emit: (event) => this.#emit(event) }, takeoverWords(record), true);
+          say({ emit: (event) => this.#emit(event) }, describeTakeover(record), true);
         wasControlled = isControlled(record);
         const isOver = await this.#observer.lookOn(record, signal);
         if (isOver && record.isClosed) return record;

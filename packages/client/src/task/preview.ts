@@ -17,14 +17,14 @@ type Previewed = Pick<
 >;
 
 /** Returns the command that a task will run, for people. It holds no secret's value and no control character. */
-export function commandWords(task: Previewed): string {
+export function describeCommand(task: Previewed): string {
   const { command } = task.spec;
   const isScript = command.length === 3 && command[0] === "sh" && command[1] === "-c";
   return shown(task, task.commandText ?? (isScript ? (command[2] ?? "") : command.map(quoted).join(" ")));
 }
 
 /** The same for its setup. Undefined if it has none. */
-export function setupWords(task: Previewed): string | undefined {
+export function describeSetup(task: Previewed): string | undefined {
   const text = task.setupText ?? task.spec.setup;
   return text === undefined ? undefined : shown(task, text);
 }

@@ -66,7 +66,7 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
 }
 
 /** `lr=1e-3 epochs=4` */
-export const trialWords = (values: TrialValues) =>
+export const describeTrial = (values: TrialValues) =>
   Object.entries(values)
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");

@@ -38,7 +38,11 @@ export function conflictsIn({ files, links }: Pick<TreeIndex, "files" | "links">
 }
 
 /** Says where both sides are. `folder`: where the task has the volume. */
-export function conflictWords(volume: string, conflicts: readonly VolumeConflict[], folder?: string): string {
+export function describeConflict(
+  volume: string,
+  conflicts: readonly VolumeConflict[],
+  folder?: string,
+): string {
   const placed = (path: string) => (folder === undefined ? path : `${folder}/${path}`);
   const named = conflicts
     .slice(0, NAMED)

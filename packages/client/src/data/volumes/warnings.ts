@@ -2,12 +2,12 @@
 import type { TaskSpec } from "@dekuper/protocol";
 import type { OrderedLease } from "../../model/run.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { conflictWords } from "./conflicts.ts";
+import { describeConflict } from "./conflicts.ts";
 import { listVolumes, type VolumeSearch } from "./list.ts";
 import { namesOf, type Project } from "./project.ts";
 
 /** Says what a run lacks that goes on without a lost provider. */
-export function missedWords(name: string, provider: string, hasCopy: boolean): string {
+export function missedVolumeWarning(name: string, provider: string, hasCopy: boolean): string {
   return (
     `The volume ${name} was last at ${provider}, which does not answer. So it begins ${hasCopy ? "with an older copy" : "empty"}. ` +
     `If ${provider} returns, the next run gets the files of both.`
@@ -19,9 +19,11 @@ export function volumeWarnings(
   { mounts }: Pick<TaskSpec, "mounts">,
 ): TaskWarning[] {
   return (project?.named ?? []).flatMap(({ name, newest, missed }, at) => [
-    ...(missed ? [{ kind: "volume-missed", message: missedWords(name, missed, newest !== undefined) }] : []),
+    ...(missed
+      ? [{ kind: "volume-missed", message: missedVolumeWarning(name, missed, newest !== undefined) }]
+      : []),
     ...(newest?.conflicts
-      ? [{ kind: "volume-conflict", message: conflictWords(name, newest.conflicts, mounts?.[at]) }]
+      ? [{ kind: "volume-conflict", message: describeConflict(name, newest.conflicts, mounts?.[at]) }]
       : []),
   ]);
 }
@@ -44,6 +46,6 @@ export async function conflictsAfter(
   const found = await listVolumes({ ...search, otherKeys: [], only, unasked });
   return only.flatMap(({ name }, at) => {
     const { conflicts } = found.volumes.find((volume) => volume.name === name) ?? {};
-    return conflicts ? conflictWords(name, conflicts, mounts?.[at]) : [];
+    return conflicts ? describeConflict(name, conflicts, mounts?.[at]) : [];
   });
 }

@@ -14,7 +14,7 @@ import { within } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Restore } from "../../data/restore.ts";
 import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
-import { endWords } from "../../model/end-messages.ts";
+import { describeEnd } from "../../model/end-messages.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type OrderedLease, type Run, withProgress } from "../../model/run.ts";
 import { giveKey, handOver } from "../order/hand-over.ts";
@@ -202,7 +202,10 @@ async function requireStart(
     const status = await patientStatus(links, lease, signal);
     if (hasBegun(status.phase) && status.attempt > 0) return true;
     if (status.phase === "over")
-      throw new DekuperError("NO_NODE_FITS", `${lease.provider} did not start the run. ${endWords(status)}`);
+      throw new DekuperError(
+        "NO_NODE_FITS",
+        `${lease.provider} did not start the run. ${describeEnd(status)}`,
+      );
     if (standstillOf(status.phase, { ...load, waitingFor: (Date.now() - since) / 1000 }) !== undefined)
       throw new DekuperError("TIMED_OUT", `${lease.provider} did not start the run in time.`);
     return false;

@@ -1,7 +1,7 @@
 import { DekuperError, MAX_PAUSE_SECONDS, type RunStatus } from "@dekuper/protocol";
 import { within } from "../../base/clock.ts";
 import { poll, retry } from "../../base/polling.ts";
-import { endWords, isHandedOn } from "../../model/end-messages.ts";
+import { describeEnd, isHandedOn } from "../../model/end-messages.ts";
 import type { LeaseAt } from "../../model/run.ts";
 import type { Links } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
@@ -31,7 +31,7 @@ export function requireUnfinished(status: RunStatus): void {
     return;
   throw new DekuperError(
     "WRONG_STATE",
-    status.phase === "over" ? `The run is over. ${endWords(status)}` : "The run is ending.",
+    status.phase === "over" ? `The run is over. ${describeEnd(status)}` : "The run is ending.",
   );
 }
 

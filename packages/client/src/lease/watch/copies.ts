@@ -16,7 +16,7 @@ import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { Links } from "../../transport/connections.ts";
 import { isFinal } from "./plan-sites.ts";
-import { largeCheckpointWords, ownDiskWords } from "./warnings.ts";
+import { largeCheckpointWarning, localDiskWarning } from "./warnings.ts";
 
 /** Minimum time between two copies of the output, in milliseconds. */
 const OUTPUT_MS = 3_000;
@@ -169,7 +169,7 @@ export class Copies {
       const isNews = !this.fullAt.has(what);
       this.fullAt.set(what, Date.now());
       if (what === "output") await this.options.output?.abort().catch(() => undefined); // it frees what has come
-      return isNews ? this.notify("disk-full", ownDiskWords(error.message)) : undefined;
+      return isNews ? this.notify("disk-full", localDiskWarning(error.message)) : undefined;
     }
     const isNodes = isDekuperError(error) && !OWN_ERRORS.has(error.code);
     if (isNodes || this.signal.aborted || this.hasFailed) return;
@@ -233,7 +233,7 @@ export class Copies {
     if (checkpoint.size >= LARGE_BYTES && store.expect !== undefined && !this.isLarge) {
       this.isLarge = true;
       if (spec?.checkpoints === undefined)
-        await this.notify("large-checkpoint", largeCheckpointWords(checkpoint.size));
+        await this.notify("large-checkpoint", largeCheckpointWarning(checkpoint.size));
     }
     // Refuse more than the task can have written, so that no node fills this client's disk.
     const mostBytes = spec

@@ -8,7 +8,7 @@ import {
 import { endedBecause, type KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
-import { drainWords, endWords, isHandedOn, wordsOf } from "../../model/end-messages.ts";
+import { describeDrain, describeEnd, errorMessageOf, isHandedOn } from "../../model/end-messages.ts";
 import { ENDS, type EndKind, endKindOf } from "../../model/ends.ts";
 import type { LeaseAt, OrderedLease } from "../../model/run.ts";
 import { setbackOf } from "../../model/steps.ts";
@@ -21,7 +21,7 @@ import * as rules from "./lease-health.ts";
 import { Logs } from "./logs.ts";
 import { PeerProbes } from "./peer-probes.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
-import { beganAgainWords, providerDiskWords, restartWords } from "./warnings.ts";
+import { describeRestart, providerDiskWarning, restartedFromScratchWarning } from "./warnings.ts";
 import type { Notice, RunEvent, Watching } from "./watch-options.ts";
 
 /** Time after which to retry a failed stop, in milliseconds. */
@@ -114,7 +114,7 @@ export class LeaseWatch {
       if (!isWarm) await this.#requireEnd();
     }
     const kind = this.#kind;
-    if (kind === "cut-off" && run.leases.length > 1) await this.#notify("lost", endWords(status));
+    if (kind === "cut-off" && run.leases.length > 1) await this.#notify("lost", describeEnd(status));
     this.end = { kind, problem, needsProvider: this.#needsProvider(kind) };
   }
 
@@ -202,9 +202,10 @@ export class LeaseWatch {
     const { lease } = this;
     if (isAway || last === undefined || problem !== undefined) this.#sites.onPresent(this.#site, status);
     const isRestarted = status.attempt > Math.max(1, last?.attempt ?? 1);
-    if (last !== undefined && isRestarted) await this.#notify("restarted", restartWords(lease, last, status));
+    if (last !== undefined && isRestarted)
+      await this.#notify("restarted", describeRestart(lease, last, status));
     if (status.drainAt !== last?.drainAt && status.phase !== "over")
-      await this.#notify("draining", drainWords(status.drainAt, options.canMove));
+      await this.#notify("draining", describeDrain(status.drainAt, options.canMove));
     if (status.pause !== undefined && last?.pause === undefined)
       await this.#notify(
         "moving",
@@ -232,7 +233,7 @@ export class LeaseWatch {
   /** Comes before the copies, which may overwrite what the script has not loaded. */
   async #guardSavedWork(status: RunStatus): Promise<void> {
     const { options, copies, run } = this.#sites;
-    const disk = providerDiskWords(run, status);
+    const disk = providerDiskWarning(run, status);
     if (disk !== undefined && options.clock.now() - this.#diskWarnedAt >= DISK_MS) {
       this.#diskWarnedAt = options.clock.now();
       await this.#notify("provider-disk-full", disk);
@@ -243,7 +244,7 @@ export class LeaseWatch {
     const setback = setbackOf(run, this.#site, status);
     if (setback === undefined) return;
     this.#warnedAttempt = status.attempt;
-    const words = beganAgainWords(run, this.#site, status);
+    const words = restartedFromScratchWarning(run, this.#site, status);
     if (words !== undefined) await this.#notify("began-again", words);
     await copies.preserve({ id: `before step ${setback.reached}`, isRestored: false });
   }
@@ -332,7 +333,7 @@ export class LeaseWatch {
       (wasStopped) => (wasStopped ? `${why}. Its billing was stopped.` : undefined),
       (error: unknown) => {
         signal.throwIfAborted();
-        return `${why}. Stop the run: ${wordsOf(error)}`;
+        return `${why}. Stop the run: ${errorMessageOf(error)}`;
       },
     );
     if (words !== undefined) await this.#notify("stands-still", words);

@@ -1,7 +1,7 @@
 import type { RunStatus } from "@dekuper/protocol";
 import type { KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
-import { endWords } from "../../model/end-messages.ts";
+import { describeEnd } from "../../model/end-messages.ts";
 import { ENDS } from "../../model/ends.ts";
 import { isOwn, type LeaseAt, leaseAt, leaseKey, type Run, withProgress } from "../../model/run.ts";
 import { wholeStatus } from "../../model/whole-status.ts";
@@ -107,7 +107,7 @@ export class RunWatch implements Sites {
     const words =
       unread !== undefined && status?.result === undefined
         ? `The lease is over, but its status cannot be read. ${unread.message}`
-        : endWords(status);
+        : describeEnd(status);
     const isLost = ends.some((end) => end?.needsProvider && ENDS[end.kind].next === "replace");
     return { kind: "over", status, words, isLost };
   }

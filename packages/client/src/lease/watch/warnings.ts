@@ -10,7 +10,11 @@ import { setbackOf } from "../../model/steps.ts";
 const typed = ({ taskId }: KnownRun): string => taskId.slice(0, 10);
 
 /** Warns if a site's script has begun again although it had saved. */
-export function beganAgainWords(run: KnownRun, site: number, status: RunStatus): string | undefined {
+export function restartedFromScratchWarning(
+  run: KnownRun,
+  site: number,
+  status: RunStatus,
+): string | undefined {
   const { checkpoint, output }: Partial<OrderedLease> = run.leases[site] ?? {};
   const setback = (status.earlier ?? checkpoint ?? output) && setbackOf(run, site, status);
   if (setback === undefined) return undefined;
@@ -26,7 +30,7 @@ export function beganAgainWords(run: KnownRun, site: number, status: RunStatus):
 }
 
 /** A move passes the provider's disk too, so it cannot be the first thing to do. */
-export function providerDiskWords(run: KnownRun, { isDiskFull }: RunStatus): string | undefined {
+export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): string | undefined {
   if (!isDiskFull) return undefined;
   return (
     "The provider's disk is full, so it takes no copy of what the run saves. The pods keep their files, and " +
@@ -43,25 +47,25 @@ export function warningsOfSites(
   const kinds = new Map<string | undefined, string>();
   for (const [site, status] of statuses.entries()) {
     if (status === undefined) continue;
-    kinds.set(beganAgainWords(run, site, status), "began-again");
-    kinds.set(providerDiskWords(run, status), "provider-disk-full");
+    kinds.set(restartedFromScratchWarning(run, site, status), "began-again");
+    kinds.set(providerDiskWarning(run, status), "provider-disk-full");
     kinds.set(overdueWarning(status, Date.now() / 1000), "snapshot-overdue");
   }
   return [...kinds].flatMap(([message, kind]) => (message === undefined ? [] : { kind, message }));
 }
 
-export const largeCheckpointWords = (bytes: number): string =>
+export const largeCheckpointWarning = (bytes: number): string =>
   `This machine copies each checkpoint of ${formatBytes(bytes)}, so that the run can outlive its provider, and keeps the last two. ` +
   "With `checkpoints: s3://…` in the task file, they go to your bucket instead.";
 
-export const ownDiskWords = (problem: string): string =>
+export const localDiskWarning = (problem: string): string =>
   `${problem} The run continues, but until there is room, a lost provider would cost all work since the last copy. ` +
   "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.";
 
 type Seen = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
 
 /** Says what the workers of a new attempt go on from. `before` is the last status of the earlier attempt. */
-export function restartWords(
+export function describeRestart(
   lease: Partial<Pick<OrderedLease, "checkpoint" | "output" | "features">>,
   before: Seen,
   now: Seen,

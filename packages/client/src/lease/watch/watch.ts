@@ -1,7 +1,7 @@
 import { isDekuperError } from "@dekuper/protocol";
 import { systemClock } from "../../base/clock.ts";
 import { EventQueue } from "../../base/event-queue.ts";
-import { wordsOf } from "../../model/end-messages.ts";
+import { errorMessageOf } from "../../model/end-messages.ts";
 import { isOwn, leaseAt, leaseKey } from "../../model/run.ts";
 import { planSites, type SiteChange } from "./plan-sites.ts";
 import { RunWatch } from "./run-watch.ts";
@@ -68,7 +68,7 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
         await watch.update(await hire(watch.withProgress(watch.run, step.site), step.site));
     } catch (error) {
       watch.signal.throwIfAborted();
-      const words = wordsOf(error);
+      const words = errorMessageOf(error);
       // After a pause, each further try would restart the commands.
       const isAgain = step.kind === "drain" && !(isDekuperError(error) && error.details.wasPaused === true);
       const cannot = `The run cannot move${step.kind === "drain" ? " now" : ""}.`;

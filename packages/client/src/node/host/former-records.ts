@@ -7,7 +7,7 @@ import type { DekuperError, EndReason, Outcome } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { canBeMined } from "../../lease/order/mining.ts";
-import { endWords, stopWords } from "../../model/end-messages.ts";
+import { describeEnd, describeStop } from "../../model/end-messages.ts";
 import { endKindOf } from "../../model/ends.ts";
 import { encodeRecord, isUnreadable, type RecordFormat } from "../../model/record-format.ts";
 import type { Run } from "../../model/run.ts";
@@ -134,9 +134,9 @@ export class FormerRecords {
       outcome === "NonZeroExit"
         ? "The command failed."
         : outcome
-          ? endWords(status as never)
+          ? describeEnd(status as never)
           : ended
-            ? stopWords(ended)
+            ? describeStop(ended)
             : "";
     const end = {
       kind: (outcome ?? ended) ? endKindOf(status as never) : "unknown",

@@ -34,7 +34,7 @@ export function withControllers(host: Host): Host {
 }
 
 /** Says what has become of a run whose controller is gone. */
-export function takeoverWords({ name, task, trial }: RunRecord): string {
+export function describeTakeover({ name, task, trial }: RunRecord): string {
   const heir =
     task === undefined
       ? "Nobody replaces a lost provider until the machine that started the run takes it over, with its next command."

@@ -143,7 +143,7 @@ function repeatedShare({ steps }: AttemptTime, later: readonly AttemptTime[]): n
 }
 
 /** Says the share, and where the rest went, the largest first. */
-export function goodputWords({ share, seconds, hasSteps }: Goodput): {
+export function describeGoodput({ share, seconds, hasSteps }: Goodput): {
   readonly share: string;
   readonly rest: readonly (readonly [use: string, time: string])[];
 } {

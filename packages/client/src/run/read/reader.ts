@@ -17,7 +17,7 @@ import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
 import type { LogEvent } from "../../lease/watch/logs.ts";
 import { watchRun } from "../../lease/watch/watch.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
-import { endWords } from "../../model/end-messages.ts";
+import { describeEnd } from "../../model/end-messages.ts";
 import { type EndFacts, type EndKind, endKindOf } from "../../model/ends.ts";
 import { type KnownRun, type LeaseAt, leaseAt, workersOf } from "../../model/run.ts";
 import { wholeStatus } from "../../model/whole-status.ts";
@@ -159,7 +159,7 @@ export class RunReader {
   async end(status: EndFacts | undefined, message?: string): Promise<Pick<RunEnd, "kind" | "words">> {
     const { end, foreign } = (await this.#record()) ?? {};
     if (end?.words && (foreign === undefined || status?.result === undefined)) return end;
-    return { kind: endKindOf(status), words: message || endWords(status) };
+    return { kind: endKindOf(status), words: message || describeEnd(status) };
   }
 
   /**

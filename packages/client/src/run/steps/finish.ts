@@ -5,7 +5,7 @@ import { fetchRun } from "../../data/fetch-result.ts";
 import { isOwnDiskFull } from "../../data/sink.ts";
 import { conflictsAfter } from "../../data/volumes/warnings.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
-import { endWords, stopWords } from "../../model/end-messages.ts";
+import { describeEnd, describeStop } from "../../model/end-messages.ts";
 import { ENDS, endKindOf, kindOfReason, ruleOf } from "../../model/ends.ts";
 import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { reachedBy } from "../../model/steps.ts";
@@ -78,17 +78,17 @@ function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
   const isCut = outcome === undefined || outcome === "Stopped" || outcome === "CutOff";
   if (wish !== undefined && isCut) {
     const ended = wish.why;
-    return { kind: kindOfReason(ended) ?? "stopped", words: stopWords(ended), outcome, ended, at };
+    return { kind: kindOfReason(ended) ?? "stopped", words: describeStop(ended), outcome, ended, at };
   }
   const [site = -1, vacancy] =
     [...unassignedSitesOf(record).entries()].find(([, one]) => one !== undefined) ?? [];
   const lease = run.leases[site];
   const { error } = (lease && record.retries[`replace ${leaseKey(lease)}`]) ?? {};
   const kind = (isCut && vacancy?.kind) || endKindOf(status);
-  const cause = kind === "drained" ? `${stopWords(status?.ended)} ` : "";
+  const cause = kind === "drained" ? `${describeStop(status?.ended)} ` : "";
   return {
     kind,
-    words: (isCut && error && cause + error.message) || (over?.words ?? endWords(status)),
+    words: (isCut && error && cause + error.message) || (over?.words ?? describeEnd(status)),
     outcome,
     ended: status?.ended,
     at,
@@ -133,7 +133,7 @@ export async function deliver(doing: StepContext, folder?: string): Promise<Deli
       ? now.end
       : {
           ...(now.end?.reached && { reached: now.end.reached }),
-          ...endOf(now, { kind: "over", status, words: endWords(status) } as Over, account.now()),
+          ...endOf(now, { kind: "over", status, words: describeEnd(status) } as Over, account.now()),
         };
     // A provider also copies an output that has only empty folders, from which nothing can resume.
     const saved = { hasCheckpoint: now.saved?.hasCheckpoint ?? false, hasFiles: delivery.files.length > 0 };

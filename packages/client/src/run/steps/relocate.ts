@@ -1,7 +1,7 @@
 import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
 import { ordersOf } from "../../chain/runs.ts";
 import { timeOf } from "../../chain/time-limit.ts";
-import { missedWords } from "../../data/volumes/warnings.ts";
+import { missedVolumeWarning } from "../../data/volumes/warnings.ts";
 import { moveRun } from "../../lease/move/move.ts";
 import { recordedInputs } from "../../lease/order/order.ts";
 import { replaceRun } from "../../lease/order/replace.ts";
@@ -108,9 +108,9 @@ export async function replace(doing: StepContext, site: number, isFirstTry: bool
   const replaced = await replaceRun({ ...options, run, site, checkpoints, output });
   await doing.update((now) => ({ ...now, pending: undefined }));
   const lease = leaseAt(replaced, site);
-  if (hasFiles) say(doing, filesWords(lease));
+  if (hasFiles) say(doing, describeFiles(lease));
   for (const { name, missed, savedAt } of lease.volumes?.named ?? [])
-    if (missed !== undefined) say(doing, missedWords(name, missed, savedAt !== undefined), true);
+    if (missed !== undefined) say(doing, missedVolumeWarning(name, missed, savedAt !== undefined), true);
   if (task.bucket)
     say(
       doing,
@@ -118,7 +118,7 @@ export async function replace(doing: StepContext, site: number, isFirstTry: bool
     );
 }
 
-function filesWords({ provider, checkpoint, output }: OrderedLease): string {
+function describeFiles({ provider, checkpoint, output }: OrderedLease): string {
   if (output !== undefined) return `${provider} restores the saved files of the working folder and /output.`;
   const from = checkpoint === undefined ? "from the beginning" : "with the checkpoint alone";
   return (

@@ -13,7 +13,7 @@ export interface MissingNetwork {
 }
 
 /** Tells the user which line to add to the task file. */
-export const networkWords = (missing: MissingNetwork): string => plainText(networkMessage(missing));
+export const describeMissingNetwork = (missing: MissingNetwork): string => plainText(networkMessage(missing));
 
 export function networkMessage({ place, sign, add }: MissingNetwork): Message {
   const names = add.map((name) => (name.startsWith("*") ? JSON.stringify(name) : name));
