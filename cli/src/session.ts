@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Links, LogStore, Market, SpendingKey, TokenInfo } from "@dekuper/client/internal";
+import type { LogStore, Market, PeerConnections, SpendingKey, TokenInfo } from "@dekuper/client/internal";
 import type { NodeDekuper } from "@dekuper/client/node";
 import { logFolder } from "@dekuper/client/node/internal";
 import type { Network } from "@dekuper/protocol";
@@ -12,7 +12,7 @@ export interface Session {
   readonly key: SpendingKey;
   /** Its wallet is that key's. */
   readonly market: Market;
-  readonly links: Links;
+  readonly links: PeerConnections;
   readonly token: TokenInfo;
 }
 

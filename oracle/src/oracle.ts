@@ -15,7 +15,7 @@ import { connectCluster } from "./startup/cluster.ts";
 import type { Base } from "./startup/components.ts";
 import { runLeases } from "./startup/leases.ts";
 import { openMarket } from "./startup/market.ts";
-import { openLinks } from "./startup/mesh.ts";
+import { openMesh } from "./startup/mesh.ts";
 import { keepPresent, openPeer } from "./startup/presence.ts";
 import { serve } from "./startup/service.ts";
 import { openState } from "./startup/state.ts";
@@ -91,7 +91,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     if (options.reload !== undefined) life.run(followed.follow(options.reload, life.signal));
     const chain = await connectChain(base);
     const cluster = await connectCluster(base, chain, options.driver);
-    const links = await openLinks(base, chain, cluster);
+    const links = await openMesh(base, chain, cluster);
     const market = openMarket(base, chain, cluster, links);
     const runs = runLeases(base, chain, cluster, market, links);
     const watched = { ...base, stateDir: config.stateDir, room: market.room, pollMs: config.pollInterval };

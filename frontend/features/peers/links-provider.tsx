@@ -1,10 +1,10 @@
-import { createLinks, type Links, type SpendingKey } from "@dekuper/client/internal";
+import { createConnections, type PeerConnections, type SpendingKey } from "@dekuper/client/internal";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 
 interface LinksOfPage {
-  readonly links: Links;
+  readonly links: PeerConnections;
   /** The key that they act for. */
   readonly key: SpendingKey | undefined;
 }
@@ -18,7 +18,7 @@ export function useLinksOfPage(): LinksOfPage {
 }
 
 /** This browser's connections to nodes. */
-export function useLinks(): Links {
+export function useLinks(): PeerConnections {
   return useLinksOfPage().links;
 }
 
@@ -29,7 +29,7 @@ export function LinksProvider({ children }: { children: ReactNode }) {
   const [value, setValue] = useState<LinksOfPage>();
   useEffect(() => {
     const webRtc = () => import("@libp2p/webrtc");
-    const links = createLinks({ network: market.network, key, directory: market.directory, webRtc });
+    const links = createConnections({ network: market.network, key, directory: market.directory, webRtc });
     setValue({ links, key });
     return () => void links.stop();
   }, [market, key]);

@@ -1,11 +1,11 @@
 import { Dekuper, type RunOverview, type SupervisorEvent } from "@dekuper/client";
 import type { Access } from "@dekuper/client/internal";
 import {
-  createLinks,
+  createConnections,
   createMarket,
-  type Links,
   type Market,
   newSpendingKey,
+  type PeerConnections,
   poll,
   RunCopies,
   type SpendingKey,
@@ -23,7 +23,7 @@ import { noteStop, openStops, type Stop, sendStop } from "./stops.ts";
 
 export interface Opening {
   readonly market: Market;
-  readonly links: Links;
+  readonly links: PeerConnections;
   /** The key that orders comes first. Empty before sign-in. */
   readonly keys: readonly SpendingKey[];
   /** Called when a run's phase has changed. */
@@ -57,7 +57,7 @@ export class Supervision {
     // Nothing is sent before the sign-in, so any key will do.
     const [key = newSpendingKey(), ...former] = keys;
     const signerOf = (key: SpendingKey) => {
-      const links = createLinks({ network, key, directory, webRtc: () => import("@libp2p/webrtc") });
+      const links = createConnections({ network, key, directory, webRtc: () => import("@libp2p/webrtc") });
       signal.addEventListener("abort", () => void links.stop());
       const wallet = walletClientOf(network, key.account);
       return { key, market: createMarket({ network, publicClient, wallet }), links };

@@ -16,7 +16,7 @@ interface Entry {
 }
 
 /** Keeps the state of each lease's links, with all bytes since the lease began, whatever happened to the door. */
-export class LinkBook {
+export class ConnectionCache {
   private readonly leases = new Map<string, Map<number, Entry>>();
   private readonly now: () => number;
   private readonly onBytes: (moved: { readonly sent: number; readonly received: number }) => void;

@@ -12,7 +12,7 @@ const DER_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
  * The secrets of this node's links to other providers. All follow from one secret of the daemon, so it stores
  * none, and a restart changes none.
  */
-export class LinkKeys {
+export class MeshKeys {
   private readonly secret: Uint8Array;
 
   /** `secret`: 32 bytes. */

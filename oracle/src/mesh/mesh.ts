@@ -16,8 +16,8 @@ import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { Caller } from "../peer/peer.ts";
 import { mayGoOn, type SiteState } from "../plan/sites.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
-import type { LinkBook } from "./connection-cache.ts";
-import type { LinkKeys } from "./keys.ts";
+import type { ConnectionCache } from "./connection-cache.ts";
+import type { MeshKeys } from "./keys.ts";
 import type { Door } from "./relay.ts";
 
 /** Asks another node how to reach the workers of its lease. */
@@ -27,12 +27,12 @@ export type AskNode = (
   signal: AbortSignal,
 ) => Promise<AnswerOf<"link">>;
 
-export interface LinksDeps {
+export interface MeshDeps {
   readonly journal: Pick<LeaseJournal, "find">;
   readonly driver: Pick<ClusterDriver, "connect">;
   readonly door: Pick<Door, "set" | "close">;
-  readonly keys: LinkKeys;
-  readonly book: LinkBook;
+  readonly keys: MeshKeys;
+  readonly book: ConnectionCache;
   /** A lease of another node, as the chain has it now. */
   readonly readLease: (node: Address, lease: LeaseRef) => Promise<ChainLease>;
   /** Where others reach this node's door. */
@@ -87,10 +87,10 @@ interface Entry {
  * libp2p, which proves their chain addresses, how to reach their doors, and which keys their workers have.
  */
 export class Links {
-  private readonly deps: LinksDeps;
+  private readonly deps: MeshDeps;
   private readonly entries = new Map<string, Entry>();
 
-  constructor(deps: LinksDeps) {
+  constructor(deps: MeshDeps) {
     this.deps = deps;
   }
 

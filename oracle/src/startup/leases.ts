@@ -22,7 +22,7 @@ import { errorFields } from "../service/log.ts";
 import { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { Base, Chain, Cluster } from "./components.ts";
 import type { Market } from "./market.ts";
-import type { NodeLinks } from "./mesh.ts";
+import type { NodeMesh } from "./mesh.ts";
 
 /** Starts the loop that handles all leases. */
 export function runLeases(
@@ -30,7 +30,7 @@ export function runLeases(
   chain: Chain,
   cluster: Cluster,
   { accounts, waiting, downloads, capacity, disk, room, volumeService, ownAddresses }: Market,
-  nodeLinks: NodeLinks | undefined,
+  nodeLinks: NodeMesh | undefined,
 ): {
   readonly runs: Runs;
   readonly reruns: Reruns;

@@ -17,7 +17,7 @@ import { diskLimitsOf, readDisk } from "../store/disk-limits.ts";
 import { DiskRoom } from "../store/disk-room.ts";
 import { VolumeService } from "../volumes/volume-service.ts";
 import type { Base, Chain, Cluster } from "./components.ts";
-import type { NodeLinks } from "./mesh.ts";
+import type { NodeMesh } from "./mesh.ts";
 
 export type Market = ReturnType<typeof openMarket>;
 
@@ -31,7 +31,7 @@ export function openMarket(
   base: Base,
   { reader, gas }: Chain,
   { driver, view, selfTest }: Cluster,
-  links: NodeLinks | undefined,
+  links: NodeMesh | undefined,
 ) {
   const { config, network, state, clock, log, life, metrics, health } = base;
   const { deployment } = network;

@@ -3,7 +3,7 @@ import type { LinksOffer } from "@dekuper/protocol";
 import { readLeases } from "../chain/leases.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
 import { doorAddresses } from "../mesh/addresses.ts";
-import { LinkBook } from "../mesh/connection-cache.ts";
+import { ConnectionCache } from "../mesh/connection-cache.ts";
 import { Measures } from "../mesh/measures.ts";
 import { Links } from "../mesh/mesh.ts";
 import { Door } from "../mesh/relay.ts";
@@ -12,7 +12,7 @@ import { PACKED_PROGRAM } from "../service/program.ts";
 import type { Base, Chain, Cluster } from "./components.ts";
 
 /** The links between this provider's workers and those of others. */
-export interface NodeLinks {
+export interface NodeMesh {
   readonly links: Links;
   readonly measures: Measures;
   /** What the node says about its links. Undefined while it cannot reach its pods. */
@@ -26,11 +26,11 @@ export interface NodeLinks {
 }
 
 /** Starts the door. Returns undefined if there is no program for it, so that the node takes no runs with several providers. */
-export async function openLinks(
+export async function openMesh(
   base: Base,
   { reader, directory }: Chain,
   { driver }: Cluster,
-): Promise<NodeLinks | undefined> {
+): Promise<NodeMesh | undefined> {
   const { config, network, node, state, clock, log, life, metrics } = base;
   const { host, port, announce, program = PACKED_PROGRAM } = config.links;
   if (!existsSync(program)) {
@@ -38,7 +38,7 @@ export async function openLinks(
     return undefined;
   }
   const { deployment } = network;
-  const book = new LinkBook(clock.now, ({ sent, received }) => {
+  const book = new ConnectionCache(clock.now, ({ sent, received }) => {
     metrics.linkBytes.inc({ direction: "sent" }, sent);
     metrics.linkBytes.inc({ direction: "received" }, received);
   });
@@ -85,7 +85,7 @@ export async function openLinks(
     onChange: () => opened.onChange?.(),
     log,
   });
-  const opened: NodeLinks = {
+  const opened: NodeMesh = {
     links,
     measures,
     offer: () => {

@@ -21,7 +21,7 @@ import { Witness } from "../peer/witness.ts";
 import type { Base, Chain, Cluster } from "./components.ts";
 import type { runLeases } from "./leases.ts";
 import { allowedBy, type Market } from "./market.ts";
-import type { NodeLinks } from "./mesh.ts";
+import type { NodeMesh } from "./mesh.ts";
 
 /** Opens the node to its peers and to consumers. */
 export async function openPeer(
@@ -30,7 +30,7 @@ export async function openPeer(
   { driver }: Cluster,
   market: Market,
   { runs, reruns, buckets, progress, usage }: ReturnType<typeof runLeases>,
-  links: NodeLinks | undefined,
+  links: NodeMesh | undefined,
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment } = network;
@@ -155,7 +155,7 @@ export async function keepPresent(
   { selfTest }: Cluster,
   { capacity }: Market,
   peer: PeerNode,
-  links: NodeLinks | undefined,
+  links: NodeMesh | undefined,
 ): Promise<void> {
   const { config, network, state, clock, log, life, metrics, health } = base;
   const presence = new Presence({

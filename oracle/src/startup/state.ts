@@ -10,7 +10,7 @@ import type { OracleConfig } from "../config/schema.ts";
 import { Database } from "../journal/database.ts";
 import { LeaseJournal } from "../journal/leases.ts";
 import { TransactionJournal } from "../journal/transactions.ts";
-import { LinkKeys } from "../mesh/keys.ts";
+import { MeshKeys } from "../mesh/keys.ts";
 import { salesTables } from "../sales/tables.ts";
 import type { Lifetime } from "../service/lifetime.ts";
 import type { OracleLog } from "../service/log.ts";
@@ -38,7 +38,7 @@ export interface State {
   readonly volumes: VolumeStore;
   readonly blobs: BlobStore;
   readonly logs: LogStore;
-  readonly linkKeys: LinkKeys;
+  readonly linkKeys: MeshKeys;
 }
 
 /** Takes the state folder and opens the key. Throws `STATE_LOCKED`, `KEYSTORE_INVALID` or `CHAIN_CHANGED`. */
@@ -86,7 +86,7 @@ export async function openState(
     blobs,
     secretFor,
     logs,
-    linkKeys: new LinkKeys(secretFor("links")),
+    linkKeys: new MeshKeys(secretFor("links")),
   };
 }
 

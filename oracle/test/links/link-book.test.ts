@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { doorAddresses } from "../../src/mesh/addresses.ts";
-import { LinkBook } from "../../src/mesh/connection-cache.ts";
+import { ConnectionCache } from "../../src/mesh/connection-cache.ts";
 
 const link = { site: 1, up: true, since: 0, sent: 0, received: 0 };
 
@@ -9,11 +9,11 @@ describe("the state of a link", () => {
   it("counts all bytes, also when the door starts again", () => {
     let now = 0;
     const moved: number[] = [];
-    const book = new LinkBook(
+    const book = new ConnectionCache(
       () => now,
       ({ sent, received }) => moved.push(sent + received),
     );
-    const report = (at: number, links: Parameters<LinkBook["note"]>[1]) => {
+    const report = (at: number, links: Parameters<ConnectionCache["note"]>[1]) => {
       now = at;
       return book.note("lease", links);
     };

@@ -6,8 +6,8 @@ import type { Address } from "viem";
 import type { HiredLease } from "../../src/chain/leases.ts";
 import type { LeaseObservation, Mesh } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
-import { LinkBook } from "../../src/mesh/connection-cache.ts";
-import { LinkKeys } from "../../src/mesh/keys.ts";
+import { ConnectionCache } from "../../src/mesh/connection-cache.ts";
+import { MeshKeys } from "../../src/mesh/keys.ts";
 import { Links } from "../../src/mesh/mesh.ts";
 import type { DoorLease } from "../../src/mesh/relay-messages.ts";
 import { address, aLease, bytes32 } from "../journal/builders.ts";
@@ -48,7 +48,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
     );
     const told: Mesh[] = [];
     const doors = new Map<string, DoorLease>();
-    const book = new LinkBook(
+    const book = new ConnectionCache(
       () => clock.now * 1_000,
       () => undefined,
     );
@@ -61,7 +61,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
         },
       },
       door: { set: (name, lease) => void doors.set(name, lease), close: (name) => void doors.delete(name) },
-      keys: new LinkKeys(new Uint8Array(32).fill(site)),
+      keys: new MeshKeys(new Uint8Array(32).fill(site)),
       book,
       readLease: async (other) => chain.get(other) ?? { kind: "unknown" },
       addresses: () => [`203.0.113.${site}:4004`],
@@ -99,7 +99,7 @@ describe("the workers of a run with several providers", () => {
     );
     assert.equal(
       mesh?.far[0]?.key,
-      new LinkKeys(new Uint8Array(32).fill(1)).publicKeyOf({ taskId, index: 1 }),
+      new MeshKeys(new Uint8Array(32).fill(1)).publicKeyOf({ taskId, index: 1 }),
     );
     const door = one.doors.get(`${taskId}:0`);
     assert.deepEqual(door?.far[0]?.door, ["203.0.113.1:4004"]);

@@ -128,4 +128,4 @@ export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";
 export { describeTrial, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";
 export type { RunNews } from "./task/webhook.ts";
-export { createLinks, type Links, type LogPiece } from "./transport/connections.ts";
+export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";

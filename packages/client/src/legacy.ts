@@ -173,9 +173,9 @@ export {
 export { callWebhook, type RunNews } from "./task/webhook.ts";
 export {
   type AskedKind,
-  createLinks,
-  type Links,
-  type LinksOptions,
+  type ConnectionOptions as LinksOptions,
+  createConnections as createLinks,
   type LogPiece,
+  type PeerConnections as Links,
   type SessionKind,
 } from "./transport/connections.ts";

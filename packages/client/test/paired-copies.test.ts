@@ -5,7 +5,7 @@ import { checkpointFolder } from "@dekuper/client/node";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { Copies } from "../src/lease/watch/copies.ts";
-import type { Links } from "../src/transport/connections.ts";
+import type { PeerConnections } from "../src/transport/connections.ts";
 import { aRun } from "./builders.ts";
 import { key, outputOf, outputs } from "./watch-builders.ts";
 
@@ -20,9 +20,9 @@ for (const lost of ["checkpoint", "output"] as const)
     });
     const [first, second] = [await statusAt(1), await statusAt(2)];
     let missing: Digest | undefined = second[lost].digest;
-    const get: Links["get"] = async (node, name) => {
+    const get: PeerConnections["get"] = async (node, name) => {
       if (name === missing) throw new DekuperError("PEER_UNREACHABLE", "The node is gone.");
-      return (outputs as unknown as Links).get(node, name);
+      return (outputs as unknown as PeerConnections).get(node, name);
     };
     const options = {
       links: { get, ask: async () => ({}) as never },

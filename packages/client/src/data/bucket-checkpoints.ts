@@ -20,7 +20,7 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import { type LeaseAt, leasesAt, type OrderedLease, type Run, type RunRef } from "../model/run.ts";
-import type { Links } from "../transport/connections.ts";
+import type { PeerConnections } from "../transport/connections.ts";
 
 /** The folder of a task's `checkpoints`, opened with the consumer's login: see `checkpointBucket`. Paths are relative to it. */
 export interface CheckpointBucket {
@@ -59,7 +59,7 @@ export async function grantBucket(
     bucket,
     run,
   }: {
-    readonly links: Pick<Links, "ask">;
+    readonly links: Pick<PeerConnections, "ask">;
     readonly bucket: CheckpointBucket;
     readonly run: RunRef & Partial<Pick<Run, "order" | "spec">>;
   },

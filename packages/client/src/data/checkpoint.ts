@@ -12,7 +12,7 @@ import {
 import type { Address } from "viem";
 import { AT_ONCE } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import type { Links } from "../transport/connections.ts";
+import type { PeerConnections } from "../transport/connections.ts";
 
 /** A checkpoint of all workers. This client has its parts. */
 export interface HeldCheckpoint extends BundleInfo {
@@ -51,7 +51,7 @@ export type Checkpoints = (site: number) => CheckpointStore;
 
 /** Downloads it, and returns the function that makes it the store's newest. */
 export async function stageCheckpoint(from: {
-  readonly links: Pick<Links, "get">;
+  readonly links: Pick<PeerConnections, "get">;
   readonly key: SpendingKey;
   readonly node: Address;
   readonly checkpoint: BundleInfo;

@@ -1,7 +1,7 @@
 import { type AnswerOf, type Digest, inParallel, type LeaseRef, type TreePart } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { AT_ONCE } from "../base/prefetch.ts";
-import type { Links } from "../transport/connections.ts";
+import type { PeerConnections } from "../transport/connections.ts";
 
 /** A part that lies at another node. */
 export type FarPart = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };
@@ -12,7 +12,7 @@ const QUICK_MS = 2_000;
 
 /** Makes a node get the parts of a lease from other nodes, with tickets that open only their trees. */
 export class NodeCopy {
-  readonly #links: Pick<Links, "ask">;
+  readonly #links: Pick<PeerConnections, "ask">;
   readonly #node: Address;
   readonly #lease: LeaseRef;
   readonly #tickets = new Map<Digest, Promise<AnswerOf<"parts">>>();
@@ -20,7 +20,7 @@ export class NodeCopy {
   readonly #failed = new Set<Digest>();
   #size: number = GROUP.first;
 
-  constructor(links: Pick<Links, "ask">, node: Address, { taskId, index }: LeaseRef) {
+  constructor(links: Pick<PeerConnections, "ask">, node: Address, { taskId, index }: LeaseRef) {
     this.#links = links;
     this.#node = node;
     this.#lease = { taskId, index };

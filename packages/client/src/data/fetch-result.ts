@@ -16,7 +16,7 @@ import type { SpendingKey } from "../model/keys.ts";
 import type { LeaseAt, OrderedLease, Run, RunRef } from "../model/run.ts";
 import { isEarlierPassed } from "../model/steps.ts";
 import { decisive } from "../model/whole-status.ts";
-import type { Links } from "../transport/connections.ts";
+import type { PeerConnections } from "../transport/connections.ts";
 import { isCut } from "../transport/retries.ts";
 import { type Delivered, download } from "./download.ts";
 import { type ResultSink, SNAPSHOT, sinkBelow } from "./sink.ts";
@@ -73,7 +73,7 @@ const CONFIRM_MS = 5_000;
  */
 export async function fetchRun(options: {
   readonly market: Pick<Market, "network" | "lease" | "run">;
-  readonly links: Pick<Links, "ask" | "get" | "openPart">;
+  readonly links: Pick<PeerConnections, "ask" | "get" | "openPart">;
   readonly key: SpendingKey;
   /** With its spec, the result can be no larger than that allows. */
   readonly run: RunRef & Partial<Pick<Run, "spec" | "specDigest" | "inputs" | "round">>;
@@ -167,7 +167,7 @@ export async function fetchRun(options: {
 
 /** Tells a node that the consumer has its result. Never throws: a node that does not hear it only keeps the result longer. */
 async function confirmSaved(
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   { lease: { node, taskId, index }, result }: { readonly lease: LeaseAt; readonly result: Result },
   signal: AbortSignal,
 ): Promise<void> {
@@ -182,7 +182,7 @@ async function confirmSaved(
  */
 export async function signedResults(
   market: Pick<Market, "network" | "run">,
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   run: RunRef & Partial<Pick<Run, "inputs" | "spec" | "specDigest" | "round">>,
   signal: AbortSignal,
 ): ReturnType<typeof resultsOf> {
@@ -196,7 +196,7 @@ export async function signedResults(
 /** Asks the nodes for their results. Leaves out a silent node if the chain shows that it ended without one. */
 async function resultsOf(
   market: Pick<Market, "run">,
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   { leases }: RunRef,
   signal: AbortSignal,
 ): Promise<

@@ -1,7 +1,7 @@
 import { decodeSpec, isDekuperError, type Order, type TaskSpec } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { LeaseAt } from "../model/run.ts";
-import type { Links } from "../transport/connections.ts";
+import type { PeerConnections } from "../transport/connections.ts";
 import { saltOf } from "./checkpoint.ts";
 
 /**
@@ -9,7 +9,7 @@ import { saltOf } from "./checkpoint.ts";
  * it yet, or runs release 0.1.0.
  */
 export async function fetchSpec(from: {
-  readonly links: Pick<Links, "ask" | "get">;
+  readonly links: Pick<PeerConnections, "ask" | "get">;
   readonly key: SpendingKey;
   readonly lease: LeaseAt;
   readonly order: Pick<Order, "specDigest">;

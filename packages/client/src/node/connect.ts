@@ -21,7 +21,7 @@ import { type RunOptions, type Submission, say } from "../run/submission.ts";
 import { taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
 import type { Env } from "./bucket/address.ts";
-import { createNodeLinks } from "./connections.ts";
+import { createNodeConnections } from "./connections.ts";
 import { filesIn } from "./host/files.ts";
 import { FormerRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
@@ -97,7 +97,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   if (before === undefined) await after?.close();
   const signerOf = (key: SpendingKey): Signer => {
     const market = createMarket({ network, logStore, scan, wallet: walletClientOf(network, key.account) });
-    return { key, market, links: createNodeLinks({ network, key, directory: market.directory }) };
+    return { key, market, links: createNodeConnections({ network, key, directory: market.directory }) };
   };
   const signers = before?.signers ?? own.map(signerOf);
   const former = new FormerRecords(folder, onUnreadable);

@@ -1,5 +1,5 @@
 import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node";
-import { createLinks, type Links, type LinksOptions } from "../transport/connections.ts";
+import { type ConnectionOptions, createConnections, type PeerConnections } from "../transport/connections.ts";
 import type { LoadWebRtc } from "../transport/webrtc.ts";
 import { openPartLine } from "./chunk-connection.ts";
 import { owningSockets } from "./owned-sockets.ts";
@@ -23,11 +23,11 @@ const webRtc: LoadWebRtc = async () => {
  * Creates a client's links with all transports of Node: TCP, WebSockets, TLS for parts, and WebRTC if its package is installed.
  * If the process has `HTTPS_PROXY` or `HTTP_PROXY`, the links follow them, and from then on so does its `fetch`.
  */
-export function createNodeLinks(
-  options: Omit<LinksOptions, "transports" | "webRtc" | "openPartLine" | "openPart">,
-): Links {
+export function createNodeConnections(
+  options: Omit<ConnectionOptions, "transports" | "webRtc" | "openPartLine" | "openPart">,
+): PeerConnections {
   useProxy();
-  return createLinks({
+  return createConnections({
     ...options,
     transports: [proxiedTcp, proxiedWebSockets].map(owningSockets),
     webRtc,

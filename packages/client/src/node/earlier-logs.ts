@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ranksOfSite } from "@dekuper/protocol";
 import { within } from "../base/clock.ts";
 import { type Run, workersOf } from "../model/run.ts";
-import type { Links } from "../transport/connections.ts";
+import type { PeerConnections } from "../transport/connections.ts";
 import { replaceFile } from "./record-file.ts";
 
 /** What a worker wrote at a provider from which its run has moved. */
@@ -24,7 +24,7 @@ const READ_MS = 30_000;
  * run outlasts the time for which nodes keep them. `onMissing` gets the words for a provider that does not give its logs.
  */
 export async function earlierLogs(
-  { folder, links }: { readonly folder: string; readonly links: Pick<Links, "logs"> },
+  { folder, links }: { readonly folder: string; readonly links: Pick<PeerConnections, "logs"> },
   run: Run,
   signal?: AbortSignal,
   onMissing?: (words: string) => void,

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { DekuperError, isDekuperError, type LeaseRef, type WorkerSession } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { pause } from "../base/clock.ts";
-import type { Links } from "../transport/connections.ts";
+import type { PeerConnections } from "../transport/connections.ts";
 
 /** Maximum number of open connections, about as many streams as a node allows one consumer. Others wait. */
 const MOST_OPEN = 48;
@@ -21,7 +21,7 @@ const RETRY_MS = 500;
 export type ForwardState = "open" | "closed" | "unreachable";
 
 export interface ForwardOptions {
-  readonly links: Pick<Links, "dial">;
+  readonly links: Pick<PeerConnections, "dial">;
   readonly node: Address;
   readonly lease: LeaseRef;
   readonly rank: number;

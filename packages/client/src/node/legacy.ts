@@ -8,7 +8,7 @@ export { checkpointBucket } from "./bucket/checkpoints.ts";
 export { checkpointFolder } from "./checkpoint-folder.ts";
 export { openPartLine } from "./chunk-connection.ts";
 export { originOf } from "./connect.ts";
-export { createNodeLinks } from "./connections.ts";
+export { createNodeConnections as createNodeLinks } from "./connections.ts";
 export { runController } from "./controller.ts";
 export { earlierLogs } from "./earlier-logs.ts";
 export { type FolderSink, folderSink } from "./folder-sink.ts";

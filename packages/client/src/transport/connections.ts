@@ -49,13 +49,13 @@ export interface LogPiece {
   readonly bytes: Uint8Array;
 }
 
-export interface LinksOptions {
+export interface ConnectionOptions {
   readonly network: Network;
   /** The spending key that owns the runs. Without it, the client can only ask for offers. */
   readonly key?: SpendingKey | undefined;
   /** `market.directory`. */
   readonly directory: NodeDirectory;
-  /** Default: WebSockets only, as in browsers. `createNodeLinks` adds those of Node. */
+  /** Default: WebSockets only, as in browsers. `createNodeConnections` adds those of Node. */
   readonly transports?: readonly TransportFactory[] | undefined;
   /** `() => import("@libp2p/webrtc")`. Pages on https need it for nodes without a certificate; files to nodes behind NAT use it. */
   readonly webRtc?: LoadWebRtc | undefined;
@@ -66,7 +66,7 @@ export interface LinksOptions {
 }
 
 /** Makes a client's links. libp2p is loaded when the first node is dialled. */
-export function createLinks(options: LinksOptions): Links {
+export function createConnections(options: ConnectionOptions): PeerConnections {
   return new ClientLinks(options);
 }
 
@@ -83,12 +83,12 @@ const STALE_MS = 30_000;
  * A client's connections to nodes, opened when they are needed. Errors are `DekuperError`s: the node's own,
  * or `PEER_UNREACHABLE`. Transfers resume by themselves after the connection broke.
  */
-export type Links = Pick<ClientLinks, keyof ClientLinks>;
+export type PeerConnections = Pick<ClientLinks, keyof ClientLinks>;
 
 class ClientLinks {
   /** Decrypts parts in other threads, where there are any. */
   readonly openPart: OpenPart | undefined;
-  private readonly options: LinksOptions;
+  private readonly options: ConnectionOptions;
   private readonly stopped = new AbortController();
   private readonly failedAt = new Map<Address, number>();
   private readonly greeted = new WeakMap<Connection, Promise<unknown>>();
@@ -106,7 +106,7 @@ class ClientLinks {
     stopped: this.stopped.signal,
   });
 
-  constructor(options: LinksOptions) {
+  constructor(options: ConnectionOptions) {
     this.options = options;
     this.openPart = options.openPart;
     const { openPartLine } = options;

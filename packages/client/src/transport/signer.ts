@@ -3,13 +3,13 @@ import { type Demand, readCommitments, shortfallOf } from "../chain/balance.ts";
 import type { Market } from "../chain/market.ts";
 import { requireWallet } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import type { Links } from "./connections.ts";
+import type { PeerConnections } from "./connections.ts";
 
 /** One key of an account, with the market and the links that act for it. */
 export interface Signer {
   readonly key: SpendingKey;
   readonly market: Market;
-  readonly links: Links;
+  readonly links: PeerConnections;
 }
 
 export const addressOf = ({ key }: Pick<Signer, "key">): Address => key.account.address;

@@ -2,14 +2,14 @@ import type { RunStatus } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { within } from "../base/clock.ts";
 import type { LeaseAt } from "../model/run.ts";
-import type { Links } from "./connections.ts";
+import type { PeerConnections } from "./connections.ts";
 
 /** Time for a node to answer a request that needs no work, in milliseconds. */
 export const ANSWER_MS = 10_000;
 
 /** Asks a lease's node for its status, once. */
 export function askStatus(
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   { node, taskId, index }: LeaseAt,
   signal?: AbortSignal,
   answerMs = ANSWER_MS,

@@ -1,6 +1,6 @@
 import { DekuperError, type Digest, type RequestOf, type TreePart } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Links } from "../../src/transport/connections.ts";
+import type { PeerConnections } from "../../src/transport/connections.ts";
 import type { Program } from "./program.ts";
 import type { Provider } from "./provider.ts";
 
@@ -13,7 +13,11 @@ const isAmong = <Kind extends string>(kinds: readonly Kind[], kind: string): kin
 const DIAL_MS = 10_000;
 
 /** The providers as one key of one process reaches them. An answer gets lost at times. */
-export function linksOf(program: Program, providers: readonly Provider[], consumer: Address): Links {
+export function linksOf(
+  program: Program,
+  providers: readonly Provider[],
+  consumer: Address,
+): PeerConnections {
   const { world } = program;
   const at = (node: Address) => providers.find(({ address }) => address === node) as Provider;
   const cut = () => new DekuperError("PEER_UNREACHABLE", "The node does not answer.");

@@ -4,7 +4,7 @@ import { within } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { type VolumeName, volumeKeyOf, volumeNameOf } from "../../model/volume-keys.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { contentsOf } from "../saved-tree.ts";
 import { conflictsIn, type VolumeConflict } from "./conflicts.ts";
 import { type History, historyOf, type Ordered, type Replica, releasedReplica } from "./history.ts";
@@ -33,7 +33,7 @@ export interface FoundVolumes {
 export interface VolumeSearch {
   readonly market: Pick<Market, "runs">;
   /** Without `get`, the list says nothing of merges and conflicts. */
-  readonly links: Pick<Links, "ask"> & Partial<Pick<Links, "get">>;
+  readonly links: Pick<PeerConnections, "ask"> & Partial<Pick<PeerConnections, "get">>;
   readonly key: SpendingKey;
   /** @internal The account's other keys, whose volumes count too. */
   readonly otherKeys?: readonly Pick<VolumeSearch, "links" | "key">[] | undefined;
@@ -195,7 +195,7 @@ async function savesAt(
 
 /** Has the nodes delete these copies. Throws `WRONG_STATE` if a run uses one. */
 export async function removeVolumes(
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   volumes: readonly Volume[],
   signal?: AbortSignal,
 ): Promise<void> {

@@ -1,14 +1,14 @@
 /** Reads the indexes of a volume's saves from their nodes. */
 import type { Digest, TaskKey, TreeIndex } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { openTree, type SavedTree } from "../saved-tree.ts";
 import type { Save, VolumePlace } from "./history.ts";
 import { Merge } from "./merge.ts";
 
 interface Reader {
   readonly key: SpendingKey;
-  readonly links: Pick<Links, "get">;
+  readonly links: Pick<PeerConnections, "get">;
 }
 
 /** The keys of an account, each with its connections. */

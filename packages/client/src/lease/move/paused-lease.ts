@@ -3,7 +3,7 @@ import { within } from "../../base/clock.ts";
 import { poll, retry } from "../../base/polling.ts";
 import { describeEnd, isHandedOn } from "../../model/end-messages.ts";
 import type { LeaseAt } from "../../model/run.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
 import { ANSWER_MS, askStatus } from "../../transport/status.ts";
 
@@ -14,7 +14,7 @@ const POLL_MS = 100;
 
 /** Asks for a lease's status, and waits out a short break of the connection. */
 export function patientStatus(
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   lease: LeaseAt,
   signal?: AbortSignal,
 ): Promise<RunStatus> {
@@ -37,14 +37,14 @@ export function requireUnfinished(status: RunStatus): void {
 
 /** The lease that a run leaves. Its commands rest for as long as this client says so. */
 export class PausedLease {
-  private readonly links: Pick<Links, "ask">;
+  private readonly links: Pick<PeerConnections, "ask">;
   private readonly lease: LeaseAt;
   private timer: ReturnType<typeof setInterval> | undefined;
   /** Requests go one after the other, so that no renewal overtakes the end of the pause. */
   private asking: Promise<unknown> = Promise.resolve();
   private isFinal = false;
 
-  constructor(links: Pick<Links, "ask">, lease: LeaseAt) {
+  constructor(links: Pick<PeerConnections, "ask">, lease: LeaseAt) {
     this.links = links;
     this.lease = lease;
   }

@@ -1,7 +1,7 @@
 import { pause } from "../../base/clock.ts";
 import { NodeCopy } from "../../data/copy.ts";
 import type { LeaseAt } from "../../model/run.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import type { Preparation } from "../order/prepare.ts";
 
 const POLL_MS = 100;
@@ -11,7 +11,7 @@ const POLL_MS = 100;
  * so or at a failure, and never throws: the move sends whatever is missing then.
  */
 export async function streamSave(
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   { node, taskId, index }: LeaseAt,
   destination: Pick<Preparation, "offer" | "lease">,
   isSaved: () => boolean,

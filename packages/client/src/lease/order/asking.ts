@@ -1,7 +1,7 @@
 import type { Address } from "viem";
 import { pause } from "../../base/clock.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 
 /** Number of nodes to ask first. */
 const FIRST_WAVE = 8;
@@ -71,7 +71,7 @@ export async function askInWaves<Node extends Candidate>(
 /** Sorts nodes: the cheapest first, with some newcomers among them, and nodes that could not be reached recently last. */
 export function askingOrder<Node extends Candidate>(
   candidates: readonly Node[],
-  links: Pick<Links, "isSilent">,
+  links: Pick<PeerConnections, "isSilent">,
 ): Node[] {
   const [silent, present] = split(byAnnouncedRate(candidates), ({ address }) => links.isSilent(address));
   const [known, unknown] = split(present, ({ paid }) => paid > 0n);

@@ -5,7 +5,7 @@ import type { Market } from "../../chain/market.ts";
 import { type LeaseSummary, mostCostOf, ordersOf } from "../../chain/runs.ts";
 import type { SentTransaction } from "../../chain/send.ts";
 import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 import { rateOfAll } from "./limits.ts";
 import type { StartOptions } from "./start-options.ts";
@@ -21,7 +21,7 @@ export interface ExtensionCost {
 export interface ExtendOptions extends Pick<StartOptions, "fund"> {
   /** Its wallet must belong to the spending key. */
   readonly market: Market;
-  readonly links: Pick<Links, "ask">;
+  readonly links: Pick<PeerConnections, "ask">;
   /** With `orders`, the cost includes providers that were replaced. */
   readonly run: RunRef & Partial<Pick<Run, "orders" | "budget">>;
   /** The time to add. */

@@ -21,7 +21,7 @@ import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { type GivenSize, type Sizing, withSize } from "../../model/sizing.ts";
 import { type Shape, shapesOf, spreadOver } from "../../model/spread.ts";
 import { neededHosts } from "../../task/needed-hosts.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
 import { type Candidate as Asked, askInWaves, askingOrder, Grace, split } from "./asking.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
@@ -57,7 +57,7 @@ export interface FoundOffers {
 
 interface Search {
   readonly market: NodeSource & Pick<Market, "token"> & Parameters<typeof readProviderRecords>[0];
-  readonly links: Pick<Links, "ask" | "isSilent"> & Partial<Pick<Links, "fileRoute">>;
+  readonly links: Pick<PeerConnections, "ask" | "isSilent"> & Partial<Pick<PeerConnections, "fileRoute">>;
   readonly task: Limits & {
     readonly choice?: ProviderChoice | undefined;
     readonly project?: Project | undefined;

@@ -17,7 +17,7 @@ import { hubSource } from "../../task/sources/hub.ts";
 import { pinInputs } from "../../task/sources/pin.ts";
 import { webSource } from "../../task/sources/web.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { resolveImageAtNodes } from "./resolve-image.ts";
 
 /** Names the logins on the user's machine that a task needs, such as `AWS`. A browser has none of them. */
@@ -42,7 +42,7 @@ export async function loadPickedTask(from: {
   /** Values for the names in `env` that have none. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly market: Market;
-  readonly links: Links;
+  readonly links: PeerConnections;
   readonly key: SpendingKey;
   readonly runs?: Pick<RunStore, "all"> | undefined;
   /** Default: the task's name. */

@@ -22,7 +22,7 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { type Sending, sendProject } from "../upload/volumes.ts";
@@ -43,7 +43,7 @@ const LAG_MS = 15_000;
 const KEEP_MS = 20_000;
 
 export interface Preparation extends Partial<Pick<Sending, "market" | "otherKeys">> {
-  readonly links: Pick<Links, "ask" | "put"> & Partial<Pick<Links, "get">>;
+  readonly links: Pick<PeerConnections, "ask" | "put"> & Partial<Pick<PeerConnections, "get">>;
   /** Needed for a task with a `project`, as are `market` and `links.get`. */
   readonly key?: SpendingKey;
   readonly offer: FoundOffer;

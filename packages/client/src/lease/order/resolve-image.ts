@@ -4,7 +4,7 @@ import type { Market } from "../../chain/market.ts";
 import { choiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
 import { imageNameOf, imageOf } from "../../task/task.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 
 /** Nodes to ask at once, and in all. */
@@ -18,7 +18,7 @@ const ANSWER_MS = 20_000;
  */
 export async function resolveImageAtNodes(from: {
   readonly market: NodeSource & Pick<Market, "network">;
-  readonly links: Pick<Links, "ask" | "isSilent">;
+  readonly links: Pick<PeerConnections, "ask" | "isSilent">;
   readonly file: TaskFile;
 }): Promise<string> {
   const { market, links, file } = from;

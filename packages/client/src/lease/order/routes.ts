@@ -2,7 +2,7 @@ import { isDekuperError, type Measured, refusalWords } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { TokenInfo } from "../../chain/account.ts";
 import type { DeclineReason, FoundOffer } from "../../model/offer.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
 
 /** The measured connection between two providers of a run. */
@@ -30,7 +30,7 @@ const BEGINNINGS = 3;
  * 10 minutes, so asking again is quick.
  */
 export async function connect(from: {
-  readonly links: Pick<Links, "ask">;
+  readonly links: Pick<PeerConnections, "ask">;
   readonly task: Limits;
   readonly token: TokenInfo;
   readonly offers: readonly FoundOffer[];
@@ -85,7 +85,7 @@ async function gather(
  * for a quote undefined if one does not try it for this account.
  */
 async function measure(
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   between: readonly [Address, Address],
   isQuote: boolean,
   signal: AbortSignal | undefined,

@@ -6,7 +6,7 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 
 interface AtNode {
@@ -36,7 +36,7 @@ export type StartProgress =
 export interface StartOptions {
   /** Its wallet must belong to the spending key. */
   readonly market: Market;
-  readonly links: Links;
+  readonly links: PeerConnections;
   readonly key: SpendingKey;
   readonly store: RunStore;
   /** From `prepareTask`, or from `resumeTask` to go on from an earlier run. */

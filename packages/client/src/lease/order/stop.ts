@@ -3,7 +3,7 @@ import { within } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import type { LeaseAt, RunRef } from "../../model/run.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { ANSWER_MS } from "../../transport/status.ts";
 
 /** Time without progress after which the client sends the transaction `stop`, in milliseconds. */
@@ -15,7 +15,7 @@ type Patience = Pick<TaskSpec, "longGrace">;
 
 interface StopOptions {
   readonly market: Pick<Market, "lease" | "head" | "stopLeases">;
-  readonly links: Pick<Links, "ask">;
+  readonly links: Pick<PeerConnections, "ask">;
   /** Why the run is stopped, and by whom. Nodes repeat it in the run's status. */
   readonly why?: EndReason | undefined;
   readonly signal?: AbortSignal | undefined;

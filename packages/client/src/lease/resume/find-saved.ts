@@ -9,7 +9,7 @@ import type { ResultSink } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { KnownRun, LeaseAt } from "../../model/run.ts";
 import { reachedBy } from "../../model/steps.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
 import { forRestart, pickEarlier } from "./snapshot-picks.ts";
 
@@ -30,7 +30,9 @@ export interface SavedWork extends Restore {
 
 export interface SavedWorkOptions {
   /** Without it, only this machine's copies count. */
-  readonly links?: (Pick<Links, "ask" | "get"> & Partial<Pick<Links, "isSilent">>) | undefined;
+  readonly links?:
+    | (Pick<PeerConnections, "ask" | "get"> & Partial<Pick<PeerConnections, "isSilent">>)
+    | undefined;
   readonly key: SpendingKey;
   readonly run: KnownRun;
   /** The checkpoints that `watchRun` copied. */

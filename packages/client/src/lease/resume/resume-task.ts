@@ -15,7 +15,7 @@ import { withChoice } from "../../model/provider-choice.ts";
 import { isStorageOpen, withRoomFor } from "../../model/sizing.ts";
 import { type PreparedTask, sealedWork } from "../../task/task.ts";
 import { withTorchOf } from "../../task/torch-needs.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { findOffers } from "../order/find.ts";
 import { changedInputs } from "./changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
@@ -44,7 +44,7 @@ export interface ResumeFacts {
 
 export interface ResumeOptions {
   readonly market: Pick<Market, "nodes" | "token" | "task" | "head">;
-  readonly links: Pick<Links, "ask" | "isSilent">;
+  readonly links: Pick<PeerConnections, "ask" | "isSilent">;
   readonly key: SpendingKey;
   /** Prepared with the salt of `saved`. Everything else may differ from the earlier run. */
   readonly task: PreparedTask;

@@ -9,7 +9,7 @@ import type { Checkpoints, HeldCheckpoint } from "../../data/checkpoint.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import { type KnownRun, type LeaseAt, leasesAt } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 
 /** A node that is slow still has the newest state. In milliseconds. */
@@ -17,7 +17,9 @@ const STATUS_MS = 20_000;
 
 /** The places that may have a run's snapshots. */
 export interface SnapshotSources {
-  readonly links?: (Pick<Links, "ask" | "get"> & Partial<Pick<Links, "isSilent">>) | undefined;
+  readonly links?:
+    | (Pick<PeerConnections, "ask" | "get"> & Partial<Pick<PeerConnections, "isSilent">>)
+    | undefined;
   readonly key: SpendingKey;
   readonly run: KnownRun;
   readonly checkpoints?: Checkpoints | undefined;

@@ -14,10 +14,10 @@ import { AT_ONCE } from "../../base/prefetch.ts";
 import { type FarPart, NodeCopy } from "../../data/copy.ts";
 import { leaseDataOf, type Restoring } from "../../data/restore.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 
 /** Without `ask`, parts of earlier runs' outputs pass through this machine. */
-type Sender = Pick<Links, "put"> & Partial<Pick<Links, "ask">>;
+type Sender = Pick<PeerConnections, "put"> & Partial<Pick<PeerConnections, "ask">>;
 
 export interface SendOptions {
   /** Bytes done so far and in all. */
@@ -88,7 +88,7 @@ async function measured(part: TreePart): Promise<TreePart> {
 
 /** Makes a node get a part from a bucket. Returns whether it could. */
 async function pull(
-  links: Pick<Links, "ask">,
+  links: Pick<PeerConnections, "ask">,
   node: Address,
   { taskId, index }: LeaseRef,
   part: TreePart,

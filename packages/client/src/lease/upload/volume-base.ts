@@ -19,11 +19,11 @@ import type { History, Save } from "../../data/volumes/history.ts";
 import type { MergedTree } from "../../data/volumes/merge.ts";
 import { indexOf, keyAt, mergeOf, partAt, type Readers, treeOf } from "../../data/volumes/sides.ts";
 import type { VolumeStart } from "../../model/volume-keys.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { type SendOptions, sendParts } from "./inputs.ts";
 
 export interface Destination {
-  readonly links: Pick<Links, "ask" | "put">;
+  readonly links: Pick<PeerConnections, "ask" | "put">;
   readonly node: Address;
   readonly lease: LeaseRef;
   /** The volume's id there. */

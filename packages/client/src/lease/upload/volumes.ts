@@ -5,14 +5,14 @@ import { namesOf, type Project, silentVolume } from "../../data/volumes/project.
 import type { SpendingKey } from "../../model/keys.ts";
 import { foldersOf, type LeaseVolumes, volumeKeyOf } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { contentsAt, type SendOptions, sendParts, sendTask } from "./inputs.ts";
 import { beginVolume, reuseParts } from "./volume-base.ts";
 
 export interface Sending {
   readonly market: VolumeSearch["market"];
-  readonly links: Pick<Links, "ask" | "put" | "get">;
+  readonly links: Pick<PeerConnections, "ask" | "put" | "get">;
   readonly key: SpendingKey;
   readonly otherKeys?: readonly Signer[] | undefined;
   readonly node: Address;

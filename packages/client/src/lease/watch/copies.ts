@@ -14,7 +14,7 @@ import { isOwnDiskFull } from "../../data/sink.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import { isFinal } from "./plan-sites.ts";
 import { largeCheckpointWarning, localDiskWarning } from "./warnings.ts";
 
@@ -31,7 +31,7 @@ const MIB = 2 ** 20;
 const LARGE_BYTES = 10 * 2 ** 30;
 
 export interface CopyOptions {
-  readonly links: Pick<Links, "ask" | "get">;
+  readonly links: Pick<PeerConnections, "ask" | "get">;
   readonly key: SpendingKey;
   readonly run: RunRef & Partial<Pick<Run, "spec">>;
   /** Receives copies of /output while the workers write it. */

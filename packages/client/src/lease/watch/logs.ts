@@ -1,6 +1,6 @@
 import { pause } from "../../base/clock.ts";
 import type { LeaseAt } from "../../model/run.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 
 /** Number of workers whose logs are followed: the first ones. */
 export const FOLLOWED_LOGS = 16;
@@ -13,7 +13,7 @@ export type LogEvent =
   | { readonly kind: "gap"; readonly rank: number; readonly bytes: number };
 
 interface LogsOptions {
-  readonly links: Pick<Links, "logs">;
+  readonly links: Pick<PeerConnections, "logs">;
   readonly lease: LeaseAt;
   readonly site: number;
   readonly signal: AbortSignal;

@@ -1,6 +1,6 @@
 import type { Address } from "viem";
 import { within } from "../../base/clock.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 
 const PROBE_MS = 8_000;
 /** Witnesses must miss a node for this long, in milliseconds. They begin to 10 seconds after its last heartbeat. */
@@ -11,14 +11,14 @@ const SLEPT_MS = 30_000;
 
 /** Finds out from other nodes whether a silent one is gone, or only out of this client's reach. */
 export class PeerProbes {
-  private readonly links: Pick<Links, "ask">;
+  private readonly links: Pick<PeerConnections, "ask">;
   private readonly node: Address;
   private goneSince: number | undefined;
   private askedAt = 0;
   /** What the last round has found. */
   private isAgreed = false;
 
-  constructor(links: Pick<Links, "ask">, node: Address) {
+  constructor(links: Pick<PeerConnections, "ask">, node: Address) {
     this.links = links;
     this.node = node;
   }

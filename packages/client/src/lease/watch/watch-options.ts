@@ -4,7 +4,7 @@ import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { KnownRun, LeaseAt, Run } from "../../model/run.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import type { CopyOptions } from "./copies.ts";
 import type { LogEvent } from "./logs.ts";
 
@@ -53,7 +53,7 @@ export type Notice =
 
 export interface WatchOptions extends CopyOptions {
   readonly market: Market;
-  readonly links: Links;
+  readonly links: PeerConnections;
   readonly run: KnownRun;
   /** Time after which a silent provider counts as lost if others are heard, in seconds. Default: 120, and with `replace` less if other nodes miss it too. */
   readonly lostAfter?: number | undefined;

@@ -7,7 +7,7 @@ import { parseNetwork, walletClientOf } from "../../chain/network-client.ts";
 import { loadPickedTask } from "../../lease/order/picked-task.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { PickedFile } from "../../task/inputs/picked-folder.ts";
-import { createLinks, type LinksOptions } from "../../transport/connections.ts";
+import { type ConnectionOptions, createConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { Dekuper } from "../dekuper.ts";
 import type { Proposal } from "../proposal.ts";
@@ -15,7 +15,7 @@ import type { RunHandle } from "../run-handle.ts";
 import type { RunOptions, Submission } from "../submission.ts";
 import { memoryHost } from "./host.ts";
 
-interface BrowserConnectOptions extends Pick<LinksOptions, "webRtc"> {
+interface BrowserConnectOptions extends Pick<ConnectionOptions, "webRtc"> {
   /** The parsed content of a network file. */
   readonly network: unknown;
   /** The spending key, or the text of its file. */
@@ -49,7 +49,7 @@ export async function connect({
     return {
       key,
       market,
-      links: createLinks({ network, key, directory: market.directory, ...(webRtc && { webRtc }) }),
+      links: createConnections({ network, key, directory: market.directory, ...(webRtc && { webRtc }) }),
     };
   };
   return new BrowserDekuper(memoryHost(), [signerOf(typeof key === "string" ? readKeyFile(key) : key)], {

@@ -1,7 +1,7 @@
 import { inParallel, ranksOfSite } from "@dekuper/protocol";
 import { pause } from "../../base/clock.ts";
 import type { LeaseAt, RunRef } from "../../model/run.ts";
-import type { Links, LogPiece } from "../../transport/connections.ts";
+import type { LogPiece, PeerConnections } from "../../transport/connections.ts";
 
 /** Maximum number of logs to follow at the same time, slightly fewer than a node's limit for one consumer. */
 const MOST_FOLLOWED = 32;
@@ -13,7 +13,7 @@ const TURN_MS = 1_000;
  * taken the site of one whose logs have ended or are cut. It returns the same one to try again.
  */
 export async function readLogs(
-  links: Pick<Links, "logs" | "ask">,
+  links: Pick<PeerConnections, "logs" | "ask">,
   run: RunRef,
   options: {
     readonly ranks: readonly number[];

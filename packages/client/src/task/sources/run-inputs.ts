@@ -24,13 +24,13 @@ import { contentsOf } from "../../data/saved-tree.ts";
 import { OUTPUT } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { RunStore } from "../../model/run.ts";
-import type { Links } from "../../transport/connections.ts";
+import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 
 /** Where earlier runs are found. */
 export interface EarlierRuns {
   readonly market: Pick<Market, "network" | "lease" | "run" | "runs">;
-  readonly links: Pick<Links, "ask" | "get">;
+  readonly links: Pick<PeerConnections, "ask" | "get">;
   readonly key: SpendingKey;
   /** Records of the runs, which a run needs if one of its providers was replaced. */
   readonly runs?: Pick<RunStore, "all"> | undefined;
