@@ -4,7 +4,7 @@ import { isPublicAddress } from "@dekuper/protocol/node";
 const MAX_ADDRESSES = 4;
 
 /** Returns where others may reach the door: at the configured addresses, or on the hosts of the node's multiaddrs. */
-export function doorAddresses({
+export function relayAddresses({
   announce,
   port,
   multiaddrs,

@@ -1,12 +1,12 @@
 import type { SiteLink } from "@dekuper/protocol";
 import { printable } from "../service/log.ts";
-import type { DoorLink } from "./relay-messages.ts";
+import type { RelayConnection } from "./relay-messages.ts";
 
 /** A pause of this length separates two exchanges. The door reports once a second while bytes move. In milliseconds. */
 const STILL_MS = 3_000;
 
 interface Entry {
-  readonly link: DoorLink;
+  readonly link: RelayConnection;
   /** Total bytes, also of doors that ended. */
   readonly sent: number;
   readonly received: number;
@@ -28,13 +28,13 @@ export class ConnectionCache {
   }
 
   /** Takes a report of the door. Links that it does not name are down. Returns whether one went up or down. */
-  note(lease: string, links: readonly DoorLink[]): boolean {
+  note(lease: string, links: readonly RelayConnection[]): boolean {
     const before = this.upOf(lease);
     this.take(lease, links);
     return this.upOf(lease) !== before;
   }
 
-  private take(lease: string, links: readonly DoorLink[]): void {
+  private take(lease: string, links: readonly RelayConnection[]): void {
     const entries = this.leases.get(lease) ?? new Map<number, Entry>();
     this.leases.set(lease, entries);
     const at = this.now();

@@ -3,12 +3,12 @@ import type { Address } from "viem";
 import type { Clock } from "../chain/clock.ts";
 import type { NodeDirectory } from "../market/directory.ts";
 import { printable } from "../service/log.ts";
-import type { Door } from "./relay.ts";
+import type { MeshRelay } from "./relay.ts";
 
 type Answer = AnswerOf<"measure">;
 
 export interface MeasuresDeps {
-  readonly door: Pick<Door, "measure">;
+  readonly door: Pick<MeshRelay, "measure">;
   /** The other nodes of the market. */
   readonly nodes: Pick<NodeDirectory, "lookUp" | "all">;
   readonly node: Address;

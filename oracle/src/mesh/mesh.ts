@@ -18,7 +18,7 @@ import { mayGoOn, type SiteState } from "../plan/sites.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { ConnectionCache } from "./connection-cache.ts";
 import type { MeshKeys } from "./keys.ts";
-import type { Door } from "./relay.ts";
+import type { MeshRelay } from "./relay.ts";
 
 /** Asks another node how to reach the workers of its lease. */
 export type AskNode = (
@@ -30,7 +30,7 @@ export type AskNode = (
 export interface MeshDeps {
   readonly journal: Pick<LeaseJournal, "find">;
   readonly driver: Pick<ClusterDriver, "connect">;
-  readonly door: Pick<Door, "set" | "close">;
+  readonly door: Pick<MeshRelay, "set" | "close">;
   readonly keys: MeshKeys;
   readonly book: ConnectionCache;
   /** A lease of another node, as the chain has it now. */

@@ -16,7 +16,7 @@ const doorLinkSchema = z.object({
   /** Why the other door cannot be dialled. */
   error: z.string().optional(),
 });
-export type DoorLink = z.output<typeof doorLinkSchema>;
+export type RelayConnection = z.output<typeof doorLinkSchema>;
 
 const measuredSchema = z.object({
   id: z.int(),
@@ -25,7 +25,7 @@ const measuredSchema = z.object({
   uploadBytesPerSecond: amount.optional(),
   roundTripMs: amount,
 });
-export type DoorMeasured = Omit<z.output<typeof measuredSchema>, "id">;
+export type RelayMeasurement = Omit<z.output<typeof measuredSchema>, "id">;
 
 /** What the door of release 0.1.0 can do. It does not say so itself. */
 const RELEASED_FEATURES = ["pipe", "control", "measure"] as const;
@@ -33,7 +33,7 @@ const RELEASED_FEATURES = ["pipe", "control", "measure"] as const;
 export const NEEDED_FEATURES: readonly string[] = RELEASED_FEATURES;
 
 /** A line that the door writes: see agent/internal/net/README.md. */
-export const doorLineSchema = z.union([
+export const relayMessageSchema = z.union([
   z.object({ port: z.int(), features: z.array(z.string()).default([...RELEASED_FEATURES]) }),
   z.object({ lease: z.string(), links: z.array(doorLinkSchema) }),
   z.object({ id: z.int(), error: z.string() }),
@@ -41,7 +41,7 @@ export const doorLineSchema = z.union([
 ]);
 
 /** A lease's workers, and the other sites of its run. */
-export interface DoorLease {
+export interface RelayLease {
   /** By rank. `address`: IP address and port of the agent. */
   readonly pods: Readonly<Record<number, { readonly address: string; readonly token: string }>>;
   readonly far: readonly {

@@ -4,14 +4,14 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, lacksFeatures, missingFeatures, tryParseJson } from "@dekuper/protocol";
 import {
-  type DoorLease,
-  type DoorLink,
-  type DoorMeasured,
-  doorLineSchema,
   NEEDED_FEATURES,
+  type RelayConnection,
+  type RelayLease,
+  type RelayMeasurement,
+  relayMessageSchema,
 } from "./relay-messages.ts";
 
-export interface DoorOptions {
+export interface MeshRelayOptions {
   /** Path of the program `internet`. */
   readonly program: string;
   /** Default: every address of this machine. */
@@ -21,7 +21,7 @@ export interface DoorOptions {
   /** Whether it may dial private addresses. Other nodes announce what they like, so this is only for local networks. */
   readonly isLocalNetwork: boolean;
   /** Called with the links of a lease after each change, and with none when the process has ended. */
-  readonly onLinks: (lease: string, links: readonly DoorLink[]) => void;
+  readonly onLinks: (lease: string, links: readonly RelayConnection[]) => void;
   readonly onProblem: (fields: object) => void;
 }
 
@@ -36,19 +36,19 @@ const MOST_WORDS = 500;
  * started again, and told about all leases. It ends with the daemon, even if that is killed, because its
  * stdin closes.
  */
-export class Door {
+export class MeshRelay {
   /** The TCP port on which it listens. */
   port: number;
-  private readonly options: DoorOptions;
-  private readonly leases = new Map<string, DoorLease>();
-  private readonly measuring = new Map<number, PromiseWithResolvers<DoorMeasured>>();
+  private readonly options: MeshRelayOptions;
+  private readonly leases = new Map<string, RelayLease>();
+  private readonly measuring = new Map<number, PromiseWithResolvers<RelayMeasurement>>();
   private readonly ended = new AbortController();
   private process: ChildProcessWithoutNullStreams | undefined;
   private running: Promise<void> | undefined;
   private pause = FIRST_PAUSE_MS;
   private lastId = 0;
 
-  constructor(options: DoorOptions) {
+  constructor(options: MeshRelayOptions) {
     this.options = options;
     this.port = options.port;
   }
@@ -84,7 +84,7 @@ export class Door {
   }
 
   /** Tells the door about a lease and the sites to connect it with. Does nothing if the door knows that already. */
-  set(name: string, lease: DoorLease): void {
+  set(name: string, lease: RelayLease): void {
     if (JSON.stringify(this.leases.get(name)) === JSON.stringify(lease)) return;
     this.leases.set(name, lease);
     this.write({ lease: name, ...lease });
@@ -96,9 +96,9 @@ export class Door {
   }
 
   /** Measures the connection to another door. Throws `PEER_UNREACHABLE` with the reason, or `TIMED_OUT`. */
-  async measure(door: readonly string[]): Promise<DoorMeasured> {
+  async measure(door: readonly string[]): Promise<RelayMeasurement> {
     const id = ++this.lastId;
-    const waiter = Promise.withResolvers<DoorMeasured>();
+    const waiter = Promise.withResolvers<RelayMeasurement>();
     const giveUp = () => waiter.reject(new DekuperError("TIMED_OUT", "The measurement takes too long."));
     const timer = setTimeout(giveUp, MEASURE_MS);
     this.measuring.set(id, waiter);
@@ -147,7 +147,7 @@ export class Door {
   }
 
   private hear(text: string, onListening: (features: readonly string[]) => void): void {
-    const { data: line } = doorLineSchema.safeParse(tryParseJson(text));
+    const { data: line } = relayMessageSchema.safeParse(tryParseJson(text));
     if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MOST_WORDS) });
     else if ("port" in line) {
       this.port = line.port;

@@ -2,11 +2,11 @@ import { existsSync } from "node:fs";
 import type { LinksOffer } from "@dekuper/protocol";
 import { readLeases } from "../chain/leases.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
-import { doorAddresses } from "../mesh/addresses.ts";
+import { relayAddresses } from "../mesh/addresses.ts";
 import { ConnectionCache } from "../mesh/connection-cache.ts";
 import { Measures } from "../mesh/measures.ts";
 import { Links } from "../mesh/mesh.ts";
-import { Door } from "../mesh/relay.ts";
+import { MeshRelay } from "../mesh/relay.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { PACKED_PROGRAM } from "../service/program.ts";
 import type { Base, Chain, Cluster } from "./components.ts";
@@ -42,7 +42,7 @@ export async function openMesh(
     metrics.linkBytes.inc({ direction: "sent" }, sent);
     metrics.linkBytes.inc({ direction: "received" }, received);
   });
-  const door = new Door({
+  const door = new MeshRelay({
     program,
     host,
     port,
@@ -55,7 +55,7 @@ export async function openMesh(
   await door.start();
   life.onStop(() => door.stop());
   const addresses = () =>
-    doorAddresses({
+    relayAddresses({
       announce,
       port: door.port,
       multiaddrs:

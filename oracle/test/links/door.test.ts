@@ -7,16 +7,16 @@ import { signalProcess } from "@dekuper/kubernetes/processes";
 import type { DirectoryNode } from "@dekuper/protocol";
 import { systemClock } from "../../src/chain/clock.ts";
 import { Measures } from "../../src/mesh/measures.ts";
-import { Door } from "../../src/mesh/relay.ts";
-import type { DoorLink } from "../../src/mesh/relay-messages.ts";
+import { MeshRelay } from "../../src/mesh/relay.ts";
+import type { RelayConnection } from "../../src/mesh/relay-messages.ts";
 import { address } from "../journal/builders.ts";
 import { eventually } from "../peer/network.ts";
 
 async function startDoor(t: TestContext) {
   const program = join(await buildAgent(defaultCacheDir(), () => undefined), "internet");
-  const reports = new Map<string, readonly DoorLink[]>();
+  const reports = new Map<string, readonly RelayConnection[]>();
   const problems: object[] = [];
-  const door = new Door({
+  const door = new MeshRelay({
     program,
     host: "127.0.0.1",
     port: 0,
@@ -62,7 +62,7 @@ describe("a door", () => {
   it("says why it cannot listen", async (t) => {
     const { door, program } = await startDoor(t);
     const quiet = { isLocalNetwork: true, onLinks: () => undefined, onProblem: () => undefined };
-    const second = new Door({ program, host: "127.0.0.1", port: door.port, ...quiet });
+    const second = new MeshRelay({ program, host: "127.0.0.1", port: door.port, ...quiet });
     await assert.rejects(second.start(), { code: "PORT_TAKEN", message: /address already in use/ });
   });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { doorAddresses } from "../../src/mesh/addresses.ts";
+import { relayAddresses } from "../../src/mesh/addresses.ts";
 import { ConnectionCache } from "../../src/mesh/connection-cache.ts";
 
 const link = { site: 1, up: true, since: 0, sent: 0, received: 0 };
@@ -36,7 +36,7 @@ describe("the state of a link", () => {
 describe("a door's addresses", () => {
   it("are the configured ones, or else the node's own hosts with the door's port", () => {
     const of = (announce: readonly string[], isLocalNetwork: boolean) =>
-      doorAddresses({
+      relayAddresses({
         announce,
         port: 4004,
         multiaddrs: [

@@ -9,7 +9,7 @@ import { LeaseJournal } from "../../src/journal/leases.ts";
 import { ConnectionCache } from "../../src/mesh/connection-cache.ts";
 import { MeshKeys } from "../../src/mesh/keys.ts";
 import { Links } from "../../src/mesh/mesh.ts";
-import type { DoorLease } from "../../src/mesh/relay-messages.ts";
+import type { RelayLease } from "../../src/mesh/relay-messages.ts";
 import { address, aLease, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { aTaskSpec } from "../task-spec.ts";
@@ -47,7 +47,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
       members.filter((member) => member.site !== site),
     );
     const told: Mesh[] = [];
-    const doors = new Map<string, DoorLease>();
+    const doors = new Map<string, RelayLease>();
     const book = new ConnectionCache(
       () => clock.now * 1_000,
       () => undefined,
