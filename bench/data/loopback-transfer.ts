@@ -22,7 +22,7 @@ import { openInThread, threadSealer } from "@dekuper/protocol/node";
 import { bytesToHex, zeroHash } from "viem";
 import { freePort } from "../../devnet/market/src/processes.ts";
 import { download } from "../../packages/client/src/data/download.ts";
-import { sendParts } from "../../packages/client/src/lease/upload/inputs.ts";
+import { uploadChunks } from "../../packages/client/src/lease/upload/inputs.ts";
 import { taskKeyOf } from "../../packages/client/src/model/keys.ts";
 
 const MIB = 2 ** 20;
@@ -57,10 +57,10 @@ export async function measureTransfer(mebibytes: number): Promise<Transfer> {
       const put = async (_: unknown, lease: LeaseRef, { name, size, seal }: TreePart) =>
         line.put({ ...lease, digest: name, size }, seal, signal, () => undefined);
       const [node, lease] = [key.account.address, { taskId: salt, index: 0 }];
-      await sendParts({ put }, node, lease, tree.contents);
+      await uploadChunks({ put }, node, lease, tree.contents);
       const { root, ends } = await tree.sealed();
       const bundle = partOf(await sealBundle(taskKey, [{ tree: root }]));
-      await sendParts({ put }, node, lease, [...ends, bundle]);
+      await uploadChunks({ put }, node, lease, [...ends, bundle]);
       bundleName = bundle.name;
     });
     const downloadSeconds = await seconds(async () => {

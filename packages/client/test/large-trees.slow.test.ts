@@ -21,7 +21,7 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { checkpointBytesOf, leaseDataOf } from "../src/data/restore.ts";
 import { openTree } from "../src/data/saved-tree.ts";
 import { taskKeyOf } from "../src/model/keys.ts";
-import { partMemo } from "../src/node/chunk-cache.ts";
+import { chunkCache } from "../src/node/chunk-cache.ts";
 import { copyInputs, readInputsCopy } from "../src/node/inputs-copy.ts";
 import { aNetwork } from "./builders.ts";
 
@@ -105,7 +105,7 @@ describe("inputs", { timeout: 900_000 }, () => {
         { ...data, version: "data" },
         { ...code, size: 9, version },
       ];
-      await new FolderTree(key, { files }, madeUp, { memo: partMemo(folder, key) }).sealed();
+      await new FolderTree(key, { files }, madeUp, { memo: chunkCache(folder, key) }).sealed();
       reads.push(names - before);
     }
     assert.deepEqual(reads, [238_420, 1, 1]);

@@ -36,7 +36,7 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { leaseDataOf } from "../src/data/restore.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
 import { inputDigestsOf } from "../src/lease/resume/changed-inputs.ts";
-import { sendParts } from "../src/lease/upload/inputs.ts";
+import { uploadChunks } from "../src/lease/upload/inputs.ts";
 import { address, aNetwork, aRun, aSpec } from "./builders.ts";
 
 type Texts = Readonly<Record<string, string>>;
@@ -110,7 +110,7 @@ async function found(task: PreparedTask & Restoring): Promise<Texts[]> {
   const sealed = new Map<Digest, Uint8Array>();
   const put = async (_node: unknown, _lease: unknown, { name, size, seal }: TreePart) =>
     equal(sealed.set(name, await seal()).get(name)?.length, size);
-  await sendParts({ put }, address(1), { taskId: salt, index: 0 }, parts);
+  await uploadChunks({ put }, address(1), { taskId: salt, index: 0 }, parts);
   const read = async (name: Digest | undefined) => sealed.get(name ?? "0x") ?? new Uint8Array();
   const workers: Texts[] = [];
   for (const { tree } of output ? (await openBundle(taskKey, await read(output))).workers : []) {

@@ -12,7 +12,7 @@ import { ranked } from "../src/lease/order/ranking.ts";
 import { newSpendingKey } from "../src/model/keys.ts";
 import type { FoundOffer } from "../src/model/offer.ts";
 import { volumeKeyOf, volumeKeysOf, volumeNameOf } from "../src/model/volume-keys.ts";
-import { partMemo } from "../src/node/chunk-cache.ts";
+import { chunkCache } from "../src/node/chunk-cache.ts";
 import { fileOn } from "../src/node/source-file.ts";
 import { warningsOf } from "../src/task/preview.ts";
 import { aSpec } from "./builders.ts";
@@ -113,7 +113,7 @@ describe("the next run's inputs", () => {
         files.push(fileOn(join(folder, name), name, facts));
       }
       read.length = 0;
-      return (await namesOf(files, { memo: partMemo(join(folder, "memo"), own) }, seal)).at(-1)?.name;
+      return (await namesOf(files, { memo: chunkCache(join(folder, "memo"), own) }, seal)).at(-1)?.name;
     };
     await root(0);
     const first = await root(5_000);

@@ -4,7 +4,7 @@ import { AT_ONCE } from "../base/prefetch.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /** A part that lies at another node. */
-export type FarPart = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };
+export type RemoteChunk = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };
 
 /** Numbers of parts in one request. It grows while requests are quick, so that no answer takes long on a slow line. */
 const GROUP = { first: 2, most: 64 } as const;
@@ -27,7 +27,7 @@ export class NodeCopy {
   }
 
   /** Calls `onCopied` for those that have arrived. It leaves the others to the caller, and throws only the signal's reason. */
-  async copy<Part extends FarPart>(
+  async copy<Part extends RemoteChunk>(
     parts: readonly Part[],
     onCopied: (parts: readonly Part[]) => void,
     signal?: AbortSignal,
@@ -51,8 +51,8 @@ export class NodeCopy {
     });
   }
 
-  async #request(group: readonly FarPart[], signal: AbortSignal | undefined): Promise<boolean> {
-    const [{ at, rank }] = group as [FarPart];
+  async #request(group: readonly RemoteChunk[], signal: AbortSignal | undefined): Promise<boolean> {
+    const [{ at, rank }] = group as [RemoteChunk];
     if (this.#failed.has(at.tree)) return false;
     const began = Date.now();
     try {

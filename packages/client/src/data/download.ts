@@ -15,7 +15,7 @@ import {
 } from "@dekuper/protocol";
 import { AT_ONCE, readAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import type { OpenPart } from "../transport/chunk-connections.ts";
+import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
 import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
 import { isOwnDiskFull, OUTPUT, type ResultSink } from "./sink.ts";
@@ -49,7 +49,7 @@ export async function download(from: {
   readonly bundles: ReadonlyMap<number, SiteBundle>;
   readonly sink: ResultSink;
   /** Decrypts a part, as `TaskKey.open` does in this thread. */
-  readonly open?: OpenPart | undefined;
+  readonly open?: DecryptChunk | undefined;
   /** True if the bundles have a log for each worker. It may be empty. */
   readonly hasLogs?: boolean | undefined;
   readonly spec?: Pick<TaskSpec, "workers" | "providers" | "output"> | undefined;
@@ -142,7 +142,7 @@ const missingPart: ReadPart = async (name) => {
 
 interface PartSource {
   readonly read: ReadPart;
-  readonly open?: OpenPart | undefined;
+  readonly open?: DecryptChunk | undefined;
   /** Space for the files, in bytes. */
   readonly mostBytes: number;
 }

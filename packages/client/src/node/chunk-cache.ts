@@ -8,7 +8,7 @@ const LINE = /^([\w-]{43}) (0x[0-9a-f]{64}) (0x[0-9a-f]{64})$/;
 const SPARE_LINES = 200_000;
 
 /** Remembers in a file which parts the versions of files gave under a key. Without that file, they are only read again. */
-export function partMemo(folder: string, { salt }: TaskKey): TreeOptions["memo"] {
+export function chunkCache(folder: string, { salt }: TaskKey): TreeOptions["memo"] {
   const file = join(folder, salt.slice(2, 34));
   const unused = linesIn(tried(() => readFileSync(file)) ?? Buffer.alloc(0));
   const used = new Map<string | undefined, PartNames>();

@@ -2,21 +2,21 @@ import { extname } from "node:path";
 import { type AnswerOf, DekuperError, decodeAnswer, requireName } from "@dekuper/protocol";
 import { Threads } from "@dekuper/protocol/node";
 import { AT_ONCE } from "../base/prefetch.ts";
-import type { PartLine } from "../transport/chunk-connections.ts";
-import { PartServerAgent } from "./chunk-server-agent.ts";
+import type { ChunkConnection } from "../transport/chunk-connections.ts";
+import { ChunkServerAgent } from "./chunk-server-agent.ts";
 import type { GetWork, Got } from "./get-thread.ts";
 
 /** Time limit for connecting to a part server, in milliseconds. */
 const CONNECT_MS = 3_000;
 
 /** Connects to a node's part server. Throws if the server does not answer in time, or has another key. */
-export async function openPartLine(
+export async function openChunkConnection(
   host: string,
   access: AnswerOf<"parts">,
   signal?: AbortSignal,
-): Promise<PartLine> {
+): Promise<ChunkConnection> {
   const way = { ...access, host };
-  const agent = new PartServerAgent(way);
+  const agent = new ChunkServerAgent(way);
   try {
     const late = AbortSignal.timeout(CONNECT_MS);
     const { isFine } = await agent.ask({

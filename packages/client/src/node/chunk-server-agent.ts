@@ -39,7 +39,7 @@ class TunnellingAgent extends Agent {
 }
 
 /** Connections to a node's part server. It loads no schemas, so that threads can use it. */
-export class PartServerAgent {
+export class ChunkServerAgent {
   private readonly agent: Agent;
   private readonly server: { readonly host: string; readonly port: number };
   private readonly ticket: Readonly<Record<string, string>>;

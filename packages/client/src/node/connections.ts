@@ -1,7 +1,7 @@
 import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node";
 import { type ConnectionOptions, createConnections, type PeerConnections } from "../transport/connections.ts";
 import type { LoadWebRtc } from "../transport/webrtc.ts";
-import { openPartLine } from "./chunk-connection.ts";
+import { openChunkConnection } from "./chunk-connection.ts";
 import { owningSockets } from "./owned-sockets.ts";
 import { proxiedTcp, proxiedWebSockets } from "./proxied-transports.ts";
 
@@ -31,7 +31,7 @@ export function createNodeConnections(
     ...options,
     transports: [proxiedTcp, proxiedWebSockets].map(owningSockets),
     webRtc,
-    openPartLine,
+    openPartLine: openChunkConnection,
     openPart: openInThread,
   });
 }

@@ -6,7 +6,7 @@
 export { resolveImage } from "@dekuper/protocol/node";
 export { checkpointBucket } from "./bucket/checkpoints.ts";
 export { checkpointFolder } from "./checkpoint-folder.ts";
-export { openPartLine } from "./chunk-connection.ts";
+export { openChunkConnection as openPartLine } from "./chunk-connection.ts";
 export { originOf } from "./connect.ts";
 export { createNodeConnections as createNodeLinks } from "./connections.ts";
 export { runController } from "./controller.ts";

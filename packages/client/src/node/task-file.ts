@@ -27,7 +27,7 @@ import { slipsIn } from "../task/project/mistakes.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
-import { partMemo } from "./chunk-cache.ts";
+import { chunkCache } from "./chunk-cache.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
 import { factsOf, readInputs } from "./inputs.ts";
@@ -131,7 +131,7 @@ export async function loadTask(from: {
       defaultIndex: () => indexHostsOf(process.env),
       sealer: threadSealer,
       project: project?.name,
-      memoOf: memoFolder === undefined ? undefined : (own) => partMemo(memoFolder, own),
+      memoOf: memoFolder === undefined ? undefined : (own) => chunkCache(memoFolder, own),
     });
     return {
       ...(from.runs ? await locateVolumes(task, { ...from.runs, key, signal }) : task),

@@ -2,7 +2,7 @@ import type { AnswerOf, Digest, RequestOf, TaskKey } from "@dekuper/protocol";
 import type { Address } from "viem";
 
 /** A TLS connection to a node's part server, which is faster than libp2p. */
-export interface PartLine {
+export interface ChunkConnection {
   /**
    * Uploads a part. Calls `read` only if the node lacks it, and `onSent` with the number of bytes sent so far.
    */
@@ -18,11 +18,11 @@ export interface PartLine {
 }
 
 /** Opens a connection, or throws after a few seconds. Not available in browsers. */
-export type OpenPartLine = (
+export type OpenChunkConnection = (
   host: string,
   access: AnswerOf<"parts">,
   signal?: AbortSignal,
-) => Promise<PartLine>;
+) => Promise<ChunkConnection>;
 
 /** A node's answer with a way through its part server, and the host of that. */
 export type Way<Kind extends "parts" | "ssh"> = { host: string; access: AnswerOf<Kind> } | undefined;
@@ -31,21 +31,21 @@ export type Way<Kind extends "parts" | "ssh"> = { host: string; access: AnswerOf
 const CLOSED_MS = 10 * 60_000;
 
 /** The connections to all part servers, opened when needed. */
-export class PartLines {
-  private readonly open: OpenPartLine;
+export class ChunkConnections {
+  private readonly open: OpenChunkConnection;
   private readonly ask: (node: Address) => Promise<Way<"parts">>;
-  private readonly lines = new Map<Address, Promise<PartLine | undefined>>();
+  private readonly lines = new Map<Address, Promise<ChunkConnection | undefined>>();
   private readonly closedAt = new Map<Address, number>();
   private readonly closed = new AbortController();
 
   /** `ask` returns address and key of a node's part server, or undefined if it cannot be reached, for example behind a relay. */
-  constructor(open: OpenPartLine, ask: PartLines["ask"]) {
+  constructor(open: OpenChunkConnection, ask: ChunkConnections["ask"]) {
     this.open = open;
     this.ask = ask;
   }
 
   /** Returns undefined if the caller must use libp2p. */
-  async to(node: Address): Promise<PartLine | undefined> {
+  async to(node: Address): Promise<ChunkConnection | undefined> {
     if (Date.now() - (this.closedAt.get(node) ?? Number.NEGATIVE_INFINITY) < CLOSED_MS) return undefined;
     let line = this.lines.get(node);
     if (line === undefined) {
@@ -58,7 +58,7 @@ export class PartLines {
   }
 
   /** Forgets a broken connection: after a restart the node has other keys. */
-  drop(node: Address, line: PartLine): void {
+  drop(node: Address, line: ChunkConnection): void {
     line.close();
     this.lines.delete(node);
   }
@@ -70,7 +70,7 @@ export class PartLines {
     this.lines.clear();
   }
 
-  private async connect(node: Address): Promise<PartLine | undefined> {
+  private async connect(node: Address): Promise<ChunkConnection | undefined> {
     const way = await this.ask(node).catch(() => undefined);
     if (way === undefined) return undefined;
     try {
@@ -83,4 +83,4 @@ export class PartLines {
 }
 
 /** Decrypts a part. `memory` may hold the result: see `TaskKey.open`. */
-export type OpenPart = (key: TaskKey, sealed: Uint8Array, memory?: Uint8Array) => Promise<Uint8Array>;
+export type DecryptChunk = (key: TaskKey, sealed: Uint8Array, memory?: Uint8Array) => Promise<Uint8Array>;

@@ -29,8 +29,13 @@ import type { NodeDirectory } from "../chain/nodes.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { FileRoute } from "../model/offer.ts";
 import { openChannel } from "./channel-stream.ts";
-import type { OpenPart } from "./chunk-connections.ts";
-import { type OpenPartLine, type PartLine, PartLines, type Way } from "./chunk-connections.ts";
+import type { DecryptChunk } from "./chunk-connections.ts";
+import {
+  type ChunkConnection,
+  ChunkConnections,
+  type OpenChunkConnection,
+  type Way,
+} from "./chunk-connections.ts";
 import type { Dialer } from "./dialer.ts";
 import { FileRoutes } from "./file-routes.ts";
 import { LastingStream } from "./lasting-stream.ts";
@@ -60,9 +65,9 @@ export interface ConnectionOptions {
   /** `() => import("@libp2p/webrtc")`. Pages on https need it for nodes without a certificate; files to nodes behind NAT use it. */
   readonly webRtc?: LoadWebRtc | undefined;
   /** Faster connections for parts. Default: parts use libp2p. */
-  readonly openPartLine?: OpenPartLine | undefined;
+  readonly openPartLine?: OpenChunkConnection | undefined;
   /** Decrypts parts. Default: the thread that calls. */
-  readonly openPart?: OpenPart | undefined;
+  readonly openPart?: DecryptChunk | undefined;
 }
 
 /** Makes a client's links. libp2p is loaded when the first node is dialled. */
@@ -87,7 +92,7 @@ export type PeerConnections = Pick<ClientLinks, keyof ClientLinks>;
 
 class ClientLinks {
   /** Decrypts parts in other threads, where there are any. */
-  readonly openPart: OpenPart | undefined;
+  readonly openPart: DecryptChunk | undefined;
   private readonly options: ConnectionOptions;
   private readonly stopped = new AbortController();
   private readonly failedAt = new Map<Address, number>();
@@ -97,7 +102,7 @@ class ClientLinks {
   private starting: Promise<Dialer> | undefined;
   private heartbeats: Promise<void> | undefined;
   private present: (() => ReadonlyMap<Address, Presence>) | undefined;
-  private readonly lines: PartLines | undefined;
+  private readonly lines: ChunkConnections | undefined;
   private readonly files = new FileRoutes({
     dialer: () => this.dialer(),
     find: (node) => this.options.directory.find(node),
@@ -111,7 +116,7 @@ class ClientLinks {
     this.openPart = options.openPart;
     const { openPartLine } = options;
     const toParts = (node: Address) => this.askWay(node, "parts", {});
-    if (openPartLine !== undefined) this.lines = new PartLines(openPartLine, toParts);
+    if (openPartLine !== undefined) this.lines = new ChunkConnections(openPartLine, toParts);
   }
 
   /** Sends a request once. The caller's signal sets the deadline. */
@@ -269,7 +274,7 @@ class ClientLinks {
     signal: AbortSignal | undefined,
     retries: Retries,
     work: {
-      readonly overLine: (line: PartLine, until: AbortSignal) => Promise<T>;
+      readonly overLine: (line: ChunkConnection, until: AbortSignal) => Promise<T>;
       readonly overStream: (stream: FramedStream, until: AbortSignal) => Promise<T>;
     },
   ): Promise<T> {

@@ -22,7 +22,7 @@ import {
 import { tcp } from "@libp2p/tcp";
 import type { Address, Hex } from "viem";
 import { patterned } from "../../../protocol/test/builders.ts";
-import { sendParts } from "../../src/lease/upload/inputs.ts";
+import { uploadChunks } from "../../src/lease/upload/inputs.ts";
 import type { TransportFactory } from "../../src/transport/libp2p.ts";
 import { aNetwork, aSpec } from "../builders.ts";
 import { startFakeNode } from "../fake-node.ts";
@@ -104,7 +104,9 @@ describe("links to a node over libp2p", () => {
     node.parts.set(parts[1].name, parts[1].part);
     node.cuts.push(400_000);
     const done: number[] = [];
-    await sendParts(links, address, { taskId, index: 0 }, parts, { onProgress: (sent) => done.push(sent) });
+    await uploadChunks(links, address, { taskId, index: 0 }, parts, {
+      onProgress: (sent) => done.push(sent),
+    });
     equal(done.at(-1), 1_000_005);
     deepEqual(node.parts.get(parts[0].name), parts[0].part);
     equal(parts[1].sealed, 0);

@@ -33,13 +33,13 @@ const readerOf = (readers: Readers, { owner }: VolumePlace): Reader =>
 export const keyAt = (readers: Readers, place: VolumePlace): TaskKey =>
   taskKeyOf(readerOf(readers, place).key, place.id);
 
-export const partAt = (readers: Readers, place: VolumePlace, name: Digest): Promise<Uint8Array> =>
+export const chunkAt = (readers: Readers, place: VolumePlace, name: Digest): Promise<Uint8Array> =>
   readerOf(readers, place).links.get(place.node, name, readers.signal);
 
 /** Returns undefined for an empty save. Throws `BLOB_NOT_FOUND` if its run has saved again meanwhile. */
 export async function treeOf(readers: Readers, save: Save): Promise<SavedTree | undefined> {
   return (
-    save.root && openTree(keyAt(readers, save), save.root, (name) => partAt(readers, save, name), save.node)
+    save.root && openTree(keyAt(readers, save), save.root, (name) => chunkAt(readers, save, name), save.node)
   );
 }
 

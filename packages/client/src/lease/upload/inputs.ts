@@ -11,7 +11,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { AT_ONCE } from "../../base/prefetch.ts";
-import { type FarPart, NodeCopy } from "../../data/copy.ts";
+import { NodeCopy, type RemoteChunk } from "../../data/copy.ts";
 import { leaseDataOf, type Restoring } from "../../data/restore.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -40,7 +40,7 @@ export async function sendTask(
 ): Promise<void> {
   const { sealedSpec, inputs, borrowed = [] } = task;
   const saved = await leaseDataOf(task, lease.index);
-  await sendParts(
+  await uploadChunks(
     links,
     node,
     lease,
@@ -55,7 +55,7 @@ export async function sendTask(
   );
   if (inputs === undefined) return;
   const { ends } = await inputs.sealed(options.signal);
-  await sendParts(links, node, lease, ends, { signal: options.signal });
+  await uploadChunks(links, node, lease, ends, { signal: options.signal });
 }
 
 /** Returns the contents of the inputs that the workers of a lease need. Their ranks count from the lease's first worker. */
@@ -114,7 +114,7 @@ async function pull(
  * Uploads parts to a node, several at the same time. Skips those that it has. Those of an earlier run's output go directly from node
  * to node, if the two can reach each other. Safe to repeat.
  */
-export async function sendParts(
+export async function uploadChunks(
   links: Sender,
   node: Address,
   lease: LeaseRef,
@@ -144,7 +144,7 @@ export async function sendParts(
       },
     );
     const far = named.filter(
-      (part): part is TreePart & FarPart => part.at !== undefined && !sent.has(part.name),
+      (part): part is TreePart & RemoteChunk => part.at !== undefined && !sent.has(part.name),
     );
     await new NodeCopy(asking, node, lease).copy(far, note, signal);
   }

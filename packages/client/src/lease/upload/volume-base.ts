@@ -17,10 +17,10 @@ import { contentsOf } from "../../data/saved-tree.ts";
 import { conflictsIn } from "../../data/volumes/conflicts.ts";
 import type { History, Save } from "../../data/volumes/history.ts";
 import type { MergedTree } from "../../data/volumes/merge.ts";
-import { indexOf, keyAt, mergeOf, partAt, type Readers, treeOf } from "../../data/volumes/sides.ts";
+import { chunkAt, indexOf, keyAt, mergeOf, type Readers, treeOf } from "../../data/volumes/sides.ts";
 import type { VolumeStart } from "../../model/volume-keys.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { type SendOptions, sendParts } from "./inputs.ts";
+import { type SendOptions, uploadChunks } from "./inputs.ts";
 
 export interface Destination {
   readonly links: Pick<PeerConnections, "ask" | "put">;
@@ -82,7 +82,7 @@ async function beginWithMerge(to: Beginning, { index, sources }: MergedTree): Pr
   const numbers = new Map(index.parts.map((name, number) => [name, number]));
   const sourceOf = (name: Digest) => sources[numbers.get(name) as number] as Save;
   const names = [...index.parts];
-  const contents = contentsOf(index, (name) => partAt(to, sourceOf(name), name)).map(
+  const contents = contentsOf(index, (name) => chunkAt(to, sourceOf(name), name)).map(
     (part): TreePart | UnnamedPart => {
       const source = sourceOf(part.name);
       if (keys.some(({ id }) => id === source.id))
@@ -103,15 +103,15 @@ async function beginWithMerge(to: Beginning, { index, sources }: MergedTree): Pr
 
 async function send(to: Beginning, parts: readonly (TreePart | UnnamedPart)[]): Promise<void> {
   const claim = (some: typeof parts) =>
-    reuseParts(to, to.hasSaves ? some.flatMap((part) => ("name" in part ? part.name : [])) : [], true);
+    reuseChunks(to, to.hasSaves ? some.flatMap((part) => ("name" in part ? part.name : [])) : [], true);
   const there = await claim(parts);
   const lacking = parts.filter((part) => !("name" in part && there.has(part.name)));
-  await sendParts(to.links, to.node, to.lease, lacking, to);
+  await uploadChunks(to.links, to.node, to.lease, lacking, to);
   await claim(lacking);
 }
 
 /** Tells a node which parts belong to a volume, or with `isStart` to what it begins with. Returns those that it has. */
-export async function reuseParts(
+export async function reuseChunks(
   {
     links,
     node,

@@ -7,8 +7,8 @@ import { foldersOf, type LeaseVolumes, volumeKeyOf } from "../../model/volume-ke
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { contentsAt, type SendOptions, sendParts, sendTask } from "./inputs.ts";
-import { beginVolume, reuseParts } from "./volume-base.ts";
+import { contentsAt, type SendOptions, sendTask, uploadChunks } from "./inputs.ts";
+import { beginVolume, reuseChunks } from "./volume-base.ts";
 
 export interface Sending {
   readonly market: VolumeSearch["market"];
@@ -40,7 +40,7 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
   await sendTask(links, node, lease, rest, { ...options, more: changed });
   if (own !== undefined) {
     const { ends } = await own.tree.sealed(signal);
-    await sendParts(links, node, lease, ends, { signal });
+    await uploadChunks(links, node, lease, ends, { signal });
     await reuseInputs({ ...sending, id: own.id, signal }, [
       ...changed,
       ...ends.map(({ name }) => ({ knownName: name })),
@@ -61,15 +61,15 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
   }
 }
 
-/** `reuseParts` for the parts whose names are known, each for the workers that need it. */
+/** `reuseChunks` for the parts whose names are known, each for the workers that need it. */
 async function reuseInputs(
-  reusing: Parameters<typeof reuseParts>[0],
+  reusing: Parameters<typeof reuseChunks>[0],
   parts: readonly Pick<UnnamedPart, "knownName" | "rank">[],
 ): Promise<Set<Digest>> {
   const there = new Set<Digest>();
   for (const [rank, share] of Map.groupBy(parts, (part) => part.rank)) {
     const names = [...new Set(share.flatMap(({ knownName }) => knownName ?? []))];
-    for (const name of await reuseParts({ ...reusing, rank }, names)) there.add(name);
+    for (const name of await reuseChunks({ ...reusing, rank }, names)) there.add(name);
   }
   return there;
 }

@@ -22,7 +22,7 @@ import { type BucketLogin, bucketLogin, loginMissing } from "./login.ts";
 const LINK_SECONDS = 3_600;
 /** Larger files are uploaded in parts, of which S3 takes 10,000. */
 const PART_BYTES = 16 * 2 ** 20;
-const MOST_PARTS = 10_000;
+const MAX_CHUNKS = 10_000;
 const REGION_MS = 20_000;
 const SILENCE_MS = 120_000;
 /** Maximum number of tries if the bucket is busy, or a connection breaks. */
@@ -171,7 +171,7 @@ export class Bucket {
     const upload = new Upload({
       client: this.client,
       params: { Bucket: this.name, Key, Body: createReadStream(path), ContentLength: size },
-      partSize: Math.max(PART_BYTES, Math.ceil(size / MOST_PARTS)),
+      partSize: Math.max(PART_BYTES, Math.ceil(size / MAX_CHUNKS)),
     });
     let sent = 0;
     upload.on("httpUploadProgress", ({ loaded = sent }) => {

@@ -10,7 +10,7 @@ import { recordsIn } from "../../run/record-heads.ts";
 import type { Env } from "../bucket/address.ts";
 import { checkpointBucket } from "../bucket/checkpoints.ts";
 import { checkpointsAt } from "../checkpoint-folder.ts";
-import { partMemo } from "../chunk-cache.ts";
+import { chunkCache } from "../chunk-cache.ts";
 import { deliverLogs, earlierLogs } from "../earlier-logs.ts";
 import { folderSink } from "../folder-sink.ts";
 import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
@@ -79,7 +79,7 @@ export function filesIn(state: string, store: RecordStore, env: Env): Files {
     });
   return {
     sealer: threadSealer,
-    memoOf: (key) => partMemo(memoFolder, key),
+    memoOf: (key) => chunkCache(memoFolder, key),
     defaultFolder,
     requireFree: async (folder, salt) => void (await folderSink(folder, { salt })),
     output: (record, folder = record.folder ?? defaultFolder(record)) => sinkFor(record, resolve(folder)),
