@@ -81,7 +81,7 @@ export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
 export { type ReplaceOptions, replaceRun } from "./lease/order/replace.ts";
 export { type RerunOptions, rerun, whyNotKept } from "./lease/order/rerun.ts";
 export { resolveImageAtNodes } from "./lease/order/resolve-image.ts";
-export type { Way } from "./lease/order/routes.ts";
+export type { SiteRoute as Way } from "./lease/order/routes.ts";
 export type { StartOptions, StartProgress } from "./lease/order/start-options.ts";
 export { stopRun } from "./lease/order/stop.ts";
 export { fetchCheckpoint } from "./lease/resume/fetch-checkpoint.ts";

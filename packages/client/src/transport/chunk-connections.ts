@@ -25,7 +25,7 @@ export type OpenChunkConnection = (
 ) => Promise<ChunkConnection>;
 
 /** A node's answer with a way through its part server, and the host of that. */
-export type Way<Kind extends "parts" | "ssh"> = { host: string; access: AnswerOf<Kind> } | undefined;
+export type ChunkRoute<Kind extends "parts" | "ssh"> = { host: string; access: AnswerOf<Kind> } | undefined;
 
 /** Time before an unreachable part server is tried again, in milliseconds. */
 const CLOSED_MS = 10 * 60_000;
@@ -33,7 +33,7 @@ const CLOSED_MS = 10 * 60_000;
 /** The connections to all part servers, opened when needed. */
 export class ChunkConnections {
   private readonly open: OpenChunkConnection;
-  private readonly ask: (node: Address) => Promise<Way<"parts">>;
+  private readonly ask: (node: Address) => Promise<ChunkRoute<"parts">>;
   private readonly lines = new Map<Address, Promise<ChunkConnection | undefined>>();
   private readonly closedAt = new Map<Address, number>();
   private readonly closed = new AbortController();

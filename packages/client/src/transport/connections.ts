@@ -33,8 +33,8 @@ import type { DecryptChunk } from "./chunk-connections.ts";
 import {
   type ChunkConnection,
   ChunkConnections,
+  type ChunkRoute,
   type OpenChunkConnection,
-  type Way,
 } from "./chunk-connections.ts";
 import type { Dialer } from "./dialer.ts";
 import { FileRoutes } from "./file-routes.ts";
@@ -236,7 +236,11 @@ class ClientLinks {
   }
 
   /** @internal Asks for a way through the node's part server, and adds its host. Behind a relay there is none. */
-  async askWay<K extends "parts" | "ssh">(node: Address, kind: K, request: RequestOf<K>): Promise<Way<K>> {
+  async askWay<K extends "parts" | "ssh">(
+    node: Address,
+    kind: K,
+    request: RequestOf<K>,
+  ): Promise<ChunkRoute<K>> {
     const until = this.until(AbortSignal.timeout(DIAL_MS));
     const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
     return host === undefined ? undefined : { host, access: await this.ask(node, kind, request, until) };

@@ -29,7 +29,7 @@ import { askWithin, isLastResort, type SizeRange, sizeRangeAt, smallestSpec } fr
 import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
 import { readProviderRecords } from "./provider-records.ts";
 import { isPassedOver, ranked } from "./ranking.ts";
-import { connect, type Way } from "./routes.ts";
+import { connect, type SiteRoute } from "./routes.ts";
 
 /** Ask more nodes if there are fewer offers than this. */
 const ENOUGH = 3;
@@ -51,7 +51,7 @@ export interface FoundOffers {
   /** Number of providers that the run would hire together. */
   readonly hires: number;
   /** The measured connections between them. Nodes measure none for an account without a balance. */
-  readonly ways: readonly Way[];
+  readonly ways: readonly SiteRoute[];
   readonly declined: readonly DeclinedOffer[];
 }
 

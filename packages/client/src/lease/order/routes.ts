@@ -6,7 +6,7 @@ import type { PeerConnections } from "../../transport/connections.ts";
 import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
 
 /** The measured connection between two providers of a run. */
-export interface Way extends Measured {
+export interface SiteRoute extends Measured {
   readonly between: readonly [Address, Address];
 }
 
@@ -14,7 +14,7 @@ export interface Way extends Measured {
 export interface Connected {
   readonly chosen: readonly FoundOffer[];
   /** Between all chosen ones. */
-  readonly ways: readonly Way[];
+  readonly ways: readonly SiteRoute[];
   /** Providers that were passed over, with the reason. */
   readonly apart: readonly { readonly offer: FoundOffer; readonly reason: DeclineReason }[];
 }
@@ -56,7 +56,7 @@ async function gather(
   offers: readonly FoundOffer[],
 ): Promise<Connected> {
   const chosen: FoundOffer[] = [];
-  const ways: Way[] = [];
+  const ways: SiteRoute[] = [];
   const apart: { offer: FoundOffer; reason: DeclineReason }[] = [];
   for (const offer of offers) {
     if (chosen.length === most) break;
@@ -89,7 +89,7 @@ async function measure(
   between: readonly [Address, Address],
   isQuote: boolean,
   signal: AbortSignal | undefined,
-): Promise<Way | string | undefined> {
+): Promise<SiteRoute | string | undefined> {
   let words = "";
   let isUntried = false;
   for (const [node, other] of [between, between.toReversed() as [Address, Address]]) {
