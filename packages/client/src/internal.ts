@@ -98,7 +98,7 @@ export { diagnose } from "./run/read/advice.ts";
 export { describeGoodput, type Goodput, goodputOf } from "./run/read/goodput.ts";
 export type { LiveState } from "./run/read/live-state.ts";
 export { changesOf } from "./run/read/live-state.ts";
-export { type Lack, lackOf } from "./run/read/log-causes.ts";
+export { type Shortage, shortageInLog } from "./run/read/log-causes.ts";
 export { findMetrics, mayHoldMetrics, outputInMemory } from "./run/read/metrics.ts";
 export { RunReader, requireAtProvider } from "./run/read/reader.ts";
 export { type RunRecord, stopOf } from "./run/record.ts";

@@ -128,7 +128,7 @@ export type { Choice, Namesake } from "./run/namesakes.ts";
 export { readNote } from "./run/note.ts";
 export { newRecord } from "./run/phase.ts";
 export { describeGoodput as goodputWords, type Goodput, goodputOf } from "./run/read/goodput.ts";
-export { type Lack, lackOf } from "./run/read/log-causes.ts";
+export { type Shortage as Lack, shortageInLog as lackOf } from "./run/read/log-causes.ts";
 export { type RunRecord, stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";

@@ -3,7 +3,7 @@
 import type { TaskSpec } from "@dekuper/protocol";
 import { type EndKind, ruleOf } from "../../model/ends.ts";
 import type { RunRecord } from "../record.ts";
-import { type Lack, lackOf } from "./log-causes.ts";
+import { type Shortage, shortageInLog } from "./log-causes.ts";
 
 /**
  * What a failed run was short of. Memory and storage are in MiB, the duration in seconds, and the budget in the token's base units.
@@ -17,7 +17,7 @@ export type Advice =
   | { readonly kind: "memory" | "storage" | "duration"; readonly had: number; readonly suggested: number }
   | { readonly kind: "budget"; readonly had: bigint; readonly suggested: bigint }
   | { readonly kind: "balance" }
-  | Lack;
+  | Shortage;
 
 export interface Failure {
   readonly kind: EndKind | undefined;
@@ -39,7 +39,7 @@ export function diagnose({ kind, spec, log, record }: Failure): Advice | undefin
   if (kind === "disk-full") return doubled("storage", spec.resources.storageMiB);
   if (kind === "time-limit") return doubled("duration", spec.duration);
   if (kind === "out-of-money") return { kind: "balance" };
-  if (kind === "failed") return lackOf(log, spec);
+  if (kind === "failed") return shortageInLog(log, spec);
   const budget = record?.run?.budget;
   const isOverBudget = Object.values(record?.retries ?? {}).some(
     ({ error }) => error.details.limit === "budget",

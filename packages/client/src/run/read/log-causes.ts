@@ -3,7 +3,7 @@ import { setOf } from "../../task/command/network-signs.ts";
 import { distributionOf } from "../../task/project/packages/import-names.ts";
 
 /** What a failed command has lacked, by its log. */
-export type Lack =
+export type Shortage =
   | { readonly kind: "gpu-memory" }
   | { readonly kind: "gpu" }
   | { readonly kind: "module"; readonly module: string; readonly package: string }
@@ -26,7 +26,10 @@ const MOST_LINES = 200;
 const LINE_LENGTH = 1_000;
 
 /** Reads the end of a failed run's log. The last error decides. */
-export function lackOf(log: string, { network = [] }: Pick<TaskSpec, "network">): Lack | undefined {
+export function shortageInLog(
+  log: string,
+  { network = [] }: Pick<TaskSpec, "network">,
+): Shortage | undefined {
   const lines = log.split("\n").slice(-MOST_LINES);
   const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
   const setup = log.includes(SETUP_FAILED) ? ({ kind: "setup" } as const) : undefined;
