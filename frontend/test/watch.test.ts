@@ -6,14 +6,14 @@ import { allFiles, oneFile, type Source } from "../features/files/transfer.ts";
 import { describeDeletion, mayBeDeleted } from "../features/watch/deletion.ts";
 import { figuresIn, joinedFigures } from "../features/watch/figures.ts";
 import { withStatus } from "../features/watch/history.ts";
-import { LogBook } from "../features/watch/log-book.ts";
+import { LogBuffer } from "../features/watch/log-book.ts";
 import { idleSeconds } from "../features/watch/usage.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
 describe("the logs of a run's workers", () => {
   it("are merged line by line, each with its worker's name", () => {
-    const book = new LogBook();
+    const book = new LogBuffer();
     book.write(0, bytes("epoch"));
     book.write(1, bytes("epoch 1\nepoch 2\n"));
     book.write(0, bytes(" 1\nlast"));
@@ -26,26 +26,26 @@ describe("the logs of a run's workers", () => {
   });
 
   it("show the newest state of a progress bar, without colours, also where its bytes are cut", () => {
-    const book = new LogBook();
+    const book = new LogBuffer();
     for (const text of ["\r10 %", "\r\u001b[3", "2m50 %\u001b[0m", "\r100 %\r\n", "dön", "e\n"])
       book.write(0, bytes(text));
     assert.equal(book.tail(0, 9), "100 %\ndöne");
   });
 
   it("say how much of a very long log is missing", () => {
-    const book = new LogBook();
+    const book = new LogBuffer();
     book.gap(0, 3 * 1024 ** 2);
     assert.equal(book.newest(0), "[3.0 MiB of this log are left out here]");
   });
 
   it("end with lines that say something", () => {
-    const book = new LogBook();
+    const book = new LogBuffer();
     book.write(0, bytes("one\n\ntwo\nthree\n\n"));
     assert.equal(book.tail(0, 2), "two\nthree");
   });
 
   it("count the oldest lines that they drop", () => {
-    const book = new LogBook(1_000);
+    const book = new LogBuffer(1_000);
     book.write(0, bytes("line\n".repeat(100)));
     assert.ok(book.lines().length < 20);
     assert.equal(book.dropped + book.lines().length, 100);
@@ -64,7 +64,7 @@ describe("the figures of a running job", () => {
     await to.write(bytes('{"step": 1, "loss": 0.5}\n'));
     await to.close();
     await sink.commit();
-    assert.deepEqual((await figuresIn(sink.files, new LogBook())).get("loss"), [{ step: 1, value: 0.5 }]);
+    assert.deepEqual((await figuresIn(sink.files, new LogBuffer())).get("loss"), [{ step: 1, value: 0.5 }]);
     assert.deepEqual([sink.listing().length, await sink.copy?.()], [2, undefined]);
   });
 });
@@ -106,7 +106,7 @@ it("GPUs count as idle after ten minutes of samples that reach up to now", () =>
 
 describe("the curves of a run", () => {
   it("begin at step 0 after the page has dropped those lines, and have each state of a progress bar", async () => {
-    const book = new LogBook(1_000);
+    const book = new LogBuffer(1_000);
     for (let step = 0; step < 100; step++)
       book.write(0, bytes(`\u001b[1mstep ${step}\u001b[0m loss ${step}.5\r`.replace(/(?<=9\.5)\r/, "\n")));
     book.write(0, bytes("step 100 loss 0.1"));

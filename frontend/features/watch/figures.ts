@@ -1,7 +1,7 @@
 import { findMetrics, mayHoldMetrics, outputInMemory } from "@dekuper/client/internal";
 import type { readMetrics } from "@dekuper/protocol";
 import { thinned, tidyCurves } from "@dekuper/protocol/internal";
-import { DRAWN_POINTS, type LogBook } from "./log-book.ts";
+import { DRAWN_POINTS, type LogBuffer } from "./log-book.ts";
 
 export type Figures = ReturnType<typeof readMetrics>;
 type Files = ReadonlyMap<string, Uint8Array>;
@@ -29,7 +29,7 @@ async function figuresOfFiles(files: Files): Promise<Figures> {
 }
 
 /** Finds a run's curves: in metrics.jsonl, in the files of its libraries, and in its log. */
-export async function figuresIn(files: Files, log: LogBook): Promise<Figures> {
+export async function figuresIn(files: Files, log: LogBuffer): Promise<Figures> {
   return withOthers(await figuresOfFiles(files), tidyCurves(log.curves.figures()));
 }
 

@@ -29,7 +29,7 @@ interface Writer {
 }
 
 /** Turns the bytes of a run's logs into lines, without the earlier states of progress bars. */
-export class LogBook {
+export class LogBuffer {
   /** Grows with each change. */
   version = 0;
   /** Number of lines that did not fit. */

@@ -11,10 +11,10 @@ import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";
 import type { Figures } from "./figures.ts";
 import type { History, Moment } from "./history.ts";
-import { LogBook } from "./log-book.ts";
+import { LogBuffer } from "./log-book.ts";
 
 /** A result that was fetched and checked. This browser keeps it: its node deletes its own copy after some days. */
-export interface KeptResult {
+export interface CachedResult {
   /** By path below /output. */
   readonly files: ReadonlyMap<string, Uint8Array>;
   /** By the worker's rank. */
@@ -39,16 +39,16 @@ export const endOf = (status: Parameters<typeof describeEnd>[0]): End => ({
   words: describeEnd(status),
 });
 
-export const results = browserStore<KeptResult>("results");
+export const results = browserStore<CachedResult>("results");
 /** How runs ended, as their nodes signed it. */
 export const endings = browserStore<ResultStatement & { readonly ended?: EndReason | undefined }>("endings");
 export const histories = browserStore<History>("histories");
 
 /** Everything that this page knows about a run besides the chain's data. */
 export interface RunView extends LiveState {
-  readonly log: LogBook;
+  readonly log: LogBuffer;
   readonly files: readonly ListedFile[];
-  readonly leftOut?: Pick<KeptResult, "skipped" | "unnamed">;
+  readonly leftOut?: Pick<CachedResult, "skipped" | "unnamed">;
   /** At its present provider. */
   readonly usage?: Usage | undefined;
   /** What this page has seen: see `useWholeFigures`. */
@@ -60,7 +60,7 @@ export interface RunView extends LiveState {
   /** What the supervisor does to get a provider. */
   readonly doing?: string | undefined;
   readonly end?: End | undefined;
-  readonly result?: KeptResult | undefined;
+  readonly result?: CachedResult | undefined;
   /** This page has what another provider would need. */
   readonly canReplace?: boolean;
   /** Its provider has deleted the files. */
@@ -71,7 +71,7 @@ export interface RunView extends LiveState {
 }
 
 /** The initial view of a run. */
-export const UNKNOWN: RunView = { log: new LogBook(), files: [], figures: new Map(), moments: [] };
+export const UNKNOWN: RunView = { log: new LogBuffer(), files: [], figures: new Map(), moments: [] };
 
 /** The worker whose log tells why a run has failed. */
 export const failedRank = (status: RunStatus | undefined): number =>

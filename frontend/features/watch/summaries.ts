@@ -10,7 +10,7 @@ import {
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
 import { type Figures, figuresIn, thinnedFigures } from "./figures.ts";
-import { LogBook } from "./log-book.ts";
+import { LogBuffer } from "./log-book.ts";
 import { failedRank } from "./run-view.ts";
 
 /** What this browser keeps of a run that has ended, or of one of its orders. */
@@ -75,7 +75,7 @@ async function download(
   status: RunStatus,
   mostBytes: number,
 ): Promise<Summary | undefined> {
-  const [log, failed] = [new LogBook(), failedRank(status)];
+  const [log, failed] = [new LogBuffer(), failedRank(status)];
   let size = 0;
   for (const rank of new Set([0, failed])) {
     const { node, ...worker } = placeOf(run, rank, status.workers.length);

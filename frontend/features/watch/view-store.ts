@@ -20,16 +20,16 @@ import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
 import { figuresIn, mainFigure, withOthers } from "./figures.ts";
 import { withStatus } from "./history.ts";
-import { LogBook } from "./log-book.ts";
+import { LogBuffer } from "./log-book.ts";
 import { showNotification } from "./notification.ts";
 import { describeProgress } from "./order-progress.ts";
 import { endHeadline } from "./run-headline.ts";
 import { idOf, isOpen } from "./run-states.ts";
 import {
+  type CachedResult,
   endings,
   failedRank,
   histories,
-  type KeptResult,
   type RunView,
   results,
   UNKNOWN,
@@ -115,7 +115,7 @@ export class RunViewStore {
   async #follow(): Promise<void> {
     const [result, history] = await Promise.all([results.get(this.#id), histories.get(this.#id)]);
     this.#read.clear();
-    this.view = { ...UNKNOWN, log: new LogBook(), moments: history?.moments ?? [], usage: this.view.usage };
+    this.view = { ...UNKNOWN, log: new LogBuffer(), moments: history?.moments ?? [], usage: this.view.usage };
     if (isOpen(this.run)) await this.#supervise();
     const run = await this.reader.current();
     void this.#readUsage(false);
@@ -127,7 +127,7 @@ export class RunViewStore {
       // A supervisor tells nothing of a run that had ended before.
       if (this.view.end === undefined) {
         const { output } = this.#tab.copiesOf(this.#id);
-        this.#update({ log: new LogBook() });
+        this.#update({ log: new LogBuffer() });
         await this.#watch(this.reader.replay(output));
       }
       await this.#fetch();
@@ -306,7 +306,7 @@ export class RunViewStore {
     this.#show(result, (rank) => this.view.log.newest(rank) === "");
   }
 
-  #show(result: KeptResult, lacksLog: (rank: number) => boolean): void {
+  #show(result: CachedResult, lacksLog: (rank: number) => boolean): void {
     for (const [rank, bytes] of result.logs.entries()) if (lacksLog(rank)) this.view.log.write(rank, bytes);
     this.#files = result.files;
     const files = [...result.files].map(([path, { length }]) => ({ path, size: length }));

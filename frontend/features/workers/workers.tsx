@@ -2,7 +2,7 @@ import type { WorkerState } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Badge } from "../../ui/badge.tsx";
 import type { Tone } from "../../ui/notice.tsx";
-import type { LogBook } from "../watch/log-book.ts";
+import type { LogBuffer } from "../watch/log-book.ts";
 import { describeWorker } from "./worker-words.ts";
 import styles from "./workers.module.css";
 
@@ -12,7 +12,7 @@ const ROWS = 8;
 interface WorkersProps {
   /** By rank. */
   readonly workers: readonly WorkerState[];
-  readonly log: LogBook;
+  readonly log: LogBuffer;
   /** The worker whose log is shown; undefined: all. */
   readonly rank: number | undefined;
   readonly onChoose: (rank: number | undefined) => void;

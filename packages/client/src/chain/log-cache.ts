@@ -47,7 +47,7 @@ const UNSETTLED_BLOCKS = 64;
 const SAVE_MS = 5_000;
 
 /** Reads logs, and asks the RPC only for blocks that it has not read before. An interrupted read goes on where it ended. */
-export class KeptLogs {
+export class LogCache {
   private readonly access: ChainAccess;
   private readonly store: LogStore | undefined;
   private readonly held = new Map<string, Promise<Kept>>();

@@ -5,7 +5,7 @@ import { decodeEvents, type LeaseEvent, type MarketEvent, type TaskCreated, topi
 import { readHead } from "./head.ts";
 import type { History } from "./history.ts";
 import { type LeaseState, readLease, readTask } from "./leases.ts";
-import type { KeptLogs, LogQuery, ScanOptions } from "./log-cache.ts";
+import type { LogCache, LogQuery, ScanOptions } from "./log-cache.ts";
 import type { ChainAccess } from "./logs.ts";
 import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";
@@ -13,12 +13,12 @@ import { makeStatement, type Period, type Statement } from "./statement.ts";
 /** The history of a deployment of release 0.1.0, whose contracts forget ended leases. It needs all logs since the deployment, once. */
 export class LogHistory implements History {
   private readonly access: ChainAccess;
-  private readonly logs: KeptLogs;
+  private readonly logs: LogCache;
   private readonly scan: ScanOptions;
   private recipient: Address | undefined;
 
   /** `scan` is for reads that have no options of their own. */
-  constructor(access: ChainAccess, logs: KeptLogs, scan: ScanOptions) {
+  constructor(access: ChainAccess, logs: LogCache, scan: ScanOptions) {
     this.access = access;
     this.logs = logs;
     this.scan = scan;

@@ -27,7 +27,7 @@ import {
   stopLeases,
   type TaskState,
 } from "./leases.ts";
-import { KeptLogs, type LogStore, type ScanOptions } from "./log-cache.ts";
+import { LogCache, type LogStore, type ScanOptions } from "./log-cache.ts";
 import { LogHistory } from "./log-history.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
 import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
@@ -130,7 +130,7 @@ export function createMarket(options: MarketOptions): Market {
     readRevision(client, deployment).catch(failedTo("read the contracts", network)),
   );
   const history = once(async (): Promise<History> => {
-    const logs = new KeptLogs(sender, logStore);
+    const logs = new LogCache(sender, logStore);
     return (await revision()) > 1
       ? new StateHistory(sender, logs, logStore)
       : new LogHistory(sender, logs, scan);

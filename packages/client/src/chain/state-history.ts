@@ -5,7 +5,7 @@ import { failedTo, isRefusal } from "./errors.ts";
 import { decodeEvents, topicFor, topicOf } from "./events.ts";
 import { readHead } from "./head.ts";
 import type { History } from "./history.ts";
-import type { KeptLogs, LogQuery, LogStore, ScanOptions } from "./log-cache.ts";
+import type { LogCache, LogQuery, LogStore, ScanOptions } from "./log-cache.ts";
 import { type ChainAccess, type DatedLog, dated, getLogs, inOrder, type TopicFilter } from "./logs.ts";
 import { lockedIn, type RunSummary } from "./runs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";
@@ -28,10 +28,10 @@ interface Anchor {
 /** The history of a deployment whose contracts keep all runs. Only statements read logs, and only those of their period. */
 export class StateHistory implements History {
   private readonly access: ChainAccess;
-  private readonly logs: KeptLogs;
+  private readonly logs: LogCache;
   private readonly ended: EndedRuns;
 
-  constructor(access: ChainAccess, logs: KeptLogs, store?: LogStore) {
+  constructor(access: ChainAccess, logs: LogCache, store?: LogStore) {
     this.access = access;
     this.logs = logs;
     this.ended = new EndedRuns(access, store);
