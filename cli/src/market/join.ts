@@ -13,7 +13,7 @@ import { writeWhole } from "../write-whole.ts";
 import { knownMarkets, LOCAL, networkFileOf, usedMarket, useMarket } from "./known-markets.ts";
 
 /** Maximum size of a network file, in bytes. */
-const MOST_BYTES = 2 ** 20;
+const MAX_BYTES = 2 ** 20;
 const FETCH_MS = 30_000;
 
 /** `dekuper market join URL|FILE` */
@@ -117,7 +117,7 @@ async function textOf(source: string, signal: AbortSignal): Promise<string> {
     for await (const chunk of response.body ?? []) {
       chunks.push(chunk);
       bytes += chunk.length;
-      if (bytes > MOST_BYTES) throw new Error("it is larger than any network file");
+      if (bytes > MAX_BYTES) throw new Error("it is larger than any network file");
     }
     return decodeText(Buffer.concat(chunks));
   } catch (error) {

@@ -1,6 +1,6 @@
 import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
 import { LOCAL_MARKET } from "../local-market.ts";
-import { LEAST_ROOM } from "./table.ts";
+import { MIN_ROOM } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 import { brokenInto, padEnd } from "./width.ts";
 
@@ -73,7 +73,7 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
     out.streams.stdout.write(`${toJson({ error: error.toJSON() })}\n`);
   } else {
     const { isTTY, columns } = out.streams.stderr;
-    const room = isTTY ? Math.max(LEAST_ROOM, columns - INDENT.length) : Number.POSITIVE_INFINITY;
+    const room = isTTY ? Math.max(MIN_ROOM, columns - INDENT.length) : Number.POSITIVE_INFINITY;
     const say = (label: string, text: string) => {
       const lines = text.split("\n").flatMap((line) => brokenInto(line, room));
       for (const [index, line] of lines.entries()) out.note(`${index === 0 ? label : INDENT}${line}`);

@@ -12,7 +12,7 @@ export interface Column {
 }
 
 /** Minimum width for wrapping a column. Below it, the terminal breaks the lines. */
-export const LEAST_ROOM = 24;
+export const MIN_ROOM = 24;
 
 /** Prints rows under titles, each column as wide as its widest cell. */
 export function printTable(
@@ -35,7 +35,7 @@ export function printTable(
   const indent = [...shown].filter((at) => at !== last).reduce((sum, at) => sum + (widths[at] ?? 0) + 2, 0);
   const room = (out.columns ?? Number.POSITIVE_INFINITY) - indent;
   for (const row of rows) {
-    if (columns[last]?.wraps !== true || room < LEAST_ROOM) {
+    if (columns[last]?.wraps !== true || room < MIN_ROOM) {
       out.line(lineOf(row));
       continue;
     }
@@ -72,7 +72,7 @@ function fitting(
 export function printFields(out: Terminal, fields: readonly (readonly [string, string | undefined])[]): void {
   const shown = fields.filter((field): field is [string, string] => field[1] !== undefined);
   const width = Math.max(...shown.map(([name]) => widthOf(name)));
-  const room = Math.max(LEAST_ROOM, (out.columns ?? Number.POSITIVE_INFINITY) - width - 2);
+  const room = Math.max(MIN_ROOM, (out.columns ?? Number.POSITIVE_INFINITY) - width - 2);
   for (const [name, value] of shown) {
     const [first = "", ...rest] = wrapped(value, room);
     out.line(`${out.dim(padEnd(name, width))}  ${first}`);

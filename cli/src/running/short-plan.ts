@@ -4,7 +4,7 @@ import type { Proposal } from "@dekuper/client";
 import { describeCommand, describeSetup, type InputFacts } from "@dekuper/client/internal";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../output/format.ts";
-import { LEAST_ROOM } from "../output/table.ts";
+import { MIN_ROOM } from "../output/table.ts";
 import { widthOf } from "../output/width.ts";
 import { linkFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
@@ -85,7 +85,7 @@ export function shortFields(
     ...controllerFields(found),
   ].filter(isSet);
   const indent = Math.max("command".length, ...whole.map(([label]) => label.length)) + 2;
-  const room = Math.max(LEAST_ROOM, Math.min(COLUMNS, columns || COLUMNS) - indent);
+  const room = Math.max(MIN_ROOM, Math.min(COLUMNS, columns || COLUMNS) - indent);
   const cuttable: Field[] = [
     ["setup", setupLine(describeSetup(task))],
     ["unused", task.unusedPackageFiles?.length ? listed(task.unusedPackageFiles, room) : undefined],

@@ -14,7 +14,7 @@ import { parseSecrecy, readSecrecy, type Secrecy } from "../key/secrecy.ts";
 import { useAction } from "../market/use-action.ts";
 
 /** Only this much of a file is read, because the user may choose any. */
-const MOST_BYTES = 65_536;
+const MAX_BYTES = 65_536;
 
 const fileNameOf = (key: SpendingKey): string => `dekuper-key-${key.account.address.slice(0, 10)}.txt`;
 
@@ -52,7 +52,7 @@ export function KeyFilePicker({
 }) {
   const id = useId();
   const open = useAction(async (file: File) => {
-    const text = await decodeBlob(file.slice(0, MOST_BYTES));
+    const text = await decodeBlob(file.slice(0, MAX_BYTES));
     onKey(readKeyFile(text), parseSecrecy(/^secrecy:\s*(\w+)/m.exec(text)?.[1]));
   });
   const choose = (event: ChangeEvent<HTMLInputElement>) => {

@@ -1,7 +1,7 @@
 import { type AttemptSteps, costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 
 /** Steps tell their pace after this many seconds. */
-const LEAST_SECONDS = 60;
+const MIN_SECONDS = 60;
 
 interface Pace {
   /** Of the attempt that runs, as its provider has timed them. */
@@ -19,7 +19,7 @@ export function describePace(
   token: Token,
 ): string | undefined {
   const { first = 0, last = 0, firstAt = 0, lastAt = 0 } = steps ?? {};
-  if (last <= first || lastAt - firstAt < LEAST_SECONDS || last === total) return undefined;
+  if (last <= first || lastAt - firstAt < MIN_SECONDS || last === total) return undefined;
   const secondsEach = (lastAt - firstAt) / (last - first);
   const cost = (count: number): string =>
     formatCost(costOf(ratePerHour, Math.ceil(count * secondsEach)), token);

@@ -4,7 +4,7 @@ import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { allFilesOf, type Draft, sourceOf, TASK_FILE, taskFileOf, topOf } from "./draft.ts";
 import { fieldOf, interactiveKindOfDraft, lacksScript, variablesIn, withFields } from "./edit.ts";
-import { LEAST_SECRET, LEFT_OUT, secretNamesOf, withSecretsApart } from "./secrets.ts";
+import { LEFT_OUT, MIN_SECRET, secretNamesOf, withSecretsApart } from "./secrets.ts";
 
 /** Turns a draft into a task. It sends nothing of it to a provider. */
 export async function loadDraft(
@@ -49,7 +49,7 @@ export async function loadDraft(
       cause,
     });
   });
-  const typed = names.filter((name) => (loaded.spec.env[name]?.length ?? 0) >= LEAST_SECRET);
+  const typed = names.filter((name) => (loaded.spec.env[name]?.length ?? 0) >= MIN_SECRET);
   return { ...loaded, secrets: [...new Set([...(loaded.secrets ?? []), ...typed])] };
 }
 

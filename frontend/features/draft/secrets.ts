@@ -6,7 +6,7 @@ import { fieldOf, hasForm, listOf, variablesIn, withFields } from "./edit.ts";
 /** Stands where a text had a secret. No run starts with it. */
 export const LEFT_OUT = "SECRET_LEFT_OUT";
 /** Shorter values are too common to be hidden. */
-export const LEAST_SECRET = 6;
+export const MIN_SECRET = 6;
 /** Such as `export API_KEY=1a2b…`, and `environ["API_KEY"] = "1a2b…"`. */
 const ASSIGNMENT = /\b(\w{3,64})["'\]]{0,2} ?[:=] {0,4}(["']?)([\w+/=-]{8,})(?![\w+/=.([-])/g;
 

@@ -11,7 +11,7 @@ import { mayRead, pickedOfHandle, selectionOf } from "./picked.ts";
 const MAX_EDITED_BYTES = 128 * 1024;
 /** So much of a source is copied into memory, because a browser refuses to read a file once it has changed on the disk. */
 const COPIED = { fileBytes: 2 ** 20, bytes: 64 * 2 ** 20 };
-const MOST_LEFT_OUT = 200;
+const MAX_LEFT_OUT = 200;
 /** The files for which there was no room. */
 const onDisk = new WeakSet<Blob>();
 
@@ -27,7 +27,7 @@ export async function withSource(
     ...added,
     isUnread: false,
     fingerprint: handle && fingerprintOf(selection),
-    leftOut: leftOut.filter((path) => !locks.some((lock) => lock.path === path)).slice(0, MOST_LEFT_OUT),
+    leftOut: leftOut.filter((path) => !locks.some((lock) => lock.path === path)).slice(0, MAX_LEFT_OUT),
   };
   const others = (before.sources ?? []).filter((other) => !isSame(other, source));
   const draft = { ...before, sources: [...others, source] };

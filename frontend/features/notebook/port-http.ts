@@ -21,9 +21,9 @@ export interface PortAnswer {
 }
 
 /** Requests at once, as a browser makes them to one host. */
-const MOST_OPEN = 6;
-const MOST_WAITING = 2_000;
-const MOST_HEADERS = 256;
+const MAX_OPEN = 6;
+const MAX_WAITING = 2_000;
+const MAX_HEADERS = 256;
 
 export class PortHttp {
   readonly #dial: () => Promise<Dialed>;
@@ -41,9 +41,9 @@ export class PortHttp {
   }
 
   async fetch(request: PortRequest): Promise<PortAnswer> {
-    if (this.#waiting.length === MOST_WAITING)
+    if (this.#waiting.length === MAX_WAITING)
       throw new DekuperError("PEER_UNREACHABLE", "Too many requests wait for the worker's port.");
-    if (this.#busy < MOST_OPEN) this.#busy++;
+    if (this.#busy < MAX_OPEN) this.#busy++;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
       for (;;) {
@@ -135,7 +135,7 @@ async function headersOf(connection: Connection): Promise<HeaderList> {
   const headers: [string, string][] = [];
   for (let line = await connection.line(); line !== ""; line = await connection.line()) {
     const [, name, value = ""] = /^([\w-]+):\s*(.*)$/.exec(line) ?? [];
-    if (name === undefined || headers.length === MOST_HEADERS) throw malformed("a wrong header");
+    if (name === undefined || headers.length === MAX_HEADERS) throw malformed("a wrong header");
     headers.push([name.toLowerCase(), value]);
   }
   return headers;

@@ -8,7 +8,7 @@ import { openSocket } from "./port-socket.ts";
 /** Without `allow-same-origin`, which would give the frame the key. */
 export const SANDBOX = "allow-scripts allow-forms allow-modals allow-downloads";
 /** A node allows a consumer a few dozen streams, and logs and shells need some. */
-const MOST_SOCKETS = 24;
+const MAX_SOCKETS = 24;
 
 /** Answers a frame until the signal. Each of its messages brings a channel for the answers. */
 export function serveFrame(frame: HTMLIFrameElement, http: PortHttp, signal: AbortSignal): void {
@@ -20,7 +20,7 @@ export function serveFrame(frame: HTMLIFrameElement, http: PortHttp, signal: Abo
       const body = asked.body instanceof Uint8Array ? asked.body : undefined;
       return channel.postMessage(await http.fetch({ method: String(asked.method), path, headers, body }));
     }
-    if (sockets === MOST_SOCKETS) throw new Error("Too many sockets are open.");
+    if (sockets === MAX_SOCKETS) throw new Error("Too many sockets are open.");
     sockets++;
     await relaySocket(http, path, [asked.protocols].flat().map(String), channel).finally(() => sockets--);
   };

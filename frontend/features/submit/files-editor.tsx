@@ -17,7 +17,7 @@ import type { Editing, FilesChange } from "./use-draft.ts";
 
 const CodeEditor = dynamic(async () => (await import("../../ui/code-editor.tsx")).CodeEditor);
 /** Maximum number of scripts to choose from. Any other can be named in the command. */
-const MOST_STARTS = 500;
+const MAX_STARTS = 500;
 
 /** Takes files and folders, asks which script to run, and edits that and task.yaml. */
 export function FilesEditor({
@@ -41,7 +41,7 @@ export function FilesEditor({
     event.stopPropagation();
     if (event.type === "drop") onPick(dropped(event.dataTransfer));
   };
-  const starts = interactiveKindOfDraft(draft) ? [] : startsOf(draft).slice(0, MOST_STARTS);
+  const starts = interactiveKindOfDraft(draft) ? [] : startsOf(draft).slice(0, MAX_STARTS);
   return (
     <>
       <section className={styles.files} aria-label="Files" onDragOverCapture={drop} onDropCapture={drop}>

@@ -19,7 +19,7 @@ export interface MeasuresDeps {
 const FRESH_MS = 10 * 60_000;
 const FAILED_MS = 30_000;
 /** Measurements that may wait for their turn. Each takes some seconds, one at a time. */
-const MOST_WAITING = 8;
+const MAX_WAITING = 8;
 /** Time between two measurements that the node makes by itself, and between tries, in milliseconds. */
 const OWN_MS = 6 * 3_600_000;
 const TRY_MS = 5 * 60_000;
@@ -55,7 +55,7 @@ export class Measures {
     if (known !== undefined) return known.answer;
     if (links === undefined) return noWay(node, "it has announced no door");
     if (links.door.length === 0) return noWay(node, "it can only dial others");
-    if (this.waiting >= MOST_WAITING) return { refused: { reason: "busy-measuring" } };
+    if (this.waiting >= MAX_WAITING) return { refused: { reason: "busy-measuring" } };
     const answer = this.queue(() => this.measure(node, links.door));
     this.known.set(node, { until: now + FRESH_MS, answer });
     return answer;

@@ -29,7 +29,7 @@ const MEASURE_MS = 60_000;
 const FIRST_PAUSE_MS = 250;
 const LAST_PAUSE_MS = 15_000;
 /** Maximum length of the program's last error output, in characters. */
-const MOST_WORDS = 500;
+const MAX_WORDS = 500;
 
 /**
  * The process that moves the bytes between this provider's workers and those of others. If it ends, it is
@@ -139,7 +139,7 @@ export class MeshRelay {
     });
     child.stdin.on("error", () => undefined); // it has ended
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      lastWords = (lastWords + text).slice(-MOST_WORDS);
+      lastWords = (lastWords + text).slice(-MAX_WORDS);
     });
     createInterface({ input: child.stdout }).on("line", (line) => this.hear(line, onListening));
     await once(child, "close").catch(() => undefined);
@@ -148,7 +148,7 @@ export class MeshRelay {
 
   private hear(text: string, onListening: (features: readonly string[]) => void): void {
     const { data: line } = relayMessageSchema.safeParse(tryParseJson(text));
-    if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MOST_WORDS) });
+    if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MAX_WORDS) });
     else if ("port" in line) {
       this.port = line.port;
       this.pause = FIRST_PAUSE_MS;

@@ -8,7 +8,7 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
 import { resultFiles } from "../src/node/result-files.ts";
 import { requireDistinct } from "../src/task/checks.ts";
-import { MOST_EMPTY } from "../src/task/inputs/empty-folders.ts";
+import { MAX_EMPTY } from "../src/task/inputs/empty-folders.ts";
 import { layOutPicked } from "../src/task/inputs/picked.ts";
 import { choosePicked } from "../src/task/inputs/picked-folder.ts";
 import { newHome, Project, pathsOf } from "./project-folder.ts";
@@ -93,7 +93,7 @@ describe("folders that git ignores", () => {
       for (const other of names.slice(1))
         mkdirSync(join(project.folder, "tree", one, other), { recursive: true });
     const folders = foldersOf(await project.read(["."]));
-    deepEqual([folders.length, ...folders.slice(0, 2)], [MOST_EMPTY, "classes", "tree"]);
+    deepEqual([folders.length, ...folders.slice(0, 2)], [MAX_EMPTY, "classes", "tree"]);
   });
 });
 

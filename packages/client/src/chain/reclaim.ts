@@ -12,7 +12,7 @@ export interface Reclaimed extends SentTransaction {
 }
 
 /** Maximum number of leases in one transaction. The next one takes the rest. */
-const MOST_LEASES = 100;
+const MAX_LEASES = 100;
 
 /** Ends the leases whose nodes have let their day to claim pass, with one transaction. Returns undefined if there are none. */
 export async function reclaim(
@@ -30,7 +30,7 @@ export async function reclaim(
   const now = Number((await readHead(sender)).timestamp);
   const leases = open
     .filter(({ fundedUntil = now }) => now > fundedUntil + CLAIM_SECONDS)
-    .slice(0, MOST_LEASES);
+    .slice(0, MAX_LEASES);
   if (leases.length === 0) return undefined;
   const abi = taskRegistryAbi;
   const calls = leases.map(({ taskId, index }) =>

@@ -15,7 +15,7 @@ const FOR_EACH_GPU: Size = { vCpus: 8, memoryMiB: 32 * GIB, storageMiB: 100 * GI
 /** Part of a GPU's share of its machine to ask for. The rest is for the provider's own pods. */
 const ROOM = 0.8;
 /** The most that a spec can name. */
-const MOST_VCPUS = 4096;
+const MAX_VCPUS = 4096;
 
 export const sizeWith = (amountOf: (kind: keyof Size) => number): Size => ({
   vCpus: amountOf("vCpus"),
@@ -25,7 +25,7 @@ export const sizeWith = (amountOf: (kind: keyof Size) => number): Size => ({
 
 /** Rounds down to whole vCPUs or GiB. */
 export const whole = (kind: keyof Size, amount: number): number =>
-  kind === "vCpus" ? Math.floor(Math.min(amount, MOST_VCPUS)) : GIB * Math.floor(amount / GIB);
+  kind === "vCpus" ? Math.floor(Math.min(amount, MAX_VCPUS)) : GIB * Math.floor(amount / GIB);
 
 /**
  * Returns what a worker with so many GPUs gets. On a `machine`, that stays within their share of it, because a larger share would

@@ -6,9 +6,9 @@ import { pause } from "../base/clock.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /** Maximum number of open connections, about as many streams as a node allows one consumer. Others wait. */
-const MOST_OPEN = 48;
+const MAX_OPEN = 48;
 /** Maximum number of waiting connections. Others are refused. */
-const MOST_WAITING = 1_000;
+const MAX_WAITING = 1_000;
 const RETRY_MS = 500;
 
 /**
@@ -51,7 +51,7 @@ export async function forwardPort(options: ForwardOptions): Promise<PortForward>
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (socket) =>
     forward.take(socket),
   );
-  server.maxConnections = MOST_WAITING;
+  server.maxConnections = MAX_WAITING;
   server.listen(localPort, "127.0.0.1");
   try {
     await once(server, "listening", { signal });
@@ -102,7 +102,7 @@ class Forward {
   }
 
   private async serve(socket: Socket, signal: AbortSignal): Promise<void> {
-    if (this.open >= MOST_OPEN) await new Promise<void>((resolve) => this.waiting.push(resolve));
+    if (this.open >= MAX_OPEN) await new Promise<void>((resolve) => this.waiting.push(resolve));
     this.open++;
     try {
       const session = await this.join(signal);

@@ -52,7 +52,7 @@ const NOTES: RecordFormat<{ readonly projects: readonly Note[] }> = {
   version: 1,
   fields: { projects: "array" },
 };
-const MOST_NOTES = 1_000;
+const MAX_NOTES = 1_000;
 
 /** Returns the default name of a task file's project: that of its repository. A machine keeps an earlier name that has data. */
 export const projectNameOf = (path: string): string => nameOfRepository(repositoryOf(dirname(resolve(path))));
@@ -100,7 +100,7 @@ function notesIn(known: KnownProjects | undefined): readonly Note[] {
 function save(known: KnownProjects, note: Note): void {
   const others = notesIn(known).filter((other) => !isSameRepository(other, note));
   try {
-    writeRecord(NOTES, known.path, { projects: [note, ...others].slice(0, MOST_NOTES) });
+    writeRecord(NOTES, known.path, { projects: [note, ...others].slice(0, MAX_NOTES) });
   } catch {
     // The next task finds the same name, unless the repository changes before that.
   }

@@ -19,7 +19,7 @@ export interface Repository {
 
 const LABEL_LENGTH = 54;
 /** Maximum number of clones of clones to follow. */
-const MOST_HOPS = 4;
+const MAX_HOPS = 4;
 
 export function realFolder(path: string): string {
   try {
@@ -35,7 +35,7 @@ export function rootOf(folder: string): string {
   return projectRootOf(real) ?? real;
 }
 
-export function repositoryOf(folder: string, hops = MOST_HOPS): Repository {
+export function repositoryOf(folder: string, hops = MAX_HOPS): Repository {
   const top = rootOf(folder);
   const [, linked = ".git"] = /^gitdir: *(.+)$/m.exec(textOf(join(top, ".git"))) ?? [];
   const own = resolve(top, linked);

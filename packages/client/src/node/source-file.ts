@@ -7,7 +7,7 @@ import { msg, subject } from "@dekuper/protocol/internal";
 /** Files below this size are read synchronously, which is faster for many small files. */
 const SMALL_BYTES = 64 * 1024;
 /** A file that takes less space than its size has holes, unless its file system compresses it. Smaller ones are read as they are. */
-const LEAST_SPARSE_BYTES = 2 ** 20;
+const MIN_SPARSE_BYTES = 2 ** 20;
 /** Unit of `Stats.blocks`, in bytes. */
 const BLOCK_BYTES = 512;
 /** The coarsest clock of file systems, in milliseconds. A file that is younger may change again without a new date. */
@@ -25,7 +25,7 @@ export function fileOn(
   const { size, mode, mtimeMs, blocks, ino, ctimeMs = Number.POSITIVE_INFINITY } = facts;
   const isSettled = Date.now() - ctimeMs > CLOCK_TICK_MS;
   const room = Math.min(size, blocks * BLOCK_BYTES);
-  const isSparse = size >= LEAST_SPARSE_BYTES && room < size;
+  const isSparse = size >= MIN_SPARSE_BYTES && room < size;
   return {
     path,
     onDisk: absolute,

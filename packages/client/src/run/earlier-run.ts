@@ -9,7 +9,7 @@ import { workOf } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import { requireAt, stopOf } from "./record.ts";
 import { type Choose, hasFormerSecrets } from "./record-heads.ts";
-import { hasSavedWork, isOfProject, MOST_RUNS } from "./saved-work.ts";
+import { hasSavedWork, isOfProject, MAX_RUNS } from "./saved-work.ts";
 import { withoutOrder } from "./steps/context.ts";
 import { unassignSites } from "./steps/relocate.ts";
 import { adoptTask } from "./stored-task.ts";
@@ -29,7 +29,7 @@ export function runsFor(
   const choose: Choose = (heads) =>
     entries.flatMap(({ submission, task }) => {
       const called = heads.filter(({ name, taskId }) => name === task.spec.name && taskId !== undefined);
-      const own = called.filter((head) => isOfProject(head, submission.origin)).slice(0, MOST_RUNS);
+      const own = called.filter((head) => isOfProject(head, submission.origin)).slice(0, MAX_RUNS);
       // `unusedWork` looks no further than the last success.
       const success = own.findIndex(({ hasSucceeded }) => hasSucceeded);
       return [...called.slice(0, 1), ...(success < 0 ? own : own.slice(0, success + 1))];

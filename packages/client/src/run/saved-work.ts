@@ -9,7 +9,7 @@ import type { Origin, RunRecord } from "./record.ts";
 type Wanted = Pick<SavedWorkOptions, "earlier" | "signal">;
 
 /** Number of runs whose providers `--resume` asks. */
-export const MOST_RUNS = 20;
+export const MAX_RUNS = 20;
 
 /** Returns this machine's copies of what a run has saved, and its bucket. */
 export function copiesOf(
@@ -82,7 +82,7 @@ export async function newestWork(
   signal?: AbortSignal,
 ): Promise<FoundWork | undefined> {
   let files: FoundWork | undefined;
-  for (const from of runs.slice(0, MOST_RUNS)) {
+  for (const from of runs.slice(0, MAX_RUNS)) {
     if (files !== undefined && !isSameScript(from, files.from)) continue;
     const saved = await savedBy(account, from, { signal });
     if (saved?.checkpoints.flat().some(Boolean)) return { from, saved, passed: files?.from };

@@ -9,7 +9,7 @@ import type { Account } from "./account.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 import { isConcealed } from "./secrets.ts";
 
-const STORED_PATHS = 100;
+const MAX_STORED_PATHS = 100;
 
 /** `inputs` names the host's copy of the task's files. */
 export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
@@ -24,7 +24,7 @@ export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
     rateCap: task.rateCap?.toString(),
     budget: task.budget?.toString(),
     project: project && { name: project.name, isCached: project.isCached },
-    leftOut: task.inputFacts?.leftOut.slice(0, STORED_PATHS),
+    leftOut: task.inputFacts?.leftOut.slice(0, MAX_STORED_PATHS),
     inputs: task.inputs && inputs,
   };
 }

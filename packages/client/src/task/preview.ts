@@ -9,7 +9,7 @@ import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
 
 /** Shorter values are too common to be hidden. */
-const LEAST_SECRET = 6;
+const MIN_SECRET = 6;
 
 type Previewed = Pick<
   PreparedTask,
@@ -83,7 +83,7 @@ function bucketLimit(
 function shown({ spec, secrets = [] }: Previewed, text: string): string {
   return secrets
     .map((name) => spec.env[name] ?? "")
-    .filter((value) => value.length >= LEAST_SECRET)
+    .filter((value) => value.length >= MIN_SECRET)
     .sort((one, other) => other.length - one.length)
     .reduce((rest, value) => rest.replaceAll(value, "***"), text)
     .trimEnd()

@@ -13,7 +13,7 @@ const CONFIRM_BYTES = 256 * 1024;
 /** Maximum number of sent bytes to keep in case they were lost. */
 const KEPT_BYTES = 8 * 2 ** 20;
 /** Number of unsent bytes above which writers have to wait. */
-const MOST_UNSENT = 256 * 1024;
+const MAX_UNSENT = 256 * 1024;
 /** Time after which the worker ends the command if its client does not reconnect. */
 const AWAY_MS = 115_000;
 const RETRY_MS = 500;
@@ -65,7 +65,7 @@ export class LastingStream implements SessionStream {
     this.#kept.push({ at: this.#written, frame });
     this.#written += frame.length;
     this.#wakeSender();
-    while (this.#written - this.#next > MOST_UNSENT) {
+    while (this.#written - this.#next > MAX_UNSENT) {
       await new Promise<void>((resolve) => {
         this.#wakeWriter = resolve;
       });

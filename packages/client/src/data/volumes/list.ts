@@ -57,8 +57,8 @@ export interface Survey extends Pick<FoundVolumes, "silent"> {
 }
 
 /** Maximum number of nodes to ask: those of the newest runs. */
-const MOST_NODES = 64;
-const MOST_PAGES = 1_000;
+const MAX_NODES = 64;
+const MAX_PAGES = 1_000;
 const PAGE_MS = 15_000;
 
 /** Asks the nodes that the account has hired for its volumes. The chain names them, so every machine with the key finds the same. */
@@ -131,7 +131,7 @@ async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): 
   const runs = await search.market.runs(search.key.account.address);
   const nodes = [...new Set(runs.flatMap(({ leases }) => leases.map(({ node }) => node)))].slice(
     0,
-    MOST_NODES,
+    MAX_NODES,
   );
   const ask = (node: Address) =>
     copiesAt(search, { node, ...owner }).catch((error: unknown) => {
@@ -153,7 +153,7 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
   const ids = only?.map((name) => volumeKeyOf(key, at.node, name).salt);
   const found: Copy[] = [];
   let after: Hex | undefined;
-  for (let page = 0; page < MOST_PAGES; page++) {
+  for (let page = 0; page < MAX_PAGES; page++) {
     const request = { ...(ids && { ids }), ...(after && { after }) };
     const { volumes, hasMore } = await links.ask(at.node, "volumes", request, within(PAGE_MS, signal));
     for (const { label, replica, ...kept } of volumes) {
@@ -183,7 +183,7 @@ async function savesAt(
 ): Promise<Replica> {
   const saves: KeptSave[] = [];
   let lines: number | undefined;
-  for (let page = 0; page < MOST_PAGES; page++) {
+  for (let page = 0; page < MAX_PAGES; page++) {
     const request = { id: place.id, after: saves.at(-1)?.line ?? 0 };
     const answer = await links.ask(place.node, "saves", request, within(PAGE_MS, signal));
     saves.push(...answer.saves);

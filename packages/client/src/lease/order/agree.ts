@@ -51,9 +51,9 @@ export interface AgreeOptions
 }
 
 /** Minimum time until a quote expires, so that the order can still be mined, in seconds. */
-const LEAST_SECONDS = 20;
+const MIN_SECONDS = 20;
 /** Maximum time until a quote expires, in seconds. Until then, an order that was sent may still be mined. */
-const MOST_SECONDS = 600;
+const MAX_SECONDS = 600;
 
 /** One of several providers failed, so another one may succeed in its place. */
 class ProviderFailed extends Error {
@@ -174,11 +174,11 @@ async function quoteOf(
     throw unready(offer, "another key signed its price");
   // Only a price that looks wrong by this machine's clock costs a round trip, because the chain's time decides.
   const left = quote.expiry - Date.now() / 1000;
-  if (left >= LEAST_SECONDS && left <= MOST_SECONDS) return quote;
+  if (left >= MIN_SECONDS && left <= MAX_SECONDS) return quote;
   const now = Number((await market.head()).timestamp);
-  if (quote.expiry < now + LEAST_SECONDS) throw unready(offer, "its price expires too soon");
+  if (quote.expiry < now + MIN_SECONDS) throw unready(offer, "its price expires too soon");
   // If the chain is quiet, its head is old.
-  if (quote.expiry > Math.max(now, Date.now() / 1000) + MOST_SECONDS)
+  if (quote.expiry > Math.max(now, Date.now() / 1000) + MAX_SECONDS)
     throw unready(offer, "its price expires too late");
   return quote;
 }

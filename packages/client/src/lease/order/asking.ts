@@ -6,7 +6,7 @@ import type { PeerConnections } from "../../transport/connections.ts";
 /** Number of nodes to ask first. */
 const FIRST_WAVE = 8;
 /** Maximum number of nodes that were asked and have not answered. */
-const MOST_OPEN = 256;
+const MAX_OPEN = 256;
 /** One in this many asked nodes has not earned anything yet, so that new providers get a chance. */
 const NEWCOMER_EACH = 4;
 /** How long to wait for the first nodes before asking the next, in milliseconds. Later answers still count. */
@@ -61,7 +61,7 @@ export async function askInWaves<Node extends Candidate>(
   for (let size = FIRST_WAVE; !until.aborted; size *= 2) {
     const [next] = waiting;
     if (next === undefined || isEnough(next)) break;
-    const wave = [...waiting].slice(0, Math.max(0, Math.min(size, MOST_OPEN - open.size))).map(begin);
+    const wave = [...waiting].slice(0, Math.max(0, Math.min(size, MAX_OPEN - open.size))).map(begin);
     const answered = wave.length === 0 ? Promise.race(open) : Promise.all(wave);
     await Promise.race([answered, pause(PATIENCE_MS, until).catch(() => undefined)]);
   }

@@ -3,7 +3,7 @@ import type { FoundOffer } from "../../model/offer.ts";
 import { isLastResort } from "./fit.ts";
 
 /** The most that a provider with the project's data may cost beyond the cheapest, as a share of its price. */
-const MOST_PREMIUM = 0.1;
+const MAX_PREMIUM = 0.1;
 
 const compare = (left: bigint, right: bigint): number => (left < right ? -1 : left > right ? 1 : 0);
 export const isPassedOver = ({ record }: FoundOffer): boolean => record?.isPassedOver === true;
@@ -32,7 +32,7 @@ export function ranked(offers: readonly FoundOffer[], duration: number): FoundOf
     if (cheapest === undefined || isPassedOver(offer) || offer.workers < cheapest.workers) return false;
     if (lacksHosts(offer) || isLastResort(offer)) return false;
     const saved = loadingSeconds((offer.keptBytes ?? 0) - (cheapest.keptBytes ?? 0));
-    return saved > 0 && priceOf(offer) <= priceOf(cheapest) * (1 + Math.min(MOST_PREMIUM, saved / duration));
+    return saved > 0 && priceOf(offer) <= priceOf(cheapest) * (1 + Math.min(MAX_PREMIUM, saved / duration));
   });
   return warm === undefined ? sorted : [warm, ...sorted.filter((offer) => offer !== warm)];
 }

@@ -9,7 +9,7 @@ import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 
 /** Nodes to ask at once, and in all. */
 const AT_ONCE = 3;
-const MOST_ASKED = 12;
+const MAX_ASKED = 12;
 const ANSWER_MS = 20_000;
 
 /**
@@ -35,7 +35,7 @@ export async function resolveImageAtNodes(from: {
   const asked = nodes
     .flatMap(({ address, offer }) => (offer === undefined ? [] : [address]))
     .sort((one, other) => Number(links.isSilent(one)) - Number(links.isSilent(other)))
-    .slice(0, MOST_ASKED);
+    .slice(0, MAX_ASKED);
   let why = "no provider has looked it up";
   while (asked.length > 0) {
     const answers = asked.splice(0, AT_ONCE).map(async (node) => {

@@ -19,9 +19,9 @@ import type { StartOptions } from "./start-options.ts";
 import { isClockStopped } from "./stop.ts";
 
 /** Minimum time limit of the new lease, in seconds. */
-const LEAST_SECONDS = 60;
+const MIN_SECONDS = 60;
 /** Nobody is asked about a successor. Without `rate` and `budget`, it may raise the hourly price by this factor. */
-const MOST_RISE = 2n;
+const MAX_RISE = 2n;
 /** Maximum number of declined offers in an error. */
 const SHOWN = 8;
 
@@ -84,7 +84,7 @@ export async function successionOf(
   const own = order?.leases[old.index];
   const left =
     order === undefined ? old.duration : Math.min(limitOf(run, old, order) - doneAt, timeOf(run, old, order));
-  const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(LEAST_SECONDS, old.duration), left));
+  const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(MIN_SECONDS, old.duration), left));
   const { minProviders: _, ...same } = run.spec;
   const spread = run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers };
   const firstRate = rateOfAll(orders.slice(0, 1));
@@ -111,7 +111,7 @@ export async function successionOf(
     throw new DekuperError("WRONG_STATE", msg`The run has used up its ${setting("budget")}.`, {
       details: { limit: "budget" },
     });
-  const mostRate = task.rateCap ?? (task.budget === undefined ? MOST_RISE * firstRate : undefined);
+  const mostRate = task.rateCap ?? (task.budget === undefined ? MAX_RISE * firstRate : undefined);
   // Downloads are bounded by the first order's sizes.
   const before = { ...sizeWith((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
   return {

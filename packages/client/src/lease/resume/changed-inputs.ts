@@ -4,8 +4,8 @@ import { taskOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 /** Limits of a run's record: number of files, and bytes that are read again for their digests. */
-const MOST_FILES = 2_000;
-const MOST_BYTES = 64 * 2 ** 20;
+const MAX_FILES = 2_000;
+const MAX_BYTES = 64 * 2 ** 20;
 /** Length of a digest in the record. It detects edits, and protects nothing. */
 const DIGEST_LENGTH = 18;
 
@@ -17,9 +17,9 @@ export async function inputDigestsOf(inputs: FolderTree): Promise<InputDigests> 
   const nearest = [...byDepth].sort(([one], [other]) => one - other).flatMap(([, files]) => files);
   const digests: [string, string][] = [];
   let bytes = 0;
-  for (const file of nearest.slice(0, MOST_FILES)) {
+  for (const file of nearest.slice(0, MAX_FILES)) {
     if (!inputs.hasOwnParts(file)) bytes += file.size;
-    if (bytes > MOST_BYTES) break;
+    if (bytes > MAX_BYTES) break;
     digests.push([file.path, shortened(await inputs.digestOf(file))]);
   }
   return { digests, isComplete: digests.length === inputs.files.length };

@@ -6,8 +6,8 @@ import type { SavedWork } from "./find-saved.ts";
 const NAMES_OUTPUT = /(?<![\w.}/-])\/output\b|\bDEKUPER_OUTPUT_DIR\b/;
 /** Inputs that may name a folder: scripts and settings, up to this size in bytes. */
 const SEARCHED = /(^|\/)[^./]+$|\.(py|ipynb|sh|bash|js|mjs|ts|r|jl|ya?ml|json|toml|ini|cfg|conf|gin)$/i;
-const MOST_BYTES = 2 ** 20;
-const MOST_FILES = 2_000;
+const MAX_BYTES = 2 ** 20;
+const MAX_FILES = 2_000;
 
 /**
  * The agent of release 0.1.0 does not record whether a file was in the working folder or in /output. A task that never names /output
@@ -29,8 +29,8 @@ export async function guessPlaces(
 async function namesOutput({ spec, inputs }: Pick<PreparedTask, "spec" | "inputs">): Promise<boolean> {
   const texts = [...spec.command, spec.setup ?? "", ...Object.values(spec.env)];
   if (texts.some((text) => NAMES_OUTPUT.test(text))) return true;
-  const scripts = (inputs?.files ?? []).filter(({ path, size }) => size <= MOST_BYTES && SEARCHED.test(path));
-  for (const file of scripts.slice(0, MOST_FILES))
+  const scripts = (inputs?.files ?? []).filter(({ path, size }) => size <= MAX_BYTES && SEARCHED.test(path));
+  for (const file of scripts.slice(0, MAX_FILES))
     if (NAMES_OUTPUT.test(new TextDecoder().decode(await file.read(0, file.size)))) return true;
   return false;
 }

@@ -26,7 +26,7 @@ export interface Sending {
 }
 
 /** How often a volume is looked up, while other runs keep superseding its saves. */
-const MOST_LOOKS = 4;
+const MAX_LOOKS = 4;
 
 /** `sendTask` for a node that keeps volumes: it sends only what the node lacks. Returns the volumes with what they begin with. */
 export async function sendProject(sending: Sending, options: SendOptions = {}): Promise<LeaseVolumes> {
@@ -56,7 +56,7 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
     try {
       return { ...volumes, named: await sendNamed(sending, task.project, options) };
     } catch (error) {
-      if (look === MOST_LOOKS || !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
+      if (look === MAX_LOOKS || !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
     }
   }
 }

@@ -10,7 +10,7 @@ import type { BucketFile } from "./listing.ts";
 export type LinkingStore = Pick<Bucket, "list" | "addressOf" | "linksTo">;
 
 /** Maximum number of files of an input. Providers have the same limit. */
-const MOST_FILES = 200_000;
+const MAX_FILES = 200_000;
 /** Bytes of a link in a request, besides its path and ETag. */
 const LINK_BYTES = 150;
 
@@ -24,7 +24,7 @@ export async function pinBucketInput(
   { name, path, lister }: { readonly name: string; readonly path: string; readonly lister: string },
 ): Promise<PinnedInput> {
   const folder = path === "" ? "" : `${path}/`;
-  let files = await bucket.list(folder, MOST_FILES + 1);
+  let files = await bucket.list(folder, MAX_FILES + 1);
   // The list is sorted, so an exact match comes first.
   if (files.length === 0) files = (await bucket.list(path, 1)).filter(({ key }) => key === path);
   if (files.length === 0)
@@ -32,10 +32,10 @@ export async function pinBucketInput(
       details: { field: "inputs", from: address },
       hint: `\`${lister} ${address}\` shows what there is.`,
     });
-  if (files.length > MOST_FILES)
+  if (files.length > MAX_FILES)
     throw new DekuperError(
       "INPUT_MISSING",
-      msg`${subject("inputs")}${address} has more than ${MOST_FILES} files.`,
+      msg`${subject("inputs")}${address} has more than ${MAX_FILES} files.`,
       {
         details: { field: "inputs", from: address },
         hint: "Pack them into archives.",

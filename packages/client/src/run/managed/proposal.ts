@@ -21,10 +21,10 @@ import { type ControllerSize, controllerFile } from "./brief.ts";
 const [MIB, HOUR] = [2 ** 20, 3_600];
 /** For so long a managed run waits for its first provider, and for so long at least. In seconds. */
 const WAIT_SECONDS = 24 * HOUR;
-const LEAST_WAIT_SECONDS = 600;
+const MIN_WAIT_SECONDS = 600;
 /** Of a controller's disk, this is for its records and its lists of files, and this at least for copies. */
 const OWN_MIB = 512;
-const LEAST_ROOM_MIB = 512;
+const MIN_ROOM_MIB = 512;
 const MEMORY_MIB = 1_024;
 /** For each input file: the supervisor's list, and that of the pod's agent. */
 const FILE_BYTES = 2_560;
@@ -129,7 +129,7 @@ export function controllerTime(
 ): Pick<ControllerProposal, "seconds" | "waitSeconds"> {
   const running = leaseSeconds + spareSeconds(leaseSeconds);
   const seconds = Math.min(MAX_RUN_SECONDS, WAIT_SECONDS + (trials - 1) * leaseSeconds + running);
-  return { seconds, waitSeconds: Math.max(LEAST_WAIT_SECONDS, seconds - running) };
+  return { seconds, waitSeconds: Math.max(MIN_WAIT_SECONDS, seconds - running) };
 }
 
 /** A controller outlasts a run by this much, for the work that replacements repeat. */
@@ -221,8 +221,8 @@ async function findController(
   const inputMiB = Math.ceil(files.reduce((sum, { size, room = size }) => sum + room + 2 * 4_096, 0) / MIB);
   const memoryMiB = MEMORY_MIB + Math.floor((files.length * FILE_BYTES) / MIB);
   const savedMiB = spec.workers * (spec.resources.storageMiB - Math.floor(spec.inputBytes / MIB));
-  const wantedMiB = Math.max(LEAST_ROOM_MIB, 2 * trials * savedMiB);
-  for (let roomMiB = wantedMiB; ; roomMiB = Math.max(LEAST_ROOM_MIB, Math.floor(roomMiB / 2))) {
+  const wantedMiB = Math.max(MIN_ROOM_MIB, 2 * trials * savedMiB);
+  for (let roomMiB = wantedMiB; ; roomMiB = Math.max(MIN_ROOM_MIB, Math.floor(roomMiB / 2))) {
     const size = { seconds, memoryMiB, storageMiB: inputMiB + OWN_MIB + roomMiB };
     const task = await prepareTask({
       file: controllerFile(network, "controller", size),
@@ -233,7 +233,7 @@ async function findController(
     // The node needs room for the inputs on its own disk too.
     const asked = { ...task, choice, spec: { ...task.spec, inputBytes: inputMiB * MIB } };
     const found = await findOffers({ ...signer, task: asked, signal });
-    if (found.offers.length > 0 || roomMiB === LEAST_ROOM_MIB)
+    if (found.offers.length > 0 || roomMiB === MIN_ROOM_MIB)
       return { ...found, ...size, roomMiB, wantedMiB, orderSeconds: task.order.duration };
   }
 }

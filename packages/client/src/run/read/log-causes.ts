@@ -22,7 +22,7 @@ const NO_FILE = /No such file|FileNotFoundError|does not exist|not found|can(no|
 /** Any other error ends the search: what came before it was survived. */
 const OTHER_ERROR =
   /^(\S+ )?(\[\w+\]: )?(Name|Type|Key|Index|Attribute|Syntax|ZeroDivision|Assertion)Error\b/;
-const MOST_LINES = 200;
+const MAX_LINES = 200;
 const LINE_LENGTH = 1_000;
 
 /** Reads the end of a failed run's log. The last error decides. */
@@ -30,7 +30,7 @@ export function shortageInLog(
   log: string,
   { network = [] }: Pick<TaskSpec, "network">,
 ): Shortage | undefined {
-  const lines = log.split("\n").slice(-MOST_LINES);
+  const lines = log.split("\n").slice(-MAX_LINES);
   const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
   const setup = log.includes(SETUP_FAILED) ? ({ kind: "setup" } as const) : undefined;
   for (const line of lines.toReversed().map((whole) => whole.slice(0, LINE_LENGTH))) {

@@ -4,7 +4,7 @@ import type { LeaseAt, RunRef } from "../../model/run.ts";
 import type { LogPiece, PeerConnections } from "../../transport/connections.ts";
 
 /** Maximum number of logs to follow at the same time, slightly fewer than a node's limit for one consumer. */
-const MOST_FOLLOWED = 32;
+const MAX_FOLLOWED = 32;
 const TURN_MS = 1_000;
 
 /**
@@ -39,12 +39,12 @@ export async function readLogs(
     };
     if (!follow) {
       for (const rank of own) await read(rank, false);
-    } else if (own.length <= MOST_FOLLOWED) {
+    } else if (own.length <= MAX_FOLLOWED) {
       await Promise.all(own.map((rank) => read(rank, true)));
     } else {
       for (let isOver = false; !isOver; await pause(isOver ? 0 : TURN_MS, signal)) {
         isOver = (await links.ask(node, "status", { taskId, index }, signal)).phase === "over";
-        await inParallel(own, MOST_FOLLOWED, (rank) => read(rank, false));
+        await inParallel(own, MAX_FOLLOWED, (rank) => read(rank, false));
       }
     }
   };

@@ -17,7 +17,7 @@ import { ordering, type StepContext, say } from "./context.ts";
 import { resumed } from "./launch.ts";
 
 /** A search for another provider lasts as long as the run had left, and at least this many seconds. */
-const LEAST_SEARCH_SECONDS = 600;
+const MIN_SEARCH_SECONDS = 600;
 
 /**
  * Records that leases need successors. The search counts from now if the loss is news, and otherwise from the lease's end, so
@@ -39,7 +39,7 @@ export async function unassignSites(
     const endedAt = Math.min(now, order?.leases[lease.index]?.endedAt ?? now);
     const startedAt = run.rerun?.taskId === lease.taskId ? run.rerun.at : (order?.orderedAt ?? now);
     const left = (order ? timeOf(run, lease, order) : lease.duration) - (endedAt - startedAt);
-    const until = (isNews ? now : endedAt) + Math.max(LEAST_SEARCH_SECONDS, left);
+    const until = (isNews ? now : endedAt) + Math.max(MIN_SEARCH_SECONDS, left);
     return [leaseKey(lease), { kind, until }] as const;
   });
   await update((record) => ({

@@ -10,9 +10,9 @@ import type { LeftOut } from "./walk.ts";
 /** Levels of an ignored folder that exist, with itself. */
 const EMPTY_LEVELS = 3;
 /** A folder with more subfolders holds a data set or many runs. It gets none of them. */
-const MOST_SUBFOLDERS = 32;
+const MAX_SUBFOLDERS = 32;
 /** Maximum number of empty folders in a task. */
-export const MOST_EMPTY = 1_000;
+export const MAX_EMPTY = 1_000;
 const MODE = 0o755;
 
 /** A tool would take the empty shell of its own folder for the whole, and Python would import `wandb` from it. */
@@ -34,7 +34,7 @@ export async function placeholdersFor(
 ): Promise<string[]> {
   const ignored = excluded.filter(({ isIgnored, isFolder, isLink }) => isIgnored && (isFolder || isLink));
   const paths: string[] = [];
-  for (const { path, absolute, isLink } of ignored.slice(0, MOST_EMPTY)) {
+  for (const { path, absolute, isLink } of ignored.slice(0, MAX_EMPTY)) {
     let read = 0;
     const list = async (inner: string): Promise<FolderListing | undefined> => {
       if (read > MAX_ENTRIES_BELOW || pathProblem(inner) !== undefined) return undefined;
@@ -61,7 +61,7 @@ async function emptyFoldersOf(
   if (entries === undefined || entries.some((entry) => MARKS.includes(entry.name))) return [];
   const names = entries.flatMap((entry) => (entry.isFolder ? entry.name : [])).sort();
   const paths = [path];
-  if (levels > 1 && names.length <= MOST_SUBFOLDERS)
+  if (levels > 1 && names.length <= MAX_SUBFOLDERS)
     for (const child of names) paths.push(...(await emptyFoldersOf(below(path, child), list, levels - 1)));
   return paths;
 }
@@ -75,7 +75,7 @@ export function withEmptyFolders(
   if (paths.length === 0) return layout;
   const { files, links, folders } = layout;
   const wanted = new Set(
-    paths.toSorted((one, other) => parentsOf(one).length - parentsOf(other).length).slice(0, MOST_EMPTY),
+    paths.toSorted((one, other) => parentsOf(one).length - parentsOf(other).length).slice(0, MAX_EMPTY),
   );
   const above = new Set([...wanted].flatMap(parentsOf));
   const taken = new Set(remote);

@@ -91,7 +91,7 @@ function packageAsProgram(setup: string): TaskWarning[] {
 /** Variables that libraries read by themselves. */
 const OF_A_LIBRARY = /^(CUDA|NCCL|GLOO|OMP|MKL|TORCH|PYTORCH|HF|WANDB|ACCELERATE|XLA|JAX|TF|VLLM)_|^PYTHON/;
 const MAY_READ = /\.(py|sh|ipynb|ya?ml|toml|json|gin)$|(^|\/)Makefile$/;
-const MOST_SEARCHED = 300;
+const MAX_SEARCHED = 300;
 
 async function unreadVariables(
   swept: readonly string[],
@@ -110,7 +110,7 @@ async function unreadVariables(
   let unread = unreadIn(own, [command.text, setup]);
   if (unread.length > 0) unread = unreadIn(unread, await sourcesOf(command, inputs));
   const others = inputs.files.filter(({ path, size }) => MAY_READ.test(path) && size <= MAX_SOURCE_BYTES);
-  for (const file of others.slice(0, MOST_SEARCHED))
+  for (const file of others.slice(0, MAX_SEARCHED))
     if (unread.length > 0)
       unread = unreadIn(unread, [new TextDecoder().decode(await file.read(0, file.size))]);
   return unread.map((name) => ({

@@ -10,7 +10,7 @@ const HUB =
 const PATTERN = /(^|\/)[^/]*[*?].*/;
 const COMMIT = /^[0-9a-f]{40}$/;
 const ASK_MS = 20_000;
-const MOST_LISTED = 50_000;
+const MAX_LISTED = 50_000;
 const TOKEN_HINT = msg`A private or gated one needs \`env: [HF_TOKEN]\` ${inTaskFile("in the task file")}. The run's provider gets that token.`;
 
 /**
@@ -89,7 +89,7 @@ async function versionOf(
     ({ rfilename = "" }) => select === undefined || selectedPath(rfilename, select) !== undefined,
   );
   // The list of a very large repository is cut off.
-  if (select !== undefined && files.length === 0 && siblings.length < MOST_LISTED)
+  if (select !== undefined && files.length === 0 && siblings.length < MAX_LISTED)
     throw refuse(
       `it has no file at ${[select.path, select.include?.join(" or ")].filter(Boolean).join("/") || "all"}${select.exclude ? " beside those of exclude" : ""}`,
       undefined,
