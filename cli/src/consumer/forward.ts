@@ -12,7 +12,7 @@ interface Options {
 }
 
 /** Interval between checks whether the run has ended, in milliseconds. */
-const LOOK_MS = 15_000;
+const POLL_INTERVAL_MS = 15_000;
 
 /** `dekuper forward RUN [LOCAL:]PORT` */
 export const forward: Handler<Options> = async (context, [text = "", ports = ""], { worker = "0" }) => {
@@ -76,7 +76,7 @@ export async function untilOver(
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    await sleep(LOOK_MS, undefined, { signal }).catch(() => undefined);
+    await sleep(POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined);
     const status = await links.ask(node, "status", lease, signal).catch(() => undefined);
     if (status?.phase === "over" && status.keepsUntil === undefined) return;
   }

@@ -20,7 +20,7 @@ interface Row {
   readonly cpus: number | undefined;
 }
 
-const LOOK_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 /** Sustained number of requests per second that a node accepts from one consumer. */
 const REQUESTS_PER_SECOND = 32;
 
@@ -31,12 +31,12 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
   progress.step("asking the workers");
   const workers = await session.dekuper.read(run, signal).workerCount();
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
-  const waitMs = Math.max(LOOK_MS, (ranks.length / REQUESTS_PER_SECOND) * 1000);
+  const waitMs = Math.max(POLL_INTERVAL_MS, (ranks.length / REQUESTS_PER_SECOND) * 1000);
   const resources = run.record?.run?.spec.resources;
   const places = ranks.map((rank) => ({ ...placeOf(run, rank, workers), worker: rank }));
   await Promise.all(run.leases.map((lease) => untilStarted(context, session, lease)));
   let rows = await look(session, places, [], signal);
-  await sleep(LOOK_MS / 2, undefined, { signal });
+  await sleep(POLL_INTERVAL_MS / 2, undefined, { signal });
   rows = await look(session, places, rows, signal);
   progress.clear();
   const table = () => printRows(out, rows, resources);

@@ -8,9 +8,9 @@ import { needsSupervisor } from "../running/background.ts";
 import { idOf } from "../running/find-run.ts";
 
 /** Time between two looks at the records, in milliseconds. */
-const LOOK_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 /** Time before a run is taken up once more, in milliseconds. */
-const AGAIN_MS = 60_000;
+const RETRY_DELAY_MS = 60_000;
 
 /** `dekuper supervise`: takes up each run of this machine that has no supervisor, until it is ended. It submits none. */
 export const supervise: Handler = async (context) => {
@@ -20,7 +20,7 @@ export const supervise: Handler = async (context) => {
   const rest = (ms: number) => sleep(ms, undefined, { signal }).catch(() => undefined);
   out.tell(`Supervising the runs in ${folder}.`);
   // A run counts at the second look, because the command that has just recorded it is about to claim it.
-  for (let seen = new Set<Hex>(); !signal.aborted; await rest(LOOK_MS)) {
+  for (let seen = new Set<Hex>(); !signal.aborted; await rest(POLL_INTERVAL_MS)) {
     const orphans: RunRecord[] = [];
     for (const record of await account.recent())
       if (
@@ -30,7 +30,7 @@ export const supervise: Handler = async (context) => {
       )
         orphans.push(record);
     for (const record of orphans.filter(({ id }) => seen.has(id))) {
-      const done = takeUp(context, record).then(() => rest(AGAIN_MS));
+      const done = takeUp(context, record).then(() => rest(RETRY_DELAY_MS));
       taken.set(
         record.id,
         done.then(() => taken.delete(record.id)),

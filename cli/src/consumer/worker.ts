@@ -6,7 +6,7 @@ import { openRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
 
 /** Interval between questions to a node whose workers are starting, in milliseconds. */
-const LOOK_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
 /** A worker of a run. `rank` counts over all providers, that of `place` at this one. */
 export interface Worker {
@@ -48,5 +48,5 @@ export async function untilStarted(
     progress.step("waiting for the command to start");
     return false;
   };
-  await poll(hasStarted, { everyMs: LOOK_MS, signal });
+  await poll(hasStarted, { everyMs: POLL_INTERVAL_MS, signal });
 }

@@ -11,7 +11,7 @@ import { quoted } from "../invocation.ts";
 export const USUAL_CONFIG = "dekuper-node/node.yaml";
 /** Settings that say which node a command is about. */
 const PLACES = ["stateDir", "keystore", "httpHost", "httpPort", "rpcUrls"];
-const ANSWER_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 
 /** The node of a configuration, as commands on its machine see it. */
 export interface OwnNode {
@@ -92,7 +92,7 @@ async function readTolerantly({ env, out }: CommandContext, path: string): Promi
 /** Undefined: nothing answers there. */
 export async function readJson(url: string): Promise<Record<string, unknown> | undefined> {
   try {
-    const answer = await fetch(url, { signal: AbortSignal.timeout(ANSWER_MS) });
+    const answer = await fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
     return (await answer.json()) as Record<string, unknown>;
   } catch {
     return undefined;

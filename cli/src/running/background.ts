@@ -14,7 +14,7 @@ import { TASK_FLAGS } from "./task-flags.ts";
 
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 
-const LOOK_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /** For how long a command repeats a wish that gets no answer, before it leaves that to the background. In milliseconds. */
 export const PATIENCE_MS = 15_000;
 
@@ -108,7 +108,7 @@ export async function detach(
     );
   };
   const { pid = child?.identity.pid, logFile = child?.logFile } =
-    (await poll(look, { everyMs: LOOK_MS })) ?? {};
+    (await poll(look, { everyMs: POLL_INTERVAL_MS })) ?? {};
   return { pid, logFile };
 }
 

@@ -54,7 +54,7 @@ export async function findRuns(
   return [...new Set((await Promise.all(found)).flat())];
 }
 
-const LOOK_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 /** `findRun` for a command that talks to the run's providers. `waits`: until it has some. Returns the session of the run's key too. */
 export async function openRun(
@@ -73,7 +73,7 @@ export async function openRun(
       run = await handle.overview();
       return isOrdered();
     };
-    await poll(look, { everyMs: LOOK_MS, signal: context.signal });
+    await poll(look, { everyMs: POLL_INTERVAL_MS, signal: context.signal });
   }
   const name = nameOf(run);
   if (run.leases.length === 0)

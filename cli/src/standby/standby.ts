@@ -8,7 +8,7 @@ import type { Caller } from "./caller.ts";
 import { Listener, type Place } from "./listener.ts";
 
 /** How often it reads the run's record, and how often it asks the provider. In milliseconds. */
-const LOOK_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 const ASK_MS = 10_000;
 /** After this time without an answer, as when a laptop has slept, the connection may be dead. */
 const TRUSTED_MS = 2 * ASK_MS;
@@ -48,7 +48,7 @@ export async function standBy(place: Place, args: readonly string[], command: Co
   await own.session();
   await opened.account.listRecent();
   await listener.listen();
-  for (; ; await sleep(LOOK_MS)) {
+  for (; ; await sleep(POLL_INTERVAL_MS)) {
     const { calls, isBusy } = listener;
     if (isBusy || held.dekuper === undefined) continue;
     const stays = listener.hasAddress && (await isKept(held.dekuper).catch(() => false));

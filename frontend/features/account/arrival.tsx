@@ -14,7 +14,7 @@ import { formatExactly } from "./amount.ts";
 import { depositArrived } from "./deposit-arrived.ts";
 
 /** Time between two tries of a deposit, in milliseconds. */
-const AGAIN_MS = 15_000;
+const RETRY_DELAY_MS = 15_000;
 
 /** Deposits the tokens that arrive at the key's address, and says what holds them up. `linksToGas`: the page does not ask for gas itself. */
 export function Arrival({ token, linksToGas = false }: { token: Token; linksToGas?: boolean }) {
@@ -30,7 +30,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
     // Each transaction of the key changes its coin, so this sees each new nonce.
     queryKey: ["arrival", address, `${tokens} ${coin}`],
     queryFn: address && coin > 0n ? () => deposit(address) : skipToken,
-    refetchInterval: ({ state }) => state.error !== null && AGAIN_MS,
+    refetchInterval: ({ state }) => state.error !== null && RETRY_DELAY_MS,
     gcTime: 0,
   });
   const adding = useAction((amount: bigint) => market.deposit(amount));

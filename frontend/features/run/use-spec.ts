@@ -6,12 +6,14 @@ import { skipToken, useQuery } from "@tanstack/react-query";
 import { counted } from "../../ui/count.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 
-const ANSWER_MS = 20_000;
-const AGAIN_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 20_000;
+const RETRY_DELAY_MS = 5_000;
 
 async function readSpec(access: Access, { order, leases: [lease] }: RunOverview): Promise<TaskSpec | null> {
   return (
-    (lease && (await fetchSpec({ ...access, lease, order, signal: AbortSignal.timeout(ANSWER_MS) }))) ?? null
+    (lease &&
+      (await fetchSpec({ ...access, lease, order, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }))) ??
+    null
   );
 }
 
@@ -25,7 +27,7 @@ export function useSpec(run: RunOverview): { spec: TaskSpec | undefined; isPendi
     staleTime: Number.POSITIVE_INFINITY,
     // The node gets it after the order.
     refetchInterval: ({ state }) =>
-      run.state === "running" && !state.data && state.dataUpdateCount < 20 && AGAIN_MS,
+      run.state === "running" && !state.data && state.dataUpdateCount < 20 && RETRY_DELAY_MS,
   });
   return { spec: own ?? data ?? undefined, isPending: own === undefined && isPending };
 }

@@ -19,7 +19,7 @@ const GLANCE_BYTES = 4 * 2 ** 20;
 const AT_ONCE = 4;
 /** The chain may know of an end before the provider says it. */
 const TRIES = 4;
-const AGAIN_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 
 interface Job {
   readonly run: RunOverview;
@@ -62,7 +62,7 @@ export class EntryReader {
     for (let job = this.#jobs.shift(); job !== undefined; job = this.#jobs.shift()) {
       const isDone = await this.#read(job).catch(() => true); // a run's own page tells of its silent provider
       const next = { ...job, tries: job.tries + 1 };
-      if (!isDone && job.tries < TRIES) setTimeout(() => this.#add(next), AGAIN_MS);
+      if (!isDone && job.tries < TRIES) setTimeout(() => this.#add(next), RETRY_DELAY_MS);
       else if (job.wanted === "values") {
         this.valuesLeft--;
         showEntry(idOf(job.run), {});

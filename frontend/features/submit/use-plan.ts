@@ -23,7 +23,7 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 /** Time without typing before providers are asked, in milliseconds, because they limit the requests of one host. */
 const SETTLE_MS = 400;
 /** Interval between price requests while the page is visible, and while no provider has made an offer, in milliseconds. */
-const AGAIN_MS = 20_000;
+const RETRY_DELAY_MS = 20_000;
 const SOON_MS = 5_000;
 
 type LoadedTask = PreparedTask & { readonly resumed?: ResumeFacts | undefined };
@@ -85,8 +85,8 @@ export function usePlan(typed: Draft): Plan {
     ...lasting,
     queryKey: ["offers", wish, account, hasBalance && task?.spec.workers !== 1],
     queryFn: task ? ({ signal }) => findOffers({ market, links, task, signal }) : skipToken,
-    staleTime: AGAIN_MS,
-    refetchInterval: ({ state }) => (state.data?.offers.length ? AGAIN_MS : SOON_MS),
+    staleTime: RETRY_DELAY_MS,
+    refetchInterval: ({ state }) => (state.data?.offers.length ? RETRY_DELAY_MS : SOON_MS),
   });
   const found = task && asked.data;
   const budget =
@@ -97,7 +97,7 @@ export function usePlan(typed: Draft): Plan {
       task && budget !== undefined
         ? ({ signal }) => findOffers({ market, links, task: { ...task, budget: undefined }, signal })
         : skipToken,
-    staleTime: AGAIN_MS,
+    staleTime: RETRY_DELAY_MS,
   });
   const rate = unlimited?.hires ? rateOfAll(unlimited.offers.slice(0, unlimited.hires)) : undefined;
   const mayWait = found?.declined.some(({ isForNow }) => isForNow);

@@ -33,7 +33,7 @@ export interface Opening {
 }
 
 /** Time between two tries to take up a stop, in milliseconds. */
-const AGAIN_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 
 /** The account's runs in this tab: the SDK's supervisor in a browser, and a watch for each run that a page shows. */
 export class Supervision {
@@ -121,7 +121,7 @@ export class Supervision {
         },
       );
     this.#sending.add(stop);
-    await poll(isStopped, { everyMs: AGAIN_MS, signal }).then(this.onChange, () => undefined); // the next page goes on
+    await poll(isStopped, { everyMs: RETRY_DELAY_MS, signal }).then(this.onChange, () => undefined); // the next page goes on
     this.#sending.delete(stop);
   }
 
@@ -138,6 +138,6 @@ export class Supervision {
           void this.#send(stop);
       return false;
     };
-    poll(takeUp, { everyMs: AGAIN_MS, signal: this.signal }).catch(() => undefined);
+    poll(takeUp, { everyMs: RETRY_DELAY_MS, signal: this.signal }).catch(() => undefined);
   }
 }

@@ -8,7 +8,7 @@ import { idOf } from "../watch/run-states.ts";
 import { useListedRuns } from "./run-queries.ts";
 import { useSupervision } from "./supervision-provider.tsx";
 
-const AGAIN_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 const SILENT_MS = 60_000;
 
 /** Returns a run's settings and origin. Undefined for a stranger's run, and until they are read. */
@@ -20,7 +20,8 @@ export function useNote(run: RunOverview): RunNote | undefined {
     queryFn: dekuper ? () => noteOf(dekuper, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
     // The node gets it after the order.
-    refetchInterval: ({ state }) => run.isActive && !state.data && state.dataUpdateCount < 20 && AGAIN_MS,
+    refetchInterval: ({ state }) =>
+      run.isActive && !state.data && state.dataUpdateCount < 20 && RETRY_DELAY_MS,
   });
   return data ?? undefined;
 }

@@ -21,7 +21,7 @@ export interface Entry {
 export type Entries = ReadonlyMap<Hex, Entry>;
 
 /** Minimum time between updates of a page, in milliseconds. */
-const TELL_MS = 200;
+const RENDER_INTERVAL_MS = 200;
 
 const store = browserStore<Entry & { readonly id: Hex }>("histories");
 const known = new Map<Hex, Entry>();
@@ -36,7 +36,7 @@ function tell(): void {
   setTimeout(() => {
     [isTelling, shown] = [false, new Map(known)];
     for (const listener of listeners) listener();
-  }, TELL_MS);
+  }, RENDER_INTERVAL_MS);
 }
 
 function load(): Promise<void> {

@@ -8,14 +8,14 @@ import { idOf } from "./run-states.ts";
 import { orderKey, readSummary, type Summary, summaries } from "./summaries.ts";
 import { readUsage } from "./usage.ts";
 
-const ANSWER_MS = 20_000;
+const REQUEST_TIMEOUT_MS = 20_000;
 
 /** Returns a run's note. A provider is asked once for that of a run that has ended. */
 export async function noteOf(dekuper: Dekuper, run: RunOverview): Promise<RunNote | null> {
   const [id, isOwn] = [idOf(run), run.record?.run !== undefined];
   const { note: known } = await entryOf(id);
   if (!isOwn && !run.isActive && known !== undefined) return known;
-  const note = (await dekuper.read(run, AbortSignal.timeout(ANSWER_MS)).note()) ?? null;
+  const note = (await dekuper.read(run, AbortSignal.timeout(REQUEST_TIMEOUT_MS)).note()) ?? null;
   if (isOwn || run.isActive) showEntry(id, { note: note ?? undefined });
   else await keepEntry(id, { note });
   return note;

@@ -21,7 +21,7 @@ export interface Summary {
 
 /** Number of points that this browser keeps of a curve. */
 const KEPT_POINTS = 600;
-const ANSWER_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 
 const store = browserStore<Summary>("histories");
 
@@ -37,7 +37,7 @@ export const orderKey = ({ taskId }: Pick<RunRef, "taskId">): string => `order $
 
 /** Asks all providers of a run. */
 export function askSites({ links }: Access, { leases }: Pick<RunRef, "leases">): Promise<RunStatus[]> {
-  const signal = AbortSignal.timeout(ANSWER_MS);
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   return Promise.all(
     leases.map(({ node, taskId, index }) => links.ask(node, "status", { taskId, index }, signal)),
   );

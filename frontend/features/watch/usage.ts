@@ -4,7 +4,7 @@ import { USAGE_GAP_SECONDS, type Usage, withStats } from "@dekuper/protocol/inte
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 
-const ANSWER_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 const IDLE_PERCENT = 5;
 const IDLE_SECONDS = 600;
 
@@ -25,7 +25,7 @@ export async function readUsage(
   isRunning = false,
 ): Promise<Usage | undefined> {
   const { node, taskId, index } = lease;
-  const [kept, signal] = [await keptUsage(id, lease), AbortSignal.timeout(ANSWER_MS)];
+  const [kept, signal] = [await keptUsage(id, lease), AbortSignal.timeout(REQUEST_TIMEOUT_MS)];
   const sample = async (error: unknown): Promise<Usage | undefined> => {
     if (!isRunning || !isDekuperError(error, "VERSION_UNSUPPORTED")) return undefined;
     const stats = await links.ask(node, "stats", { taskId, index, rank: 0 }, signal);

@@ -40,10 +40,10 @@ import { keptUsage, readUsage } from "./usage.ts";
 /** This browser keeps results up to this size, in bytes. */
 const SMALL_RESULT = 32 * 2 ** 20;
 /** Minimum time between updates of a page, and of its curves, in milliseconds. Many workers may write at the same time. */
-const TELL_MS = 200;
+const RENDER_INTERVAL_MS = 200;
 const FIGURES_MS = 1_000;
 const USAGE_MS = 10_000;
-const AGAIN_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 const now = (): number => Math.floor(Date.now() / 1000);
 
 /** What the watches of a tab share. */
@@ -89,7 +89,7 @@ export class RunViewStore {
     this.#follow().catch((error: unknown) => {
       this.#isFollowing = false;
       this.#update({ error });
-      if (this.view.end === undefined) setTimeout(() => this.follow(), AGAIN_MS);
+      if (this.view.end === undefined) setTimeout(() => this.follow(), RETRY_DELAY_MS);
     });
   }
 
@@ -315,7 +315,7 @@ export class RunViewStore {
 
   #update(change: Partial<RunView>): void {
     this.view = { ...this.view, ...change };
-    this.#soon("tell", TELL_MS, () => {
+    this.#soon("tell", RENDER_INTERVAL_MS, () => {
       for (const listener of this.listeners) listener();
     });
   }

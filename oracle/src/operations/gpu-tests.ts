@@ -25,7 +25,7 @@ export interface GpuTestsDeps {
 
 /** Time until the next test, in milliseconds. `doubted`: after one that has passed, if a consumer's pod has failed since. */
 export const RETEST_MS = { passed: 24 * 3_600_000, doubted: 5 * 60_000, failed: 30_000 } as const;
-const LOOK_MS = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 
 interface Known {
   readonly host: string;
@@ -83,7 +83,7 @@ export class GpuTests {
   async look(userNamespaces: boolean, signal: AbortSignal): Promise<void> {
     const { driver, clock, gpuVerdicts, settings, log } = this.deps;
     if (clock.now() < this.lookAt) return;
-    this.lookAt = clock.now() + LOOK_MS;
+    this.lookAt = clock.now() + POLL_INTERVAL_MS;
     const { free } = await driver.capacity(signal);
     const sets = new Map(free.flatMap(({ gpuSet }) => (gpuSet ? [[gpuSet.id, gpuSet.host]] : [])));
     for (const id of this.known.keys()) if (!sets.has(id) && this.known.delete(id)) gpuVerdicts.delete(id);

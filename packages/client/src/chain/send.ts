@@ -27,7 +27,7 @@ export interface SentTransaction {
 
 /** How often to send a call whose nonce others take. */
 const MAX_TRIES = 10;
-const AGAIN_MS = 100;
+const RETRY_DELAY_MS = 100;
 /** Maximum time to wait until an RPC shows the block of a receipt that it has given, in milliseconds. */
 const LAG_MS = 15_000;
 
@@ -151,7 +151,7 @@ async function write(
   first: object,
 ): Promise<TransactionReceipt> {
   const { wallet } = clients;
-  for (let tries = 0; tries < MAX_TRIES; await pause(++tries * AGAIN_MS)) {
+  for (let tries = 0; tries < MAX_TRIES; await pause(++tries * RETRY_DELAY_MS)) {
     const known = tries === 0 ? { ...request, ...first } : request;
     const prepared = (await wallet.prepareTransactionRequest(known as never)) as Prepared;
     const hash = await wallet.sendTransaction(prepared as never).catch((error: unknown) => {

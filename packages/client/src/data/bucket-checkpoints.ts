@@ -42,7 +42,7 @@ export interface BucketCheckpoint extends BundleInfo {
 const MAX_LINK_SECONDS = 7 * 86_400;
 /** Time for the last upload, in seconds. */
 const AFTER_SECONDS = 3_600;
-const ANSWER_MS = 20_000;
+const REQUEST_TIMEOUT_MS = 20_000;
 
 /** Each lease has a folder of its own, so no provider can overwrite what another has saved. */
 const folderOf = (run: Pick<RunRef, "taskId">, { taskId, index }: LeaseRef): string =>
@@ -75,7 +75,7 @@ export async function grantBucket(
       ? slotsFor(storageOfSite(run.spec))
       : BUCKET_SLOTS;
   const signed = await bucket.signWrites(folderOf(run, { taskId, index }), slots, seconds);
-  await links.ask(node, "grant", { taskId, index, links: signed }, AbortSignal.timeout(ANSWER_MS));
+  await links.ask(node, "grant", { taskId, index, links: signed }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
 }
 
 /** Returns the checkpoints of the last provider of a site that has written any, the newest first. Throws `BUCKET_REFUSED`. */

@@ -14,7 +14,7 @@ import { unassignSites } from "./steps/relocate.ts";
 import { dropResumed } from "./superseded.ts";
 
 /** How soon a supervisor sees what another process has written into the record, in milliseconds. */
-export const LOOK_MS = 1_000;
+export const POLL_INTERVAL_MS = 1_000;
 
 /** A supervisor's eyes: keeps a watch in step with a run's record, and passes its events on. Each byte of a log passes once. */
 export class Observer {
@@ -68,7 +68,8 @@ export class Observer {
         isNews: true,
       });
     };
-    while (this.#hasMissed(record) && !(await this.lookOn(record, signal))) await this.wait(LOOK_MS, signal);
+    while (this.#hasMissed(record) && !(await this.lookOn(record, signal)))
+      await this.wait(POLL_INTERVAL_MS, signal);
     this.#saved = record.saved;
     this.#owesLog = false;
     if (this.watch === undefined && record.diskProblem !== undefined) await this.#noteDisk(undefined);

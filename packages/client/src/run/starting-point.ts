@@ -20,7 +20,7 @@ import { type FoundWork, hasSavedWork, isOfProject, newestWork, runsCalled, save
 import { revealLike } from "./secrets.ts";
 import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
 
-const LOOK_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
 /** A task, read for the key that will order it. */
 export interface Start {
@@ -39,7 +39,7 @@ export async function untilClosed(
   const { locks, clock } = account.host;
   const isClosed = async () =>
     !record || (await account.load(record.id)).isClosed || !(await locks.supervisorOf(record));
-  await poll(isClosed, { everyMs: LOOK_MS, signal, clock });
+  await poll(isClosed, { everyMs: POLL_INTERVAL_MS, signal, clock });
 }
 
 /** Proposes a machine that the task's project keeps. Returns undefined if none can take it, and tells the user why. */

@@ -10,7 +10,7 @@ import { stopUnrecorded, waitingForRoom } from "./full-disk.ts";
 import type { Delivery, Release } from "./host.ts";
 import { catchUp } from "./managed/catch-up.ts";
 import { describeTakeover, isControlled } from "./managed/control.ts";
-import { LOOK_MS, Observer } from "./observer.ts";
+import { Observer, POLL_INTERVAL_MS } from "./observer.ts";
 import { keyOf, planRequest, planRetry, planRun, type Step } from "./plan.ts";
 import { isOpen, type RunRecord, type RunRequest, requireAt, runOf, stopOf } from "./record.ts";
 import { isKeyRefused, type Questions, type StepContext, type Submitted, say } from "./steps/context.ts";
@@ -95,7 +95,7 @@ export class Supervisor {
         const isOver = await this.#observer.lookOn(record, signal);
         if (isOver && record.isClosed) return record;
         if ((record.end === undefined || isOver) && (await this.claim())) await this.#observer.close();
-        else await this.#observer.wait(LOOK_MS, signal);
+        else await this.#observer.wait(POLL_INTERVAL_MS, signal);
       }
       await this.adopt(signal);
       await this.#update((record) => (record.isPreparing ? { ...record, isPreparing: undefined } : record));
@@ -184,7 +184,7 @@ export class Supervisor {
       try {
         const step = await plan(record, this.#account.now());
         if (isReached(record, step)) return record;
-        if (step.kind === "wait") await this.#observer.wait(LOOK_MS, signal);
+        if (step.kind === "wait") await this.#observer.wait(POLL_INTERVAL_MS, signal);
         else await this.#take(step, record, signal);
         isFull &&= step.kind === "wait";
       } catch (error) {
@@ -193,7 +193,7 @@ export class Supervisor {
           throw error;
         if (!isFull) this.#emit(waitingForRoom(error));
         isFull = true;
-        await this.#account.host.clock.sleep(5 * LOOK_MS, signal);
+        await this.#account.host.clock.sleep(5 * POLL_INTERVAL_MS, signal);
       }
     }
   }
@@ -264,8 +264,8 @@ export class Supervisor {
       return stops.some((wish) => (wish.id === step.wish.id ? !isOpen(wish) : wish.now && isNew(wish)));
     };
     clock
-      .sleep(LOOK_MS, signal)
-      .then(() => poll(isOvertaken, { everyMs: LOOK_MS, signal, clock }))
+      .sleep(POLL_INTERVAL_MS, signal)
+      .then(() => poll(isOvertaken, { everyMs: POLL_INTERVAL_MS, signal, clock }))
       .then(() => over.abort(new DOMException("The run was stopped.", "AbortError")))
       .catch(() => undefined); // the step has ended
   }

@@ -17,7 +17,7 @@ import type { ClientLibp2p } from "./libp2p.ts";
 const CONNECTIONS = 3;
 /** In a market with at most this many nodes, it connects to all, because they may not know each other yet. */
 const FEW = 8;
-const LOOK_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 /** Time to wait for one node before dialling the next. */
 const PATIENCE_MS = 700;
 const DIAL_MS = 10_000;
@@ -70,7 +70,7 @@ export function hearHeartbeats(options: {
       await Promise.race([dialled, new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))]);
     }
     catchUp(); // the directory may have grown
-    pause(LOOK_MS, stopped).then(keepConnected, () => undefined);
+    pause(POLL_INTERVAL_MS, stopped).then(keepConnected, () => undefined);
   };
   void keepConnected();
   return () => presentIn(Object.values(books), Date.now());

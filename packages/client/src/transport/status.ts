@@ -5,14 +5,14 @@ import type { LeaseAt } from "../model/run.ts";
 import type { PeerConnections } from "./connections.ts";
 
 /** Time for a node to answer a request that needs no work, in milliseconds. */
-export const ANSWER_MS = 10_000;
+export const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Asks a lease's node for its status, once. */
 export function askStatus(
   links: Pick<PeerConnections, "ask">,
   { node, taskId, index }: LeaseAt,
   signal?: AbortSignal,
-  answerMs = ANSWER_MS,
+  answerMs = REQUEST_TIMEOUT_MS,
 ): Promise<RunStatus> {
   return links.ask(node, "status", { taskId, index }, within(answerMs, signal));
 }

@@ -5,7 +5,7 @@ import { describeEnd, isHandedOn } from "../../model/end-messages.ts";
 import type { LeaseAt } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
-import { ANSWER_MS, askStatus } from "../../transport/status.ts";
+import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
 /** A node ends the pause if its client is silent for this long, in seconds. */
 const SILENCE_SECONDS = 60;
@@ -93,7 +93,7 @@ export class PausedLease {
   private ask(seconds: number): Promise<RunStatus> {
     const { node, taskId, index } = this.lease;
     const request = { taskId, index, seconds, isFinal: this.isFinal };
-    const asked = this.asking.then(() => this.links.ask(node, "pause", request, within(ANSWER_MS)));
+    const asked = this.asking.then(() => this.links.ask(node, "pause", request, within(REQUEST_TIMEOUT_MS)));
     this.asking = asked.catch(() => undefined);
     return asked;
   }

@@ -16,7 +16,7 @@ import { shapesOf } from "../../model/spread.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import { fitted, type PreparedTask } from "../../task/task.ts";
 import { isCut } from "../../transport/retries.ts";
-import { ANSWER_MS } from "../../transport/status.ts";
+import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
 import { keepReady, type Preparation, prepareNode, reasonOf, unready } from "./prepare.ts";
 import { connect } from "./routes.ts";
@@ -166,7 +166,7 @@ async function quoteOf(
   lease: LeaseRef,
   signal: AbortSignal,
 ): Promise<Quote> {
-  const answer = await links.ask(offer.node, "quote", lease, within(ANSWER_MS, signal));
+  const answer = await links.ask(offer.node, "quote", lease, within(REQUEST_TIMEOUT_MS, signal));
   if ("refused" in answer) throw unready(offer, refusalMessage(answer.refused));
   const { quote } = answer;
   const signer = await quoteSigner(market.network.deployment, lease, quote);

@@ -44,7 +44,7 @@ export interface ExtendedRun extends SentTransaction, ExtensionCost {
   readonly isConfirmed: boolean;
 }
 
-const SIGN_MS = 15_000;
+const SIGN_TIMEOUT_MS = 15_000;
 const CONFIRM_MS = 60_000;
 const POLL_MS = 300;
 
@@ -84,7 +84,12 @@ async function signedBy(options: ExtendOptions, { node, taskId, index }: LeaseAt
   const lease = await market.lease(taskId, index);
   if (lease === undefined) throw hasEnded("The run has ended");
   const endsAt = lease.endsAt + seconds;
-  const answer = await links.ask(node, "extend", { taskId, index, endsAt }, within(SIGN_MS, options.signal));
+  const answer = await links.ask(
+    node,
+    "extend",
+    { taskId, index, endsAt },
+    within(SIGN_TIMEOUT_MS, options.signal),
+  );
   if ("refused" in answer) {
     throw new DekuperError("WRONG_STATE", `The provider declines: ${refusalWords(answer.refused)}.`, {
       details: { node, reason: answer.refused.reason },

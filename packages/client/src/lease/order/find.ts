@@ -35,7 +35,7 @@ import { connect, type SiteRoute } from "./routes.ts";
 const ENOUGH = 3;
 const RECENT = 3;
 /** How long a node may take to answer, in milliseconds. */
-const ANSWER_MS = 12_000;
+const REQUEST_TIMEOUT_MS = 12_000;
 
 interface Candidate extends Asked {
   readonly provider: string;
@@ -199,7 +199,7 @@ async function askForOffers(
     answers.set(candidate, { words: "did not answer in time", isForNow: true });
     try {
       const volumes = task.project?.idsAt(address);
-      const inTime = AbortSignal.any([until, AbortSignal.timeout(ANSWER_MS)]);
+      const inTime = AbortSignal.any([until, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
       const ask = (size: GivenSize | undefined) =>
         links.ask(
           address,

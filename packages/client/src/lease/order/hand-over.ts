@@ -6,7 +6,7 @@ import { grantBucket } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type LeaseAt, membersFor, type OrderedLease, type Run } from "../../model/run.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
-import { ANSWER_MS, askStatus, isUnreadable } from "../../transport/status.ts";
+import { askStatus, isUnreadable, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** Time for a hired node to accept the key, in milliseconds. */
@@ -98,7 +98,7 @@ export async function giveKey(options: HandOverOptions, site: number): Promise<v
   };
   const give = async (): Promise<void> => {
     try {
-      await links.ask(node, "start", request, within(ANSWER_MS, signal));
+      await links.ask(node, "start", request, within(REQUEST_TIMEOUT_MS, signal));
     } catch (error) {
       signal?.throwIfAborted();
       // The node has answered, and may well have the key. `watchRun` gives it again to a node that still waits.

@@ -31,7 +31,7 @@ import type { StartProgress } from "./start-options.ts";
 /** Intervals between questions to a node that gets ready, in milliseconds. They grow slowly, because most pods are ready within seconds. */
 const FIRST_POLL_MS = 100;
 const POLL_MS = 1_000;
-const ANSWER_MS = 15_000;
+const REQUEST_TIMEOUT_MS = 15_000;
 /** Time limit for a node to get ready while no data is sent, in milliseconds. Shorter if it has the image. */
 const READY_MS = { withImage: 3 * 60_000, withoutImage: 15 * 60_000, furtherWorker: 3_000 } as const;
 /** Maximum time without an answer, in milliseconds. */
@@ -159,7 +159,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
   for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {
     upload.requireFine();
     try {
-      const until = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), ...(signal ? [signal] : [])]);
+      const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
       const answer = await links.ask(
         node,
         "prepare",

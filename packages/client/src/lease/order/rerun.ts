@@ -19,7 +19,7 @@ import { asWritten, filledMiBOf, type GivenSize, isStorageOpen, withSize } from 
 import { isPackageFile } from "../../task/project/packages/unused-files.ts";
 import { fitted, type PreparedTask } from "../../task/task.ts";
 import { isCut } from "../../transport/retries.ts";
-import { ANSWER_MS } from "../../transport/status.ts";
+import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { sendProject } from "../upload/volumes.ts";
 import { extendRun } from "./extend.ts";
@@ -122,7 +122,7 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   const end = Date.now() + PATIENCE_MS;
   const isTaken = async (): Promise<boolean> => {
     const answer = await links
-      .ask(node, "rerun", request, within(ANSWER_MS, signal))
+      .ask(node, "rerun", request, within(REQUEST_TIMEOUT_MS, signal))
       .catch(async (error: unknown) => {
         if (isCut(error) && Date.now() < end) return undefined;
         if (!isCut(error) && signal?.aborted !== true) await store.save(run);

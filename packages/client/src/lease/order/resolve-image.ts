@@ -10,7 +10,7 @@ import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 /** Nodes to ask at once, and in all. */
 const AT_ONCE = 3;
 const MAX_ASKED = 12;
-const ANSWER_MS = 20_000;
+const REQUEST_TIMEOUT_MS = 20_000;
 
 /**
  * Returns a task's image with its digest. For a tag it asks nodes that the task may hire, because registries do not answer browsers. A
@@ -39,7 +39,7 @@ export async function resolveImageAtNodes(from: {
   let why = "no provider has looked it up";
   while (asked.length > 0) {
     const answers = asked.splice(0, AT_ONCE).map(async (node) => {
-      const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(ANSWER_MS));
+      const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
       if ("digest" in answer) return answer.digest;
       why = refusalWords(answer.refused);
       throw new Error(why);

@@ -4,7 +4,7 @@ import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import type { LeaseAt, RunRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { ANSWER_MS } from "../../transport/status.ts";
+import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
 /** Time without progress after which the client sends the transaction `stop`, in milliseconds. */
 const STANDSTILL_MS = 120_000;
@@ -54,7 +54,7 @@ const askLease = (
   kind: "stop" | "status",
 ) => {
   const request = { taskId, index, ...(kind === "stop" && why && { why }) };
-  return links.ask(node, kind, request, within(ANSWER_MS, signal));
+  return links.ask(node, kind, request, within(REQUEST_TIMEOUT_MS, signal));
 };
 
 async function stopLease(options: StopOptions, lease: LeaseAt, spec: Patience): Promise<void> {

@@ -25,7 +25,7 @@ import { describeRestart, providerDiskWarning, restartedFromScratchWarning } fro
 import type { Notice, RunEvent, Watching } from "./watch-options.ts";
 
 /** Time after which to retry a failed stop, in milliseconds. */
-const STOP_AGAIN_MS = 30_000;
+const STOP_RETRY_DELAY_MS = 30_000;
 /** If the order is younger than this, its command cannot have run before the watch began. In seconds. */
 const NEW_SECONDS = 600;
 /** Time limit for the rest of the log after the end of a run, in milliseconds. */
@@ -134,7 +134,7 @@ export class LeaseWatch {
       });
     };
     this.#stopping ??= stop().catch(async () => {
-      await options.clock.sleep(STOP_AGAIN_MS, signal).catch(() => undefined);
+      await options.clock.sleep(STOP_RETRY_DELAY_MS, signal).catch(() => undefined);
       this.#stopping = undefined;
     });
   }

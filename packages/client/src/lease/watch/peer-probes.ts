@@ -5,7 +5,7 @@ import type { PeerConnections } from "../../transport/connections.ts";
 const PROBE_MS = 8_000;
 /** Witnesses must miss a node for this long, in milliseconds. They begin to 10 seconds after its last heartbeat. */
 const GONE_MS = 12_000;
-const AGAIN_MS = 2_000;
+const RETRY_DELAY_MS = 2_000;
 /** After a longer time between two rounds of questions, this machine may have slept. In milliseconds. */
 const SLEPT_MS = 30_000;
 
@@ -35,7 +35,7 @@ export class PeerProbes {
   async isGone(neighbours: readonly Address[], partners: readonly Address[]): Promise<boolean> {
     const now = Date.now();
     if (neighbours.length === 0) return false;
-    if (now < this.askedAt + AGAIN_MS) return this.goneSince !== undefined && this.isAgreed;
+    if (now < this.askedAt + RETRY_DELAY_MS) return this.goneSince !== undefined && this.isAgreed;
     if (now > this.askedAt + SLEPT_MS) this.reset();
     this.askedAt = now;
     const { links, node } = this;

@@ -8,7 +8,7 @@ import { RunWatch } from "./run-watch.ts";
 import type { RunEvent, WatchOptions } from "./watch-options.ts";
 
 /** Time between two searches for a provider to move to, in milliseconds. */
-const MOVE_AGAIN_MS = 30_000;
+const MOVE_RETRY_DELAY_MS = 30_000;
 
 /**
  * Follows a run until it is over: reports status and logs, and copies output and checkpoints. It gives the task's key
@@ -58,7 +58,7 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
     if (step.kind === "over") break;
     if (step.kind === "stop-sites") watch.stopSites(step.sites);
     if (step.kind === "wait" || step.kind === "stop-sites") {
-      await watch.changed(MOVE_AGAIN_MS);
+      await watch.changed(MOVE_RETRY_DELAY_MS);
       continue;
     }
     try {
@@ -77,7 +77,7 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
         await watch.emit({ kind: "notice", notice: "draining", words: `${cannot} ${words}` });
       failures.set(keyOf(step), {
         words,
-        againAt: isAgain ? Date.now() + MOVE_AGAIN_MS : Number.POSITIVE_INFINITY,
+        againAt: isAgain ? Date.now() + MOVE_RETRY_DELAY_MS : Number.POSITIVE_INFINITY,
       });
     }
   }

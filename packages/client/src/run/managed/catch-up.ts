@@ -9,7 +9,7 @@ import { runName } from "../../model/keys.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import { spreadOver } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
-import { ANSWER_MS, askStatus } from "../../transport/status.ts";
+import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { labelOf, ordersIn, type RunRecord, runOf, type UnassignedSite } from "../record.ts";
 import { QUIET_SECONDS } from "./control.ts";
 
@@ -88,14 +88,16 @@ async function describe(signer: Signer, order: RunSummary): Promise<Unknown> {
     const [{ offer }, status, specs] = await Promise.all([
       market.node(node),
       unlessSilent(askStatus(links, lease)),
-      unlessSilent(links.ask(node, "spec", { taskId, index }, within(ANSWER_MS))),
+      unlessSilent(links.ask(node, "spec", { taskId, index }, within(REQUEST_TIMEOUT_MS))),
     ]);
     const isWaiting = status?.phase === "waiting" || (status?.phase === "over" && status.attempt === 0);
     const sealedSpec = (isWaiting ? undefined : specs?.digests[0]) ?? zeroHash;
     return { ...lease, provider: offer?.name ?? node, sealedSpec, isWaiting };
   });
   const lease = order.leases[0] as LeaseSummary;
-  const spec = unlessSilent(fetchSpec({ ...signer, lease, order: order.order, signal: within(ANSWER_MS) }));
+  const spec = unlessSilent(
+    fetchSpec({ ...signer, lease, order: order.order, signal: within(REQUEST_TIMEOUT_MS) }),
+  );
   return { order, spec: await spec, leases: await Promise.all(leases) };
 }
 

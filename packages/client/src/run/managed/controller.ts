@@ -16,7 +16,7 @@ import { areFinished } from "./money.ts";
 import { decodeReport, encodeReport, type ForwardedRequests, withReport, withRequests } from "./report.ts";
 
 const SAVE_MS = 1_000;
-const AGAIN_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 /** Time for the last lease to free its money, and for that to go back, in milliseconds. After that, the user's machine fetches it. */
 const SETTLE_MS = 90_000;
 
@@ -47,7 +47,7 @@ export async function control(
 ): Promise<void> {
   const { clock } = account.host;
   const patiently = <Value>(work: () => Promise<Value>, forMs?: number) =>
-    retry(work, { everyMs: AGAIN_MS, forMs, mayPass: isPassing, signal, clock });
+    retry(work, { everyMs: RETRY_DELAY_MS, forMs, mayPass: isPassing, signal, clock });
   const ids = await patiently(() => takeUp(account, brief, pod));
   const load = () => Promise.all(ids.map((id) => account.load(id)));
   let saved = { revisions: "", text: "" };

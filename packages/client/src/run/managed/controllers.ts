@@ -8,7 +8,7 @@ import { ENDS } from "../../model/ends.ts";
 import { runName } from "../../model/keys.ts";
 import type { LeaseAt } from "../../model/run.ts";
 import { addressOf } from "../../transport/signer.ts";
-import { ANSWER_MS, askStatus } from "../../transport/status.ts";
+import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { harmless } from "../overview.ts";
 import { newRecord } from "../phase.ts";
 import { isOpen, labelOf, type RunRecord, type RunRequest, stopOf, unassignedSitesOf } from "../record.ts";
@@ -19,7 +19,7 @@ import { ManagedAllowances, mayHaveRest, type Owner } from "./money.ts";
 import { askController, copiedReport, type Report, withReport } from "./report.ts";
 
 /** Least time between two questions to a controller, in milliseconds. */
-const LOOK_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 /** A stop waits this long for a controller that does not answer, and then does without it. In milliseconds. */
 const DEAF_MS = 20_000;
 /** Time for a stop to reach a controller, or to do without it. In milliseconds. */
@@ -94,7 +94,7 @@ export class Controllers {
    */
   async forward(id: Hex, wishId: string, until: number, signal: AbortSignal): Promise<RunRecord> {
     const { clock } = this.#owner.host;
-    for (const startedAt = clock.now(); ; await clock.sleep(LOOK_MS, signal)) {
+    for (const startedAt = clock.now(); ; await clock.sleep(POLL_INTERVAL_MS, signal)) {
       const record = await this.refresh(await this.#owner.load(id), true);
       const wish = record.wishes.find((one) => one.id === wishId);
       if (!isControlled(record) || wish === undefined || !isOpen(wish)) return record;
@@ -120,7 +120,7 @@ export class Controllers {
         if (!isDekuperError(error)) throw error;
       })
       .finally(() => {
-        look.againAt = clock.now() + Math.max(LOOK_MS / 2, 3 * (clock.now() - startedAt));
+        look.againAt = clock.now() + Math.max(POLL_INTERVAL_MS / 2, 3 * (clock.now() - startedAt));
       });
     const look = { done, againAt: Infinity };
     this.#looks.set(key, look);
@@ -136,8 +136,8 @@ export class Controllers {
     if (lease === undefined) return this.#abandon(post);
     const records = await this.#recordsOf(post);
     const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
-    const copied = () => copiedReport(parent, lease, within(ANSWER_MS)).catch(unlessOurs);
-    const told = await askController(parent, lease, wishes, within(ANSWER_MS)).catch(unlessOurs);
+    const copied = () => copiedReport(parent, lease, within(REQUEST_TIMEOUT_MS)).catch(unlessOurs);
+    const told = await askController(parent, lease, wishes, within(REQUEST_TIMEOUT_MS)).catch(unlessOurs);
     if (told !== undefined) {
       this.#deafSince.delete(lease.taskId);
       const isStopping = records.some(({ wishes }) => wishes.some(isOpenStop));
