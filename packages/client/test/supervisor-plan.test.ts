@@ -23,15 +23,15 @@ describe("a supervisor's plan", () => {
   it("finishes an extension that may be on its way before the next one", () => {
     const sent: RunRequest = { id: "a", kind: "extend", seconds: 60, ends: [{ ...lease, endsAt: 2_000 }] };
     const next: RunRequest = { id: "b", kind: "extend", seconds: 120 };
-    deepEqual(planRequest(aRecord({ wishes: [sent, next] }), next, NOW), { kind: "extend", wish: sent });
+    deepEqual(planRequest(aRecord({ wishes: [sent, next] }), next, NOW), { kind: "extend", request: sent });
     const settled = aRecord({ wishes: [{ ...sent, settledAt: NOW }, next] });
-    deepEqual(planRequest(settled, next, NOW), { kind: "extend", wish: next });
+    deepEqual(planRequest(settled, next, NOW), { kind: "extend", request: next });
   });
 
   it("lets a run be running again after a move that was interrupted", () => {
-    const wish: RunRequest = { id: "a", kind: "move", site: 0, from: "" };
-    const record = aRecord({ wishes: [wish], isPreparing: true });
-    deepEqual([record.phase, withPhase(answered(record, wish, NOW)).phase], ["moving", "running"]);
+    const request: RunRequest = { id: "a", kind: "move", site: 0, from: "" };
+    const record = aRecord({ wishes: [request], isPreparing: true });
+    deepEqual([record.phase, withPhase(answered(record, request, NOW)).phase], ["moving", "running"]);
   });
 
   it("asks a silent provider for a result that the chain has, for a limited time", () => {

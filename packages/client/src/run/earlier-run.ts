@@ -105,8 +105,8 @@ export async function revive(
   const { run } = requireAt("launched", revived);
   const own = run.leases;
   const lost = own.filter((_, site) => leases[site]?.state !== "completed");
-  const doing = { account, access: account.access(consumer), update: account.update.bind(account, id) };
-  await unassignSites(doing, run, lost.length > 0 ? lost : own, { kind: "lost", isNews: true });
+  const context = { account, access: account.access(consumer), update: account.update.bind(account, id) };
+  await unassignSites(context, run, lost.length > 0 ? lost : own, { kind: "lost", isNews: true });
 }
 
 /** Deletes the secrets and inputs of runs that ended while nobody supervised them, and of those that earlier releases have closed. */

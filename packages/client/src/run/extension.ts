@@ -57,11 +57,11 @@ export async function agreeToExtend(
   const provision = record.controller && (await provisionFor(account, run, seconds));
   await confirm?.({ more: more + (provision?.more ?? 0n), atMost, budget, shortfall });
   await provision?.provide(isAbove ? atMost - budget : budget === null ? more : 0n, signal);
-  const wish = {
+  const request = {
     id: crypto.randomUUID(),
     kind: "extend",
     seconds,
     budget: isAbove ? atMost.toString() : undefined,
   } as const;
-  return provision ? { ...wish, upTo: run.extendedSeconds + seconds } : wish;
+  return provision ? { ...request, upTo: run.extendedSeconds + seconds } : request;
 }

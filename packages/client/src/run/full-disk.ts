@@ -13,12 +13,12 @@ export const waitingForRoom = ({ message, hint }: DekuperError): SupervisorEvent
 
 /** Ends the pay of a run whose wish to stop cannot be recorded. Throws all the same, because nothing keeps it from hiring again. */
 export async function stopUnrecorded(
-  doing: StepContext,
-  wish: StopRequest,
+  context: StepContext,
+  request: StopRequest,
   full: DekuperError,
 ): Promise<never> {
-  if (runOf(doing.record) === undefined) throw full;
-  await stop({ ...doing, update: async () => doing.record }, wish);
+  if (runOf(context.record) === undefined) throw full;
+  await stop({ ...context, update: async () => context.record }, request);
   throw new DekuperError(
     "DISK_FULL",
     `The run's leases are stopped, but that is not recorded. ${full.message}`,

@@ -148,7 +148,7 @@ export function overviewOf(known: Known, now: number): RunOverview {
   const before = run?.rerun ? costUntil(tasks, startedAt) : 0n;
   const total =
     endedAt === undefined ? sum(tasks.map((task) => costSoFarOf(task, now))) : costUntil(tasks, endedAt);
-  const stoppedAt = record?.wishes.find((wish) => wish.kind === "stop" && !isOpen(wish))?.settledAt;
+  const stoppedAt = record?.wishes.find((request) => request.kind === "stop" && !isOpen(request))?.settledAt;
   // A stopped run is paid for its first minute. After that, only the chain counts.
   const isPaid = chain.state === "running" && !(stoppedAt !== undefined && now < stoppedAt + 2 * MIN_SECONDS);
   const observed = { tasks, state: chain.state, isPaid, isSupervised: supervisor !== undefined, now };

@@ -64,7 +64,7 @@ export function isStopAwaitingOrder(
   { tasks, now }: Observed,
 ): boolean {
   if (phase !== "stopping" || pending === undefined) return false;
-  const isSettled = wishes.some((wish) => wish.kind === "stop" && !isOpen(wish));
+  const isSettled = wishes.some((request) => request.kind === "stop" && !isOpen(request));
   return (
     !isSettled &&
     canBeMined(pending.lease, now) &&
@@ -104,7 +104,9 @@ function fromFields(record: RunRecord): Phase {
     ];
   if (runOf(record) === undefined)
     return isPreparing || !(record.terms?.waits || retries.hire) ? "hiring" : "waiting";
-  const vacancy = unassignedSitesOf(record).find(Boolean);
-  if (vacancy !== undefined) return vacancy.kind === "moved" ? "moving" : "replacing";
-  return isPreparing || wishes.some((wish) => wish.kind === "move" && isOpen(wish)) ? "moving" : "running";
+  const unassigned = unassignedSitesOf(record).find(Boolean);
+  if (unassigned !== undefined) return unassigned.kind === "moved" ? "moving" : "replacing";
+  return isPreparing || wishes.some((request) => request.kind === "move" && isOpen(request))
+    ? "moving"
+    : "running";
 }

@@ -29,16 +29,16 @@ export type Step =
   | { readonly kind: "catch-up" }
   /** Records that a site needs another provider, and for how long the search lasts. */
   | { readonly kind: "vacate"; readonly site: number }
-  | (SiteChange & { readonly wish?: MoveRequest })
+  | (SiteChange & { readonly request?: MoveRequest })
   | {
       readonly kind: "stop-sites";
       readonly sites: readonly number[];
       readonly reason: "lost" | "other-provider-ended";
     }
-  | { readonly kind: "stop"; readonly wish: StopRequest }
-  | { readonly kind: "extend"; readonly wish: ExtendRequest }
+  | { readonly kind: "stop"; readonly request: StopRequest }
+  | { readonly kind: "extend"; readonly request: ExtendRequest }
   /** Settles a wish without an effect: it has come true already, or is refused. */
-  | { readonly kind: "answer"; readonly wish: RunRequest; readonly refusal?: StoredError | undefined }
+  | { readonly kind: "answer"; readonly request: RunRequest; readonly refusal?: StoredError | undefined }
   /** Records how the run has ended. */
   | { readonly kind: "conclude" }
   | { readonly kind: "deliver" }
@@ -61,10 +61,10 @@ const WAIT: Step = { kind: "wait" };
 export function planRun(record: RunRecord, facts: Facts, now: number): Step {
   if (isControlled(record)) return WAIT;
   // A stop comes first, and the one that stops the clock at once before the others.
-  const rank = (wish: RunRequest) => (wish.kind !== "stop" ? 2 : wish.now ? 0 : 1);
+  const rank = (request: RunRequest) => (request.kind !== "stop" ? 2 : request.now ? 0 : 1);
   const wishes = record.wishes.filter(isOpen).toSorted((one, other) => rank(one) - rank(other));
-  for (const wish of wishes) {
-    const step = facts.taken.has(wish.id) ? WAIT : planRequest(record, wish, now);
+  for (const request of wishes) {
+    const step = facts.taken.has(request.id) ? WAIT : planRequest(record, request, now);
     if (step.kind !== "wait") return step;
   }
   const first = planDoubts(record, now);
@@ -87,30 +87,30 @@ export function planRun(record: RunRecord, facts: Facts, now: number): Step {
 }
 
 /** Decides the next step towards one wish. */
-export function planRequest(record: RunRecord, wish: RunRequest, now: number): Step {
-  const answer = (refusal?: StoredError): Step => ({ kind: "answer", wish, refusal });
+export function planRequest(record: RunRecord, request: RunRequest, now: number): Step {
+  const answer = (refusal?: StoredError): Step => ({ kind: "answer", request, refusal });
   const refuse = (message: string) =>
     answer({ code: "WRONG_STATE", message, hint: "", details: {}, retryable: false });
-  if (wish.kind === "stop") return whenDue(record, { kind: "stop", wish }, now);
+  if (request.kind === "stop") return whenDue(record, { kind: "stop", request }, now);
   const first = planDoubts(record, now);
   if (first !== undefined) return first;
-  const lease = runOf(record)?.leases[wish.kind === "move" ? wish.site : 0];
-  if (wish.kind === "move" && lease !== undefined && leaseKey(lease) !== wish.from) return answer();
-  const retry = record.retries[`wish ${wish.id}`];
+  const lease = runOf(record)?.leases[request.kind === "move" ? request.site : 0];
+  if (request.kind === "move" && lease !== undefined && leaseKey(lease) !== request.from) return answer();
+  const retry = record.retries[`wish ${request.id}`];
   if (isGivenUp(retry)) return answer(retry?.error);
   if (stopOf(record)) return refuse("The run was stopped.");
   // A kept machine can be extended after its run.
-  if (record.end !== undefined && (wish.kind === "move" || record.warmUntil === undefined))
+  if (record.end !== undefined && (request.kind === "move" || record.warmUntil === undefined))
     return refuse("The run has ended.");
   if (lease === undefined) return refuse("The run has no provider yet.");
   // The successor of a vacant site gets the extension, and ends the wish to move.
   const vacancies = unassignedSitesOf(record);
-  if (wish.kind === "extend" ? vacancies.some(Boolean) : vacancies[wish.site]) return WAIT;
+  if (request.kind === "extend" ? vacancies.some(Boolean) : vacancies[request.site]) return WAIT;
   // An extension that may be on its way comes first. It would take the time of a later one for its own.
   const sent = record.wishes.find((other) => other.kind === "extend" && isOpen(other) && other.ends);
-  if (sent !== undefined && sent.id !== wish.id) return planRequest(record, sent, now);
-  if (wish.kind === "extend") return whenDue(record, { kind: "extend", wish }, now);
-  return whenDue(record, { kind: "drain", site: wish.site, wish }, now);
+  if (sent !== undefined && sent.id !== request.id) return planRequest(record, sent, now);
+  if (request.kind === "extend") return whenDue(record, { kind: "extend", request }, now);
+  return whenDue(record, { kind: "drain", site: request.site, request }, now);
 }
 
 /** Nothing is ordered or concluded while the chain may have, or may still get, an order whose fate the record lacks. */
@@ -132,7 +132,7 @@ function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number)
   );
   if (doomed.length > 0) return { kind: "stop-sites", sites: doomed, reason: "lost" };
   const extension = record.wishes.reduce(
-    (sum, wish) => sum + (wish.kind === "extend" && isOpen(wish) ? wish.seconds : 0),
+    (sum, request) => sum + (request.kind === "extend" && isOpen(request) ? request.seconds : 0),
     0,
   );
   const may = (change: SiteChange) => {
@@ -165,7 +165,7 @@ function whenDue(record: RunRecord, step: Step, now: number): Step {
 
 /** Names what a step tries to reach, so that its failures add up. */
 export function keyOf(record: RunRecord, step: Step): string {
-  if ("wish" in step && step.wish !== undefined) return `wish ${step.wish.id}`;
+  if ("request" in step && step.request !== undefined) return `wish ${step.request.id}`;
   if (!("site" in step)) return step.kind;
   const kind = step.kind === "move" ? "replace" : step.kind;
   return `${kind} ${leaseKey(leaseAt(requireOrdered(record), step.site))}`;
@@ -185,7 +185,7 @@ export function planRetry(
   now: number,
 ): Retry {
   const tries = (record.retries[key]?.tries ?? 0) + 1;
-  const wait = "site" in step && !("wish" in step) ? searchWait : otherWait;
+  const wait = "site" in step && !("request" in step) ? searchWait : otherWait;
   return { tries, error, ...(mayPass(record, step, error, now) && { againAt: now + wait(tries) }) };
 }
 
@@ -209,7 +209,7 @@ function mayPass(
     case "drain":
       // After a pause, each further try would restart the commands.
       if (details.wasPaused === true) return false;
-      return step.wish === undefined || (retryable && !isMarkets && code !== "INPUT_CHANGED");
+      return step.request === undefined || (retryable && !isMarkets && code !== "INPUT_CHANGED");
     case "extend":
       return retryable;
     case "deliver": {

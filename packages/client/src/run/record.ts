@@ -310,7 +310,7 @@ export const isOpen = ({ settledAt }: RunRequest): boolean => settledAt === unde
 
 /** Returns the first wish to stop. A run that has one never hires again. */
 export const stopOf = ({ wishes }: RunRecord): StopRequest | undefined =>
-  wishes.find((wish) => wish.kind === "stop");
+  wishes.find((request) => request.kind === "stop");
 
 /** Returns the vacancy of each site. */
 export const unassignedSitesOf = (record: RunRecord): (UnassignedSite | undefined)[] =>
@@ -318,13 +318,15 @@ export const unassignedSitesOf = (record: RunRecord): (UnassignedSite | undefine
 
 /** Returns the run's budget, as raised by the extensions that the user has agreed to. */
 export function budgetOf({ run, wishes }: RunRecord): bigint | undefined {
-  const raised = wishes.flatMap((wish) => (wish.kind === "extend" && !wish.refusal && wish.budget) || []);
+  const raised = wishes.flatMap(
+    (request) => (request.kind === "extend" && !request.refusal && request.budget) || [],
+  );
   return run?.budget && raised.map(BigInt).reduce((most, one) => (one > most ? one : most), run.budget);
 }
 
 /** Changes one wish, unless it is settled. */
 export function withRequest(record: RunRecord, id: string, change: Partial<RunRequest>): RunRecord {
-  const changed = (wish: RunRequest) =>
-    wish.id === id && isOpen(wish) ? ({ ...wish, ...change } as RunRequest) : wish;
+  const changed = (request: RunRequest) =>
+    request.id === id && isOpen(request) ? ({ ...request, ...change } as RunRequest) : request;
   return { ...record, wishes: record.wishes.map(changed) };
 }

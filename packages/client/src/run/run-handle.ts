@@ -303,11 +303,12 @@ export class RunHandle {
       );
     // Whoever asks again because there was no answer wants the time once.
     const open = record.wishes.find(
-      (wish) => wish.kind === "extend" && isOpen(wish) && wish.seconds === seconds,
+      (request) => request.kind === "extend" && isOpen(request) && request.seconds === seconds,
     );
-    const wish = open ?? (await agreeToExtend(this.#account, run, seconds, { ...how, signal: this.#signal }));
+    const request =
+      open ?? (await agreeToExtend(this.#account, run, seconds, { ...how, signal: this.#signal }));
     const supervisor = this.#supervisorWith({});
-    await this.#fulfil(supervisor, wish, how, this.#signal);
+    await this.#fulfil(supervisor, request, how, this.#signal);
     return supervisor.extension;
   }
 
@@ -326,7 +327,7 @@ export class RunHandle {
       });
     // A move that is on its way may be called off.
     const from = leaseKey(leaseAt((pending?.kind === "move" && pending.before) || run, site));
-    const wish: RunRequest = {
+    const request: RunRequest = {
       id: crypto.randomUUID(),
       kind: "move",
       site,
@@ -335,10 +336,10 @@ export class RunHandle {
       needsConsent: confirmProvider !== undefined && !isControlled(record), // a controller asks nobody
     };
     try {
-      await this.#fulfil(this.#supervisorWith({ confirmProvider }), wish, how, this.#signal);
+      await this.#fulfil(this.#supervisorWith({ confirmProvider }), request, how, this.#signal);
     } catch (error) {
       if (this.#signal.aborted && !isControlled(record))
-        await account.update(this.id, (now) => answered(now, wish, account.now()));
+        await account.update(this.id, (now) => answered(now, request, account.now()));
       throw error;
     }
     return requireAt("launched", await this.record()).run;
@@ -399,11 +400,11 @@ export class RunHandle {
 
   async #fulfil(
     supervisor: Supervisor,
-    wish: RunRequest,
+    request: RunRequest,
     { patienceMs = Number.POSITIVE_INFINITY }: RequestOptions,
     signal: AbortSignal,
   ): Promise<void> {
-    const { settledAt, refusal } = await supervisor.fulfil(wish, patienceMs, signal);
+    const { settledAt, refusal } = await supervisor.fulfil(request, patienceMs, signal);
     if (refusal !== undefined) throw supervisor.errorOf(refusal);
     if (settledAt !== undefined) return;
     const record = await this.record();
@@ -413,10 +414,10 @@ export class RunHandle {
       message = controller && !unassignedSitesOf(record).some(Boolean)
         ? "The run's controller has not answered."
         : "The run is waiting for another provider.",
-    } = (retries[`wish ${wish.id}`] ?? retries.settle)?.error ?? {};
+    } = (retries[`wish ${request.id}`] ?? retries.settle)?.error ?? {};
     throw new DekuperError(code, message, {
       details: { isRecorded: true },
-      hint: `The request to ${wish.kind} the run is recorded. Its supervisor repeats it until it is confirmed.`,
+      hint: `The request to ${request.kind} the run is recorded. Its supervisor repeats it until it is confirmed.`,
     });
   }
 

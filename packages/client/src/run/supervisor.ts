@@ -114,32 +114,36 @@ export class Supervisor {
    * Records a wish, and takes the steps towards it, beside the run's supervisor if it has one. Returns the wish, which is still
    * open if it could not come true within `patienceMs`. Then, and after a crash, the supervisor goes on with it.
    */
-  async fulfil<Kind extends RunRequest>(wish: Kind, patienceMs: number, signal: AbortSignal): Promise<Kind> {
+  async fulfil<Kind extends RunRequest>(
+    request: Kind,
+    patienceMs: number,
+    signal: AbortSignal,
+  ): Promise<Kind> {
     const account = this.#account;
     const { clock, locks } = account.host;
     let release: Release | undefined;
     // A run that has ended without an order leaves its id to the same task, which must not inherit the wish.
-    const wishIn = ({ wishes }: RunRecord) =>
-      (wishes.find(({ id }) => id === wish.id) ?? { ...wish, settledAt: account.now() }) as Kind;
+    const requestIn = ({ wishes }: RunRecord) =>
+      (wishes.find(({ id }) => id === request.id) ?? { ...request, settledAt: account.now() }) as Kind;
     try {
-      release = await locks.take(lockOf(wish), { signal });
+      release = await locks.take(lockOf(request), { signal });
       const recorded = await this.#update((record) =>
-        record.wishes.some(({ id }) => id === wish.id)
+        record.wishes.some(({ id }) => id === request.id)
           ? record
-          : { ...record, wishes: [...record.wishes, wish] },
+          : { ...record, wishes: [...record.wishes, request] },
       );
       const until = clock.now() + patienceMs;
       const forwarded =
-        isControlled(recorded) && (await account.controllers.forward(this.#id, wish.id, until, signal));
-      if (forwarded && isControlled(forwarded)) return wishIn(forwarded);
+        isControlled(recorded) && (await account.controllers.forward(this.#id, request.id, until, signal));
+      if (forwarded && isControlled(forwarded)) return requestIn(forwarded);
       const plan = async (record: RunRecord, now: number): Promise<Step> =>
-        isOpen(wishIn(record)) ? planRequest(record, wishIn(record), now) : { kind: "done" };
+        isOpen(requestIn(record)) ? planRequest(record, requestIn(record), now) : { kind: "done" };
       const isReached = (_: RunRecord, { kind }: Step) =>
         kind === "done" || (kind === "wait" && clock.now() >= until);
-      return wishIn(await this.#drive(plan, isReached, signal));
+      return requestIn(await this.#drive(plan, isReached, signal));
     } catch (error) {
-      if (wish.kind !== "stop" || !isOwnDiskFull(error)) throw error;
-      return await stopUnrecorded(this.#doing(await account.load(this.#id), signal), wish, error);
+      if (request.kind !== "stop" || !isOwnDiskFull(error)) throw error;
+      return await stopUnrecorded(this.#contextFor(await account.load(this.#id), signal), request, error);
     } finally {
       release?.();
     }
@@ -150,7 +154,7 @@ export class Supervisor {
     const account = this.#account;
     const release = await account.host.locks.take(`result ${this.#id}`, { signal });
     try {
-      return await deliver(this.#doing(await this.adopt(signal), signal), folder);
+      return await deliver(this.#contextFor(await this.adopt(signal), signal), folder);
     } finally {
       release();
     }
@@ -201,10 +205,10 @@ export class Supervisor {
   async #plan(record: RunRecord, now: number): Promise<Step> {
     const { locks, files } = this.#account.host;
     const taken = new Set<string>();
-    for (const wish of record.wishes.filter(isOpen)) {
-      if ((await locks.holderOf(lockOf(wish))) !== undefined) taken.add(wish.id);
-      else if (wish.kind === "move" && wish.needsConsent)
-        return { kind: "answer", wish, refusal: UNANSWERED };
+    for (const request of record.wishes.filter(isOpen)) {
+      if ((await locks.holderOf(lockOf(request))) !== undefined) taken.add(request.id);
+      else if (request.kind === "move" && request.needsConsent)
+        return { kind: "answer", request, refusal: UNANSWERED };
     }
     return planRun(
       record,
@@ -222,7 +226,7 @@ export class Supervisor {
     try {
       this.#endIfOvertaken(step, record, over, signal);
       if (!(await this.#enter(step, record, releases, signal))) return;
-      await this.#act(step, this.#doing(record, signal), record.retries[key] === undefined);
+      await this.#act(step, this.#contextFor(record, signal), record.retries[key] === undefined);
       await this.#update((now) => {
         const { [key]: failed, ...retries } = now.retries;
         return failed || (now.isPreparing && CHANGES.includes(step.kind))
@@ -254,14 +258,16 @@ export class Supervisor {
 
   /** Aborts a long step when the user stops the run, and a patient stop when the user asks for one at once. */
   #endIfOvertaken(step: Step, planned: RunRecord, over: AbortController, signal: AbortSignal): void {
-    if (step.kind === "stop" ? step.wish.now : !CHANGES.includes(step.kind) || stopOf(planned)) return;
+    if (step.kind === "stop" ? step.request.now : !CHANGES.includes(step.kind) || stopOf(planned)) return;
     const { clock } = this.#account.host;
     const isOvertaken = async (): Promise<boolean> => {
       const { wishes } = await this.#account.load(planned.id);
-      const stops = wishes.filter((wish) => wish.kind === "stop");
+      const stops = wishes.filter((request) => request.kind === "stop");
       if (step.kind !== "stop") return stops.length > 0;
-      const isNew = ({ id }: RunRequest) => !planned.wishes.some((wish) => wish.id === id);
-      return stops.some((wish) => (wish.id === step.wish.id ? !isOpen(wish) : wish.now && isNew(wish)));
+      const isNew = ({ id }: RunRequest) => !planned.wishes.some((request) => request.id === id);
+      return stops.some((request) =>
+        request.id === step.request.id ? !isOpen(request) : request.now && isNew(request),
+      );
     };
     clock
       .sleep(POLL_INTERVAL_MS, signal)
@@ -270,50 +276,50 @@ export class Supervisor {
       .catch(() => undefined); // the step has ended
   }
 
-  async #act(step: Step, doing: StepContext, isFirstTry: boolean): Promise<unknown> {
-    const { record, watch } = doing;
+  async #act(step: Step, context: StepContext, isFirstTry: boolean): Promise<unknown> {
+    const { record, watch } = context;
     if (step.kind === "stop" ? runOf(record) : CHANGES.includes(step.kind)) await this.#account.check();
     switch (step.kind) {
       case "hire": {
         const submitted = this.#submitted;
         this.#submitted = undefined;
-        return launch(doing, submitted, this.#options.submitted === undefined);
+        return launch(context, submitted, this.#options.submitted === undefined);
       }
       case "settle":
-        return settle({ ...doing, record: requireAt("ordering", record) });
+        return settle({ ...context, record: requireAt("ordering", record) });
       case "catch-up":
         return catchUp(this.#account, record);
       case "vacate": {
         const { end, wasLive = false } = watch?.sites[step.site] ?? {};
         const { run } = requireAt("launched", record);
-        return unassignSites(doing, run, [leaseAt(run, step.site)], {
+        return unassignSites(context, run, [leaseAt(run, step.site)], {
           kind: end?.kind ?? "lost",
           isNews: wasLive,
         });
       }
       case "replace":
-        return replace(doing, step.site, isFirstTry);
+        return replace(context, step.site, isFirstTry);
       case "move":
-        return moveEnded(doing, step.site, isFirstTry);
+        return moveEnded(context, step.site, isFirstTry);
       case "drain":
-        return move(doing, step.site, step.wish);
+        return move(context, step.site, step.request);
       case "stop-sites":
         return watch?.stopSites(step.sites, step.reason);
       case "stop":
-        return stop(doing, step.wish);
+        return stop(context, step.request);
       case "extend":
-        this.extension = await extend(doing, step.wish);
+        this.extension = await extend(context, step.request);
         return;
       case "answer":
-        return doing.update((now) => answered(now, step.wish, this.#account.now(), step.refusal));
+        return context.update((now) => answered(now, step.request, this.#account.now(), step.refusal));
       case "conclude":
-        await conclude(doing);
+        await conclude(context);
         return this.#observer.close();
       case "deliver":
-        this.delivery = await deliver(doing);
+        this.delivery = await deliver(context);
         return;
       case "close":
-        return close({ ...doing, record: requireAt("ended", record) });
+        return close({ ...context, record: requireAt("ended", record) });
       case "wait":
       case "done":
     }
@@ -329,39 +335,39 @@ export class Supervisor {
       const retry = planRetry(now, key, step, error, account.now());
       return { ...now, isPreparing: undefined, retries: { ...now.retries, [key]: retry } };
     });
-    const doing = this.#doing(record, AbortSignal.abort());
+    const context = this.#contextFor(record, AbortSignal.abort());
     const { run, pending } = record;
     if (run !== undefined && pending?.kind !== "move" && isKeyRefused(thrown, record)) {
       const leases = run.leases.filter(({ taskId }) => taskId === pending?.lease.taskId);
-      await unassignSites(doing, run, leases, { kind: "lost", isNews: true }).catch(() => undefined);
+      await unassignSites(context, run, leases, { kind: "lost", isNews: true }).catch(() => undefined);
     }
     const isRepeated = record.retries[key]?.againAt !== undefined;
     const isSearch = step.kind === "replace" || step.kind === "move";
-    if (step.kind === "drain" && step.wish === undefined) {
-      if (before !== error.message) say(doing, `The run cannot move now. ${error.message}`, true);
+    if (step.kind === "drain" && step.request === undefined) {
+      if (before !== error.message) say(context, `The run cannot move now. ${error.message}`, true);
     } else if (isRepeated) {
-      const doing =
+      const activity =
         step.kind === "hire"
           ? "waiting for a free provider"
           : isSearch
             ? "looking for another provider"
             : "trying again";
-      this.#emit({ kind: "activity", doing, detail: `${error.details.busy ?? error.message}` });
+      this.#emit({ kind: "activity", doing: activity, detail: `${error.details.busy ?? error.message}` });
     }
     if (isSearch && error.code === "INSUFFICIENT_FUNDS" && before !== error.message) {
-      say(doing, `${error.message} Add money, and the run continues.`, true);
-      await notify(doing, { event: "money-short", words: error.message });
+      say(context, `${error.message} Add money, and the run continues.`, true);
+      await notify(context, { event: "money-short", words: error.message });
     }
   }
 
   /** Reacts to what the supervisor's own watch reports. */
   async #onWatched(event: SupervisorEvent): Promise<void> {
     if (event.kind !== "notice" || event.notice !== "money-short") return;
-    const doing = this.#doing(await this.#account.load(this.#id), AbortSignal.abort());
-    void notify(doing, { event: "money-short", words: event.words }).catch(() => undefined);
+    const context = this.#contextFor(await this.#account.load(this.#id), AbortSignal.abort());
+    void notify(context, { event: "money-short", words: event.words }).catch(() => undefined);
   }
 
-  #doing(record: RunRecord, signal: AbortSignal): StepContext {
+  #contextFor(record: RunRecord, signal: AbortSignal): StepContext {
     const { confirmRate, confirmProvider } = this.#options;
     return {
       account: this.#account,

@@ -11,7 +11,7 @@ export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Inva
   },
   "resume takes only the newest run, although it saved nothing": {
     file: "client/src/run/saved-work.ts",
-    from: "runs.slice(0, MOST_RUNS)",
+    from: "runs.slice(0, MAX_RUNS)",
     to: "runs.slice(0, 1)",
     breaks: "the newest saved work is found",
   },

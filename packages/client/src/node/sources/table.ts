@@ -7,6 +7,17 @@ import { parseBucketAddress } from "../bucket/address.ts";
 import { pinBucketInput } from "../bucket/inputs.ts";
 import { gitSource } from "./git.ts";
 
+/** A folder or a file in S3 or a compatible store. The login stays here: providers get links. */
+const s3Source: FetchedSource = {
+  pattern: /^s3:\/\//,
+  usage: "s3://BUCKET/FOLDER",
+  pin: async (input, { env, signal }) => {
+    const { name, path } = parseBucketAddress(input.from.replace(/\/+$/, ""), "inputs");
+    const { Bucket } = await import("../bucket/bucket.ts");
+    return pinBucketInput(input, await Bucket.open(name, env, signal), { name, path, lister: "aws s3 ls" });
+  },
+};
+
 /** Every kind of input that has an address. A new kind is a file in this folder, and a row here. */
 export const inputSources: readonly InputSource[] = [
   hubSource,
@@ -31,14 +42,3 @@ export function fetchedPlaceOf({ from, to }: WrittenInput): string {
   const suffix = source !== undefined && "pin" in source ? source.suffix : undefined;
   return to || ((suffix ? from.replace(suffix, "") : from).split("/").findLast(Boolean) ?? "");
 }
-
-/** A folder or a file in S3 or a compatible store. The login stays here: providers get links. */
-export const s3Source: FetchedSource = {
-  pattern: /^s3:\/\//,
-  usage: "s3://BUCKET/FOLDER",
-  pin: async (input, { env, signal }) => {
-    const { name, path } = parseBucketAddress(input.from.replace(/\/+$/, ""), "inputs");
-    const { Bucket } = await import("../bucket/bucket.ts");
-    return pinBucketInput(input, await Bucket.open(name, env, signal), { name, path, lister: "aws s3 ls" });
-  },
-};

@@ -123,13 +123,13 @@ function withOrder(
     lease.state !== "completed" &&
     (lease.isWaiting ? oldEnd > order.orderedAt : (lease.endedAt ?? Infinity) < oldEnd);
   const unstarted = isCalledOff ? [] : leases.filter(({ isWaiting }) => isWaiting);
-  const vacancy: UnassignedSite = { kind: "lost", until: now + order.order.duration };
+  const unassigned: UnassignedSite = { kind: "lost", until: now + order.order.duration };
   const next = {
     ...record,
     end: isCalledOff ? record.end : undefined,
     vacancies: {
       ...record.vacancies,
-      ...Object.fromEntries(unstarted.map((one) => [leaseKey(one), vacancy])),
+      ...Object.fromEntries(unstarted.map((one) => [leaseKey(one), unassigned])),
     },
   };
   if (task === undefined) {

@@ -96,12 +96,12 @@ export class Controllers {
     const { clock } = this.#owner.host;
     for (const startedAt = clock.now(); ; await clock.sleep(POLL_INTERVAL_MS, signal)) {
       const record = await this.refresh(await this.#owner.load(id), true);
-      const wish = record.wishes.find((one) => one.id === wishId);
-      if (!isControlled(record) || wish === undefined || !isOpen(wish)) return record;
+      const request = record.wishes.find((one) => one.id === wishId);
+      if (!isControlled(record) || request === undefined || !isOpen(request)) return record;
       const isHeard = record.controller?.lease && !this.#deafSince.has(record.controller.lease.taskId);
       const isBusy = isHeard && !record.retries[`wish ${wishId}`];
       const isAwaited =
-        wish.kind === "stop"
+        request.kind === "stop"
           ? isBusy || clock.now() < startedAt + STOP_MS
           : isBusy && !unassignedSitesOf(record).some(Boolean);
       if (!isAwaited && clock.now() >= until) return record;
@@ -196,9 +196,9 @@ export class Controllers {
         const { controller } = record;
         if (!isControlled(record) || controller === undefined || told.at < (controller.toldAt ?? 0))
           return record;
-        const held = record.wishes.filter((wish) => isOpenStop(wish) && !durable.has(wish.id));
+        const held = record.wishes.filter((request) => isOpenStop(request) && !durable.has(request.id));
         const merged = withReport(record, reported);
-        const wishes = merged.wishes.map((wish) => held.find(({ id }) => id === wish.id) ?? wish);
+        const wishes = merged.wishes.map((request) => held.find(({ id }) => id === request.id) ?? request);
         const changed = { ...merged, wishes, isClosed: held.length > 0 ? undefined : merged.isClosed };
         if (controller.toldAt !== undefined && witnesses === undefined && isSame(changed, record))
           return record;
@@ -274,7 +274,7 @@ export class Controllers {
     for (const { id } of (await this.#recordsOf(post)).filter(isControlled)) {
       const closed = await owner.update(id, (record) => {
         if (record.controller?.lease?.taskId !== post.lease?.taskId) return record;
-        const wishes = record.wishes.map((wish) => ({ settledAt: end.at, ...wish }));
+        const wishes = record.wishes.map((request) => ({ settledAt: end.at, ...request }));
         return { ...record, end, wishes, isClosed: true };
       });
       if (closed.isClosed) await this.#dropInputs(post, closed);
@@ -314,7 +314,7 @@ function postOf({ controller, consumer, parent }: RunRecord): ControllerAddress 
   };
 }
 
-const isOpenStop = (wish: RunRequest): boolean => wish.kind === "stop" && isOpen(wish);
+const isOpenStop = (request: RunRequest): boolean => request.kind === "stop" && isOpen(request);
 
 const textOf = (record: RunRecord): string =>
   JSON.stringify(

@@ -59,11 +59,11 @@ const unreadable = () => new DekuperError("MESSAGE_INVALID", "The controller's r
 export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
   const { run, pending, isPreparing, vacancies, saved, diskProblem, end, isClosed } = reported;
   const { deliver: _, ...retries } = reported.retries;
-  const own = new Map(record.wishes.map((wish) => [wish.id, wish]));
-  const theirs = reported.wishes.map((wish) => {
-    const known = own.get(wish.id);
-    own.delete(wish.id);
-    return known === undefined || isOpen(known) ? wish : known;
+  const own = new Map(record.wishes.map((request) => [request.id, request]));
+  const theirs = reported.wishes.map((request) => {
+    const known = own.get(request.id);
+    own.delete(request.id);
+    return known === undefined || isOpen(known) ? request : known;
   });
   return {
     ...record,
@@ -83,7 +83,7 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
 
 /** Returns a record with the wishes that it does not know yet. */
 export function withRequests(record: RunRecord, wishes: readonly RunRequest[] = []): RunRecord {
-  const news = wishes.filter(({ id }) => !record.wishes.some((wish) => wish.id === id));
+  const news = wishes.filter(({ id }) => !record.wishes.some((request) => request.id === id));
   return news.length === 0 ? record : { ...record, wishes: [...record.wishes, ...news] };
 }
 

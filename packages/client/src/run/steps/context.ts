@@ -51,21 +51,22 @@ export function withoutOrder(record: RunRecord): RunRecord {
  * sent, and refuses it once the run is stopped. `guard` may refuse it too.
  */
 export function ordering(
-  doing: StepContext,
+  context: StepContext,
   kind: PendingOrder["kind"],
   task: PreparedTask,
   guard?: () => Promise<void>,
 ) {
-  const { access, record: planned, signal } = doing;
+  const { access, record: planned, signal } = context;
   const known = new Set(planned.run?.leases.map(leaseKey));
   const save = async (run: Run): Promise<void> => {
     const lease = run.leases.find((one) => !known.has(leaseKey(one)));
     const isOwn = run.spec.salt === task.spec.salt; // `rerun` puts the run before back after a refusal
     if (lease !== undefined && isOwn) await guard?.();
-    if (lease !== undefined && planned.controller) await requireSole(doing.account, planned);
+    if (lease !== undefined && planned.controller) await requireSole(context.account, planned);
     // A move that could not write its order must be able to go back on a full disk too.
-    if (lease === undefined && isOwn && (await doing.account.load(planned.id)).pending === undefined) return;
-    await doing.update((record) => {
+    if (lease === undefined && isOwn && (await context.account.load(planned.id)).pending === undefined)
+      return;
+    await context.update((record) => {
       if (!isOwn) return withoutOrder(record);
       // A move is called off. Its order stays pending, so that its lease is stopped whenever it is mined.
       if (lease === undefined) return record.pending === undefined ? record : { ...record, run };
@@ -85,16 +86,16 @@ export function ordering(
     store,
     task,
     signal,
-    noteFor: (run, site) => sealNote(doing.account, planned, run, site),
-    confirmRate: doing.confirmRate,
+    noteFor: (run, site) => sealNote(context.account, planned, run, site),
+    confirmRate: context.confirmRate,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
-      await doing.confirmProvider?.(offer, task);
+      await context.confirmProvider?.(offer, task);
       // A first order is prepared for anyway, and says so only if it has waited.
       if (kind === "move" || planned.phase === "waiting")
-        await doing.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
+        await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
     },
-    onUnordered: async (): Promise<void> => void (await doing.update(withoutOrder)),
-    onProgress: (progress) => doing.emit({ kind: "progress", progress }),
+    onUnordered: async (): Promise<void> => void (await context.update(withoutOrder)),
+    onProgress: (progress) => context.emit({ kind: "progress", progress }),
   } satisfies Omit<StartOptions, "offers">;
 }
 

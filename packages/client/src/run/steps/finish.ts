@@ -31,14 +31,14 @@ const SILENT_SECONDS = 600;
 const CONFLICTS_MS = 10_000;
 
 /** Records how a run has ended. */
-export async function conclude(doing: StepContext): Promise<void> {
-  const over = await doing.watch?.conclude();
-  const at = doing.account.now();
+export async function conclude(context: StepContext): Promise<void> {
+  const over = await context.watch?.conclude();
+  const at = context.account.now();
   const isUnseen =
-    over !== undefined && (over.status?.result ?? over.status?.left) === undefined && !stopOf(doing.record);
-  const isAwaited = isUnseen && (await isCompleted(doing));
-  const { attempts } = doing.watch?.sites[0]?.status ?? {};
-  const { end } = await doing.update((record) => {
+    over !== undefined && (over.status?.result ?? over.status?.left) === undefined && !stopOf(context.record);
+  const isAwaited = isUnseen && (await isCompleted(context));
+  const { attempts } = context.watch?.sites[0]?.status ?? {};
+  const { end } = await context.update((record) => {
     if (record.end !== undefined) return record;
     const reached = reachedBy(attempts && { attempts, at }, record.run?.leases[0]?.reached);
     const end = {
@@ -48,7 +48,7 @@ export async function conclude(doing: StepContext): Promise<void> {
     };
     return { ...record, end, warmUntil: over?.status?.keepsUntil };
   });
-  if (over !== undefined) doing.emit({ ...over, words: end?.words ?? over.words });
+  if (over !== undefined) context.emit({ ...over, words: end?.words ?? over.words });
 }
 
 /** Tells whether the chain has a result of one of the run's present leases. */
@@ -66,25 +66,25 @@ async function isCompleted({ access, record }: StepContext): Promise<boolean> {
 
 /** `over` is undefined if nobody has watched the run. */
 function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
-  const wish = stopOf(record);
+  const request = stopOf(record);
   const run = runOf(record);
   if (run === undefined) {
-    const error = wish ? undefined : record.retries.hire?.error;
+    const error = request ? undefined : record.retries.hire?.error;
     if (error === undefined) return { kind: "cancelled", words: ENDS.cancelled.words ?? "", at };
     return { kind: "not-ordered", words: error.message, error, at };
   }
   const { status } = over ?? {};
   const outcome = status?.result?.statement.outcome;
   const isCut = outcome === undefined || outcome === "Stopped" || outcome === "CutOff";
-  if (wish !== undefined && isCut) {
-    const ended = wish.why;
+  if (request !== undefined && isCut) {
+    const ended = request.why;
     return { kind: kindOfReason(ended) ?? "stopped", words: describeStop(ended), outcome, ended, at };
   }
-  const [site = -1, vacancy] =
+  const [site = -1, unassigned] =
     [...unassignedSitesOf(record).entries()].find(([, one]) => one !== undefined) ?? [];
   const lease = run.leases[site];
   const { error } = (lease && record.retries[`replace ${leaseKey(lease)}`]) ?? {};
-  const kind = (isCut && vacancy?.kind) || endKindOf(status);
+  const kind = (isCut && unassigned?.kind) || endKindOf(status);
   const cause = kind === "drained" ? `${describeStop(status?.ended)} ` : "";
   return {
     kind,
@@ -96,11 +96,11 @@ function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
 }
 
 /** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. */
-export async function deliver(doing: StepContext, folder?: string): Promise<Delivery | undefined> {
-  const { account, access, record, signal } = doing;
+export async function deliver(context: StepContext, folder?: string): Promise<Delivery | undefined> {
+  const { account, access, record, signal } = context;
   const onProgress = (what: string, done: number, total: number) =>
-    doing.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
-  doing.emit({ kind: "activity", doing: FETCHING });
+    context.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
+  context.emit({ kind: "activity", doing: FETCHING });
   const run = requireOrdered(record);
   const delivery = await account.host.files
     .deliver?.(record, {
@@ -122,7 +122,7 @@ export async function deliver(doing: StepContext, folder?: string): Promise<Deli
   if (delivery === undefined) return undefined;
   const { statement, ended, keepsUntil } = delivery;
   const status = { result: { statement }, ended };
-  await doing.update((now) => {
+  await context.update((now) => {
     // A lease that has ended for a move or a drain has a result too, but its run may still go on.
     const goesOn =
       now.end === undefined &&
@@ -174,40 +174,40 @@ function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
 
 /** Tells the task's webhook. One that fails gives a warning, and changes nothing else. */
 export async function notify(
-  doing: Pick<StepContext, "account" | "record" | "emit">,
+  context: Pick<StepContext, "account" | "record" | "emit">,
   news: Pick<RunNews, "event" | "words">,
 ): Promise<void> {
-  const { account, record } = doing;
+  const { account, record } = context;
   const whole = { ...news, name: record.name, taskId: runOf(record)?.taskId ?? record.id };
-  doing.emit({ kind: "news", news: whole });
+  context.emit({ kind: "news", news: whole });
   const url = record.task?.notify && (await account.reveal(record)).task?.notify;
   const failure = url && (await callWebhook(url, whole));
-  if (failure) say(doing, `The webhook was not told: ${failure}.`, true);
+  if (failure) say(context, `The webhook was not told: ${failure}.`, true);
 }
 
 /** The next run and the list of volumes tell of them too, so this may fail. */
-async function tellConflicts(doing: StepContext): Promise<void> {
-  const { access, record, signal } = doing;
+async function tellConflicts(context: StepContext): Promise<void> {
+  const { access, record, signal } = context;
   const [lease] = record.run?.leases ?? [];
   if (!record.run || !lease?.volumes?.named.length) return;
   const search = { ...access, signal: within(CONFLICTS_MS, signal) };
   for (const words of await conflictsAfter(search, lease, record.run.spec).catch(() => []))
-    say(doing, words, true);
+    say(context, words, true);
 }
 
 /** Tells of the end, and deletes what only another provider would have needed. */
-export async function close(doing: StepContext<RecordAt<"ended">>): Promise<void> {
-  const { account, record } = doing;
+export async function close(context: StepContext<RecordAt<"ended">>): Promise<void> {
+  const { account, record } = context;
   const { kind, words } = record.end;
   const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
-  await tellConflicts(doing);
+  await tellConflicts(context);
   // The user has just seen a run fail that had no order yet, unless it has waited.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
-    await notify(doing, {
+    await notify(context, {
       event: problem !== undefined || ruleOf(kind).isFailure ? "failed" : "ended",
       words: problem === undefined ? words : `${words} Its result was not delivered: ${problem}`,
     });
-  await doing.update((now) => ({ ...now, isClosed: true, isPreparing: undefined, diskProblem: undefined }));
+  await context.update((now) => ({ ...now, isClosed: true, isPreparing: undefined, diskProblem: undefined }));
   if (record.parent !== undefined) await account.controllers.allowances.collect(record.consumer);
   if (account.host.files.dropCheckpoints !== undefined) await dropAtEnd(account, record);
   const inputs = record.task === undefined ? record.run?.taskId : record.task.inputs;

@@ -25,20 +25,21 @@ import { ordering, type StepContext, type Submitted, withoutOrder } from "./cont
 
 /** Sends a run's first order, or starts it on a kept machine. `isHeir`: another process has shown the price. */
 export async function launch(
-  doing: StepContext,
+  context: StepContext,
   submitted: Submitted | undefined,
   isHeir: boolean,
 ): Promise<void> {
-  const { account, access, record, signal } = doing;
+  const { account, access, record, signal } = context;
   let task =
     submitted?.task ??
-    (await resumed(doing, await restoreTask(account, await account.reveal(record), signal)));
+    (await resumed(context, await restoreTask(account, await account.reveal(record), signal)));
   // A run that has just been replaced, or one that ran meanwhile, may have saved a volume.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
-  if (record.reuses !== undefined) return reuse(doing, task, await account.load(record.reuses), isHeir);
+  if (record.reuses !== undefined) return reuse(context, task, await account.load(record.reuses), isHeir);
   // Nobody can be asked when a run has waited, or has gone to the background, so the price that was shown is its limit.
-  if (record.terms?.waits || (isHeir && doing.confirmRate === undefined)) task = withAgreedRate(task, record);
-  const offers = submitted?.offers ?? (await offersFor(doing, task));
+  if (record.terms?.waits || (isHeir && context.confirmRate === undefined))
+    task = withAgreedRate(task, record);
+  const offers = submitted?.offers ?? (await offersFor(context, task));
   const guard = async (): Promise<void> => {
     const active = record.terms?.isAdded ? [] : namesakesOf(await account.listRecent(), record.name);
     // This machine's later runs have passed the same guard. An earlier one may have ordered while this one was admitted.
@@ -49,13 +50,13 @@ export async function launch(
     );
     if (others.length > 0) throw new RunExists(others, true);
   };
-  await startRun({ ...ordering(doing, "first", task, guard), offers });
-  await doing.update((now) => ({ ...now, pending: undefined }));
+  await startRun({ ...ordering(context, "first", task, guard), offers });
+  await context.update((now) => ({ ...now, pending: undefined }));
 }
 
 /** Gives the task of a resumed run the saved work that it begins with. Throws `INPUT_MISSING` if that is gone. */
-export async function resumed(doing: StepContext, task: PreparedTask): Promise<PreparedTask & Restoring> {
-  const { account, access, record, signal } = doing;
+export async function resumed(context: StepContext, task: PreparedTask): Promise<PreparedTask & Restoring> {
+  const { account, access, record, signal } = context;
   if (record.resumes === undefined) return task;
   const saved = await savedById(account, record.resumes, { earlier: record.terms?.isEarlier, signal });
   if (saved?.salt === task.spec.salt)
@@ -72,14 +73,14 @@ function withAgreedRate<Task extends PreparedTask>(task: Task, { terms }: RunRec
   return task.rateCap !== undefined && task.rateCap < agreed ? task : { ...task, rateCap: agreed };
 }
 
-async function offersFor(doing: StepContext, task: PreparedTask): Promise<readonly FoundOffer[]> {
-  const { access, record, signal } = doing;
+async function offersFor(context: StepContext, task: PreparedTask): Promise<readonly FoundOffer[]> {
+  const { access, record, signal } = context;
   const found = await findOffers({ ...access, task, signal });
   const [first] = found.offers;
   if (first === undefined) throw noProvider(task, found.declined);
   const rate = rateOfAll(found.offers.slice(0, found.hires));
   const isDearer = rate > BigInt(record.terms?.ratePerHour ?? rate);
-  if (isDearer && (await doing.confirmRate?.(first, rate)) === false)
+  if (isDearer && (await context.confirmRate?.(first, rate)) === false)
     throw new DekuperError(
       "NOT_ALLOWED",
       `${first.provider} asks more than you agreed to, so nothing was ordered.`,
@@ -88,12 +89,12 @@ async function offersFor(doing: StepContext, task: PreparedTask): Promise<readon
 }
 
 async function reuse(
-  doing: StepContext,
+  context: StepContext,
   task: PreparedTask,
   before: RunRecord,
   isHeir: boolean,
 ): Promise<void> {
-  const { account, access, record } = doing;
+  const { account, access, record } = context;
   const others = (await account.recent(heirsOf(before.id))).filter(
     ({ id, reuses, run }) => id !== record.id && reuses === before.id && run,
   );
@@ -108,19 +109,19 @@ async function reuse(
       hint: "Submit the task again.",
     });
   await rerun({
-    ...ordering(doing, "rerun", task),
+    ...ordering(context, "rerun", task),
     run: revealLike({ ...before.run, specDigest: undefined }, task, access.key),
   });
-  await doing.update((now) => ({ ...now, pending: undefined }));
+  await context.update((now) => ({ ...now, pending: undefined }));
 }
 
 /** Finds out what has become of the pending order. Then it stops the lease that a move has left, or has called off. */
-export async function settle(doing: StepContext<RecordAt<"ordering">>): Promise<void> {
-  const { access, record, signal } = doing;
+export async function settle(context: StepContext<RecordAt<"ordering">>): Promise<void> {
+  const { access, record, signal } = context;
   const { market } = access;
   const { pending, run } = record;
   const isMined = await (pending.kind === "rerun"
-    ? hasRerun(doing, run)
+    ? hasRerun(context, run)
     : wasOrdered(market, pending.lease, signal));
   if (isMined && pending.kind === "move") {
     const current = new Set(run.leases.map(leaseKey));
@@ -131,7 +132,7 @@ export async function settle(doing: StepContext<RecordAt<"ordering">>): Promise<
     const why = isMoved ? endedBecause("moved") : undefined;
     if (leases.length > 0) await stopRun({ ...access, run: { leases }, now: !isMoved, why, signal });
   }
-  await doing.update((now) => {
+  await context.update((now) => {
     if (now.pending?.lease.taskId !== pending.lease.taskId) return now;
     return isMined ? { ...now, pending: undefined } : withoutOrder(now);
   });

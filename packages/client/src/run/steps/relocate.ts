@@ -49,9 +49,9 @@ export async function unassignSites(
 }
 
 /** Returns the run and its task as a successor needs them: with their secrets, the raised budget, and the site's last progress. */
-async function prepare(doing: StepContext, site: number): Promise<{ run: Run; task: PreparedTask }> {
-  const { account, watch, signal } = doing;
-  const record = await account.reveal(doing.record);
+async function prepare(context: StepContext, site: number): Promise<{ run: Run; task: PreparedTask }> {
+  const { account, watch, signal } = context;
+  const record = await account.reveal(context.record);
   const task = await restoreTask(account, record, signal);
   const own = requireAt("launched", record).run;
   // The chain does not name the inputs of an order that was adopted.
@@ -75,16 +75,16 @@ async function requireNewest({ account, record }: StepContext): Promise<void> {
 }
 
 /** Hires another provider for a lost one. `isFirstTry`: the user has not heard of the loss yet. */
-export async function replace(doing: StepContext, site: number, isFirstTry: boolean): Promise<void> {
-  const { account, record, watch } = doing;
+export async function replace(context: StepContext, site: number, isFirstTry: boolean): Promise<void> {
+  const { account, record, watch } = context;
   account.host.files.requireCopies?.(record);
-  if (record.controller?.goneAt !== undefined) await inheritCopies(account, record, doing.signal);
+  if (record.controller?.goneAt !== undefined) await inheritCopies(account, record, context.signal);
   await watch?.copies.preserve();
-  const { run, task: fresh } = await prepare(doing, site);
+  const { run, task: fresh } = await prepare(context, site);
   const { checkpoints, output } = copiesOf(account, record);
   const hasOwnCheckpoint = (await checkpoints?.(site).newest()) !== undefined;
   // What a resumed run began with counts until it has saved for itself, and may be gone by then.
-  const task = await resumed(doing, fresh).catch((error: unknown) => {
+  const task = await resumed(context, fresh).catch((error: unknown) => {
     if (!isDekuperError(error) || (error.retryable && error.code !== "INPUT_MISSING")) throw error;
     return { ...fresh, restore: undefined };
   });
@@ -100,20 +100,20 @@ export async function replace(doing: StepContext, site: number, isFirstTry: bool
       : hasFiles || task.bucket
         ? ""
         : " from the beginning";
-    say(doing, `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`);
+    say(context, `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`);
     if (edited.length > 0)
-      say(doing, `Left out, because they were changed on this machine: ${listedPaths(edited)}.`);
+      say(context, `Left out, because they were changed on this machine: ${listedPaths(edited)}.`);
   }
-  const options = ordering(doing, "replace", task, () => requireNewest(doing));
+  const options = ordering(context, "replace", task, () => requireNewest(context));
   const replaced = await replaceRun({ ...options, run, site, checkpoints, output });
-  await doing.update((now) => ({ ...now, pending: undefined }));
+  await context.update((now) => ({ ...now, pending: undefined }));
   const lease = leaseAt(replaced, site);
-  if (hasFiles) say(doing, describeFiles(lease));
+  if (hasFiles) say(context, describeFiles(lease));
   for (const { name, missed, savedAt } of lease.volumes?.named ?? [])
-    if (missed !== undefined) say(doing, missedVolumeWarning(name, missed, savedAt !== undefined), true);
+    if (missed !== undefined) say(context, missedVolumeWarning(name, missed, savedAt !== undefined), true);
   if (task.bucket)
     say(
-      doing,
+      context,
       `${lease.provider} ${lease.checkpoint ? "has the last checkpoint" : "has found no checkpoint"}.`,
     );
 }
@@ -128,40 +128,42 @@ function describeFiles({ provider, checkpoint, output }: OrderedLease): string {
 }
 
 /** Moves a site with its state, from node to node. The order stays pending until `settle` has seen the old lease end. */
-export async function move(doing: StepContext, site: number, wish?: MoveRequest): Promise<void> {
-  const { account, access, signal } = doing;
-  const { run, task } = await prepare(doing, site);
-  const options = ordering(doing, "move", task, () => requireNewest(doing));
+export async function move(context: StepContext, site: number, request?: MoveRequest): Promise<void> {
+  const { account, access, signal } = context;
+  const { run, task } = await prepare(context, site);
+  const options = ordering(context, "move", task, () => requireNewest(context));
   const { provider } = leaseAt(run, site);
   await moveRun({
     ...options,
     run,
     site,
-    to: wish?.to,
+    to: request?.to,
     confirmProvider: async (offer) => {
       await options.confirmProvider(offer);
-      if (wish?.needsConsent)
-        await doing.update((record) => withRequest(record, wish.id, { to: offer.node, needsConsent: false }));
+      if (request?.needsConsent)
+        await context.update((record) =>
+          withRequest(record, request.id, { to: offer.node, needsConsent: false }),
+        );
     },
     onStage: (stage) =>
-      doing.emit({
+      context.emit({
         kind: "activity",
         doing: stage === "saving" ? `saving the run at ${provider}` : `ending the lease of ${provider}`,
       }),
   });
-  await account.host.files.onMoved?.(await account.load(doing.record.id), access, signal);
+  await account.host.files.onMoved?.(await account.load(context.record.id), access, signal);
 }
 
 /** Moves a site whose lease has ended. Its provider may be gone for its maintenance by now, and then this machine's copies count. */
-export async function moveEnded(doing: StepContext, site: number, isFirstTry: boolean): Promise<void> {
+export async function moveEnded(context: StepContext, site: number, isFirstTry: boolean): Promise<void> {
   try {
-    await move(doing, site);
+    await move(context, site);
   } catch (error) {
-    doing.signal.throwIfAborted();
-    if (isFirstTry) await doing.watch?.copyLast(site);
-    const isOrdered = (await doing.account.load(doing.record.id)).pending !== undefined;
+    context.signal.throwIfAborted();
+    if (isFirstTry) await context.watch?.copyLast(site);
+    const isOrdered = (await context.account.load(context.record.id)).pending !== undefined;
     if (isOrdered || !isDekuperError(error) || !OF_OLD_PROVIDER.includes(error.code)) throw error;
-    await replace(doing, site, isFirstTry);
+    await replace(context, site, isFirstTry);
   }
 }
 

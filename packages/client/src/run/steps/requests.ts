@@ -20,17 +20,17 @@ import type { StoredError } from "../stored-error.ts";
 import type { StepContext } from "./context.ts";
 
 /** Ends every lease of a run, also one whose order is still on its way. It waits for no other step. */
-export async function stop(doing: StepContext, wish: StopRequest): Promise<void> {
-  const { account, record, signal } = doing;
-  await stopLeases(doing, wish);
+export async function stop(context: StepContext, request: StopRequest): Promise<void> {
+  const { account, record, signal } = context;
+  await stopLeases(context, request);
   if (record.unsureUntil !== undefined) {
-    doing.emit({ kind: "activity", doing: "making sure that no order of the controller is on its way" });
+    context.emit({ kind: "activity", doing: "making sure that no order of the controller is on its way" });
     await account.host.clock.sleep(Math.max(0, record.unsureUntil - account.now()) * 1_000, signal);
-    await stopLeases({ ...doing, record: await catchUp(account, record) }, wish);
+    await stopLeases({ ...context, record: await catchUp(account, record) }, request);
   }
   const settled = (one: RunRequest) =>
     one.kind === "stop" && isOpen(one) ? { ...one, settledAt: account.now() } : one;
-  await doing.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
+  await context.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
 }
 
 async function stopLeases({ access, record, signal }: StepContext, { why, now }: StopRequest): Promise<void> {
@@ -60,11 +60,14 @@ async function stopLeases({ access, record, signal }: StepContext, { why, now }:
 }
 
 /** Adds time at all providers, once. Returns undefined if an earlier try has done so. */
-export async function extend(doing: StepContext, wish: ExtendRequest): Promise<ExtendedRun | undefined> {
-  const { access, record, signal } = doing;
-  let { ends } = wish;
+export async function extend(context: StepContext, request: ExtendRequest): Promise<ExtendedRun | undefined> {
+  const { access, record, signal } = context;
+  let { ends } = request;
   const isMined = async (): Promise<boolean> => {
-    if (wish.upTo !== undefined && (await doing.account.overview(record)).extendedSeconds >= wish.upTo)
+    if (
+      request.upTo !== undefined &&
+      (await context.account.overview(record)).extendedSeconds >= request.upTo
+    )
       return true;
     const [first] = ends ?? [];
     const [order] = first ? await ordersOf(access.market, [first.taskId]) : [];
@@ -79,13 +82,13 @@ export async function extend(doing: StepContext, wish: ExtendRequest): Promise<E
     // The transaction of an earlier try may have been mined while the nodes signed.
     if (await isMined()) throw new DekuperError("WRONG_STATE", "The run has been extended already.");
     ends = signed;
-    await doing.update((now) => withRequest(now, wish.id, { ends }));
+    await context.update((now) => withRequest(now, request.id, { ends }));
   };
   const run = { ...requireOrdered(record), budget: budgetOf(record) };
   const extending = {
     ...access,
     run,
-    seconds: wish.seconds,
+    seconds: request.seconds,
     isKept: record.end !== undefined,
     onSigned,
     signal,
@@ -97,7 +100,7 @@ export async function extend(doing: StepContext, wish: ExtendRequest): Promise<E
         if (signal.aborted || isTooLate || !(await isMined())) throw error;
         return undefined;
       });
-  await doing.update((now) => answered(now, wish, doing.account.now()));
+  await context.update((now) => answered(now, request, context.account.now()));
   return extended;
 }
 
@@ -112,18 +115,18 @@ export const UNANSWERED: StoredError = {
 /** Settles a wish. Of those before it, the record keeps the last few. */
 export function answered(
   record: RunRecord,
-  wish: RunRequest,
+  request: RunRequest,
   settledAt: number,
   refusal?: StoredError,
 ): RunRecord {
-  const next = withRequest(record, wish.id, { settledAt, refusal });
+  const next = withRequest(record, request.id, { settledAt, refusal });
   const isRecent = (one: RunRequest, at: number) =>
     isOpen(one) || one.kind === "stop" || at >= next.wishes.length - 16;
   // The budget of an extension that is still open counts through `budgetOf` alone, because it may be refused.
   const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpen(one)) });
-  const { [`wish ${wish.id}`]: _, ...retries } = next.retries;
+  const { [`wish ${request.id}`]: _, ...retries } = next.retries;
   // A move that was interrupted has left its mark.
-  const isPreparing = wish.kind === "move" ? undefined : next.isPreparing;
+  const isPreparing = request.kind === "move" ? undefined : next.isPreparing;
   const run = next.run && { ...next.run, budget };
   return { ...next, run, wishes: next.wishes.filter(isRecent), retries, isPreparing };
 }

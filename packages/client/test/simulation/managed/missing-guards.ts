@@ -14,7 +14,7 @@ export const MISSING_GUARDS: Readonly<Record<string, Patch>> = {
   },
   "a controller repeats an extension that it has forgotten": {
     file: "client/src/run/steps/requests.ts",
-    from: "wish.upTo !== undefined &&",
+    from: "request.upTo !== undefined &&",
     to: "false &&",
   },
   "a controller hires after its own lease was stopped": {
