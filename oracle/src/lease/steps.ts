@@ -8,7 +8,7 @@ import { type ChainLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { Links } from "../mesh/mesh.ts";
+import type { MeshService } from "../mesh/mesh.ts";
 import type { LeaseFacts } from "../plan/facts.ts";
 import { bytesAtStart, planLease } from "../plan/lease.ts";
 import { isClaimDue, moneyOf } from "../plan/money.ts";
@@ -45,7 +45,7 @@ export interface LeaseStepsDeps {
   readonly progress: Pick<CopyProgress, "of" | "forget">;
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
   /** Missing if the node has no links to other providers. */
-  readonly links: Pick<Links, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
+  readonly links: Pick<MeshService, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
   readonly ledger: Pick<Ledger, "hired">;
   readonly metrics: Metrics;
   readonly health: Health;

@@ -86,7 +86,7 @@ interface Entry {
  * Connects the workers of each lease with those of the run's other providers. The nodes tell each other over
  * libp2p, which proves their chain addresses, how to reach their doors, and which keys their workers have.
  */
-export class Links {
+export class MeshService {
   private readonly deps: MeshDeps;
   private readonly entries = new Map<string, Entry>();
 

@@ -5,7 +5,7 @@ import type { LeaseRecord } from "../journal/leases.ts";
 import { relayAddresses } from "../mesh/addresses.ts";
 import { ConnectionCache } from "../mesh/connection-cache.ts";
 import { Measures } from "../mesh/measures.ts";
-import { Links } from "../mesh/mesh.ts";
+import { MeshService } from "../mesh/mesh.ts";
 import { MeshRelay } from "../mesh/relay.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { PACKED_PROGRAM } from "../service/program.ts";
@@ -13,7 +13,7 @@ import type { Base, Chain, Cluster } from "./components.ts";
 
 /** The links between this provider's workers and those of others. */
 export interface NodeMesh {
-  readonly links: Links;
+  readonly links: MeshService;
   readonly measures: Measures;
   /** What the node says about its links. Undefined while it cannot reach its pods. */
   readonly offer: () => LinksOffer | undefined;
@@ -65,7 +65,7 @@ export async function openMesh(
       isLocalNetwork: network.local,
     });
   const measures = new Measures({ door, nodes: directory, node, clock });
-  const links = new Links({
+  const links = new MeshService({
     journal: state.leases,
     driver,
     door,

@@ -8,7 +8,7 @@ import type { LeaseObservation, Mesh } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
 import { ConnectionCache } from "../../src/mesh/connection-cache.ts";
 import { MeshKeys } from "../../src/mesh/keys.ts";
-import { Links } from "../../src/mesh/mesh.ts";
+import { MeshService } from "../../src/mesh/mesh.ts";
 import type { RelayLease } from "../../src/mesh/relay-messages.ts";
 import { address, aLease, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
@@ -52,7 +52,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
       () => clock.now * 1_000,
       () => undefined,
     );
-    const links: Links = new Links({
+    const links: MeshService = new MeshService({
       journal,
       driver: {
         connect: async (_, mesh) => {
