@@ -35,7 +35,7 @@ import {
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { leaseDataOf } from "../src/data/restore.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
-import { inputDigestsOf } from "../src/lease/resume/changed-inputs.ts";
+import { inputDigestsOf } from "../src/lease/upload/changed-inputs.ts";
 import { uploadChunks } from "../src/lease/upload/inputs.ts";
 import { address, aNetwork, aRun, aSpec } from "./builders.ts";
 

@@ -19,7 +19,7 @@ import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import { shapesOf } from "../../model/spread.ts";
 import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import { inputDigestsOf } from "../resume/changed-inputs.ts";
+import { inputDigestsOf } from "../upload/changed-inputs.ts";
 import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
 import { handOver } from "./hand-over.ts";
 import { payable, rateOfAll } from "./limits.ts";

@@ -17,7 +17,7 @@ import { type PreparedTask, sealedWork } from "../../task/task.ts";
 import { withTorchOf } from "../../task/torch-needs.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { findOffers } from "../order/find.ts";
-import { changedInputs } from "./changed-inputs.ts";
+import { changedInputs } from "../upload/changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
 import { guessPlaces } from "./guess-places.ts";
 import { resolveConflicts } from "./input-conflicts.ts";

@@ -11,12 +11,10 @@ import type { ResultSink } from "../../data/sink.ts";
 import type { Run } from "../../model/run.ts";
 import { withRoomFor } from "../../model/sizing.ts";
 import { sealedWork } from "../../task/task.ts";
-import { findSavedWork, type SavedWork } from "../resume/find-saved.ts";
-import { guessPlaces } from "../resume/guess-places.ts";
-import { split } from "./asking.ts";
-import { findOffers } from "./find.ts";
-import { handOver } from "./hand-over.ts";
-import { orderLeases } from "./order.ts";
+import { split } from "../order/asking.ts";
+import { findOffers } from "../order/find.ts";
+import { handOver } from "../order/hand-over.ts";
+import { orderLeases } from "../order/order.ts";
 import {
   leaseOf,
   noSuccessor,
@@ -24,7 +22,9 @@ import {
   sameTask,
   successionOf,
   withSuccessor,
-} from "./successor.ts";
+} from "../order/successor.ts";
+import { findSavedWork, type SavedWork } from "../resume/find-saved.ts";
+import { guessPlaces } from "../resume/guess-places.ts";
 
 export interface ReplaceOptions extends SuccessorOptions {
   /** The checkpoints that `watchRun` copied. */
