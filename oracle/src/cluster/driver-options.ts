@@ -14,6 +14,11 @@ export interface KubernetesDriverOptions extends Omit<PodOptions, "userNamespace
   readonly onTraffic?: (traffic: Traffic) => void;
   /** Whether to send parts over TCP to pods with a reachable address [true]. */
   readonly isDirect?: boolean;
+  /**
+   * Whether an evicted pod waits until this driver has copied its files [true]. Turn it off if several drivers share one `node`, as the
+   * doctor's do: each connects to all of that node's pods, and would keep alive those that another one deletes.
+   */
+  readonly holdsEvicted?: boolean;
   /** Seconds after which the watch for hints is renewed, in case it was cut silently [240]. */
   readonly watchSeconds?: number;
   /** Seconds after which a request to the API is given up [15]. */

@@ -94,7 +94,7 @@ class KubernetesDriver implements ClusterDriver {
         this.keeper.tend(namespace);
         this.informer.hint();
       },
-      options.isDirect,
+      options,
     );
     this.keeper = new Keeper(api, this.agents);
   }

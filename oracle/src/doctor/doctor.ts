@@ -127,7 +127,7 @@ async function runProbes(
 ): Promise<Findings> {
   const { agentImage, startSeconds = 60, staleAfterSeconds: olderThanSeconds = 600 } = options;
   const owners = await releaseOf(api, options.settingsSecret, signal);
-  const shared = { ...options, owners, node: PROBE_NODE, cpuRequestShare: CPU_SHARE };
+  const shared = { ...options, owners, node: PROBE_NODE, cpuRequestShare: CPU_SHARE, holdsEvicted: false };
   const usual = createKubernetesDriver(shared);
   const plain = createKubernetesDriver({ ...shared, userNamespaces: false });
   try {

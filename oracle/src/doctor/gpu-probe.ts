@@ -90,7 +90,13 @@ async function attempt(
   const { host, gpus, gpuModel } = machine;
   const api = new KubernetesApi(followKubeconfig(options.kubeconfig));
   const owners = await releaseOf(api, options.settingsSecret, signal);
-  const driver = createKubernetesDriver({ ...options, owners, node: PROBE_NODE, cpuRequestShare: CPU_SHARE });
+  const driver = createKubernetesDriver({
+    ...options,
+    owners,
+    node: PROBE_NODE,
+    cpuRequestShare: CPU_SHARE,
+    holdsEvicted: false,
+  });
   const made: LeaseProbe[] = [];
   const begin: Begin = (image, more) => {
     const lease = new LeaseProbe(driver, { image, startSeconds, gpus: { host, gpus, gpuModel }, ...more });

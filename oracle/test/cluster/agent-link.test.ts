@@ -38,6 +38,16 @@ describe("the connection to a pod's agent", () => {
     assert.deepEqual(heard, ["waiting", "running", "ended"]);
   });
 
+  it("keeps a deleted pod alive only on request", async (t) => {
+    const { agent, link } = connect(t);
+    await link.firstTry;
+    assert.equal(agent.isHeld, false);
+    const holding = new AgentLink(agent.open, () => undefined, { holdsEvicted: true });
+    t.after(() => holding.stop());
+    await holding.firstTry;
+    assert.equal(agent.isHeld, true);
+  });
+
   it("sends bytes and JSON, and returns what the agent answers", async (t) => {
     const { agent, link } = connect(t);
     const part = randomBytes(8 * 2 ** 20);

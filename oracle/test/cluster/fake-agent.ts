@@ -49,6 +49,9 @@ export class FakeAgent {
     return theirs;
   };
 
+  /** True once a connection has asked the agent to outlive SIGTERM. */
+  isHeld = false;
+
   /** Tells a new state to everyone who follows the events. */
   say(change: Partial<AgentState>): void {
     this.state = { ...this.state, ...change };
@@ -64,6 +67,7 @@ export class FakeAgent {
     stream.on("error", () => undefined);
     const url = new URL(String(headers[":path"]), "http://agent");
     if (url.pathname === "/events") {
+      this.isHeld ||= url.searchParams.get("hold") === "true";
       stream.respond();
       this.followers.add(stream);
       stream.once("close", () => this.followers.delete(stream));

@@ -54,6 +54,7 @@ export class AgentLink {
   private readonly onState: () => void;
   private readonly streamWindow: number;
   private readonly silenceMs: number;
+  private readonly holdsEvicted: boolean;
   private readonly ended = new AbortController();
   private readonly running: Promise<void>;
   private session: ClientHttp2Session | undefined;
@@ -62,17 +63,17 @@ export class AgentLink {
   /**
    * `open` makes a connection to the agent's socket. `onState` is called after each change of the state or the connection.
    * `streamWindow`: received bytes of one request that may be under way. `silenceMs`: time without a byte after which
-   * it connects anew.
+   * it connects anew. With `holdsEvicted`, the agent outlives SIGTERM for as long as this connection is open.
    */
   constructor(
     open: (signal: AbortSignal) => Promise<Duplex>,
     onState: () => void,
-    streamWindow: number = STREAM_WINDOW,
-    silenceMs: number = SILENCE_MS,
+    { streamWindow = STREAM_WINDOW, silenceMs = SILENCE_MS, holdsEvicted = false } = {},
   ) {
     this.open = open;
     this.streamWindow = streamWindow;
     this.silenceMs = silenceMs;
+    this.holdsEvicted = holdsEvicted;
     this.onState = onState;
     this.news.setMaxListeners(0);
     this.running = this.run();
@@ -198,7 +199,7 @@ export class AgentLink {
     broken.catch(() => undefined);
     session.once("connect", () => session.setLocalWindowSize(SESSION_WINDOW));
     try {
-      const events = session.request({ ":path": "/events?hold=true" });
+      const events = session.request({ ":path": this.holdsEvicted ? "/events?hold=true" : "/events" });
       events.on("error", () => undefined);
       const lines = createInterface({ input: events })[Symbol.asyncIterator]();
       for (;;) {

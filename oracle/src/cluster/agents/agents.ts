@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../chain/clock.ts";
 import { openExec } from "../api/exec.ts";
 import type { KubernetesApi, WirePod } from "../api/kubernetes-api.ts";
+import type { KubernetesDriverOptions } from "../driver-options.ts";
 import { names } from "../objects/names.ts";
 import type { LeaseObjects } from "../workers/observe.ts";
 import { hasAgent, isStarting, rankOf } from "../workers/pods.ts";
@@ -27,6 +28,7 @@ const FIRST_TRY_MS = 2_000;
 export class Agents {
   private readonly api: KubernetesApi;
   private readonly isDirect: boolean;
+  private readonly holdsEvicted: boolean;
   private readonly network: PodNetwork = {};
   private readonly onChange: (namespace: string) => void;
   private readonly followed = new Map<string, Followed>();
@@ -35,9 +37,13 @@ export class Agents {
 
   /**
    * `onChange` is called when the state of an agent in a namespace changes, or its connection breaks.
-   * `isDirect`: parts may use TCP.
    */
-  constructor(api: KubernetesApi, onChange: (namespace: string) => void, isDirect = true) {
+  constructor(
+    api: KubernetesApi,
+    onChange: (namespace: string) => void,
+    { isDirect = true, holdsEvicted = true }: Pick<KubernetesDriverOptions, "isDirect" | "holdsEvicted"> = {},
+  ) {
+    this.holdsEvicted = holdsEvicted;
     this.api = api;
     this.isDirect = isDirect;
     this.onChange = onChange;
@@ -137,7 +143,9 @@ export class Agents {
 
   private connect(pod: WirePod): AgentLink {
     const namespace = pod.metadata?.namespace ?? "";
-    return new AgentLink(this.execInto(pod), () => this.onChange(namespace));
+    return new AgentLink(this.execInto(pod), () => this.onChange(namespace), {
+      holdsEvicted: this.holdsEvicted,
+    });
   }
 
   private add(pod: WirePod, link: AgentLink): AgentLink {

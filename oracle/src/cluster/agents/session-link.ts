@@ -25,7 +25,10 @@ export class SessionLink {
   async join(path: string, signal: AbortSignal): Promise<Duplex> {
     clearTimeout(this.idle);
     // A starved agent is slow to answer, and a new connection would only start that wait again.
-    this.link ??= new AgentLink(this.open, () => undefined, STREAM_WINDOW, SESSION_CONNECT_MS);
+    this.link ??= new AgentLink(this.open, () => undefined, {
+      streamWindow: STREAM_WINDOW,
+      silenceMs: SESSION_CONNECT_MS,
+    });
     this.sessions += 1;
     try {
       const session = await this.link.join(path, signal);
