@@ -1,3 +1,10 @@
+/**
+ * Gives the run layer one view of an account that may have several keys: the current key, former keys and allowances.
+ *
+ * It lists runs by joining this machine's records with each key's orders on the chain. It changes a record only under that
+ * record's lock, and each change raises the revision, derives the phase and encrypts the secrets.
+ */
+
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../account/allowance-reader.ts";
@@ -23,29 +30,29 @@ import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 import { type Choose, heirsOf, lastRuns, recordsIn, withOpenOnes } from "./record-heads.ts";
 import { concealRecord, revealRecord } from "./secrets.ts";
 
-/** One key of an account, with all that the steps of a run need to know of the others. */
+/** One key of an account, plus what a run's steps need to know about the account's other keys and runs. */
 export interface Access extends Signer {
   readonly otherKeys: readonly Signer[];
   readonly runs: { all(): Promise<Run[]> };
   list(): Promise<RunOverview[]>;
   signerOf(consumer: Address): Signer;
-  /** Set for a former key, and for a managed run's allowance: the current key pays for it. */
+  /** Tops up this key's balance from the current key. Set for a former key, and for a managed run's allowance. */
   readonly fund?: ((demand: Demand) => Promise<void>) | undefined;
 }
 
 const newestFirst = (one: RunRecord, other: RunRecord): number => other.createdAt - one.createdAt;
 
-/** A user's account, which is all its keys, and this machine's records of its runs. */
+/** A user's account: all of their keys, and this machine's records of their runs. */
 export class Account {
   readonly host: Host;
-  /** The current key first. */
+  /** The account's keys, starting with the current one. */
   readonly signers: readonly [Signer, ...Signer[]];
   /** Missing if the host cannot act for other keys. */
   readonly allowances: Allowances | undefined;
   readonly controllers: Controllers;
   #checked: Promise<void> | undefined;
 
-  /** `access` may be the same account with other signers, whose allowances and controllers this one then shares. */
+  /** If `access` is another instance of the same account, the two share their allowances and controllers. */
   constructor(host: Host, signers: Account["signers"], access?: AllowanceAccess | Account) {
     this.host = withControllers(host);
     this.signers = signers;
@@ -58,7 +65,7 @@ export class Account {
     this.controllers = isShared ? access.controllers : new Controllers(this);
   }
 
-  /** Returns the account that acts for a consumer: that of an allowance which has been found, unless it is a managed run's. */
+  /** Returns a separate account if `consumer` is a known allowance that is not a managed run's. Otherwise returns this one. */
   of(consumer: Address): Account {
     const signer = this.allowances?.signerAt(consumer);
     if (signer === undefined || this.controllers.allowances.at(consumer)) return this;
@@ -67,7 +74,7 @@ export class Account {
     return account;
   }
 
-  /** Unix time, seconds. */
+  /** Returns the Unix time in seconds. */
   now(): number {
     return secondsOf(this.host.clock);
   }
@@ -81,12 +88,12 @@ export class Account {
     return this.#checked;
   }
 
-  /** Takes over the check of an account with the same signers. */
+  /** Reuses the market check of another account that has the same signers. */
   checkedBy(other: Account): void {
     this.#checked = other.#checked;
   }
 
-  /** Default, also for a stranger's run: the current key. */
+  /** Returns the key that acts for `consumer`, or the current key if `consumer` is omitted or belongs to someone else. */
   access(consumer?: Address): Access {
     const owner = consumer === undefined ? this : this.of(consumer);
     if (owner !== this) return owner.access();
@@ -105,12 +112,12 @@ export class Account {
     };
   }
 
-  /** Returns the records of all keys, the newest first. `isStrict`: see `RecordStore`. */
+  /** Returns the records of all keys, newest first. See `RecordStore` for `isStrict`. */
   async records(isStrict = false): Promise<RunRecord[]> {
     return (await this.host.store.all(isStrict)).filter(this.#isOwn()).sort(newestFirst);
   }
 
-  /** Returns only the open records, those that `choose` picks, and the last runs of their machines. It reads no others. */
+  /** Reads only the open records, the records that `choose` picks, and the latest run on each of their machines. */
   recent(choose: Choose = () => [], isStrict = false): Promise<RunRecord[]> {
     return recordsIn(this.host.store, isStrict, (heads) => {
       const own = heads.filter(this.#isOwn());
@@ -127,7 +134,7 @@ export class Account {
     });
   }
 
-  /** `load`, with the last word of the run's controller. */
+  /** Like `load`, but also applies the latest report from the run's controller. */
   async current(id: Hex): Promise<RunRecord> {
     const record = await this.load(id);
     return record.controller === undefined ? record : this.controllers.refresh(record);
@@ -137,7 +144,7 @@ export class Account {
     return revealRecord(record, this.access(record.consumer).key);
   }
 
-  /** Changes a record while no other process can. Nothing is written if `change` throws, or returns the record as it is. */
+  /** Changes a record under its lock. Nothing is written if `change` throws or returns the same object. */
   update(id: Hex, change: (record: RunRecord) => RunRecord): Promise<RunRecord> {
     return this.#write(id, async () => {
       const record = await this.load(id);
@@ -145,7 +152,7 @@ export class Account {
     });
   }
 
-  /** Stores a new record, and returns it. An existing one stays, and is returned, unless its run is over without an order. */
+  /** Stores and returns a new record. If the id is taken, returns the existing record, unless that run ended without an order. */
   create(record: RunRecord): Promise<RunRecord> {
     return this.#write(record.id, async () => {
       const stored = await this.host.store.load(record.id);
@@ -160,12 +167,12 @@ export class Account {
     });
   }
 
-  /** Returns the runs of all keys, whichever machine has ordered them, the newest first. */
+  /** Returns the runs of all keys, newest first, including those that other machines ordered. */
   async list(isStrict = false): Promise<RunOverview[]> {
     return this.#join(...(await this.#read(() => this.records(isStrict))));
   }
 
-  /** `list` with the runs of the account's allowances. No decision about an order looks at those. */
+  /** Like `list`, but includes the runs of the account's allowances. Those runs never affect a decision to order. */
   async listAll(): Promise<RunOverview[]> {
     const listing = this.allowances?.list();
     const [[stored, own], allowances = []] = await Promise.all([
@@ -188,7 +195,7 @@ export class Account {
     return this.#join(records.sort(newestFirst), ordered);
   }
 
-  /** `list` without the past: it has all runs that are not over, and those of `recent`. */
+  /** Like `list`, but limited to the runs that have not ended and the runs that `recent` returns. */
   async listRecent(choose: Choose = () => [], isStrict = false): Promise<RunOverview[]> {
     let machines: readonly RecordHead[] = [];
     const noting: Choose = (heads) => {
@@ -196,7 +203,7 @@ export class Account {
       return choose(heads);
     };
     const [records, ordered] = await this.#read(() => this.recent(noting, isStrict), undefined, true);
-    // A record may be closed while its order is not over.
+    // A record can be closed while its order is still open on the chain.
     const open = new Set(
       ordered.flatMap(({ tasks }) => tasks.flatMap((task) => (isOver(task) ? [] : task.taskId))),
     );
@@ -219,7 +226,10 @@ export class Account {
     return ({ consumer, parent }) => keys.has(consumer) || (parent !== undefined && keys.has(parent));
   }
 
-  /** Reads records and orders, also those of managed runs. `isRecent`: without those that are over, and have no record among these. */
+  /**
+   * Reads records and orders, including those of managed runs. With `isRecent`, it skips managed runs that have ended and
+   * are not among the records read.
+   */
   async #read(
     read: () => Promise<RunRecord[]>,
     listing?: Promise<readonly Allowance[]>,
@@ -258,7 +268,7 @@ export class Account {
     return overviewsOf(ordered, records, new Map(open.map(({ id }, at) => [id, holders[at]])), this.now());
   }
 
-  /** `list` for one record. It reads only that run's orders. */
+  /** Returns the overview of one run, reading only that run's orders from the chain. */
   async overview(stored: RunRecord): Promise<RecordedOverview> {
     const record = stored.parent === undefined ? stored : await this.current(stored.id);
     const owner = this.of(record.consumer);

@@ -1,4 +1,10 @@
-/** From a submitted task to its record: finds the run that it means, or proposes a new one and writes that down. */
+/**
+ * Turns a submitted task into a run record.
+ *
+ * Admission first looks for an existing run of the task to follow, so that submitting twice does not mean paying twice.
+ * Otherwise it proposes a new run, lets the user confirm it, and stores a record for a supervisor to order. A lock on the
+ * task's name keeps two processes from doing this at once, unless the user has asked for both runs.
+ */
 import { DekuperError, taskIdOf } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
@@ -23,12 +29,12 @@ import { onSavedWork, onWarmMachine, type Start, untilClosed, unusedWork } from 
 import { adoptTask, storedTaskOf } from "./stored-task.ts";
 import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
 
-/** How long to wait for a name, whose holder may have a question open on a terminal that nobody looks at. In milliseconds. */
+/** How long to wait for the lock on a run's name. Its holder may be stuck at a prompt in a forgotten terminal. */
 const NAME_MS = 120_000;
-/** Time that a provider gets to become free after the replaced run has ended, in seconds. */
+/** How long a new run waits for a provider to become free after the run that it replaces has ended. */
 const FREEING_SECONDS = 300;
 
-/** Returns what one task would get. It stores and orders nothing. */
+/** Returns the providers and the price that a task would get, without storing or ordering anything. */
 export async function propose(
   account: Account,
   submission: Submission,
@@ -43,7 +49,10 @@ export async function propose(
   return { ...proposal, namesakes: namesakesOf(runs, task.spec.name).map(({ run }) => run) };
 }
 
-/** Admits one task, or the trials of a sweep. When it returns, each has a record, and no other process has passed the same guard. */
+/**
+ * Admits one task, or the trials of a sweep. On return, each has a record, and no other process has passed the same check
+ * for duplicate runs.
+ */
 export async function admit(
   account: Account,
   submissions: readonly Submission[],
@@ -66,7 +75,7 @@ export async function admit(
   try {
     if (options.ifRunning !== "both")
       for (const { task } of entries) releases.push(await lockName(account, task.spec.name, options));
-    // Two runs with one salt would send the same order, and the chain takes it only once.
+    // Two runs with the same salt would send the same order, which the chain accepts only once.
     for (const [at, { submission, task }] of entries.entries()) {
       const unused = unusedRecord(records, submission);
       if (unused === undefined) continue;
@@ -104,7 +113,10 @@ export async function admit(
   }
 }
 
-/** Finds the run that never used its salt. The same data with that salt gives the same chunks, so an interrupted upload goes on. */
+/**
+ * Finds the last submission of this task file, if it was never ordered. Reusing its salt gives the same chunks for the
+ * same data, so an interrupted upload can resume.
+ */
 function unusedRecord(records: readonly RunRecord[], { origin, trial }: Submission): RunRecord | undefined {
   const last =
     origin.file === undefined || trial
@@ -156,9 +168,9 @@ async function admitAll(
   if (options.managed) requireDistinctLabels(fresh.map(({ task }) => task.spec.name));
   const proposing = async (seen: Account) =>
     first && proposeNew(seen, runs, first, options, { stopped, trials: fresh.length });
-  // The search for saved work may wait for a run's end.
+  // Searching for saved work may wait for a run to end, which would make the prefetched answers stale.
   let proposed = await proposing(options.resume ? account : listed.seen);
-  // Money may be locked for a provider that has vanished.
+  // Part of the balance may still be locked for a provider that has vanished, so try to reclaim it.
   const isShort = proposed?.proposal.problem?.code === "INSUFFICIENT_FUNDS";
   if (
     isShort &&
@@ -168,7 +180,7 @@ async function admitAll(
       .catch(() => undefined))
   )
     proposed = await proposing(account);
-  // Nothing is stopped or paid before all results can be stored.
+  // Check that every result folder is usable before anything is stopped or paid for.
   for (const [at, entry] of entries.entries()) {
     const { follows } = decisions[at] as Decision;
     const salt = follows
@@ -181,7 +193,7 @@ async function admitAll(
   if (proposed !== undefined) await options.confirm?.(proposed.proposal);
   if (proposed?.proposal.problem) throw proposed.proposal.problem;
   await stopReplaced(account, stopped, options);
-  // What a resumed task begins with is final only once the old run has ended.
+  // The saved work to resume from is final only once the replaced run has ended.
   const isStale = first !== undefined && stopped.length > 0 && Boolean(options.resume);
   if (isStale) runs = await account.list();
   const start = isStale ? await onSavedWork(account, runs, first, options) : proposed;
@@ -331,7 +343,7 @@ async function create(
         waits,
         isAdded,
         isEarlier: resumes && options.earlier,
-        ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // the user has agreed to its whole budget
+        ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // a managed run is limited by its budget
         atMost: warm && price?.atMost.toString(),
         ...(stopped.length > 0 && { waitsUntil: account.now() + FREEING_SECONDS }),
       },
@@ -344,7 +356,7 @@ async function create(
     }),
   );
   const source = task.inputs?.folder;
-  // A run can do without the copy until it needs another provider. One that waits needs it for its first.
+  // A run needs the copy of its inputs only to change providers. A waiting run also needs it for its first order.
   const copying =
     source && inputs === id ? files.dropInputs(id).then(() => files.saveInputs(id, source)) : undefined;
   if (shared) shared.inputs = inputs;
@@ -357,7 +369,7 @@ async function create(
     submitted,
     copying: copying?.catch(() => undefined),
   });
-  await handle.claim(); // first, because another supervisor would find no inputs yet
+  await handle.claim(); // claim it first: another supervisor would not find the inputs yet
   if (waits)
     await copying?.catch(async (error: unknown) => {
       await handle.release();

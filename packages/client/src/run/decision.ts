@@ -1,4 +1,4 @@
-/** Which existing run each submitted task means. */
+/** Decides whether each submitted task follows an existing run, replaces one, or starts a new one. */
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { unfinishedRun } from "./earlier-run.ts";
@@ -11,7 +11,7 @@ export interface Entry {
   readonly task: PreparedTask;
 }
 
-/** The existing run that an entry means, or else what its new run must know. */
+/** Either the existing run to follow, or how a new run relates to other runs of the same name. */
 export type Decision =
   | {
       readonly follows: RunOverview;
@@ -21,7 +21,7 @@ export type Decision =
     }
   | { readonly follows?: undefined; readonly replaces?: RunOverview | undefined; readonly isAdded?: boolean };
 
-/** Unchanged trials always go on. One choice holds for all other namesakes. */
+/** An unchanged trial always follows its existing run. A single `ifRunning` choice settles all other name conflicts. */
 export async function decide(
   account: Account,
   runs: readonly RunOverview[],
@@ -39,7 +39,7 @@ export async function decide(
     const [first, ...rest] = namesakes;
     const same = namesakes.find(({ work }) => work === "same");
     if (trial && same) found.push({ follows: same.run, isSame: true });
-    // Its result is here, and it only waits for a task that it can take.
+    // That run's result is delivered and its machine is idle, so it can be replaced without asking.
     else if (first?.run.phase === "warm" && first.run.record?.isDelivered && rest.length === 0)
       found.push({ replaces: first.run });
     else if (first !== undefined) found.push([first, ...rest]);

@@ -13,13 +13,21 @@ import { RunHandle } from "./run-handle.ts";
 import { isMachineGone } from "./starting-point.ts";
 import { type RunOptions, type Submission, say } from "./submission.ts";
 
-/** An account's runs on one market. The command, the app and programs all work through it. */
+/**
+ * Launches, lists and attaches to an account's runs on one market. Get an instance from `connect`. The CLI and the web app
+ * use this class too.
+ *
+ * @example
+ * const dekuper = await connect({ network: "network.json", key: "key" });
+ * for (const { name, phase } of await dekuper.list()) console.log(name, phase);
+ * await dekuper.close();
+ */
 export class Dekuper {
   /** @internal */
   readonly account: Account;
   readonly #handles = new Set<RunHandle>();
 
-  /** `signers`: the account's keys, the current one first. */
+  /** `signers` are the account's keys, starting with the current one. */
   constructor(host: Host, signers: readonly [Signer, ...Signer[]], allowances?: AllowanceAccess) {
     this.account = new Account(host, signers, allowances);
   }
@@ -31,20 +39,23 @@ export class Dekuper {
     throw new DekuperError("INTERNAL", "This host cannot act for allowances.");
   }
 
-  /** Returns what a task would get and cost. It orders nothing. */
+  /** Returns the providers and the price that a task would get, without ordering it. */
   async propose(submission: Submission, options: RunOptions = {}, trials = 1): Promise<Proposal> {
     await this.account.check();
     return propose(this.account, submission, options, trials);
   }
 
-  /** Records one task or the trials of a sweep, and returns before any is ordered. Their supervisors do that. */
+  /** Records one task or the trials of a sweep, and returns without ordering them. Each run's supervisor sends its order. */
   async submit(submissions: readonly Submission[], options: RunOptions = {}): Promise<RunHandle[]> {
     this.expectTask();
     await this.account.check();
     return (await admit(this.account, submissions, options)).map((run) => this.#own(run));
   }
 
-  /** Submits one task, and returns when it has a provider, with `wait` when it waits for one, and with `managed` when its controller works. */
+  /**
+   * Submits one task, and returns once it has a provider. With `wait`, it also returns once the run is waiting for a
+   * provider. With `managed`, it returns once the controller is running.
+   */
   async start(
     submission: Submission,
     options: RunOptions & { onSubmitted?(run: RunHandle): void } = {},
@@ -63,13 +74,13 @@ export class Dekuper {
     }
   }
 
-  /** Returns the runs of all the account's keys, machines and allowances, the newest first. */
+  /** Returns the runs of all the account's keys and allowances, newest first, whichever machine ordered them. */
   async list(): Promise<RunOverview[]> {
     await this.account.check();
     return (await this.account.listAll()).filter(({ isListed }) => isListed);
   }
 
-  /** Finds a run by its name, or by the beginning of its id. A whole id finds the run of any account. */
+  /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. */
   async find(
     text: string,
     { among, runs }: { among?: Parameters<typeof findIn>[2]; runs?: readonly RunOverview[] | undefined } = {},
@@ -85,7 +96,10 @@ export class Dekuper {
     }
   }
 
-  /** Returns a run that is there, also one of another program or machine. The `id` of a handle needs no answer from the chain. */
+  /**
+   * Returns a handle for an existing run, even if another program or machine started it. Given the `id` of a handle, it
+   * normally does not need to query the chain.
+   */
   async attach(run: string | RunOverview, options: RunOptions = {}): Promise<RunHandle> {
     const { account } = this;
     const record =
@@ -98,22 +112,22 @@ export class Dekuper {
     );
   }
 
-  /** @internal Reads a listed run. Unlike `attach`, it needs no further answer from the chain, and stores nothing. */
+  /** @internal Returns a reader for a listed run. Unlike `attach`, it does not query the chain again or store anything. */
   read(run: RunOverview, signal?: AbortSignal): RunReader {
     return new RunReader(this.account, run, signal);
   }
 
-  /** @internal Lets the search for a task's providers begin in the round trip of the market's check. */
+  /** @internal Announces a search for providers, so that it can share a round trip with the market check. */
   expectTask(): void {
     this.account.signers[0].market.expectSearch?.();
   }
 
-  /** @internal Returns the run of exactly this record. */
+  /** @internal Returns a handle for the record with exactly this id. */
   handle(id: Hex, options: RunOptions = {}): RunHandle {
     return this.#own(new RunHandle(this.account, id, options));
   }
 
-  /** @internal `handle` for a record that may be an allowance's. Only that needs an answer from the chain. */
+  /** @internal Like `handle`, but the record may belong to an allowance. Only then is the chain queried. */
   async open(id: Hex, options: RunOptions = {}): Promise<RunHandle> {
     const { account } = this;
     const { consumer } = await account.load(id);
@@ -122,7 +136,7 @@ export class Dekuper {
     return this.#own(new RunHandle(account.of(consumer), id, options));
   }
 
-  /** Ends this program's work on all runs, and its connections. The runs go on, and `attach` takes them up again. */
+  /** Stops supervising all runs and closes the connections. The runs continue, and `attach` picks them up again. */
   async close(): Promise<void> {
     await this.release();
     await Promise.all(this.account.signers.map(({ links }) => links.stop()));

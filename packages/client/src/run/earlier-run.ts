@@ -1,4 +1,4 @@
-/** What has become of a task that is submitted again, if no run of its name is active. */
+/** Finds out what happened to the earlier runs of a resubmitted task, when no run of its name is active. */
 
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { wasOrdered } from "../lease/order/mining.ts";
@@ -16,8 +16,8 @@ import { adoptTask } from "./stored-task.ts";
 import type { RunOptions, Submission } from "./submission.ts";
 
 /**
- * Lists the runs on which the admission of tasks depends: the active ones, and the last ones of a task's name. Only sweeps and
- * `resume` look further back.
+ * Lists the runs that admission depends on: all active runs, and the latest runs with each task's name. Only sweeps and
+ * `resume` need the full history.
  */
 export function runsFor(
   account: Account,
@@ -37,7 +37,7 @@ export function runsFor(
   return account.listRecent(choose, isStrict);
 }
 
-/** Waits until the first orders that killed processes may have sent are mined or have expired. Returns true if there were any. */
+/** Waits until any first orders left pending by killed processes are mined or expire. Returns true if there were any. */
 export async function settleOrphans(
   account: Account,
   runs: readonly RunOverview[],
@@ -55,8 +55,8 @@ export async function settleOrphans(
 }
 
 /**
- * Looks at the newest run of a task's name, and returns it if it did the same work and is not over: its result is `undelivered`,
- * or its provider was `lost` and it has saved something.
+ * Returns the newest run with the task's name, if it ran the same task and is unfinished: either its result is
+ * `undelivered`, or its provider was `lost` after it had saved some work.
  */
 export async function unfinishedRun(
   account: Account,
@@ -64,7 +64,7 @@ export async function unfinishedRun(
   task: PreparedTask,
   signal?: AbortSignal,
 ): Promise<{ readonly run: RunOverview; readonly is: "undelivered" | "lost" } | undefined> {
-  // Such a host owes no result, and has no lasting copies.
+  // A host without `deliver` has no results to deliver, and keeps no persistent copies.
   if (account.host.files.deliver === undefined) return undefined;
   const run = runs.find(
     ({ record, tasks }) => tasks.length > 0 && record?.run !== undefined && record.name === task.spec.name,
@@ -76,7 +76,7 @@ export async function unfinishedRun(
     end === undefined
       ? run.state !== "completed" && !run.supervisor
       : end.kind === "silent" || ruleOf(end.kind).next === "replace";
-  // The money of a managed run has gone back, so only `resume` goes on with it.
+  // A managed run's money has been refunded by now, so only `resume` can continue it.
   if (isLost && record.controller !== undefined) return undefined;
   const isGone =
     account.now() > (run.endedAt ?? account.now()) + KEPT_SECONDS ||
@@ -90,10 +90,10 @@ export async function unfinishedRun(
   return { run, is: isLost ? "lost" : "undelivered" };
 }
 
-/** Errors of a delivery that no further try mends. */
+/** Delivery errors that a retry cannot fix. */
 const OF_PROVIDER = /^(NOT_FOUND|BLOB_|RESULT_INVALID|WRONG_STATE)/;
 
-/** Opens the record of a lost run again, so that its supervisor searches for providers. `task` brings the secrets back. */
+/** Reopens the record of a lost run, so that its supervisor searches for providers. `task` restores its secrets. */
 export async function revive(
   account: Account,
   { record, leases }: RunOverview,
@@ -109,7 +109,7 @@ export async function revive(
   await unassignSites(context, run, lost.length > 0 ? lost : own, { kind: "lost", isNews: true });
 }
 
-/** Deletes the secrets and inputs of runs that ended while nobody supervised them, and of those that earlier releases have closed. */
+/** Deletes the secrets and inputs of runs that ended unsupervised, or that an earlier release closed. */
 export async function tidy(account: Account, runs: readonly RunOverview[]): Promise<void> {
   for (const { record, phase, supervisor, endedAt = account.now() } of runs) {
     if (record?.run === undefined || phase !== "ended" || supervisor !== undefined) continue;

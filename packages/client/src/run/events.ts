@@ -3,14 +3,19 @@ import type { RunEvent } from "../lease/watch/watch-options.ts";
 import type { RunNews } from "../task/webhook.ts";
 import type { Phase } from "./record.ts";
 
-/** What happens to a supervised run. Later releases may add kinds. */
+/**
+ * An event in a supervised run, such as log output or a change of phase. Later releases may add kinds.
+ *
+ * @example
+ * for await (const event of run.events()) if (event.kind === "log") process.stdout.write(event.bytes);
+ */
 export type SupervisorEvent =
   | RunEvent
   | { readonly kind: "phase"; readonly phase: Phase }
-  /** A provider gets ready, for the first order or a later one. */
+  /** A provider is preparing the run, for its first order or a later one. */
   | { readonly kind: "progress"; readonly progress: StartProgress }
-  /** Something else takes a while, such as `fetching the result`. */
+  /** Another slow operation is in progress, such as `fetching the result`. */
   | { readonly kind: "activity"; readonly doing: string; readonly detail?: string | undefined }
   | { readonly kind: "message"; readonly words: string; readonly isWarning: boolean }
-  /** What the task's webhook is told. Only the run's supervisor sends it. */
+  /** A notification for the task's webhook. Only the run's supervisor emits it. */
   | { readonly kind: "news"; readonly news: RunNews };

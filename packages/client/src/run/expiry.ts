@@ -1,32 +1,32 @@
-/** For how long this machine keeps what it has of a run that has ended. */
+/** Decides how long this machine keeps the copies and secrets of a run that has ended. */
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import type { Account } from "./account.ts";
 import { type RunRecord, runOf } from "./record.ts";
 import { concealRecord, isConcealed } from "./secrets.ts";
 
 const DAY = 86_400;
-/** A checkpoint may be the only copy of the work, so it stays for this long after the user has heard of its end. */
+/** A checkpoint may be the only copy of the work, so it is kept this long after the user is warned that it will expire. */
 const NOTICE_SECONDS = 7 * DAY;
 const UNFINISHED_SECONDS = 30 * DAY;
 
-/** The copies of a run that has ended. Times are Unix times. */
+/** The facts that decide when the local copies of an ended run expire. Times are Unix times. */
 export interface Ended {
   readonly endedAt: number;
-  /** True if it has succeeded, and its result is on this machine. */
+  /** True if the run succeeded and its result is on this machine. */
   readonly isDone: boolean;
   readonly hasCheckpoint: boolean;
-  /** When the user was told that its checkpoint expires. */
+  /** When the user was warned that the checkpoint will expire. */
   readonly toldAt: number | undefined;
 }
 
-/** Decides until when copies stay, and whether it is time to tell the user. */
+/** Decides how long to keep a run's copies, and whether it is time to warn the user. */
 export function expiryOf(
   { endedAt, isDone, hasCheckpoint, toldAt }: Ended,
   now: number,
 ): { readonly keptUntil: number; readonly mustTell: boolean } {
   if (!hasCheckpoint) return { keptUntil: endedAt + UNFINISHED_SECONDS, mustTell: false };
   const dueAt = endedAt + (isDone ? NOTICE_SECONDS : UNFINISHED_SECONDS);
-  // A run may have gone on since, and ended again.
+  // Ignore an outdated warning: the run may have resumed and ended again since then.
   const told = toldAt !== undefined && toldAt >= dueAt - NOTICE_SECONDS ? toldAt : undefined;
   return {
     keptUntil: Math.max(dueAt, (told ?? now) + NOTICE_SECONDS),
@@ -34,7 +34,10 @@ export function expiryOf(
   };
 }
 
-/** Returns when a run has ended, or undefined while it is paid, supervised, or may hire. 0: only an earlier release knew when. */
+/**
+ * Returns when a run ended, or undefined while it is billed, is supervised, or may still order. Returns 0 if an earlier
+ * release closed the run without recording the time.
+ */
 export async function endedAtOf(account: Account, record: RunRecord): Promise<number | undefined> {
   if (record.isClosed) return record.end?.at ?? 0;
   const run = await account.overview(record).catch(() => undefined);
@@ -43,8 +46,8 @@ export async function endedAtOf(account: Account, record: RunRecord): Promise<nu
 }
 
 /**
- * Deletes the secrets of runs that have been over for as long as providers keep results: of those that no supervisor has closed, and
- * of those that an earlier release has stored in the clear.
+ * Deletes the secrets of runs that ended longer ago than providers keep results. This covers runs that no supervisor
+ * closed, and runs that an earlier release stored unencrypted.
  */
 export async function expireSecrets(account: Account, records: readonly RunRecord[]): Promise<void> {
   const before = account.now() - KEPT_SECONDS;

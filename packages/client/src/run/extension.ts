@@ -10,14 +10,14 @@ import { provisionFor } from "./managed/extension.ts";
 import type { RecordedOverview } from "./overview.ts";
 import { budgetOf, type ExtendRequest } from "./record.ts";
 
-/** What an extension costs, and whether the user has allowed for that. */
+/** What an extension costs, and whether the budget and the balance cover it. */
 export interface ExtensionProposal extends ExtensionCost {
-  /** Null if only another machine or an earlier release knew it. */
+  /** The run's budget. Null if it is unknown, because another machine or an earlier release ordered the run. */
   readonly budget: bigint | null | undefined;
   readonly shortfall?: Shortfall | undefined;
 }
 
-/** Prices an extension, and returns the wish for it once `confirm` has agreed. Without that, it must fit the run's budget. */
+/** Prices an extension, and returns its request once `confirm` agrees. Without `confirm`, it must fit the run's budget. */
 export async function agreeToExtend(
   account: Account,
   run: RecordedOverview,

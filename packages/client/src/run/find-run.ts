@@ -3,9 +3,12 @@ import { hasName } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 
 /**
- * Finds a run by its name, or by the beginning of its id or of one of its orders. A name means an active run before an ended one,
- * and of those the newest. The account's own come before those of its allowances, and `ALLOWANCE/NAME` means only one
- * allowance's. `among` chooses between runs of one name. Throws `NOT_FOUND`, and `USAGE` if the digits fit several.
+ * Finds a run by its name, or by a prefix of its id or of one of its order ids.
+ *
+ * If several runs share the name, the account's own runs come before those of its allowances, active runs before ended
+ * ones, and newer runs before older ones. `among` makes the final choice. `ALLOWANCE/NAME` matches only that allowance's
+ * runs.
+ * @throws `NOT_FOUND`, or `USAGE` if several runs match.
  */
 export function findIn(
   runs: readonly RunOverview[],
@@ -32,7 +35,7 @@ export function findIn(
   const [, digits = "-", round] = /^(0x[0-9a-f]+)…?(-\d+)?$/.exec(text.toLowerCase()) ?? [];
   const matching = runs.filter(({ id, taskId, tasks, record, isSuperseded }) => {
     if (round !== undefined) return taskId.startsWith(digits) && (id.slice(66) || "-1") === round;
-    // The id of an order means the newest run of its machine.
+    // On a kept machine, an order id refers to the newest run.
     if (tasks.some((task) => task.taskId.startsWith(digits))) return !isSuperseded;
     return record?.id.startsWith(digits);
   });

@@ -1,4 +1,7 @@
-/** What a supervisor does while it cannot write a run's record. No step counts before it is recorded, so it can wait and repeat it. */
+/**
+ * Handles a disk that is too full to write a run's record. A step counts only once it is recorded, so the supervisor can
+ * wait for space and then repeat the step.
+ */
 import { DekuperError } from "@dekuper/protocol";
 import type { SupervisorEvent } from "./events.ts";
 import { runOf, type StopRequest } from "./record.ts";
@@ -11,7 +14,10 @@ export const waitingForRoom = ({ message, hint }: DekuperError): SupervisorEvent
   isWarning: true,
 });
 
-/** Ends the pay of a run whose wish to stop cannot be recorded. Throws all the same, because nothing keeps it from hiring again. */
+/**
+ * Ends the billing of a run whose stop request cannot be recorded. It still throws, because nothing prevents the run from
+ * ordering another provider.
+ */
 export async function stopUnrecorded(
   context: StepContext,
   request: StopRequest,

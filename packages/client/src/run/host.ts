@@ -1,3 +1,10 @@
+/**
+ * The platform services that the run layer depends on: a clock, a record store, locks and files.
+ *
+ * These interfaces let the same supervisor run in Node.js, in a browser and in tests. A host omits the optional methods
+ * that it cannot support, such as delivering a result to a folder.
+ */
+
 import type { RunStatus, SourceFolder } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Clock } from "../base/clock.ts";
@@ -15,70 +22,76 @@ import type { Signer } from "../transport/signer.ts";
 import type { SavedOutput } from "./read/metrics.ts";
 import type { RecordHead, RunRecord } from "./record.ts";
 
-/** What Node, a browser or a test supplies to a supervisor. */
+/** The services that Node.js, a browser or a test supplies to a supervisor. */
 export interface Host {
   readonly clock: Clock;
   readonly store: RecordStore;
   readonly locks: Locks;
   readonly files: Files;
-  /** Is told once that a controller is gone. Those of its records that have their task need a supervisor here. */
+  /** Called once when a controller is gone. Each of the records that has a `task` then needs a supervisor on this machine. */
   readonly onTakeover?: ((records: readonly RunRecord[]) => void) | undefined;
 }
 
-/** It also gives the runs of earlier releases, as records without `task`. */
+/** Stores run records. Runs from earlier releases appear as records without a `task`. */
 export interface RecordStore {
-  /** Undefined if the record is missing or damaged. Throws `VERSION_UNSUPPORTED` for one of a newer release. */
+  /** Returns undefined if the record is missing or damaged. Throws `VERSION_UNSUPPORTED` if a newer release wrote it. */
   load(id: Hex): Promise<RunRecord | undefined>;
-  /** Writes it whole or not at all. */
+  /** Writes the record atomically. */
   save(record: RunRecord): Promise<void>;
-  /** Leaves out the records of a newer release. With `isStrict`, as before an order, it throws for them. */
+  /** Skips records that a newer release wrote. With `isStrict`, which is used before ordering, it throws instead. */
   all(isStrict: boolean): Promise<RunRecord[]>;
-  /** Does the same as `all` without reading each record. A store that lacks it is read whole. */
+  /** Like `all`, but returns summaries without reading each record. If a store lacks this method, `all` is used. */
   heads?(isStrict: boolean): Promise<RecordHead[]>;
-  /** Returns what an earlier release has noted of a run that another machine has ordered. */
+  /** Returns what an earlier release stored about a run that another machine ordered. */
   notesOf?(taskId: Hex): Partial<RunRecord> | undefined;
 }
 
 export type Release = () => void;
 
-/** The process or the tab that has a lock. */
+/** The process or browser tab that holds a lock. */
 export interface Holder {
   readonly pid?: number | undefined;
-  /** What it prints, if it runs in the background. */
+  /** The file that receives the process's output, if it runs in the background. */
   readonly logFile?: string | undefined;
-  /** True for the controller of a managed run, which is no process of this machine. */
+  /** True if the holder is a managed run's controller rather than a local process. */
   readonly isController?: boolean | undefined;
 }
 
-/** Locks between the processes of a machine, or the tabs of a browser. A lock ends with its holder. */
+/** Locks shared by a machine's processes or a browser's tabs. A lock is released when its holder exits. */
 export interface Locks {
-  /** Waits for a lock. `onHeld` is called while another holder has it, and may throw to end the wait. */
+  /** Waits for a lock. `onHeld` is called while someone else holds it, and may throw to stop waiting. */
   take(
     name: string,
     waiting?: { signal?: AbortSignal | undefined; onHeld?(holder: Holder): void },
   ): Promise<Release>;
   holderOf(name: string): Promise<Holder | undefined>;
-  /** Makes the caller a run's only supervisor. Returns undefined if it has one. */
+  /** Makes the caller the run's only supervisor. Returns undefined if the run already has one. */
   supervise(record: RunRecord): Promise<Release | undefined>;
   supervisorOf(record: RunRecord): Promise<Holder | undefined>;
 }
 
-/** A verified result on this machine. */
+/**
+ * A result that has been downloaded to this machine and verified.
+ *
+ * @example
+ * const { delivery } = await run.result();
+ * if (delivery) console.log(`The output is in ${delivery.outputPath}.`);
+ */
 export interface Delivery extends FetchedRun {
   readonly folder: string;
   readonly outputPath: string;
   readonly logPath: string;
-  /** The folder of the logs from before its moves. */
+  /** The folder with the logs from the providers that the run moved away from. */
   readonly earlierLogsPath?: string | undefined;
   /** Address of the copy at the task's `output.to`. */
   readonly copiedTo?: string | undefined;
-  /** That copy has no log, because everyone can read it. */
+  /** True if the log was left out of the copy at `output.to`, because that location is publicly readable. */
   readonly isLogWithheld?: boolean | undefined;
 }
 
 export interface Delivering {
   readonly signer: Signer;
-  /** Default: the record's. */
+  /** The destination. Defaults to the folder in the run's record. */
   readonly folder?: string | undefined;
   /** Downloads and verifies the result. */
   fetch(sink: ResultSink): Promise<FetchedRun>;
@@ -86,36 +99,36 @@ export interface Delivering {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The data of runs on this machine. */
+/** Local storage for the inputs, outputs, checkpoints and logs of runs. */
 export interface Files extends Sealing {
-  /** True if each process has copies of its own. Then one that only looks on makes them too. */
+  /** True if processes do not share their copies, so even a process that only watches a run must make its own. */
   readonly arePrivate?: boolean;
-  /** Returns where a run's result goes, unless the user has said so. */
+  /** Returns the result folder to use if the user has not chosen one. */
   defaultFolder?(record: RunRecord): string;
-  /** Throws `PATH_INVALID` if a folder cannot take the result of a task with this salt. */
+  /** Throws `PATH_INVALID` if the folder cannot be used for the result of a task with this salt. */
   requireFree?(folder: string, salt: Hex | undefined): Promise<void>;
-  /** Opens the place for a run's output. `folder`: another one than the record's. */
+  /** Opens a sink for a run's output. `folder` overrides the folder in the record. */
   output(record: RunRecord, folder?: string): Promise<ResultSink>;
-  /** Returns what `output` has got so far. */
+  /** Returns what has been written to the `output` sink so far. */
   outputCopy: (record: RunRecord) => ReturnType<NonNullable<ResultSink["copy"]>>;
   checkpoints(record: RunRecord): Checkpoints;
-  /** Deletes a run's checkpoints: all, the one before the newest, or only what an interrupted copy has left. */
+  /** Deletes all of a run's checkpoints, the second newest, or only the leftovers of an interrupted copy. */
   dropCheckpoints?(record: RunRecord, which: "all" | "previous" | "partial"): Promise<void>;
-  /** Throws if this machine's copies cannot carry a run to another provider. */
+  /** Throws if the local copies are not enough to continue the run at another provider. */
   requireCopies?(record: RunRecord): void;
   bucket?(address: string): CheckpointBucket;
-  /** Copies a task's inputs, which the user may edit while it runs. */
+  /** Copies a task's inputs, because the user may edit the originals during the run. */
   saveInputs(id: Hex, inputs: SourceFolder): Promise<void>;
   loadInputs(record: RunRecord): Promise<SourceFolder | undefined>;
   dropInputs(id: Hex): Promise<void>;
   pinInputs(context: SourceContext): Promise<FetchedInputs>;
-  /** Makes the task of a run from what an earlier release has stored. */
+  /** Rebuilds a run's task from what an earlier release stored. */
   formerTask?(
     record: RunRecord,
     runs: EarlierRuns & Signer,
     signal?: AbortSignal,
   ): Promise<PreparedTask | undefined>;
-  /** Returns the logs from before a run's moves, the oldest first. */
+  /** Returns the logs from the providers that a run moved away from, oldest first. */
   earlierLogs?(
     run: Run,
     signer: Signer,
@@ -124,12 +137,15 @@ export interface Files extends Sealing {
   ): Promise<{ readonly rank: number; read(): Promise<Uint8Array> }[]>;
   /** Opens the local copy of a run's output for reading. */
   savedOutput?(record: RunRecord): SavedOutput | undefined;
-  /** Called with each new status of a run's providers, which has the sizes of what they have saved. */
+  /** Called with each new status from a run's providers, which includes the size of their snapshots. */
   onStatus?(record: RunRecord, sites: readonly (RunStatus | undefined)[]): void;
   /** Called after a move, while the former provider still has its logs. */
   onMoved?(record: RunRecord, signer: Signer, signal?: AbortSignal): Promise<unknown>;
-  /** Takes the copies that a run's controller has held. `fetch` downloads them, and returns their path in the sink. Returns the run's folder. */
+  /**
+   * Imports the copies that a run's controller held, and returns the run's folder. `fetch` downloads the copies and
+   * returns their path within the sink.
+   */
   inherit?(record: RunRecord, fetch: (sink: ResultSink) => Promise<string>): Promise<string>;
-  /** Brings a result to where it goes. Without this, results stay with their providers until the user asks. */
+  /** Downloads a result to its destination. Without this method, results stay at the providers until the user asks. */
   deliver?(record: RunRecord, delivering: Delivering): Promise<Delivery>;
 }

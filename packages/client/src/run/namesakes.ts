@@ -7,27 +7,27 @@ import { labelOf, type RunRecord } from "./record.ts";
 import { revealLike } from "./secrets.ts";
 import { restoreTask } from "./stored-task.ts";
 
-/** An active run with the name of a task that is about to be ordered. */
+/** An active run that has the same name as a task that is about to be ordered. */
 export interface Namesake {
   readonly run: RunOverview;
-  /** Whether it does the task's work. Only the machine that started a run can tell. */
+  /** Whether the run executes the same task. Only the machine that started the run can tell. */
   readonly work: "same" | "changed" | "unknown";
 }
 
-/** What to do about a namesake. */
+/** What to do if a run of the same name is already active. */
 export type Choice = "follow" | "replace" | "both";
 
-/** Tells whether a run has this name. The chain has only the beginning of a long name. */
+/** Tells whether a run has this name, allowing for the fact that the chain truncates long names. */
 export function hasName({ name: own, record }: Pick<RunOverview, "name" | "record">, name: string): boolean {
   if (record !== undefined && record.foreign === undefined) return own === name;
   return labelOf(own) === labelOf(name);
 }
 
-/** Returns the active runs of a name, whichever key and machine have started them. */
+/** Returns the active runs with this name, whichever key or machine started them. */
 export const namesakesOf = (runs: readonly RunOverview[], name: string): Namesake[] =>
   runs.filter((run) => run.isActive && hasName(run, name)).map((run) => ({ run, work: "unknown" }));
 
-/** Compares the work of a run with a task. */
+/** Tells whether a run executes the same work as a task. */
 export async function workOf(
   account: Account,
   record: RunRecord | undefined,
@@ -39,13 +39,16 @@ export async function workOf(
   const stored =
     record.run ?? (await restoreTask(account, await account.reveal(record), signal).catch(() => undefined));
   if (stored === undefined) return "changed";
-  // Only a run of release 0.1.0 may have got that release's defaults.
+  // Only a run ordered by release 0.1.0 can have that release's defaults.
   const isOld = record.terms === undefined && record.origin.file === undefined;
   const own = isOld ? task : { spec: task.spec, sizing: task.sizing, inputs: task.inputs };
   return (await isSameWork(revealLike(stored, task, key), own, signal)) ? "same" : "changed";
 }
 
-/** The refusal to hire while runs of the same name are active. `isLate`: they were started while the task waited or was sent. */
+/**
+ * Thrown instead of ordering when runs of the same name are active. `isLate` means that they started while this task was
+ * waiting or uploading.
+ */
 export class RunExists extends DekuperError {
   readonly namesakes: readonly Namesake[];
 

@@ -1,4 +1,7 @@
-/** A run's settings and origin, for each machine that has the key: see `runNoteSchema`. */
+/**
+ * Writes and reads a run's note: a summary of its settings and origin, with secrets masked. The provider stores the note
+ * encrypted, so any machine that has the account's key can show it. See `runNoteSchema`.
+ */
 import { isDekuperError, tryParseJson } from "@dekuper/protocol";
 import { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "@dekuper/protocol/internal";
 import { base64 } from "@scure/base";
@@ -15,17 +18,17 @@ import { ordersIn, type RunRecord, type Trial } from "./record.ts";
 import { isSecretOf, withTokensMasked } from "./secrets.ts";
 
 const MASK = "***";
-/** `--api-key VALUE` and `API_KEY=VALUE`, in a command. */
+/** Matches arguments such as `--api-key VALUE` and `API_KEY=VALUE` in a command. */
 const ARGUMENT = /(?<![\w-])(--[\w-]{1,64}[ =]|[\w.]{1,64}=)(["']?)([^\s"'$-][^\s"']{5,})/g;
-/** Values that are no secret, whatever their variable is for. */
+/** Matches values that are not secrets under any variable name: very short strings and floating-point numbers. */
 const HARMLESS = /^(.{0,5}|-?\d*\.\d+|-?[\d.]+e[-+]?\d{1,3})$/is;
-/** What a note has room for: characters of a script and of a value, and orders from each end of a run. */
+/** Limits for an oversized note: characters per script, characters per value, and orders kept at each end of the history. */
 const ROOM = { script: 1_500, value: 200, orders: 24 } as const;
 
 const shortened = (text: string, most: number): string =>
   text.length > most ? `${text.slice(0, most).toWellFormed()}…` : text;
 
-/** Describes a task without its secrets, which may be revealed or concealed. */
+/** Returns a task's settings with its secrets masked, whether the task holds their values or their fingerprints. */
 function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
   const { image, env, workers, resources, network } = task.spec;
   const secrets = Object.keys(env).filter((name) => isSecretOf(task, name, env[name] ?? ""));
@@ -61,7 +64,7 @@ function trialOf({ sweepId, sweep, values }: Trial, { secrets }: Pick<Run, "secr
   return { sweepId, sweep, values: Object.fromEntries(shown) };
 }
 
-/** Makes the note of a run's present lease at a site. */
+/** Builds the note for a run's current lease at a site. */
 async function noteOf(
   { host }: Account,
   { trial, resumes }: RunRecord,
@@ -82,7 +85,7 @@ async function noteOf(
 
 const bytesOf = (note: RunNote): Uint8Array => stringToBytes(JSON.stringify(note));
 
-/** Cuts long texts, and then leaves out the longest variables. */
+/** Shrinks a note to the size limit by truncating long text, and then dropping the longest variables. */
 function fitted(whole: RunNote): RunNote {
   const isSmall = (note: RunNote): boolean => bytesOf(note).length <= MAX_NOTE_BYTES;
   if (isSmall(whole)) return whole;
@@ -104,11 +107,11 @@ function fitted(whole: RunNote): RunNote {
   return { image, workers, resources, resumes, first, command: "…", env: [], moreEnv: env.length };
 }
 
-/** No node gets this key, and it opens the notes of one order only. */
+/** Derives the key that encrypts one order's notes. No node ever receives it. */
 const noteKeyOf = (key: SpendingKey, { taskId }: LeaseAt) =>
   taskKeyOf(key, sha256(concat([toHex("note"), taskId])));
 
-/** Returns the note that the node of a site gets with the task's key. */
+/** Returns the encrypted note that a site's node receives along with the task's key. */
 export async function sealNote(account: Account, record: RunRecord, run: Run, site: number): Promise<string> {
   const key = noteKeyOf(account.access(record.consumer).key, leaseAt(run, site));
   const { bytes } = await key.seal(bytesOf(fitted(await noteOf(account, record, run, site))));
@@ -116,8 +119,8 @@ export async function sealNote(account: Account, record: RunRecord, run: Run, si
 }
 
 /**
- * Returns a run's note: from this machine's record, from its provider, or else what its spec says. Undefined if none of them has it.
- * Throws if the provider does not answer.
+ * Returns a run's note from the local record or its provider, or else derives it from the spec. Returns undefined if none
+ * of these is available. Throws if the provider does not answer.
  */
 export async function readNote(
   account: Account,
@@ -131,7 +134,7 @@ export async function readNote(
   if (note !== undefined) return note;
   const spec = await fetchSpec({ ...access, lease, order, signal });
   if (spec === undefined) return undefined;
-  // A spec does not say which of its variables the user has called secret.
+  // A spec does not record which variables the user marked as secret, so hide every value that could be one.
   const secrets = Object.keys(spec.env).filter((name) => !HARMLESS.test(spec.env[name] ?? ""));
   return { ...settingsOf({ spec, secrets }), ...(spec.after && { resumes: spec.after }) };
 }
@@ -148,7 +151,7 @@ async function fetchNote(
     const { note } = await links.ask(node, "note", { taskId, index }, signal);
     if (note === undefined) return undefined;
     const text = bytesToString(await noteKeyOf(key, lease).open(base64.decode(note)));
-    // The holder of an allowance can seal anything.
+    // Validate the note, because the holder of an allowance can put anything in it.
     return runNoteSchema.safeParse(tryParseJson(text)).data;
   } catch (error) {
     if (isDekuperError(error) && ABSENT.includes(error.code)) return undefined;

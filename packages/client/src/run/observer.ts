@@ -13,24 +13,24 @@ import { copiesOf } from "./saved-work.ts";
 import { unassignSites } from "./steps/relocate.ts";
 import { dropResumed } from "./superseded.ts";
 
-/** How soon a supervisor sees what another process has written into the record, in milliseconds. */
+/** How often a supervisor checks the record for changes made by other processes. */
 export const POLL_INTERVAL_MS = 1_000;
 
-/** A supervisor's eyes: keeps a watch in step with a run's record, and passes its events on. Each byte of a log passes once. */
+/** Keeps a `RunWatch` in sync with a run's record, and forwards its events. Each byte of a log is forwarded only once. */
 export class Observer {
   watch: RunWatch | undefined;
   readonly #account: Account;
   readonly #id: Hex;
   readonly #onEvent: (event: SupervisorEvent) => Promise<void>;
-  /** By rank: where the log of the present lease has got to. */
+  /** The offset up to which the current lease's log has been forwarded, by rank. */
   readonly #logEnds = new Map<number, number>();
   #phase: Phase | undefined;
   #saved: RunRecord["saved"];
   #hasDroppedResumed = false;
-  /** True if this program knew the run before its end, and has not seen that end at the providers. */
+  /** True if this program knew of the run before it ended, and has not yet seen the providers report that end. */
   #owesLog: boolean;
 
-  /** `isNew`: this program has submitted the run. */
+  /** `isNew` is true if this program submitted the run. */
   constructor(account: Account, id: Hex, onEvent: (event: SupervisorEvent) => Promise<void>, isNew = false) {
     this.#account = account;
     this.#id = id;
@@ -44,7 +44,7 @@ export class Observer {
     await this.#onEvent({ kind: "phase", phase });
   }
 
-  /** Watches for the run's supervisor: it copies what is saved, and gives up providers. */
+  /** Watches the run as its supervisor, which includes copying snapshots and giving up on lost providers. */
   async supervise(
     record: RunRecord,
     signal: AbortSignal,
@@ -82,7 +82,7 @@ export class Observer {
     });
   }
 
-  /** Watches beside the run's supervisor. Returns true when there is nothing more to see. */
+  /** Watches a run that another process supervises. Returns true when there is nothing more to see. */
   async lookOn(record: RunRecord, signal: AbortSignal): Promise<boolean> {
     await this.tellPhase(record);
     this.#owesLog ||= record.end === undefined;
@@ -99,7 +99,7 @@ export class Observer {
     return true;
   }
 
-  /** Waits for news from the watch, or for this time. */
+  /** Waits until the watch reports a change, for at most `ms`. */
   wait(ms: number, signal: AbortSignal): Promise<void> {
     return this.watch?.changed(ms) ?? this.#account.host.clock.sleep(ms, signal);
   }
@@ -110,7 +110,10 @@ export class Observer {
     await watch?.close();
   }
 
-  /** Tells whether the run has ended between two looks, and left a log. That of a kept machine may be the next run's by now. */
+  /**
+   * Tells whether the run ended between two polls and left a log unread. Kept machines are excluded, because their log may
+   * already belong to the next run.
+   */
   #hasMissed({ end, run }: RunRecord): boolean {
     return this.#owesLog && end?.outcome !== undefined && run?.spec.keep === undefined;
   }
@@ -122,7 +125,7 @@ export class Observer {
     isCopying: boolean,
     onWatched?: (event: RunEvent) => Promise<void>,
   ): Promise<void> {
-    // The new lease of a pending order may never exist.
+    // Do not watch a pending order's lease yet, because the order may never be mined.
     const run: KnownRun | undefined = record.pending === undefined ? runOf(record) : record.pending.before;
     if (run === undefined) return;
     if (this.watch !== undefined) return record.pending === undefined ? this.watch.update(run) : undefined;
@@ -157,13 +160,13 @@ export class Observer {
     });
   }
 
-  /** A run whose folder cannot be used is supervised all the same. */
+  /** Warns that the result folder is unusable. The run is still supervised. */
   async #withoutOutput(error: unknown): Promise<undefined> {
     const words = `The run's output cannot be copied to this machine: ${(error as Error).message}`;
     await this.#onEvent({ kind: "notice", notice: "not-copied", words });
   }
 
-  /** A new watch reads the logs from their beginning. */
+  /** Drops log bytes that were already forwarded, since a new watch reads the logs from the beginning. */
   #newsIn(event: RunEvent): RunEvent | undefined {
     if (event.kind === "replaced") {
       const each = event.run.leases[event.site]?.workers ?? 0;
@@ -177,7 +180,7 @@ export class Observer {
     return { ...event, offset: offset + known, bytes: bytes.subarray(known) };
   }
 
-  /** Nobody reads what a supervisor in the background prints. */
+  /** Saves a disk problem in the record, because nobody reads the output of a background supervisor. */
   async #noteDisk(diskProblem: string | undefined): Promise<void> {
     await this.#account.update(this.#id, (record) => ({ ...record, diskProblem })).catch(() => undefined);
   }
@@ -195,7 +198,7 @@ export class Observer {
   }
 }
 
-/** What the controller has said goes only into its own log. */
+/** Tells the user that the controller replaced a provider. The controller's own message goes only to its log. */
 function describeReplaced({
   run: { former = [], leases },
   site,
@@ -203,7 +206,7 @@ function describeReplaced({
   return `${former.findLast((lease) => lease.site === site)?.provider} was lost. The controller has replaced it by ${leases[site]?.provider}.`;
 }
 
-/** Fixes the folder of a run's result, unless the user has. */
+/** Records the default result folder, unless the user has chosen a folder. */
 export function placeResult(account: Account, record: RunRecord): Promise<RunRecord> | RunRecord {
   const folder = record.folder ?? account.host.files.defaultFolder?.(record);
   return folder === record.folder

@@ -1,3 +1,10 @@
+/**
+ * Builds the overviews that lists of runs show, by joining orders on the chain with this machine's records.
+ *
+ * Orders and runs do not map one to one: a run that moves has several orders, and the runs on a kept machine share one. An
+ * order without a record is shown as a run of its own. These functions are pure, and contact no provider.
+ */
+
 import { HAND_OVER_SECONDS, MIN_SECONDS, worth } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
 import { joinedOrders, type NamedRun } from "../chain/list-runs.ts";
@@ -9,53 +16,59 @@ import type { Holder } from "./host.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
 import { isOpen, ordersIn, type Phase, type RunEnd, type RunRecord, runOf } from "./record.ts";
 
-/** The task that supervises a managed run, or did. Amounts in token base units. */
+/** The current or former controller of a managed run. Amounts are in token base units. */
 export interface ControllerOverview {
   readonly taskId: Hex;
   readonly node: Address;
   /** The name of the allowance that pays for the run. */
   readonly allowance: string;
   readonly ratePerHour: bigint;
-  /** This run's share of what it has cost so far. */
+  /** This run's share of the controller's cost so far. */
   readonly cost: bigint;
-  /** True if it has ended before the run. */
+  /** True if the controller ended before the run did. */
   readonly isGone: boolean;
 }
 
-/** One run over all its leases, as the chain and this machine's record show it. Amounts in token base units, times are Unix times. */
+/**
+ * A summary of one run across all its leases, based on the chain and this machine's record. Amounts are in token base
+ * units, and times are Unix times.
+ *
+ * @example
+ * const { phase, cost, timeLimitAt } = await run.overview();
+ */
 export interface RunOverview extends Omit<NamedRun, "state"> {
-  /** Names this run alone: its `taskId`, and on a kept machine its number there, as in `0x12…34-2`. */
+  /** The run's unique id: its `taskId`, followed on a kept machine by its sequence number, as in `0x12…34-2`. */
   readonly id: string;
-  /** The chain's. Before the order it is `waiting`, and the run has no leases. */
+  /** The state on the chain. Until the run is ordered, it is `waiting` and has no leases. */
   readonly state: RunState | "waiting";
   readonly phase: Phase;
-  /** True while it is paid, or may still hire. */
+  /** True while the run is billed, or may still order a provider. */
   readonly isActive: boolean;
-  /** Its own start, which on a kept machine is later than `orderedAt`. */
+  /** When this run started. On a reused kept machine, this is later than `orderedAt`. */
   readonly startedAt: number;
-  /** What it has cost so far. `paid` has only what providers have claimed, and on a kept machine that of all its runs. */
+  /** The run's cost so far. By contrast, `paid` is only what providers have claimed, and covers all runs of a kept machine. */
   readonly cost: bigint;
-  /** The most that its present orders can cost. */
+  /** The maximum cost of the run's existing orders. */
   readonly atMost: bigint;
-  /** When its command reaches its time limit. Set while it runs. */
+  /** When the command will reach its time limit. Set only while it is running. */
   readonly timeLimitAt?: number | undefined;
-  /** What extensions have added, at all its providers. */
+  /** The total time added by extensions, including those at former providers. */
   readonly extendedSeconds: number;
   readonly end?: (RunEnd & { readonly isFailure: boolean; readonly label: string }) | undefined;
-  /** Until when its machine waits for the next run. */
+  /** When the kept machine stops waiting for the next run. */
   readonly warmUntil?: number | undefined;
-  /** True if a later run has taken its machine. */
+  /** True if a later run has reused this run's kept machine. */
   readonly isSuperseded: boolean;
-  /** The name of the sweep that it is a trial of. */
+  /** The name of the sweep, if the run is a trial. */
   readonly sweep?: string | undefined;
   readonly supervisor?: Holder | undefined;
-  /** Set for a managed run. Its `cost` and `paid` include the controller's, and its other amounts do not. */
+  /** Set for a managed run. The run's `cost` and `paid` include the controller, but its other amounts do not. */
   readonly controller?: ControllerOverview | undefined;
-  /** The name of the account's allowance that has ordered it. */
+  /** The name of the allowance that ordered the run, if any. */
   readonly allowance?: string | undefined;
-  /** @internal False for a run that is being ordered in the foreground, or has failed there before its order. */
+  /** @internal False for a foreground run that is still being ordered, or that failed before it was ordered. */
   readonly isListed: boolean;
-  /** @internal Its orders, the oldest first. */
+  /** @internal The run's orders, oldest first. */
   readonly tasks: readonly RunSummary[];
   /** @internal */
   readonly record?: RunRecord | undefined;
@@ -70,9 +83,9 @@ interface Known {
   readonly tasks: readonly RunSummary[];
   readonly record?: RunRecord | undefined;
   readonly supervisor?: Holder | undefined;
-  /** Records among which are the other runs of its machine. */
+  /** Records to search for other runs on the same kept machine. */
   readonly others?: readonly RunRecord[];
-  /** The order of its controller. */
+  /** The order of the run's controller. */
   readonly controller?: RunSummary | undefined;
 }
 
@@ -115,7 +128,7 @@ export function overviewsOf(
     const rest = tasks
       .filter(({ taskId }) => !known.has(taskId) && !controllers.has(taskId))
       .map((task) => overviewOf({ key, tasks: [task] }, now));
-    // Orders of one second keep the chain's sequence.
+    // Orders placed in the same second keep their sequence from the chain.
     const places = new Map(tasks.map(({ taskId }, at) => [taskId, at]));
     const placeOf = ({ taskId }: RunOverview) => places.get(taskId) ?? -1;
     const all = [...recorded, ...rest].sort((one, other) => placeOf(one) - placeOf(other));
@@ -126,7 +139,7 @@ export function overviewsOf(
   return runs.sort((one, other) => other.startedAt - one.startedAt);
 }
 
-/** The holder of an allowance can put any bytes into a label, and the parent prints the name and makes a folder of it. */
+/** Makes a name safe to print and to use as a folder name. The holder of an allowance can put any bytes into a label. */
 export const harmless = (name: string): string => name.replaceAll(/[^a-z0-9-]/g, "_");
 
 export function overviewOf(known: Known, now: number): RunOverview {
@@ -149,12 +162,12 @@ export function overviewOf(known: Known, now: number): RunOverview {
   const total =
     endedAt === undefined ? sum(tasks.map((task) => costSoFarOf(task, now))) : costUntil(tasks, endedAt);
   const stoppedAt = record?.wishes.find((request) => request.kind === "stop" && !isOpen(request))?.settledAt;
-  // A stopped run is paid for its first minute. After that, only the chain counts.
+  // A stopped run is still billed for its minimum minute, so trust the recorded stop at first, and later only the chain.
   const isPaid = chain.state === "running" && !(stoppedAt !== undefined && now < stoppedAt + 2 * MIN_SECONDS);
   const observed = { tasks, state: chain.state, isPaid, isSupervised: supervisor !== undefined, now };
   const isStopping = record !== undefined && isStopAwaitingOrder(record, observed);
   const phase = next ? "ended" : phaseOf(record, observed);
-  // A controller's RPC may know an order sooner than this machine's.
+  // The controller's RPC may see an order before this machine's RPC does.
   const isAhead = supervisor?.isController === true && phase === "running";
   const { isFailure, label } = ruleOf(end?.kind ?? "");
   const { controller, paid = 0n } = controllerOf(known, now) ?? {};
@@ -245,7 +258,7 @@ function extendedSecondsOf({ record, tasks }: Known): number {
   }, 0);
 }
 
-/** Returns what the time up to a moment has cost. */
+/** Returns the cost of these orders up to a Unix time. */
 export function costUntil(tasks: readonly RunSummary[], time: number): bigint {
   return sum(
     tasks.flatMap(({ orderedAt, leases }) =>

@@ -24,7 +24,7 @@ export function newRecord(
   return withPhase({ ...record, ...fields });
 }
 
-/** Makes the record of a run that another machine has ordered. */
+/** Creates the record for a run that another machine ordered. */
 export function foreignRecord(
   {
     taskId,
@@ -41,7 +41,7 @@ export function foreignRecord(
 
 export const withPhase = (record: RunRecord): RunRecord => ({ ...record, phase: phaseOf(record) });
 
-/** What the chain and the locks show of a run. */
+/** What the chain and the locks currently show about a run. */
 interface Observed {
   /** The run's mined orders. */
   readonly tasks: readonly RunSummary[];

@@ -1,4 +1,10 @@
-/** What to do next for a run. It is a function of the record, of what the providers say, and of the time. */
+/**
+ * Decides a supervisor's next step, and whether to retry a step that failed.
+ *
+ * Each decision is a pure function of the run's record, the providers' status and the time, so a new supervisor can
+ * continue where a crashed one left off. Stop requests come first. Nothing is ordered while the outcome of an earlier
+ * order is unknown.
+ */
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
 import { planSites, type SiteChange, type SiteFacts } from "../lease/watch/plan-sites.ts";
@@ -19,15 +25,15 @@ import {
 } from "./record.ts";
 import type { StoredError } from "./stored-error.ts";
 
-/** Each step is safe to repeat, and leaves its effect in the record. */
+/** An action for the supervisor to take. Each step is safe to repeat, and saves its effect in the record. */
 export type Step =
   /** Sends the first order, or starts the run on a kept machine. */
   | { readonly kind: "hire" }
-  /** Finds out what has become of the pending order, and stops the leases that the run has left. */
+  /** Finds out whether the pending order was mined, and stops the leases that the run no longer uses. */
   | { readonly kind: "settle" }
   /** Adds the orders that a controller has sent since the record was saved. */
   | { readonly kind: "catch-up" }
-  /** Records that a site needs another provider, and for how long the search lasts. */
+  /** Records that a site needs another provider, and the deadline for finding one. */
   | { readonly kind: "vacate"; readonly site: number }
   | (SiteChange & { readonly request?: MoveRequest })
   | {
@@ -37,7 +43,7 @@ export type Step =
     }
   | { readonly kind: "stop"; readonly request: StopRequest }
   | { readonly kind: "extend"; readonly request: ExtendRequest }
-  /** Settles a wish without an effect: it has come true already, or is refused. */
+  /** Settles a request without acting on it, because it is already fulfilled or is refused. */
   | { readonly kind: "answer"; readonly request: RunRequest; readonly refusal?: StoredError | undefined }
   /** Records how the run has ended. */
   | { readonly kind: "conclude" }
@@ -48,9 +54,9 @@ export type Step =
   | { readonly kind: "done" };
 
 export interface Facts {
-  /** Undefined if this process does not watch the run. */
+  /** The state of each site. Undefined if this process is not watching the run. */
   readonly sites?: readonly SiteFacts[] | undefined;
-  /** The wishes that other processes are fulfilling, by id. */
+  /** The ids of the requests that other processes are working on. */
   readonly taken: ReadonlySet<string>;
   readonly canDeliver: boolean;
 }
@@ -60,7 +66,7 @@ const WAIT: Step = { kind: "wait" };
 /** Decides a supervisor's next step. `now` is Unix time. */
 export function planRun(record: RunRecord, facts: Facts, now: number): Step {
   if (isControlled(record)) return WAIT;
-  // A stop comes first, and the one that stops the clock at once before the others.
+  // Immediate stops come first, then graceful stops, then all other requests.
   const rank = (request: RunRequest) => (request.kind !== "stop" ? 2 : request.now ? 0 : 1);
   const wishes = record.wishes.filter(isOpen).toSorted((one, other) => rank(one) - rank(other));
   for (const request of wishes) {
@@ -81,12 +87,12 @@ export function planRun(record: RunRecord, facts: Facts, now: number): Step {
     return stopOf(record) || isGivenUp(record.retries.hire) || now > (record.controller?.waitsUntil ?? now)
       ? { kind: "conclude" }
       : whenDue(record, { kind: "hire" }, now);
-  // Nobody watches, so the result stays at the provider.
+  // The run is not being watched, so its result stays at the provider.
   if (facts.sites === undefined) return stopOf(record) && !isStopping ? { kind: "conclude" } : WAIT;
   return planWatched(record, facts.sites, now);
 }
 
-/** Decides the next step towards one wish. */
+/** Decides the next step for one request to stop, extend or move the run. */
 export function planRequest(record: RunRecord, request: RunRequest, now: number): Step {
   const answer = (refusal?: StoredError): Step => ({ kind: "answer", request, refusal });
   const refuse = (message: string) =>
@@ -103,17 +109,17 @@ export function planRequest(record: RunRecord, request: RunRequest, now: number)
   if (record.end !== undefined && (request.kind === "move" || record.warmUntil === undefined))
     return refuse("The run has ended.");
   if (lease === undefined) return refuse("The run has no provider yet.");
-  // The successor of a vacant site gets the extension, and ends the wish to move.
+  // Wait while a site has no provider. Its next provider gets the extension, and also fulfils a request to move.
   const vacancies = unassignedSitesOf(record);
   if (request.kind === "extend" ? vacancies.some(Boolean) : vacancies[request.site]) return WAIT;
-  // An extension that may be on its way comes first. It would take the time of a later one for its own.
+  // Finish an extension that may be in flight first, or it would mistake the time added by a later one for its own.
   const sent = record.wishes.find((other) => other.kind === "extend" && isOpen(other) && other.ends);
   if (sent !== undefined && sent.id !== request.id) return planRequest(record, sent, now);
   if (request.kind === "extend") return whenDue(record, { kind: "extend", request }, now);
   return whenDue(record, { kind: "drain", site: request.site, request }, now);
 }
 
-/** Nothing is ordered or concluded while the chain may have, or may still get, an order whose fate the record lacks. */
+/** Resolves orders whose outcome the record does not know yet. Until then, the run must neither order nor conclude. */
 function planDoubts(record: RunRecord, now: number): Step | undefined {
   const { unsureUntil, isClosed, pending } = record;
   if (unsureUntil !== undefined && !isClosed)
@@ -124,7 +130,7 @@ function planDoubts(record: RunRecord, now: number): Step | undefined {
 function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number): Step {
   const vacancies = unassignedSitesOf(record);
   const sites = seen.map((site, at) => (vacancies[at] ? asUnassigned(site) : site));
-  // A supervisor has decided to give these up, and may have died before it did.
+  // A supervisor decided to give up these sites, but may have died before it stopped them.
   const doomed = sites.flatMap(({ end, status, isStopping }, at) =>
     vacancies[at] && end === undefined && !isStopping && status?.phase !== "over" && sites[at]?.wasAsked
       ? at
@@ -148,7 +154,7 @@ function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number)
   return whenDue(record, { kind: "vacate", site: step.site }, now);
 }
 
-/** Only the record knows why a lease was stopped, if its node was not told or does not answer. */
+/** Marks a site as lost if its node is silent or was not told why the lease stopped. Only the record knows the reason. */
 function asUnassigned(site: SiteFacts): SiteFacts {
   const { end, status } = site;
   const isUnexplained = end?.kind === "silent" || (status?.ended === undefined && UNTOLD.includes(end?.kind));
@@ -163,7 +169,7 @@ function whenDue(record: RunRecord, step: Step, now: number): Step {
   return (record.retries[keyOf(record, step)]?.againAt ?? 0) > now ? WAIT : step;
 }
 
-/** Names what a step tries to reach, so that its failures add up. */
+/** Returns a step's key in `retries`. Steps with the same goal share a key, so that their failures are counted together. */
 export function keyOf(record: RunRecord, step: Step): string {
   if ("request" in step && step.request !== undefined) return `wish ${step.request.id}`;
   if (!("site" in step)) return step.kind;
@@ -173,7 +179,7 @@ export function keyOf(record: RunRecord, step: Step): string {
 
 /** Seconds between two searches for a provider. */
 const searchWait = backoff(5, 60);
-/** Seconds between two tries of anything else. */
+/** Seconds between retries of any other step. */
 const otherWait = backoff(2, 15);
 
 /** Decides whether a step that has failed is tried again, and when. */
@@ -198,7 +204,7 @@ function mayPass(
   const isMarkets = code === "NO_NODE_FITS" || code === "TRANSACTION_REVERTED";
   switch (step.kind) {
     case "hire":
-      // `declined`: no provider could ever take it.
+      // `declined` means that no provider could ever accept the task.
       return (
         (terms?.waits || now < (terms?.waitsUntil ?? 0)) &&
         (retryable || (isMarkets && !("declined" in details)))
@@ -207,14 +213,14 @@ function mayPass(
     case "move":
       return retryable || isMarkets || code === "INSUFFICIENT_FUNDS";
     case "drain":
-      // After a pause, each further try would restart the commands.
+      // If the failed move had already paused the workers, each retry would restart their commands.
       if (details.wasPaused === true) return false;
       return step.request === undefined || (retryable && !isMarkets && code !== "INPUT_CHANGED");
     case "extend":
       return retryable;
     case "deliver": {
       const until = end?.askUntil ?? (end?.at ?? 0) + KEPT_SECONDS;
-      // A relay's allowance returns only over a day, and may never hold the result: the user must hear what to do.
+      // A relay's quota takes a day to refill and may never fit the result, so report that error instead of retrying.
       return retryable && !/^(BLOB_NOT|BLOB_CORRUPT|BLOB_QUOTA|DISK)/.test(code) && now < until;
     }
     default:

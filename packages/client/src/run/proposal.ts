@@ -19,35 +19,43 @@ import type { ControllerProposal } from "./managed/proposal.ts";
 import type { RunOverview } from "./overview.ts";
 import { requireAt } from "./record.ts";
 
-/** A run that waits takes the first of this many providers that becomes free. */
+/** A waiting run is priced for this many providers, and takes whichever becomes free first. */
 const AWAITED = 3;
-/** A kept machine must last for a run that starts this much later, in seconds. Otherwise the user is asked about an extension. */
+/** The time allowed for the user to confirm. If a kept machine's lease would be too short by then, an extension is proposed. */
 const ANSWER_SECONDS = 60;
 
-/** What a task would get, and what that would cost. Nothing is paid before the user has seen it. Amounts in token base units. */
+/**
+ * The providers that a task would get, and what they would cost. `confirm` receives it before anything is paid. Amounts
+ * are in token base units.
+ *
+ * @example
+ * const { price, problem } = await dekuper.plan("task.yaml");
+ * if (problem) throw problem;
+ * console.log(price?.ratePerHour, price?.atMost);
+ */
 export interface Proposal extends FoundOffers {
   readonly task: PreparedTask;
   readonly token: TokenInfo;
-  /** The balance and the account's other runs, without those that the task replaces. */
+  /** The account's balance and its other runs, excluding those that this task replaces. */
   readonly account: Commitments;
-  /** The runs that are stopped first. */
+  /** The runs that will be stopped before this one is ordered. */
   readonly stopped: readonly RunOverview[];
   /** Number of runs like this one that are ordered together. */
   readonly trials: number;
-  /** For one run. `atMost` of a kept machine counts all its runs. Missing if no provider takes the task. */
+  /** The price of one run. On a kept machine, `atMost` covers all its runs. Missing if no provider accepts the task. */
   readonly price?: { readonly ratePerHour: bigint; readonly atMost: bigint } | undefined;
-  /** Why it cannot be ordered. */
+  /** The reason why the task cannot be ordered, if any. */
   readonly problem?: DekuperError | undefined;
   /** True if no provider is free now. `offers` then has the published prices of busy ones. */
   readonly isWaiting: boolean;
-  /** Set if it uses a kept machine, whose lease it extends by these seconds. */
+  /** Set if the task reuses a kept machine, whose lease it extends by `seconds`. */
   readonly warm?: { readonly run: RunOverview; readonly seconds: number } | undefined;
-  /** The active runs of the same name. Only a plan has them. */
+  /** The active runs with the same name. Set only by `plan` and `propose`. */
   readonly namesakes?: readonly RunOverview[] | undefined;
   readonly resume?: ResumeFacts | undefined;
-  /** Set for a managed run, unless that has a `problem`. */
+  /** Set for a managed run. It may be missing if the proposal has a `problem`. */
   readonly controller?: ControllerProposal | undefined;
-  /** The run from whose saved work `resume` would go on, if the task starts from the beginning. */
+  /** Set if the task starts from scratch, although `resume` could continue from this run's saved work. */
   readonly unused?: RunOverview | undefined;
 }
 
@@ -58,7 +66,7 @@ interface Proposing {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Asks the providers, as they will be once some runs are stopped. */
+/** Asks providers for offers, counting the capacity and money of the `stopped` runs as free. */
 export async function proposeOrder(
   account: Account,
   access: Access,
@@ -84,7 +92,7 @@ export async function proposeOrder(
       }
     : asked;
   const isWaiting = isLater && busy.freed.length === 0;
-  // Each trial may fill its providers, so that the next one takes dearer ones.
+  // Each trial may fill its providers, which forces the next trial onto more expensive ones.
   const candidates = (isLater ? later : [...found.offers, ...later]).slice(
     0,
     Math.max(trials, isWaiting ? AWAITED : 1) * found.hires,
@@ -131,7 +139,7 @@ export async function proposeRerun(
   };
 }
 
-/** The current key pays for what a former one lacks. */
+/** Adds up the funds of the ordering key and the current key, because the current key covers a former key's shortfall. */
 async function moneyOf(
   account: Account,
   access: Access,
@@ -156,7 +164,10 @@ async function moneyOf(
   };
 }
 
-/** Returns the highest published prices of the providers that are busy now, the lowest first. `freed`: with a run that is stopped. */
+/**
+ * Estimates offers for busy providers from their highest published prices, cheapest first. `freed` holds the providers
+ * that are busy with a run that is about to be stopped.
+ */
 async function busyOffers(
   { market, links, otherKeys }: Access,
   task: PreparedTask,
@@ -188,10 +199,10 @@ async function busyOffers(
       );
       const lease = run?.leases.find((one) => one.node === node);
       const owner = otherKeys.find((other) => addressOf(other) === run?.consumer)?.links ?? links;
-      // A node that does not answer will not be free either.
+      // Stopping the run will not make a node available if it does not answer.
       const isFreed =
         lease !== undefined && (await askStatus(owner, lease, signal).then(Boolean, () => false));
-      // Its real offer tells later what it lacks.
+      // Assume that the node supports all features, until its real offer says otherwise.
       const found: FoundOffer = {
         node,
         provider,

@@ -6,8 +6,8 @@ import { Account } from "./account.ts";
 import type { RunRecord } from "./record.ts";
 
 /**
- * Begins to read from the chain what the proposal for a task needs, so that it shares a round trip with the list of runs. Returns
- * the account through which list and proposal get those answers. Nothing else may use it.
+ * Prefetches the chain data for a task's proposal, so that it shares a round trip with listing the runs. Returns an
+ * account that serves the prefetched answers. Use it only for that listing and that proposal.
  */
 export function readAhead(
   account: Account,
@@ -21,7 +21,7 @@ export function readAhead(
   }));
   const [current] = signers as [Signer];
   const { market } = current;
-  // The offers of a large market take long to decode, and a kept machine needs none.
+  // A large market's offers are slow to decode, and a run on a kept machine does not need them.
   const mayBeKept = records.some(({ warmUntil = 0 }) => warmUntil > account.now());
   const nodes = mayBeKept ? undefined : chosenNodes(market, spec.resources.isolation, choice);
   void Promise.allSettled([market.head(), market.funds(addressOf(current)), nodes]);

@@ -58,7 +58,7 @@ export function fromStored({ run, pending, ...record }: StoredRecord, path?: str
   return { ...record, run: run && runOf(run, path), pending: pending && { ...pending, before } };
 }
 
-/** A run's record as text, for a store that has no files. `decode` throws as `fromStored` does. */
+/** Converts a run record to and from text, for stores that have no files. `decode` throws as `fromStored` does. */
 export const recordText = {
   encode: (record: RunRecord): string => encodeRecord(RECORD, toStored(record)).text,
   decode: (text: string): RunRecord => fromStored(decodeRecord(RECORD, text)),

@@ -1,13 +1,13 @@
-/** Which records a question needs, so that its time does not grow with the account's history. */
+/** Selects records by their short summaries, called heads, so that queries stay fast as an account's history grows. */
 import type { Hex } from "viem";
 import type { RecordStore } from "./host.ts";
 import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 import { hasSecrets } from "./secrets.ts";
 
-/** Chooses among heads, which come the newest first. */
+/** Picks the records to read, given their summaries sorted newest first. */
 export type Choose = (heads: readonly RecordHead[]) => readonly RecordHead[];
 
-/** Tells whether a record has only been stored by an earlier release, which left its secrets in it. */
+/** Tells whether a record was last written by an earlier release, which left the secrets in it. */
 export const hasFormerSecrets = ({ revision, run }: RunRecord): boolean =>
   revision === 0 && run !== undefined && hasSecrets(run);
 
@@ -21,7 +21,7 @@ export function headOf(record: RunRecord): RecordHead {
   return { ...head, ...ordered, ...(parent && { parent }) };
 }
 
-/** Reads the records that `choose` picks. `isStrict`: see `RecordStore`. */
+/** Reads the records that `choose` picks. See `RecordStore` for `isStrict`. */
 export async function recordsIn(store: RecordStore, isStrict: boolean, choose: Choose): Promise<RunRecord[]> {
   const all = store.heads === undefined ? await store.all(isStrict) : undefined;
   const heads = all?.map(headOf) ?? (await store.heads?.(isStrict)) ?? [];
@@ -31,7 +31,7 @@ export async function recordsIn(store: RecordStore, isStrict: boolean, choose: C
   return records.filter((record) => record !== undefined);
 }
 
-/** Returns the last run of each machine. It has all the machine's orders. */
+/** Returns the latest run on each machine. That run's record lists all of the machine's orders. */
 export function lastRuns(heads: readonly RecordHead[]): RecordHead[] {
   const last = new Map<Hex, RecordHead>();
   for (const head of heads) {
@@ -42,7 +42,10 @@ export function lastRuns(heads: readonly RecordHead[]): RecordHead[] {
   return [...last.values()];
 }
 
-/** Adds the records that are not at rest, and the last run of each machine, without which an earlier one would seem to have it. */
+/**
+ * Adds the records that still need work to `chosen`. It also adds the latest run on each of their machines, because an
+ * earlier run would otherwise appear to still occupy the machine.
+ */
 export function withOpenOnes(heads: readonly RecordHead[], chosen: readonly RecordHead[]): RecordHead[] {
   const wanted = new Set([...chosen, ...heads.filter(({ isAtRest }) => !isAtRest)]);
   const machines = new Set([...wanted].map(({ taskId }) => taskId));
@@ -50,7 +53,7 @@ export function withOpenOnes(heads: readonly RecordHead[], chosen: readonly Reco
   return heads.filter((head) => wanted.has(head));
 }
 
-/** Chooses the runs that have asked for the machine of a record, right after it. */
+/** Selects the runs that asked to reuse this run's kept machine directly after it. */
 export const heirsOf =
   (id: Hex): Choose =>
   (heads) =>

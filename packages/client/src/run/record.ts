@@ -1,3 +1,11 @@
+/**
+ * Defines the run record, which is the client's persistent state for one run.
+ *
+ * It holds the submitted task, the leases, the user's requests and the failed steps. Orders and requests are written to it
+ * before they are sent, so another supervisor can continue after a crash without paying twice. See
+ * docs/design/supervisor.md.
+ */
+
 import type { EndReason, LeaseRef, Outcome, Reached, TaskSpec } from "@dekuper/protocol";
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
@@ -15,7 +23,14 @@ import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
 import type { StoredError } from "./stored-error.ts";
 
-/** Where a run is in its life: docs/architecture.md has the picture. */
+/**
+ * The stage of a run's lifecycle. `hiring` means that the run is being launched, and `warm` that it has ended but its
+ * machine is kept for the next run. See the diagram in docs/architecture.md.
+ *
+ * @example
+ * const { phase } = await run.overview();
+ * if (phase === "waiting") console.log("All providers are busy.");
+ */
 export type Phase =
   | "waiting"
   | "hiring"
@@ -38,9 +53,9 @@ export interface StoredTask
   readonly rateCap?: Amount | undefined;
   readonly budget?: Amount | undefined;
   readonly project?: { readonly name: string; readonly isCached: boolean } | undefined;
-  /** The first paths that were left out of its inputs, to explain a missing file. */
+  /** The first few paths that were excluded from the inputs, kept to help explain a missing file. */
   readonly leftOut?: readonly string[] | undefined;
-  /** Names the host's copy of the inputs. The trials of a sweep share one. */
+  /** The id of the host's copy of the inputs. The trials of a sweep share one copy. */
   readonly inputs?: Hex | undefined;
 }
 
@@ -48,22 +63,22 @@ export interface StoredTask
 export interface Origin {
   /** Absolute path of the task file. It is for messages, and is not read again. */
   readonly file?: string | undefined;
-  /** Runs with the same `project` share kept machines and saved work. For a task file, it is its folder. */
+  /** Runs with the same `project` share kept machines and saved work. For a task file, this is the file's folder. */
   readonly project?: string | undefined;
   /** The root of the repository, whose tasks share kept machines too. */
   readonly root?: string | undefined;
-  /** The command line of a script or a command, with its flags. */
+  /** The command line that repeats a run started without a task file, including its flags. */
   readonly again?: string | undefined;
-  /** The folder in which the user was. */
+  /** The user's working directory when the run was submitted. */
   readonly startedIn?: string | undefined;
-  /** The app's name for the draft. */
+  /** The id of the draft in the web app. */
   readonly draft?: Hex | undefined;
 }
 
 export interface Trial {
-  /** The same for the trials that were submitted together. */
+  /** An id shared by all trials that were submitted together. */
   readonly sweepId: string;
-  /** The name of the task that is swept. */
+  /** The name of the task that the sweep is based on. */
   readonly sweep: string;
   readonly number: number;
   readonly values: TrialValues;
@@ -73,23 +88,23 @@ export interface Trial {
 export interface Terms {
   /** True if the run waits for a free provider, for as long as that takes. */
   readonly waits?: boolean | undefined;
-  /** Otherwise it may wait until this Unix time, as for the machine of a run that it replaces. */
+  /** Without `waits`, the run may still wait until this Unix time, such as for a replaced run to free its machine. */
   readonly waitsUntil?: number | undefined;
-  /** The hourly price that was shown. A run that waits pays no more, and another one asks first. */
+  /** The hourly price shown to the user. A waiting run never pays more, and any other run asks before it does. */
   readonly ratePerHour?: Amount | undefined;
-  /** The most that was shown for a kept machine, with all its runs. */
+  /** The maximum cost shown to the user for a kept machine, covering all its runs. */
   readonly atMost?: Amount | undefined;
-  /** True if the user pays for other runs of this name too. */
+  /** True if the user chose to pay for this run in addition to others of the same name. */
   readonly isAdded?: boolean | undefined;
-  /** It goes on from what the run of `resumes` had saved before a restart. */
+  /** True to resume from the snapshot that the run in `resumes` saved before a restart. */
   readonly isEarlier?: boolean | undefined;
 }
 
-/** An order that was saved, and whose fate the record does not know yet. */
+/** An order that has been recorded, but is not yet known to be mined or expired. */
 export interface PendingOrder {
   readonly kind: "first" | "rerun" | "replace" | "move";
   readonly lease: Pick<OrderedLease, "taskId" | "index" | "node" | "orderBefore">;
-  /** The run to go back to, if the order is never mined. */
+  /** The state of the run to roll back to if the order is never mined. */
   readonly before?: Run | undefined;
 }
 
@@ -102,7 +117,7 @@ export interface UnassignedSite {
 
 interface BaseRequest {
   readonly id: string;
-  /** Set when a provider or the chain has confirmed or refused it. Unix time. */
+  /** The Unix time at which a provider or the chain confirmed or refused the request. */
   readonly settledAt?: number | undefined;
   readonly refusal?: StoredError | undefined;
 }
@@ -118,28 +133,28 @@ export interface ExtendRequest extends BaseRequest {
   readonly seconds: number;
   /** The run's budget with the extension, if the user has raised it. */
   readonly budget?: Amount | undefined;
-  /** Set for a controller, which may forget `ends`: the seconds that all the run's extensions have with this one. */
+  /** The total seconds of all the run's extensions, including this one. Set for a controller, which may lose `ends`. */
   readonly upTo?: number | undefined;
-  /** Saved before the transaction. Each later try asks for the same ends, so that the time is added once. */
+  /** The leases' new end times. They are saved before the transaction, so that a retry does not add the time twice. */
   readonly ends?: readonly (LeaseRef & { readonly endsAt: number })[] | undefined;
 }
 
 export interface MoveRequest extends BaseRequest {
   readonly kind: "move";
   readonly site: number;
-  /** The lease to leave: see `leaseKey`. */
+  /** The `leaseKey` of the lease to move away from. */
   readonly from: string;
   readonly to?: Address | undefined;
-  /** True until the user has agreed to the new provider's price. Nobody else can take up the wish before that. */
+  /** True until the user accepts the new provider's price. Until then, no other process may carry out the request. */
   readonly needsConsent?: boolean | undefined;
 }
 
 export type RunRequest = StopRequest | ExtendRequest | MoveRequest;
 
-/** A step that has failed. */
+/** The retry state of a failed step. */
 export interface Retry {
   readonly tries: number;
-  /** Unix time of the next try. Missing if there is none. */
+  /** The Unix time of the next try. Missing if the step will not be retried. */
   readonly againAt?: number | undefined;
   readonly error: StoredError;
 }
@@ -147,16 +162,16 @@ export interface Retry {
 /** How a run has ended. */
 export interface RunEnd {
   readonly kind: EndKind;
-  /** For people. */
+  /** A message to show to the user. */
   readonly words: string;
-  /** Unix time at which the client learned of it. */
+  /** The Unix time at which the client learned that the run had ended. */
   readonly at: number;
   /** Set if a provider has signed a result. */
   readonly outcome?: Outcome | undefined;
   readonly ended?: EndReason | undefined;
-  /** Set if only the chain tells of a result: Unix time until which its silent provider is asked for it. */
+  /** The Unix time until which to keep asking an unresponsive provider for a result that the chain says exists. */
   readonly askUntil?: number | undefined;
-  /** How far it had come, for a run that goes on from its work when its provider is gone. */
+  /** How far the run got. A run that resumes from it uses this if the provider is gone. */
   readonly reached?: Reached | undefined;
   /** Why nothing was ordered. */
   readonly error?: StoredError | undefined;
@@ -166,38 +181,38 @@ export interface RunEnd {
 export interface Controller {
   /** The name of the run's allowance, and of the controller's order. */
   readonly allowance: string;
-  /** Number of runs that it supervises. */
+  /** The number of runs that the controller supervises. */
   readonly runs: number;
-  /** Saved before its order is sent. */
+  /** The controller's lease, which is saved before its order is sent. */
   readonly lease?: (LeaseAt & Partial<Pick<OrderedLease, "orderBefore">>) | undefined;
-  /** The end of the run's wait for its first provider. */
+  /** When the run stops waiting for its first provider. */
   readonly waitsUntil?: number | undefined;
-  /** True in the controller's own record. */
+  /** True in the controller's own copy of the record. */
   readonly isHere?: boolean | undefined;
-  /** When it wrote the report that this record has, by its own clock. In milliseconds. */
+  /** When the controller wrote the last report merged into this record, in milliseconds by its own clock. */
   readonly toldAt?: number | undefined;
-  /** The nodes that can tell whether its provider is gone. */
+  /** The nodes to ask whether the controller's provider is gone. */
   readonly witnesses?: readonly Address[] | undefined;
-  /** Set if its lease has ended before the run. */
+  /** When the controller's lease ended, if it ended before the run. */
   readonly goneAt?: number | undefined;
-  /** True once this machine has the copies that it held at its end. */
+  /** True once this machine has downloaded the copies that the controller held when it ended. */
   readonly isInherited?: boolean | undefined;
 }
 
-/** All that a client knows of one run. Only this run ever writes it. Its secrets are concealed: see `secrets.ts`. */
+/** Everything that a client knows about one run. No other run writes to it. Secrets are concealed: see `secrets.ts`. */
 export interface RunRecord {
-  /** The id of the task as it was submitted. Its first order has the same, unless it got fewer workers or a kept machine. */
+  /** The id of the submitted task. The first order has the same id, unless the run got fewer workers or a kept machine. */
   readonly id: Hex;
-  /** Grows with each change. */
+  /** Increases with every change to the record. */
   readonly revision: number;
-  /** Follows from the other fields: see `phaseOf`. */
+  /** Derived from the other fields by `phaseOf`. */
   readonly phase: Phase;
-  /** The key of the account that orders it. */
+  /** The address of the key that orders the run. */
   readonly consumer: Address;
-  /** Set if `consumer` is the allowance of a managed run: the account's key that has given it. */
+  /** If `consumer` is a managed run's allowance, the address of the key that created the allowance. */
   readonly parent?: Address | undefined;
   readonly controller?: Controller | undefined;
-  /** Set while the record may lack orders of a controller: Unix time until which one more can be mined. */
+  /** Set while the record may be missing a controller's orders. Such an order can still be mined until this Unix time. */
   readonly unsureUntil?: number | undefined;
   readonly name: string;
   /** Unix time, milliseconds. */
@@ -206,36 +221,36 @@ export interface RunRecord {
   readonly trial?: Trial | undefined;
   /** Missing if another machine or an earlier release has ordered the run. */
   readonly task?: StoredTask | undefined;
-  /** The values of its secrets, encrypted with the spending key. They are deleted when the run is closed. */
+  /** The values of the run's secrets, encrypted with the spending key. They are deleted when the run is closed. */
   readonly secrets?: Hex | undefined;
   readonly terms?: Terms | undefined;
-  /** The record of the run whose saved work it goes on from, or else that run's task. */
+  /** The record id of the run that this one resumes from, or that run's task id if it has no record. */
   readonly resumes?: Hex | undefined;
-  /** The record of the run whose kept machine it takes, and its own number there. */
+  /** The record id of the run whose kept machine this one reuses. `round` is this run's sequence number on the machine. */
   readonly reuses?: Hex | undefined;
   readonly round?: number | undefined;
-  /** Its leases over all moves. */
+  /** The run as it was ordered, with its current and former leases. */
   readonly run?: Run | undefined;
-  /** In the place of `run`, if another machine has ordered it. `later`: its orders after the first. */
+  /** Set instead of `run` if another machine ordered the run. `later` lists the orders after the first. */
   readonly foreign?: (RunRef & { readonly later?: readonly Hex[] }) | undefined;
   readonly pending?: PendingOrder | undefined;
-  /** True while a provider gets ready for it. */
+  /** True while a provider is preparing the run. */
   readonly isPreparing?: boolean | undefined;
-  /** By `leaseKey`. */
+  /** The sites that need a new provider, keyed by the `leaseKey` of their last lease. */
   readonly vacancies: Readonly<Record<string, UnassignedSite>>;
   readonly wishes: readonly RunRequest[];
-  /** By `keyOf` the step. */
+  /** The failed steps, under the keys that `keyOf` returns. */
   readonly retries: Readonly<Record<string, Retry>>;
-  /** What its providers have said that it has saved. */
+  /** What the run has saved, according to its providers. */
   readonly saved?: { readonly hasCheckpoint: boolean; readonly hasFiles: boolean } | undefined;
-  /** Why its supervisor's copies wait for room on this machine. */
+  /** The message to show while the supervisor's copies are waiting for local disk space. */
   readonly diskProblem?: string | undefined;
-  /** Where its result goes on this machine. */
+  /** The local folder for the run's result. */
   readonly folder?: string | undefined;
   readonly end?: RunEnd | undefined;
   /** True once the result is in `folder`, and at the task's `output.to`. */
   readonly isDelivered?: boolean | undefined;
-  /** Unix time until which its machine waits for the next run. */
+  /** The Unix time until which the kept machine waits for the next run. */
   readonly warmUntil?: number | undefined;
   /** True when a supervisor has nothing left to do. */
   readonly isClosed?: boolean | undefined;
@@ -261,7 +276,7 @@ export function isAt<Stage extends keyof StageFields>(
   return { ordering: run && pending, launched: run, ended: end }[stage] !== undefined;
 }
 
-/** Narrows a record that the plan has found to be at a stage. Throws `INTERNAL` if it is not. */
+/** Narrows a record's type to the stage that the caller expects. Throws `INTERNAL` if the record is not at that stage. */
 export function requireAt<Stage extends keyof StageFields>(
   stage: Stage,
   record: RunRecord | undefined,
@@ -279,17 +294,17 @@ export function requireOrdered(record: RunRecord): KnownRun {
   throw new DekuperError("WRONG_STATE", "The run has no provider yet.", { hint: "Nothing was paid." });
 }
 
-/** What it takes to tell whether a record is worth reading. */
+/** A summary of a record, with enough fields to decide whether to read all of it. */
 export interface RecordHead
   extends Pick<
     RunRecord,
     "id" | "consumer" | "parent" | "name" | "createdAt" | "origin" | "round" | "reuses" | "folder"
   > {
-  /** The first order of its machine, and all its orders. Missing before the first. */
+  /** The id of the first order for the run's machine. It and `orders` are missing until the run is ordered. */
   readonly taskId?: Hex | undefined;
   readonly orders?: readonly Hex[] | undefined;
   readonly hasSucceeded: boolean;
-  /** False while a supervisor, or `tidy`, has work with it. */
+  /** False while a supervisor or `tidy` still has work to do on the record. */
   readonly isAtRest: boolean;
 }
 
@@ -299,20 +314,20 @@ export const runOf = ({ run, foreign }: RunRecord): KnownRun | undefined => run 
 export const ordersIn = ({ run, foreign }: Pick<RunRecord, "run" | "foreign">): readonly Hex[] =>
   run?.orders ?? (foreign ? [foreign.taskId, ...(foreign.later ?? [])] : []);
 
-/** Bytes of a name that an order's label holds. */
+/** The number of bytes of a run's name that fit into an order's label. */
 const LABEL_BYTES = 32;
 
-/** Returns a name as the chain has it. */
+/** Truncates a name to the prefix that is stored on the chain. */
 export const labelOf = (name: string): string =>
   name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(LABEL_BYTES)).read);
 
 export const isOpen = ({ settledAt }: RunRequest): boolean => settledAt === undefined;
 
-/** Returns the first wish to stop. A run that has one never hires again. */
+/** Returns the first stop request. A run that has one never orders again. */
 export const stopOf = ({ wishes }: RunRecord): StopRequest | undefined =>
   wishes.find((request) => request.kind === "stop");
 
-/** Returns the vacancy of each site. */
+/** Returns one entry per site, which is undefined unless the site needs a new provider. */
 export const unassignedSitesOf = (record: RunRecord): (UnassignedSite | undefined)[] =>
   runOf(record)?.leases.map((lease) => record.vacancies[leaseKey(lease)]) ?? [];
 
@@ -324,7 +339,7 @@ export function budgetOf({ run, wishes }: RunRecord): bigint | undefined {
   return run?.budget && raised.map(BigInt).reduce((most, one) => (one > most ? one : most), run.budget);
 }
 
-/** Changes one wish, unless it is settled. */
+/** Updates one request, unless it is already settled. */
 export function withRequest(record: RunRecord, id: string, change: Partial<RunRequest>): RunRecord {
   const changed = (request: RunRequest) =>
     request.id === id && isOpen(request) ? ({ ...request, ...change } as RunRequest) : request;

@@ -40,31 +40,37 @@ import { answered } from "./steps/requests.ts";
 import { busyWith, type RunOptions } from "./submission.ts";
 import { Supervisor, type SupervisorOptions } from "./supervisor.ts";
 
-/** How a run has ended, and what has arrived. */
+/**
+ * How a run ended, and where its result was delivered.
+ *
+ * @example
+ * const { end, delivery } = await run.result();
+ * console.log(end.isFailure ? end.words : delivery?.folder);
+ */
 export interface RunResult {
   readonly run: RunOverview;
   readonly end: NonNullable<RunOverview["end"]>;
   /** Missing if no provider has signed a result. */
   readonly delivery?: Delivery | undefined;
-  /** True if the work is unfinished, and has left something to go on from. */
+  /** True if the run did not succeed, but saved work to resume from. */
   readonly canResume: boolean;
 }
 
 interface RequestOptions {
   /**
-   * For how long to repeat the wish while provider or chain do not answer, in milliseconds. After that, the call throws an error
-   * with `details.isRecorded`, and the run's supervisor repeats the wish. Default: no limit.
+   * How long to retry the request while the provider or the chain does not answer, in milliseconds. After that, the call
+   * throws an error with `details.isRecorded`, and the run's supervisor keeps retrying. Default: no limit.
    */
   readonly patienceMs?: number | undefined;
 }
 
-/** @internal How a handle came about. */
+/** @internal The outcome of the submission that created a handle. */
 export interface Admission {
-  /** False if the task has led to a run that was there. */
+  /** False if the submitted task matched an existing run. */
   readonly isNew: boolean;
   /** True for a trial whose result is in its folder already. */
   readonly isDone?: boolean | undefined;
-  /** Missing if the run does other work than the task that was submitted. */
+  /** Missing if the run executes a different task from the one that was submitted. */
   readonly task?: PreparedTask | undefined;
   readonly proposal?: Proposal | undefined;
   readonly submitted?: Submitted | undefined;
@@ -72,15 +78,23 @@ export interface Admission {
   readonly to?: string | undefined;
 }
 
-/** Returns a run's record. It makes one for a run of another machine. */
+/** Returns a run's record, creating one if another machine ordered the run. */
 export async function recordOf(account: Account, run: RunOverview): Promise<RunRecord> {
   const { record = foreignRecord(run) } = run;
   return record.foreign !== undefined && record.revision === 0 ? account.create(record) : record;
 }
 
-/** One run. Reading its events or awaiting its result makes this program its supervisor, unless it has one. */
+/**
+ * Follows and controls one run. Reading its events or awaiting its result makes this program the run's supervisor, unless
+ * it already has one.
+ *
+ * @example
+ * const run = await dekuper.run("task.yaml");
+ * await run.extend(3600);
+ * const { end } = await run.result();
+ */
 export class RunHandle {
-  /** Finds the run again, in `attach` and in the command. */
+  /** Pass this id to `attach` or to the CLI to find the run again. */
   readonly id: Hex;
   /** @internal */
   readonly admission: Admission;
@@ -113,7 +127,10 @@ export class RunHandle {
     return this.#supervisor.claim();
   }
 
-  /** @internal Returns once the run has a provider, waits for one, or has a controller that answers. Throws why it was not ordered. */
+  /**
+   * @internal Returns once the run has a provider, is waiting for one, or has a controller that answers. Throws if the run
+   * could not be ordered.
+   */
   async start(): Promise<void> {
     const account = this.#account;
     if (this.admission.proposal?.controller) return this.#untilControlled();
@@ -123,7 +140,7 @@ export class RunHandle {
       await placeResult(account, record);
     } catch (error) {
       await this.admission.copying;
-      // Somebody who interrupts an upload does not want the run.
+      // A user who interrupts the upload does not want the run, so cancel it.
       const { run, terms, isClosed } = await this.record();
       if (run === undefined && !terms?.waits && !isClosed) await this.#stop({}, new AbortController().signal);
       await this.release();
@@ -141,7 +158,7 @@ export class RunHandle {
     return hasSavedWork(this.#account, await this.record());
   }
 
-  /** Returns its phase, its time limit and its cost so far. */
+  /** Returns the run's phase, time limit and cost so far. */
   async overview(): Promise<RunOverview> {
     return this.#account.overview(await this.record());
   }
@@ -204,7 +221,7 @@ export class RunHandle {
     return sink.files;
   }
 
-  /** Yields what happens from now on, and the logs from their beginning, until the run has ended and its result is delivered. */
+  /** Yields new events, and the logs from their beginning, until the run has ended and its result is delivered. */
   async *events(): AsyncGenerator<SupervisorEvent, void, undefined> {
     const queue = new EventQueue<SupervisorEvent>();
     this.#readers.add(queue);
@@ -220,7 +237,10 @@ export class RunHandle {
     }
   }
 
-  /** Waits for the end. A run that fails has a result too. Throws if it was never ordered, or its result cannot be delivered. */
+  /**
+   * Waits for the run to end, and returns even if it failed. Throws if it was never ordered or its result cannot be
+   * delivered.
+   */
   async result(): Promise<RunResult> {
     const { end, retries, isDelivered } = await this.#follow();
     const record = await this.record();
@@ -235,14 +255,14 @@ export class RunHandle {
     return { run, end: run.end as RunResult["end"], delivery, canResume };
   }
 
-  /** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. Throws as `fetchRun` does. */
+  /** Downloads and verifies the result, and copies it to the task's `output.to` if needed. Throws as `fetchRun` does. */
   async fetch(to?: string): Promise<Delivery | undefined> {
     const delivery = await this.#supervisor.fetch(to, this.#signal);
     if ((await this.record()).isDelivered) await this.#close(this.#signal);
     return delivery;
   }
 
-  /** @internal Downloads the last copy of the output of a run that has no result. Returns it with its folder. */
+  /** @internal Downloads the last output snapshot of a run that has no result, and returns it with its folder. */
   async fetchLastOutput(
     to?: string,
   ): Promise<(Delivered & { readonly folder?: string | undefined }) | undefined> {
@@ -267,13 +287,13 @@ export class RunHandle {
     return copy && { ...copy, folder };
   }
 
-  /** @internal Fetches the copies that the run's controller has held: see `inheritCopies`. `to`: the place for the result, if it has none. */
+  /** @internal Fetches the controller's copies with `inheritCopies`. `to` is used if the run has no result folder yet. */
   async inherit(to?: string): Promise<boolean> {
     const record = await this.record();
     return inheritCopies(this.#account, { ...record, folder: record.folder ?? to }, this.#signal);
   }
 
-  /** Ends the run, and returns when it costs nothing more. With `now`, the pay stops at once, and the last output is lost. */
+  /** Stops the run, and returns once billing has ended. With `now`, billing ends immediately and the latest output is lost. */
   stop(
     how: RequestOptions & { readonly now?: boolean | undefined; readonly reason?: string } = {},
   ): Promise<void> {
@@ -281,8 +301,9 @@ export class RunHandle {
   }
 
   /**
-   * Adds time at the same price. It holds through a move, and waits for a provider that is being replaced. `confirm` throws to
-   * call it off; by default, it must fit the run's budget. Returns undefined if another process has sent the transaction.
+   * Adds time at the same price. The extra time survives a move. If a provider is being replaced, the call waits for the
+   * new one. `confirm` can throw to cancel; without it, the extension must fit the run's budget. Returns undefined if
+   * another process sent the transaction.
    */
   async extend(
     seconds: number,
@@ -301,7 +322,7 @@ export class RunHandle {
             : "`dekuper run --resume` continues from any work that it has saved.",
         },
       );
-    // Whoever asks again because there was no answer wants the time once.
+    // A user who repeats an unanswered request wants the time added only once.
     const open = record.wishes.find(
       (request) => request.kind === "extend" && isOpen(request) && request.seconds === seconds,
     );
@@ -312,7 +333,7 @@ export class RunHandle {
     return supervisor.extension;
   }
 
-  /** Moves the run, or one `site` of it, to another provider: see `moveRun`. If the signal fires, the run stays where it is. */
+  /** Moves the run, or one `site` of it, to another provider: see `moveRun`. If the signal aborts, the run stays where it is. */
   async move(
     how: RequestOptions &
       Pick<Questions, "confirmProvider"> & { readonly site?: number; readonly to?: Address | undefined } = {},
@@ -325,7 +346,7 @@ export class RunHandle {
       throw new DekuperError("NOT_FOUND", "This machine has not ordered the run, so it lacks its task.", {
         hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
       });
-    // A move that is on its way may be called off.
+    // A pending move may still be cancelled, so use the lease from before that move.
     const from = leaseKey(leaseAt((pending?.kind === "move" && pending.before) || run, site));
     const request: RunRequest = {
       id: crypto.randomUUID(),
@@ -333,7 +354,7 @@ export class RunHandle {
       site,
       from,
       to,
-      needsConsent: confirmProvider !== undefined && !isControlled(record), // a controller asks nobody
+      needsConsent: confirmProvider !== undefined && !isControlled(record), // a controller cannot prompt
     };
     try {
       await this.#fulfil(this.#supervisorWith({ confirmProvider }), request, how, this.#signal);
@@ -345,7 +366,7 @@ export class RunHandle {
     return requireAt("launched", await this.record()).run;
   }
 
-  /** Ends this program's work on the run, which goes on. Another supervisor can take it over then. */
+  /** Stops supervising the run, which keeps running. Another supervisor can then take it over. */
   async release(): Promise<void> {
     this.#released.abort(new DOMException("The run was released.", "AbortError"));
     await Promise.allSettled([this.#following, this.admission.copying]);
@@ -356,7 +377,7 @@ export class RunHandle {
     return new RunReader(this.#account, await this.overview(), signal);
   }
 
-  /** Then the user may close the laptop. */
+  /** Waits for the controller's first report, after which the user can safely turn this machine off. */
   async #untilControlled(): Promise<void> {
     const account = this.#account;
     await busyWith(this.#options, "waiting for the controller to start");
@@ -379,7 +400,7 @@ export class RunHandle {
     const account = this.#account;
     const record = await this.record();
     const others = record.run?.spec.keep === undefined ? [] : await account.recent(heirsOf(this.id));
-    if (others.some(({ reuses, run }) => reuses === this.id && run !== undefined)) return; // its machine has gone on
+    if (others.some(({ reuses, run }) => reuses === this.id && run !== undefined)) return; // a later run has the machine
     const why = { reason, by: this.#options.by ?? "program" };
     await this.#fulfil(
       this.#supervisorWith({}),

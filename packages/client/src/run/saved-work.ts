@@ -8,10 +8,10 @@ import type { Origin, RunRecord } from "./record.ts";
 
 type Wanted = Pick<SavedWorkOptions, "earlier" | "signal">;
 
-/** Number of runs whose providers `--resume` asks. */
+/** The maximum number of earlier runs that `--resume` searches for saved work. */
 export const MAX_RUNS = 20;
 
-/** Returns this machine's copies of what a run has saved, and its bucket. */
+/** Returns this machine's copies of a run's checkpoints and output, along with its checkpoint bucket. */
 export function copiesOf(
   { host: { files } }: Account,
   record: RunRecord | undefined,
@@ -45,20 +45,20 @@ export async function savedBy(
   return saved && { ...saved, reached: saved.reached ?? (earlier ? undefined : record?.end?.reached) };
 }
 
-/** `savedBy` for the id in a record's `resumes`. */
+/** Like `savedBy`, but takes the id stored in a record's `resumes`. */
 export async function savedById(account: Account, id: Hex, wanted: Wanted): Promise<SavedWork | undefined> {
   const record = await account.host.store.load(id);
   const run = record?.run ?? (await account.access().market.run(id));
   return savedBy(account, { ...run, leases: run.leases as RunOverview["leases"], record }, wanted);
 }
 
-/** Tells whether a run belongs to the project of a task. Release 0.1.0 stored only where its user was. */
+/** Tells whether a run belongs to a task's project. Release 0.1.0 stored only the user's working directory. */
 export function isOfProject({ origin }: Pick<RunRecord, "origin">, own: Origin): boolean {
   if (origin.project !== undefined || origin.startedIn === undefined) return origin.project === own.project;
   return origin.startedIn === own.project || origin.startedIn === own.startedIn;
 }
 
-/** Returns the runs of a name that this machine has ordered for a project, the newest first. */
+/** Returns the runs with this name that this machine ordered for a project, newest first. */
 export const runsCalled = (runs: readonly RunOverview[], name: string, origin: Origin): RunOverview[] =>
   runs.filter(
     ({ record, tasks }) =>
@@ -73,8 +73,8 @@ export interface FoundWork {
 }
 
 /**
- * Finds the newest saved work among runs, which come the newest first. A run that wrote files but no checkpoint has not got
- * far, if the same script has written a checkpoint before. Then that checkpoint counts.
+ * Finds the newest saved work among `runs`, which are sorted newest first. An older checkpoint of the same script beats a
+ * newer run that saved only files, because that run did not get far.
  */
 export async function newestWork(
   account: Account,
@@ -99,7 +99,7 @@ function isSameScript({ record: one }: RunOverview, { record: other }: RunOvervi
   return scriptOf(one) === scriptOf(other);
 }
 
-/** Tells whether a run has anything to go on from, without asking its providers. */
+/** Tells whether a run has saved anything to resume from, without asking its providers. */
 export async function hasSavedWork(account: Account, record: RunRecord): Promise<boolean> {
   const { run, saved } = record;
   if (run === undefined) return false;

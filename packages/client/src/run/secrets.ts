@@ -1,4 +1,9 @@
-/** A record has a keyed fingerprint in the place of each secret. So two tasks can be compared long after the values are deleted. */
+/**
+ * Keeps plaintext secrets out of stored run records.
+ *
+ * Each secret is replaced by a keyed fingerprint (an HMAC). The values are encrypted with the spending key, and deleted
+ * when the run is closed. The fingerprints remain, so two tasks can still be compared after that.
+ */
 import { specDigest, type TaskSpec } from "@dekuper/protocol";
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -8,11 +13,11 @@ import type { Run } from "../model/run.ts";
 import { hasSecretName, isSecret, tokensIn } from "../task/env/is-secret.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 
-/** A fingerprint has the form of a key, which passes wherever a spec has a secret. */
+/** A fingerprint has the format of a key, so it is valid anywhere that a spec holds a secret. */
 const MARK = "0x5ec2e7";
 const FINGERPRINTS = new RegExp(`${MARK}[0-9a-f]{58}`, "g");
 
-/** Values by their fingerprints. */
+/** Maps fingerprints to secret values. */
 type Secrets = Readonly<Record<string, string>>;
 type Secretive = Pick<StoredTask, "spec" | "secrets" | "notify">;
 
@@ -20,11 +25,11 @@ type Secretive = Pick<StoredTask, "spec" | "secrets" | "notify">;
 export const isSecretOf = ({ secrets }: Pick<Secretive, "secrets">, name: string, value: string): boolean =>
   secrets?.includes(name) || hasSecretName(name) || isSecret(name, value);
 
-/** Puts a mask in the place of the tokens in a text, and of their fingerprints. */
+/** Masks the access tokens and the fingerprints in a text. */
 export const withTokensMasked = (text: string, mask: string): string =>
   tokensIn(text).reduce((rest, token) => rest.replaceAll(token, mask), text.replace(FINGERPRINTS, mask));
 
-/** Returns a task or a run without its secrets, and adds them to `found`. */
+/** Replaces the secrets of a task or run with fingerprints, and adds their values to `found`. */
 function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Record<string, string>): Task {
   const hide = <Text extends string>(value: Text): Text => {
     if (value === "" || value.startsWith(MARK)) return value;
@@ -48,7 +53,7 @@ function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Re
     ...(setup !== undefined && { setup: hideTokens(setup) }),
     ...(login && { login: { ...login, password: hide(login.password) } }),
     ...(runInputs && { runInputs: runInputs.map((input) => ({ ...input, seed: hide(input.seed) })) }),
-    // The query of a presigned URL is a login.
+    // The query string of a presigned URL is a credential.
     ...(remoteInputs && {
       remoteInputs: remoteInputs.map((input) => ({
         ...input,
@@ -59,7 +64,7 @@ function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Re
   return { ...task, spec, ...(task.notify !== undefined && { notify: hide(task.notify) }) };
 }
 
-/** Puts secrets back into JSON data. A fingerprint whose value is unknown stays. */
+/** Replaces the fingerprints in JSON data with their values. Unknown fingerprints are left as they are. */
 function reveal<Value>(value: Value, secrets: Secrets): Value {
   return JSON.parse(JSON.stringify(value), (_, inner) =>
     typeof inner === "string" ? inner.replace(FINGERPRINTS, (found) => secrets[found] ?? found) : inner,
@@ -74,7 +79,7 @@ async function secretsOf({ id, secrets }: RunRecord, key: SpendingKey): Promise<
     : JSON.parse(bytesToString(await taskKeyOf(key, id).open(hexToBytes(secrets))));
 }
 
-/** Returns a record as it may be stored: with its secrets encrypted, and without them once it is closed. */
+/** Prepares a record for storage by encrypting its secrets, or by dropping them if the record is closed. */
 export async function concealRecord(record: RunRecord, key: SpendingKey): Promise<RunRecord> {
   const found: Record<string, string> = {};
   const concealRun = (run: Run): Run => {
@@ -96,7 +101,7 @@ export async function concealRecord(record: RunRecord, key: SpendingKey): Promis
   return { ...next, secrets: bytesToHex((await taskKeyOf(key, record.id).seal(all)).bytes) as Hex };
 }
 
-/** Returns a record with the values of its secrets, as far as it still has them. It must not be shown. */
+/** Returns a record with any remaining secrets decrypted. Never display the result. */
 export async function revealRecord(record: RunRecord, key: SpendingKey): Promise<RunRecord> {
   if (record.secrets === undefined) return record;
   const secrets = await secretsOf(record, key);
@@ -108,7 +113,7 @@ export async function revealRecord(record: RunRecord, key: SpendingKey): Promise
   };
 }
 
-/** Puts those secrets back into a stored spec that another task has too, so that the two can be compared. */
+/** Restores the secrets that a stored spec shares with `task`, so that the two can be compared. */
 export function revealLike<Stored extends { readonly spec: TaskSpec }>(
   stored: Stored,
   task: Secretive,

@@ -11,13 +11,14 @@ export interface Spending {
   /** Null for the account's own runs. */
   readonly allowance: string | null;
   readonly cost: bigint;
-  /** The oldest first. */
+  /** Sorted oldest first. */
   readonly runs: readonly RunSpending[];
 }
 
 /**
- * Sums runs by the names of their allowances, the account's own first. It counts the time that they ran in the period, whenever
- * providers claim their pay. So it needs no logs, and the periods add up to a run's cost.
+ * Totals the cost of runs by allowance, starting with the account's own runs. It counts the time that they ran within the
+ * period, regardless of when providers claim payment. It therefore needs no event logs, and the periods add up to a run's
+ * cost.
  */
 export function spendingOf(runs: readonly RunOverview[], period: Period = {}): Spending[] {
   const { from = 0, until = Number.POSITIVE_INFINITY } = period;

@@ -1,4 +1,4 @@
-/** What a new run can start from: a machine that its project keeps, or the saved work of an earlier run. */
+/** Finds what a new run can start from: one of its project's kept machines, or the saved work of an earlier run. */
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { poll } from "../base/polling.ts";
@@ -22,7 +22,7 @@ import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./su
 
 const POLL_INTERVAL_MS = 100;
 
-/** A task, read for the key that will order it. */
+/** A prepared task, the key that will order it, and the run that it resumes from, if any. */
 export interface Start {
   readonly access: Access;
   readonly task: PreparedTask;
@@ -30,7 +30,7 @@ export interface Start {
   readonly resumes?: RunOverview | undefined;
 }
 
-/** Waits until a run's supervisor has delivered its result, and has left its folders. */
+/** Waits until a run's supervisor has delivered the result and no longer uses the run's folders. */
 export async function untilClosed(
   account: Account,
   { record }: RunOverview,
@@ -42,7 +42,7 @@ export async function untilClosed(
   await poll(isClosed, { everyMs: POLL_INTERVAL_MS, signal, clock });
 }
 
-/** Proposes a machine that the task's project keeps. Returns undefined if none can take it, and tells the user why. */
+/** Proposes reusing one of the project's kept machines. If none fits the task, it tells the user why and returns undefined. */
 export async function onWarmMachine(
   account: Account,
   runs: readonly RunOverview[],
@@ -82,7 +82,7 @@ export async function onWarmMachine(
 export const isMachineGone = (error: unknown): boolean =>
   isDekuperError(error, "NOT_FOUND") || (isDekuperError(error) && error.details.reason === "not-kept");
 
-/** Returns a run whose machine waits for the next one. It waits for a supervisor that is about to fetch the result. */
+/** Returns the run if its machine is ready for reuse. If its supervisor is about to fetch the result, it waits for that. */
 async function onceWarm(
   account: Account,
   run: RunOverview,
@@ -100,7 +100,7 @@ async function onceWarm(
   return now.phase === "warm" && now.record?.isDelivered ? now : undefined;
 }
 
-/** Reads a task that goes on from saved work, or from the beginning if there is none. It writes and orders nothing. */
+/** Prepares a task to resume from saved work, or to start from scratch if there is none. Nothing is written or ordered. */
 export async function onSavedWork(
   account: Account,
   runs: readonly RunOverview[],
@@ -130,9 +130,9 @@ export async function onSavedWork(
   }
   const { from, saved, passed } = found;
   await requireResumable(account, from, saved, options);
-  // Only the key that has encrypted the work can go on with it.
+  // Only the key that encrypted the work can resume from it.
   const access = account.access(from.consumer);
-  // The same task can follow an order only once, and a move or a replacement is such a task.
+  // The same task can follow a given order only once, and moves and replacements count too. So follow the latest order.
   const [last = from] = runs.filter(
     ({ record, tasks }) => tasks.length > 0 && record?.run?.spec.salt === saved.salt,
   );
@@ -167,7 +167,7 @@ async function workOfOne(account: Account, from: RunOverview, options: RunOption
   });
 }
 
-/** Returns the run whose unfinished work a task would leave unused, as far as this machine knows. */
+/** Returns the run whose unfinished work a fresh start would ignore, as far as this machine knows. */
 export async function unusedWork(
   account: Account,
   runs: readonly RunOverview[],

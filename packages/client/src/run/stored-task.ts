@@ -11,7 +11,7 @@ import { isConcealed } from "./secrets.ts";
 
 const MAX_STORED_PATHS = 100;
 
-/** `inputs` names the host's copy of the task's files. */
+/** Converts a task to its stored form. `inputs` is the id of the host's copy of the task's files. */
 export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
   const { spec, sizing, prepaid, secrets, sources, project } = task;
   return {
@@ -29,7 +29,7 @@ export function storedTaskOf(task: PreparedTask, inputs: Hex): StoredTask {
   };
 }
 
-/** Gives a record the task of its run: after an earlier release has ordered it, or when it goes on without its secrets. */
+/** Stores a task in an existing record, for a run that an earlier release ordered or that resumes after losing its secrets. */
 export async function adoptTask(
   account: Account,
   record: RunRecord,
@@ -53,7 +53,7 @@ export async function adoptTask(
 const blankSecretsOf = ({ spec, secrets = [] }: Pick<StoredTask, "spec" | "secrets">): string[] =>
   secrets.filter((name) => spec.env[name] === "");
 
-/** Completes the record of a run that an earlier release has ordered, if the host can still make its task. */
+/** Adds the task to the record of a run that an earlier release ordered, if the host can still rebuild that task. */
 export async function withFormerTask(
   account: Account,
   record: RunRecord,
@@ -71,7 +71,7 @@ export async function withFormerTask(
   return account.update(record.id, (now) => ({ ...now, task: storedTaskOf(task, record.id) }));
 }
 
-/** What a run alone says of its task. */
+/** Reconstructs as much of a task as the ordered run contains. */
 function taskOfRecord({ taskId, spec, choice, secrets, budget, inputs, leases: [lease] }: Run): StoredTask {
   const project = lease?.volumes && { name: lease.volumes.project, isCached: lease.volumes.isCached };
   return {
@@ -85,7 +85,7 @@ function taskOfRecord({ taskId, spec, choice, secrets, budget, inputs, leases: [
   };
 }
 
-/** Makes a run's task again from its record, whose secrets must be revealed. Throws `INPUT_MISSING` or `INPUT_CHANGED`. */
+/** Rebuilds a run's task from its record, whose secrets must be decrypted. Throws `INPUT_MISSING` or `INPUT_CHANGED`. */
 export async function restoreTask(
   account: Account,
   record: RunRecord,

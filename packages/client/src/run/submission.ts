@@ -12,9 +12,9 @@ import type { Questions } from "./steps/context.ts";
 /** A task that the user wants to run. */
 export interface Submission {
   readonly origin: Origin;
-  /** Reads the task for one key of the account. `salt` is that of the data which it goes on with. */
+  /** Loads the task for one of the account's keys. Pass the `salt` of an earlier run to continue with that run's data. */
   load(access: Access, salt: Hex | undefined): Promise<PreparedTask>;
-  /** Where its result goes. */
+  /** The folder for the result. */
   readonly to?: string | undefined;
   /** Set for a trial of a sweep. */
   readonly trial?:
@@ -23,33 +23,36 @@ export interface Submission {
 }
 
 export interface RunOptions extends Questions {
-  /** Goes on from the newest work that a run of this name and project has saved, or from the run with this name or id. */
+  /** Resumes from the newest work saved by a run of the same name and project. A string selects the run by name or id. */
   readonly resume?: boolean | string | undefined;
-  /** With `resume`: goes on from what that run had saved before its commands started again. */
+  /** With `resume`, uses the snapshot that the run saved before its commands were restarted. */
   readonly earlier?: boolean | undefined;
   /** Waits if all providers are busy. */
   readonly wait?: boolean | undefined;
-  /** Hires a controller, which supervises the run while this machine is off. The task needs a `budget`. See docs/managed.md. */
+  /** Launches a controller, which supervises the run while this machine is off. Needs a `budget`. See docs/managed.md. */
   readonly managed?: boolean | undefined;
-  /** The nodes that may run the controller, and so could take the budget. Default: the task's `only`, or those of a closed market. */
+  /**
+   * The nodes trusted to run the controller, which could steal the budget. Defaults to the task's `only`, or to the
+   * providers of a closed market.
+   */
   readonly controller?: readonly Address[] | undefined;
   /**
-   * What to do while a run of the same name is active. Default: follow it if the task has not changed, and else throw
-   * `RUN_EXISTS`. A function gets that default as `preset`.
+   * What to do if a run of the same name is active. By default, that run is followed if the task is unchanged, and
+   * `RUN_EXISTS` is thrown otherwise. A function receives this default as `preset`.
    */
   readonly ifRunning?:
     | Choice
     | ((namesakes: readonly Namesake[], preset: "follow" | undefined) => Promise<Choice | undefined>)
     | undefined;
-  /** Called before anything is stopped or paid, also if the proposal has a `problem`. Throw to call the run off. */
+  /** Called before anything is stopped or paid for, even if the proposal has a `problem`. Throw to cancel the run. */
   readonly confirm?: ((proposal: Proposal) => Promise<void>) | undefined;
-  /** Called before a run of the same task, whose provider was lost a while ago, hires again. Throw to call that off. */
+  /** Called before a new provider is ordered for an earlier run of this task that lost its provider. Throw to cancel. */
   readonly confirmRevival?: ((run: RunOverview) => Promise<void>) | undefined;
-  /** Gets all events, also those before the run has a provider. */
+  /** Receives all events, including those from before the run has a provider. */
   readonly onEvent?: ((event: SupervisorEvent) => unknown) | undefined;
-  /** Ends this program's work on the run. Once it is ordered or waits, the run itself goes on. */
+  /** Aborts this program's work on the run. A run that is already ordered or waiting continues. */
   readonly signal?: AbortSignal | undefined;
-  /** Who is named as having stopped a run. Default: `program`. */
+  /** The name to record as having stopped the run. Default: `program`. */
   readonly by?: string | undefined;
 }
 
@@ -59,5 +62,5 @@ export const say = async ({ onEvent }: RunOptions, words: string, isWarning = fa
 export const busyWith = async ({ onEvent }: RunOptions, doing: string): Promise<void> =>
   void (await onEvent?.({ kind: "activity", doing }));
 
-/** The beginning of a run's id, as people type it. */
+/** Returns the abbreviated run id that users type. */
 export const shortIdOf = ({ id }: Pick<RunOverview, "id">): string => id.slice(0, 10) + id.slice(66);

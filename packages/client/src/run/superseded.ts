@@ -1,11 +1,11 @@
-/** Deletes this machine's checkpoints as soon as later work has taken their place. A failure leaves them to expire. */
+/** Deletes local checkpoints as soon as newer work supersedes them. If the deletion fails, they expire later. */
 import type { Account } from "./account.ts";
 import type { RunRecord } from "./record.ts";
 
 const hasSucceeded = ({ end, isDelivered }: RunRecord): boolean =>
   end?.kind === "succeeded" && isDelivered === true;
 
-/** Call it when a run is closed. After a success, nobody goes back to the checkpoint before the last. */
+/** Prunes a run's checkpoints when it is closed. After a success, the second newest checkpoint is no longer needed. */
 export async function dropAtEnd(account: Account, record: RunRecord): Promise<void> {
   const isSpare =
     hasSucceeded(record) &&
@@ -15,8 +15,9 @@ export async function dropAtEnd(account: Account, record: RunRecord): Promise<vo
 }
 
 /**
- * Deletes the checkpoints of the run that this one has gone on from, once it has succeeded or this machine has a checkpoint of a later
- * step. A run of another name is a branch, and supersedes nothing. Returns false while it may still come to that.
+ * Deletes the checkpoints of the run that this one resumed from, once this run has succeeded or has a local checkpoint of
+ * a later step. A run with a different name is a branch, and supersedes nothing. Returns false if it should be called
+ * again later.
  */
 export async function dropResumed(account: Account, record: RunRecord): Promise<boolean> {
   const { files, store } = account.host;
@@ -28,7 +29,7 @@ export async function dropResumed(account: Account, record: RunRecord): Promise<
     const { step: reached = Number.POSITIVE_INFINITY } = before.end?.reached ?? {};
     const isPassed = async (site: number): Promise<boolean> => {
       const { step = 0 } = (await files.checkpoints(record)(site).newest()) ?? {};
-      // The run before may itself have begun again.
+      // The earlier run may itself have started over, so compare with its checkpoint from before that restart too.
       return step > reached && step > ((await files.checkpoints(before)(site).earlier?.())?.step ?? 0);
     };
     if (!hasSucceeded(record) && !(await Promise.all([...run.leases.keys()].map(isPassed))).every(Boolean))
@@ -37,7 +38,7 @@ export async function dropResumed(account: Account, record: RunRecord): Promise<
     if (others.some((other) => other.id !== id && other.resumes === resumes && !other.isClosed)) return false;
     await files.dropCheckpoints(before, "all");
   } catch {
-    // They expire.
+    // The checkpoints will expire later anyway.
   }
   return true;
 }

@@ -1,3 +1,11 @@
+/**
+ * The reconcile loop of a run: observe the providers, ask `planRun` for the next step, take it, and save the record.
+ *
+ * A supervisor holds no state that the next one could not recover from the record, the chain or the providers. A crash,
+ * Ctrl-C and a closed tab are therefore all handled the same way. A lock allows one supervisor per run on each machine;
+ * other processes watch, and take over when it exits. See docs/design/supervisor.md.
+ */
+
 import { isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { poll, retry } from "../base/polling.ts";
@@ -21,7 +29,7 @@ import { answered, extend, stop, UNANSWERED } from "./steps/requests.ts";
 import { errorOf, type StoredError, storedError } from "./stored-error.ts";
 import { withFormerTask } from "./stored-task.ts";
 
-/** These steps change a run's leases, so one process at a time takes them. A stop ends them. */
+/** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
 const CHANGES: readonly Step["kind"][] = ["hire", "settle", "catch-up", "replace", "move", "drain", "extend"];
 
 export interface SupervisorOptions extends Questions {
@@ -31,12 +39,9 @@ export interface SupervisorOptions extends Questions {
   readonly onEvent: (event: SupervisorEvent) => Promise<void>;
 }
 
-/**
- * Takes a run from its record to its delivered result: it observes, asks `planRun` for the next step, takes that, and saves. It
- * holds nothing that the next supervisor could not find in the record, on the chain, or at the providers.
- */
+/** Drives one run from its submission to its delivered result. */
 export class Supervisor {
-  /** What this process's steps have brought. */
+  /** The results of the `deliver` and `extend` steps, if this process took them. */
   delivery: Delivery | undefined;
   extension: ExtendedRun | undefined;
   readonly #account: Account;
@@ -45,7 +50,7 @@ export class Supervisor {
   readonly #observer: Observer;
   #submitted: Submitted | undefined;
   #lock: Release | undefined;
-  /** The trials of a sweep take turns, because a node prepares only a few orders of an account at a time. */
+  /** The lock that makes a sweep's trials launch in turn, because a node prepares only a few orders per account at a time. */
   #turn: Release | undefined;
   #lastError: unknown;
 
@@ -57,7 +62,7 @@ export class Supervisor {
     this.#observer = new Observer(account, id, options.onEvent, options.isNew);
   }
 
-  /** Becomes the run's supervisor, unless it has one. */
+  /** Becomes the run's supervisor. Returns false if the run already has another one. */
   async claim(): Promise<boolean> {
     this.#lock ??= await this.#account.host.locks.supervise(await this.#account.load(this.#id));
     return this.#lock !== undefined;
@@ -80,7 +85,7 @@ export class Supervisor {
     return this.#drive((record, now) => this.#plan(record, now), isReached, signal);
   }
 
-  /** Follows the run until it is closed. While another process supervises it, this one looks on, and takes over if that ends. */
+  /** Follows the run until it is closed. If another process supervises it, this one watches and takes over when that exits. */
   async follow(signal: AbortSignal, copying?: Promise<void>): Promise<RunRecord> {
     const account = this.#account;
     const { clock } = account.host;
@@ -101,7 +106,7 @@ export class Supervisor {
       await this.#update((record) => (record.isPreparing ? { ...record, isPreparing: undefined } : record));
       const plan = async (record: RunRecord, now: number): Promise<Step> => {
         await this.#observer.supervise(record, signal, (event) => this.#onWatched(event));
-        if (record.end !== undefined) await copying; // it must not outlive the run
+        if (record.end !== undefined) await copying; // the input copy must finish before the run closes
         return this.#plan(record, now);
       };
       return await this.#drive(plan, (_, step) => step.kind === "done", signal);
@@ -111,8 +116,8 @@ export class Supervisor {
   }
 
   /**
-   * Records a wish, and takes the steps towards it, beside the run's supervisor if it has one. Returns the wish, which is still
-   * open if it could not come true within `patienceMs`. Then, and after a crash, the supervisor goes on with it.
+   * Records a request and carries it out, alongside the run's supervisor if there is one. Returns the request, which is
+   * still open if it was not settled within `patienceMs`. In that case, or after a crash, the supervisor finishes it.
    */
   async fulfil<Kind extends RunRequest>(
     request: Kind,
@@ -122,7 +127,7 @@ export class Supervisor {
     const account = this.#account;
     const { clock, locks } = account.host;
     let release: Release | undefined;
-    // A run that has ended without an order leaves its id to the same task, which must not inherit the wish.
+    // If a run ends without an order, a resubmission of its task reuses the id, and must not inherit this request.
     const requestIn = ({ wishes }: RunRecord) =>
       (wishes.find(({ id }) => id === request.id) ?? { ...request, settledAt: account.now() }) as Kind;
     try {
@@ -149,7 +154,7 @@ export class Supervisor {
     }
   }
 
-  /** Fetches the result on the user's request, whatever has been tried before. */
+  /** Fetches the result at the user's request, regardless of earlier failures. */
   async fetch(folder: string | undefined, signal: AbortSignal): Promise<Delivery | undefined> {
     const account = this.#account;
     const release = await account.host.locks.take(`result ${this.#id}`, { signal });
@@ -160,17 +165,17 @@ export class Supervisor {
     }
   }
 
-  /** Returns the record, with its task also if an earlier release has ordered the run. */
+  /** Loads the record, and rebuilds its task if an earlier release ordered the run. */
   async adopt(signal: AbortSignal): Promise<RunRecord> {
     return withFormerTask(this.#account, await this.#account.load(this.#id), signal);
   }
 
-  /** Tells whether a stored error has arisen in this process. */
+  /** Tells whether a stored error was thrown in this process. */
   hasFailedWith({ message }: StoredError): boolean {
     return this.#lastError instanceof Error && this.#lastError.message === message;
   }
 
-  /** Returns a stored error, with its cause if that is known. */
+  /** Converts a stored error into one to throw, using the original and its cause if this process still has them. */
   errorOf(stored: StoredError): unknown {
     return this.hasFailedWith(stored) ? this.#lastError : errorOf(stored);
   }
@@ -192,7 +197,7 @@ export class Supervisor {
         else await this.#take(step, record, signal);
         isFull &&= step.kind === "wait";
       } catch (error) {
-        // Only the run's supervisor waits for room, and only if there is a run to look after.
+        // Only the run's supervisor waits for disk space, and only if the run is ordered or waiting for a provider.
         if (!isOwnDiskFull(error) || this.#lock === undefined || !(runOf(record) ?? record.terms?.waits))
           throw error;
         if (!isFull) this.#emit(waitingForRoom(error));
@@ -217,7 +222,7 @@ export class Supervisor {
     );
   }
 
-  /** Takes one step. Its failure goes into the record, where the plan finds it. */
+  /** Takes one step. A failure is saved in the record, where the planner will see it. */
   async #take(step: Step, record: RunRecord, outer: AbortSignal): Promise<void> {
     const key = keyOf(record, step);
     const over = new AbortController();
@@ -256,7 +261,7 @@ export class Supervisor {
     return (await account.load(record.id)).revision === record.revision;
   }
 
-  /** Aborts a long step when the user stops the run, and a patient stop when the user asks for one at once. */
+  /** Aborts a long step when the user stops the run, and aborts a graceful stop when the user asks for an immediate one. */
   #endIfOvertaken(step: Step, planned: RunRecord, over: AbortController, signal: AbortSignal): void {
     if (step.kind === "stop" ? step.request.now : !CHANGES.includes(step.kind) || stopOf(planned)) return;
     const { clock } = this.#account.host;
@@ -371,7 +376,7 @@ export class Supervisor {
     const { confirmRate, confirmProvider } = this.#options;
     return {
       account: this.#account,
-      // The allowance of a managed run is its limit, whatever its controller has written into the record.
+      // Never top up a managed run: its allowance is the limit, whatever its controller wrote into the record.
       access: { ...this.#account.access(record.consumer), ...(record.controller && { fund: undefined }) },
       record,
       watch: this.#observer.watch,
@@ -394,7 +399,7 @@ export class Supervisor {
   }
 }
 
-/** Whoever records a wish holds this lock while it works on it. */
+/** Names the lock that a process holds while it works on a request that it recorded. */
 const lockOf = ({ id }: RunRequest): string => `wish ${id}`;
 
 const isPassing = (error: unknown): boolean => isDekuperError(error) && error.retryable;

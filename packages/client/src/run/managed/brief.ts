@@ -1,4 +1,7 @@
-/** What a controller gets: an ordinary task, whose inputs are the runs' records, their allowance's key, and their own inputs. */
+/**
+ * Builds a controller's task. It is an ordinary task whose input files, called the brief, hold the records of the runs to
+ * supervise, the key of their allowance, and those runs' own inputs.
+ */
 import type { Network, SourceFile, SourceFolder, TaskFile } from "@dekuper/protocol";
 import { type Address, type Hex, stringToBytes } from "viem";
 import { bytesFile } from "../../data/sources.ts";
@@ -6,20 +9,20 @@ import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import { hiringTask } from "../../task/hiring-task.ts";
 
 export interface Brief {
-  /** The allowance's name, and its secret. */
+  /** The allowance's name. `key` is its secret key. */
   readonly allowance: string;
   readonly key: Hex;
-  /** Gets the money that is left. */
+  /** The address that receives any unspent money. */
   readonly parent: Address;
-  /** As `recordText` writes them. */
+  /** The run records, encoded with `recordText`. */
   readonly records: readonly string[];
-  /** The record of the run that a resumed one goes on from. */
+  /** The record of the run to resume from, if any. */
   readonly earlier?: string | undefined;
-  /** For how long after the controller's order a run may wait for its first provider. */
+  /** How long a run may wait for its first provider, counted from the controller's order. */
   readonly waitSeconds: number;
-  /** What the copies of all runs may take of its disk. */
+  /** The disk space that the controller may use for the copies of all its runs. */
   readonly roomBytes: number;
-  /** Number of lists of input files. Missing if the runs have no inputs. */
+  /** The number of pages in the list of input files. Missing if the runs have no inputs. */
   readonly pages?: number | undefined;
 }
 
@@ -38,14 +41,14 @@ export const BRIEF: RecordFormat<Brief> = {
   },
 };
 
-/** One list of the runs' inputs. The first has the links and folders too. */
+/** One page of the list of input files. The first page also lists the symlinks and folders. */
 export interface Page extends Omit<SourceFolder, "files"> {
   readonly files: readonly Pick<SourceFile, "path" | "mode" | "mtime" | "rank">[];
 }
 
 export const PAGE_FILES = 50_000;
 
-/** Paths in the controller's working folder. Nodes copy nothing below `.cache`, and return what appears below `held`. */
+/** Paths in the controller's working folder. Nodes do not snapshot `.cache`, and return the files in `held` as output. */
 export const PLACES = {
   brief: "brief.json",
   page: (page: number): string => `inputs/${page}.json`,
@@ -54,7 +57,10 @@ export const PLACES = {
   held: (id: Hex): string => `held/${id}`,
 } as const;
 
-/** Lays a brief out. Input files go by number, so that their ranks, modes and names mean nothing to the controller's own pod. */
+/**
+ * Converts a brief into the controller's input files. The runs' inputs are stored under numbers, so that their ranks,
+ * modes and names have no effect on the controller's own pod.
+ */
 export function filesOf(brief: Omit<Brief, "pages">, inputs: SourceFolder | undefined): SourceFolder {
   const { files: own = [], ...others } = inputs ?? {};
   const pages = inputs && Math.max(1, Math.ceil(own.length / PAGE_FILES));
@@ -70,14 +76,14 @@ export function filesOf(brief: Omit<Brief, "pages">, inputs: SourceFolder | unde
   return { files };
 }
 
-/** How large a controller is, and for how long it is hired at most. */
+/** A controller's resources and maximum duration. */
 export interface ControllerSize {
   readonly seconds: number;
   readonly memoryMiB: number;
   readonly storageMiB: number;
 }
 
-/** Throws `CONFIG_INVALID` if the market names no image with the command. */
+/** Returns a controller's task file. Throws `CONFIG_INVALID` if the market names no image that contains the CLI. */
 export function controllerFile(network: Network, name: string, size: ControllerSize): TaskFile {
   const { prelude, ...task } = hiringTask(network, `/input/${PLACES.state}`);
   const { seconds, memoryMiB, storageMiB } = size;
@@ -86,7 +92,7 @@ export function controllerFile(network: Network, name: string, size: ControllerS
     name,
     command: `${prelude}\nexec dekuper control`,
     resources: { cpu: 1, memory: `${memoryMiB}Mi`, storage: `${storageMiB}Mi`, duration: `${seconds}s` },
-    // No other run of the account can then use up its pay. The order cuts this to its own length.
+    // Prepay in full, so that the account's other runs cannot spend this money. The order caps it at its own duration.
     prepaid: `${2 * seconds}s`,
   } as TaskFile;
 }

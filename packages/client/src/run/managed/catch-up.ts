@@ -1,4 +1,9 @@
-/** Brings a record up to the chain, after a controller has ordered more than the record knows. */
+/**
+ * Reconciles a managed run's record with the chain.
+ *
+ * A controller can send an order and die before reporting it. The next supervisor adopts such orders into the record
+ * before it orders anything itself, so that the run is not paid for twice.
+ */
 import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, zeroHash } from "viem";
 import { within } from "../../base/clock.ts";
@@ -13,32 +18,35 @@ import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { labelOf, ordersIn, type RunRecord, runOf, type UnassignedSite } from "../record.ts";
 import { QUIET_SECONDS } from "./control.ts";
 
-/** What adoption needs of an account. */
+/** The parts of an account that are needed to adopt orders. */
 export interface Records {
-  /** Unix time, seconds. */
+  /** Returns the Unix time in seconds. */
   now(): number;
   access(consumer: Hex): Signer;
   update(id: Hex, change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
 }
 
-/** An order that a record lacks, with what its nodes say. */
+/** An order that is on the chain but not in the record, with what its nodes report about it. */
 interface Unknown {
   readonly order: RunSummary;
   readonly spec: TaskSpec | undefined;
   readonly leases: readonly (LeaseSummary & {
     readonly provider: string;
     readonly sealedSpec: Hex;
-    /** True if its node still waits for the key, which only the forgotten record could give. */
+    /** True if the node is still waiting for the task's key, which only the lost record could supply. */
     readonly isWaiting: boolean;
   })[];
 }
 
-/** Returns the orders that a controller may have sent with an allowance, the oldest first. An allowance has one controller at a time. */
+/**
+ * Returns the orders that a controller may have sent, oldest first. Their times are enough to tell, because an allowance
+ * has only one controller at a time.
+ */
 export function ordersBetween(orders: readonly RunSummary[], from: number, goneAt = Infinity): RunSummary[] {
   return orders.filter(({ orderedAt }) => orderedAt >= from && orderedAt <= goneAt + QUIET_SECONDS).reverse();
 }
 
-/** Returns a managed run's orders on the chain, the oldest first. Its name tells them from those of other trials. */
+/** Returns a managed run's mined orders, oldest first. The run's name distinguishes them from those of other trials. */
 async function minedFor({ market, key }: Signer, record: RunRecord): Promise<RunSummary[]> {
   const { lease, goneAt } = record.controller ?? {};
   const [orders, first] = await Promise.all([
@@ -49,7 +57,10 @@ async function minedFor({ market, key }: Signer, record: RunRecord): Promise<Run
   return own.filter(({ order }) => runName(key, order) === labelOf(record.name));
 }
 
-/** A later try may have sent the same order to another node, so the id alone proves nothing. */
+/**
+ * Rolls back a pending order that was not mined. A retry may have sent the same order to another node, so the node must
+ * match as well as the id.
+ */
 function withoutUnmined(record: RunRecord, mined: readonly RunSummary[]): RunRecord {
   const { lease, before } = record.pending ?? {};
   const isMined = mined.some(
@@ -63,7 +74,7 @@ function unknownTo(record: RunRecord, mined: readonly RunSummary[]): RunSummary[
   return mined.filter(({ taskId }) => !known.includes(taskId));
 }
 
-/** Adds the orders that a record lacks. Only a machine with the task gets a run for which it can hire. */
+/** Adds the orders that are missing from a record. Only a machine that has the task can then order more for the run. */
 export async function adoptOrders(records: Records, stale: RunRecord): Promise<RunRecord> {
   const signer = records.access(stale.consumer);
   const mined = await minedFor(signer, stale);
@@ -71,7 +82,7 @@ export async function adoptOrders(records: Records, stale: RunRecord): Promise<R
   return records.update(stale.id, (record) => {
     const lacking = unknownTo(record, mined);
     const news = unknown.filter(({ order }) => lacking.includes(order));
-    // Only a move leaves work for `settle` once it is mined.
+    // Once an order is mined, `settle` has nothing left to do unless the order was for a move.
     const isSettled =
       record.pending?.kind !== "move" && record.pending && withoutUnmined(record, mined).pending;
     if ((news.length === 0 && !isSettled) || record.isClosed) return record;
@@ -117,7 +128,7 @@ function withOrder(
   const site = before?.leases.length === 1 ? 0 : (spec?.site ?? Math.max(0, ended));
   const old = before?.leases[site] && stateOf(before.leases[site]);
   const oldEnd = old?.endedAt ?? Infinity;
-  // A move that was called off, or that never got to its end, leaves the run where it is.
+  // A cancelled or unfinished move leaves the run at its current provider.
   const isCalledOff =
     old !== undefined &&
     lease.state !== "completed" &&
@@ -140,7 +151,7 @@ function withOrder(
     const present = kept === undefined ? own : isCalledOff ? kept : kept.toSpliced(site, 1, ...own);
     return { ...next, run: undefined, foreign: { taskId, leases: present, later } };
   }
-  // Its node's spec has the size that was ordered.
+  // Prefer the node's spec to the task's, because it has the resources that were actually ordered.
   const sent =
     run?.spec ?? spec ?? spreadOver(task.spec, leases.length, task.spec.workers / (task.spec.providers ?? 1));
   const hired = leases.map(({ taskId, index, node, provider, ratePerHour, sealedSpec }): OrderedLease => {
@@ -170,12 +181,15 @@ function withOrder(
   return { ...next, run: withSuccessor(run, site, leaseAt({ leases: hired }, 0), isMoved) };
 }
 
-/** The last look, once no order can be on its way. It stops the leases that the run has left, and lets the record hire again. */
+/**
+ * Reconciles the record a final time, once no order can still be in flight. It stops the leases that the run no longer
+ * uses, and allows the run to order again.
+ */
 export async function catchUp(records: Records, stale: RunRecord): Promise<RunRecord> {
   const record = await adoptOrders(records, stale);
   const { market } = records.access(record.consumer);
   const present = new Set(runOf(record)?.leases.map(leaseKey));
-  // `settle` knows what a pending move leaves.
+  // If a move is pending, `settle` decides which lease to stop.
   for (const { taskId, leases } of record.pending ? [] : await ordersOf(market, ordersIn(record))) {
     const left = leases.filter((lease) => lease.state === "running" && !present.has(leaseKey(lease)));
     if (left.length > 0)
@@ -189,14 +203,14 @@ export async function catchUp(records: Records, stale: RunRecord): Promise<RunRe
   );
 }
 
-/** Throws if a controller is no longer paid: then a machine of its user may have taken its runs over. */
+/** Throws if the controller's lease has ended, because one of the user's machines may then have taken over its runs. */
 export async function requirePaid({ market }: Signer, taskId: Hex, now: number): Promise<void> {
   const [lease, head] = await Promise.all([market.lease(taskId, 0), market.head()]);
   if ((lease?.endsAt ?? 0) <= Math.max(now, Number(head.timestamp)))
     throw new DekuperError("WRONG_STATE", "The controller's own lease is over.", { retryable: true });
 }
 
-/** Comes last before each order of a managed run. Throws if another supervisor may hire for it, or has. */
+/** The last check before each order of a managed run. Throws if another supervisor has ordered for the run, or could. */
 export async function requireSole(records: Records, record: RunRecord): Promise<void> {
   const { isHere, lease } = record.controller ?? {};
   const signer = records.access(record.consumer);

@@ -3,22 +3,22 @@ import { QUOTE_SECONDS } from "@dekuper/protocol";
 import type { Host } from "../host.ts";
 import type { RunRecord } from "../record.ts";
 
-/** For so long after a controller's end, an order that it has sent may still be mined: a quote's life, and the clocks' difference. In seconds. */
+/** How long after a controller's end its last order may still be mined: a quote's lifetime, plus a margin for clock skew. */
 export const QUIET_SECONDS = QUOTE_SECONDS + 60;
 
-/** A managed run's allowance and its controller's order have one name. No task file can have it, because of the dot. */
+/** Matches the name shared by a managed run's allowance and its controller's order. Task names cannot contain the dot. */
 export const isManagedName = (name: string): boolean => /^managed\.[0-9a-f]{8}$/.test(name);
 
 export const newManagedName = (): string => `managed.${crypto.randomUUID().slice(0, 8)}`;
 
-/** Whoever hires a controller holds this lock until it has its key. */
+/** Names the lock that a process holds while it launches a controller, until the controller has received its key. */
 export const launchLockOf = (allowance: string): string => `controller ${allowance}`;
 
-/** Tells whether a controller elsewhere supervises a run, so that this record is only a copy. */
+/** Tells whether a remote controller supervises the run, in which case this record is only a copy. */
 export const isControlled = ({ controller, isClosed }: RunRecord): boolean =>
   controller !== undefined && !controller.isHere && controller.goneAt === undefined && !isClosed;
 
-/** Lets a controller count as the holder of its runs' locks, like another process of this machine. */
+/** Wraps a host so that a remote controller appears to hold its runs' supervisor locks, as a local process would. */
 export function withControllers(host: Host): Host {
   const { locks } = host;
   return {
@@ -33,7 +33,7 @@ export function withControllers(host: Host): Host {
   };
 }
 
-/** Says what has become of a run whose controller is gone. */
+/** Returns the message that tells the user what happens to a run whose controller is gone. */
 export function describeTakeover({ name, task, trial }: RunRecord): string {
   const heir =
     task === undefined

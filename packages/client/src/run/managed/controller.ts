@@ -1,4 +1,4 @@
-/** What a controller does in its pod: it supervises its runs as any process does, and answers their user. */
+/** The main loop in a controller's pod. It supervises its runs like any other process, and answers the user's requests. */
 import { isDekuperError, tryParseJson } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { poll, retry } from "../../base/polling.ts";
@@ -17,28 +17,31 @@ import { decodeReport, encodeReport, type ForwardedRequests, withReport, withReq
 
 const SAVE_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;
-/** Time for the last lease to free its money, and for that to go back, in milliseconds. After that, the user's machine fetches it. */
+/** How long to wait for the last lease to release its money, and for the refund. After that, the user's machine reclaims it. */
 const SETTLE_MS = 90_000;
 
-/** What Node or a test supplies to a controller. */
+/** The services that Node.js or a test supplies to a controller. */
 export interface ControllerPod {
-  /** Of its own lease. */
+  /** The task id of the controller's own lease. */
   readonly taskId: Hex;
   /** True if the command has run before in this lease. */
   readonly isRestart: boolean;
-  /** The last report that was saved, or one that is up to half a minute older. */
+  /** The last saved report, or a version up to 30 seconds older. */
   readonly report: string | undefined;
   save(report: string): Promise<void>;
-  /** Calls `answer` for each request of the user, until the signal fires. */
+  /** Calls `answer` for each request from the user, until the signal aborts. */
   serve(answer: (request: string) => Promise<string>, signal: AbortSignal): Promise<void>;
   /** Returns where a run's result goes. */
   folderOf(id: Hex): string;
-  /** Moves the allowance's money to its parent. `isFinal`: closes it too. */
+  /** Refunds the allowance's balance to its parent. With `isFinal`, it also closes the allowance. */
   giveBack(holder: Signer, parent: Address, isFinal: boolean): Promise<unknown>;
   onEvent(name: string, event: SupervisorEvent): void;
 }
 
-/** Supervises the runs of a brief until all are closed, and returns the money. `account` has the allowance's key. Throws the signal's reason. */
+/**
+ * Supervises the runs in the brief until all are closed, then refunds the unspent money. `account` must have the
+ * allowance's key. Throws the signal's reason if it aborts.
+ */
 export async function control(
   account: Account,
   brief: Brief,
@@ -111,7 +114,7 @@ export async function control(
 
 const isPassing = (error: unknown): boolean => isDekuperError(error) && error.retryable;
 
-/** Writes the records of a brief, with all that the last report and the chain add to them. Returns their ids. */
+/** Stores the brief's records, updated from the last report and from the chain. Returns their ids. */
 async function takeUp(account: Account, brief: Brief, pod: ControllerPod): Promise<Hex[]> {
   const { store } = account.host;
   const { taskId, isRestart } = pod;
@@ -133,7 +136,7 @@ async function takeUp(account: Account, brief: Brief, pod: ControllerPod): Promi
     const given = { ...recordText.decode(text), controller };
     const { id } = given;
     const last = reported.find((record) => record.id === id);
-    // In the same pod, the records themselves are still there.
+    // After a restart within the same pod, the records are still on disk.
     if ((await store.load(id)) === undefined)
       await store.save({ ...(last ? withReport(given, last) : given), folder: pod.folderOf(id) });
     const unsureUntil = isRestart ? account.now() + QUIET_SECONDS : undefined;

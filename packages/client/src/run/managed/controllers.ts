@@ -1,3 +1,11 @@
+/**
+ * The user's side of managed runs.
+ *
+ * While a controller is alive, the local records only mirror its reports, and requests to stop, extend or move a run are
+ * forwarded to it. If it is lost, this machine stops its lease and takes over its runs. Nothing is ordered for them until
+ * the controller's last order can no longer be mined.
+ */
+
 import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance-reader.ts";
@@ -18,14 +26,14 @@ import { isControllerLost } from "./lost.ts";
 import { ManagedAllowances, mayHaveRest, type Owner } from "./money.ts";
 import { askController, copiedReport, type Report, withReport } from "./report.ts";
 
-/** Least time between two questions to a controller, in milliseconds. */
+/** The interval between two requests to a controller. */
 const POLL_INTERVAL_MS = 1_000;
-/** A stop waits this long for a controller that does not answer, and then does without it. In milliseconds. */
+/** How long a stop waits for an unresponsive controller before going ahead without it. */
 const DEAF_MS = 20_000;
-/** Time for a stop to reach a controller, or to do without it. In milliseconds. */
+/** The total time for a stop to reach the controller or go ahead without it. */
 const STOP_MS = 60_000;
 
-/** One controller, or the wish for one: `lease` is missing until its order is signed. */
+/** Identifies a controller, which may only be planned so far: `lease` is missing until its order is signed. */
 interface ControllerAddress {
   readonly allowance: string;
   readonly consumer: Address;
@@ -34,11 +42,11 @@ interface ControllerAddress {
   readonly lease?: (LeaseAt & { readonly orderBefore?: number }) | undefined;
 }
 
-/** The controllers of an account's managed runs, as one of its machines sees them. It copies their records, and takes over from lost ones. */
+/** Tracks the controllers of an account's managed runs: it mirrors their records, and takes over from lost controllers. */
 export class Controllers {
   readonly allowances: ManagedAllowances;
   readonly #owner: Owner;
-  /** By the controller's order, or else by its allowance. */
+  /** The latest poll of each controller, keyed by its order id, or by its allowance if it has no order yet. */
   readonly #looks = new Map<string, { readonly done: Promise<void>; againAt: number }>();
   readonly #deafSince = new Map<Hex, number>();
 
@@ -48,8 +56,8 @@ export class Controllers {
   }
 
   /**
-   * Brings the records of managed runs up to date, for a list. `orders` and `records` are the account's own. Returns the allowances of
-   * these runs. It reads nothing if there are none.
+   * Refreshes the records of managed runs before they are listed, and returns their allowances. `orders` and `records` are
+   * the account's own. Nothing is read if the account has no managed runs.
    */
   async look(
     orders: readonly RunSummary[],
@@ -71,7 +79,7 @@ export class Controllers {
     await Promise.all(posts.map((post) => this.#look(post)));
     const isDue = (one: Allowance) =>
       mayHaveRest(one, owner.now()) && !named.get(one.name)?.some(({ state }) => state === "running");
-    // One at a time, because each may need coin of the account.
+    // Refund one at a time, because each refund may need gas from the account.
     for (const one of allowances.filter(isDue)) await this.allowances.collect(one.address);
     // A report may name an order that is newer than the list.
     const withNewest = async (one: Allowance): Promise<Allowance> =>
@@ -81,7 +89,7 @@ export class Controllers {
     return Promise.all(allowances.map(withNewest));
   }
 
-  /** Returns a record with the last word of its controller. Without an answer, it stays as it is. */
+  /** Returns the record updated with its controller's latest report, or unchanged if the controller does not answer. */
   async refresh(record: RunRecord, isUrgent = false): Promise<RunRecord> {
     if (!isControlled(record)) return record;
     await this.#look(postOf(record), isUrgent);
@@ -89,8 +97,8 @@ export class Controllers {
   }
 
   /**
-   * Hands a recorded wish to the run's controller. Returns the record when the wish is settled or the run has no controller, and also
-   * after `until` (Unix time, milliseconds) unless the controller is working on it.
+   * Forwards a recorded request to the run's controller. Returns the record once the request is settled or the controller
+   * is gone. It also returns after `until` (Unix time in milliseconds), unless the controller is working on the request.
    */
   async forward(id: Hex, wishId: string, until: number, signal: AbortSignal): Promise<RunRecord> {
     const { clock } = this.#owner.host;
@@ -108,7 +116,7 @@ export class Controllers {
     }
   }
 
-  /** Callers share one question. A controller that takes long not to answer is asked less often, unless a wish waits. */
+  /** Polls a controller. Concurrent callers share one poll, and slow controllers are polled less often unless `isUrgent`. */
   #look(post: ControllerAddress, isUrgent = false): Promise<void> {
     const { clock } = this.#owner.host;
     const key = post.lease?.taskId ?? post.allowance;
@@ -161,12 +169,12 @@ export class Controllers {
       const isWanted = clock.now() >= since + DEAF_MS && open.some(stopOf);
       const { witnesses } = open[0]?.controller ?? {};
       const isLost = isWanted || (await isControllerLost({ ...parent, clock }, order, witnesses));
-      // Until it answers again, the chain says where its runs are.
+      // Until the controller answers again, track its runs through their orders on the chain.
       for (const record of isLost ? [] : open) await adoptOrders(owner, record);
       if (!isLost) return;
       await market.stopLeases(lease.taskId, [lease.index]);
     }
-    // A lease that is stopped in its first minute lasts to the end of that, and so may its controller.
+    // A lease that is stopped in its first minute lasts until that minute ends, and the controller may run that long too.
     const goneAt = (await market.lease(lease.taskId, lease.index))?.endsAt ?? order.endedAt ?? owner.now();
     await this.#inherit(post, order, goneAt);
   }
@@ -179,7 +187,10 @@ export class Controllers {
     );
   }
 
-  /** `copied` is what a new pod would begin with. A stop counts only once that has it, or the pod could hire again. */
+  /**
+   * Merges a report into the local records. `copied` is the report that a restarted pod would start from. A stop counts as
+   * settled only once it appears there, because the new pod could otherwise order again.
+   */
   async #take(
     post: ControllerAddress,
     told: Report,
@@ -211,7 +222,7 @@ export class Controllers {
     }
   }
 
-  /** Returns a run's record. A machine that has none gets one without the task. */
+  /** Returns a run's record. If this machine has none, it creates a record without the task. */
   async #recordFor(
     post: ControllerAddress,
     run: Pick<RunRecord, "id" | "name" | "createdAt" | "trial">,
@@ -234,12 +245,12 @@ export class Controllers {
     };
     const stored = await owner.host.store.load(id);
     if (stored === undefined) return owner.create(newRecord({ id, consumer, createdAt, ...managed }));
-    // This machine has seen the run's first order before it has heard of its controller.
+    // This machine may have seen the run's first order before learning about its controller.
     const isPlain = stored.consumer === consumer && stored.foreign && !stored.controller && !stored.isClosed;
     return isPlain ? owner.update(id, (record) => ({ ...record, ...managed })) : stored;
   }
 
-  /** The controller's lease is over or stopped, so it sends no more orders. One may still be on its way. */
+  /** Takes over from a controller whose lease has ended or was stopped. Its last order may still be in flight. */
   async #inherit(post: ControllerAddress, controller: RunSummary, goneAt: number): Promise<void> {
     const owner = this.#owner;
     const { key, market } = owner.access(post.consumer);
@@ -267,7 +278,7 @@ export class Controllers {
     if (taken.length > 0) owner.host.onTakeover?.(taken);
   }
 
-  /** The process that has submitted the runs has died before it ordered their controller. */
+  /** Cancels runs whose submitting process died before it ordered their controller. */
   async #abandon(post: ControllerAddress): Promise<void> {
     const owner = this.#owner;
     const end = { kind: "cancelled", words: ENDS.cancelled.words ?? "", at: owner.now() } as const;
@@ -288,7 +299,7 @@ export class Controllers {
   }
 }
 
-/** Only the machine that has the task may hire. So on another one, the run becomes a foreign one. */
+/** Marks the controller as gone. Only the machine that has the task may order, so elsewhere the run becomes `foreign`. */
 function withoutController(record: RunRecord, goneAt: number): RunRecord {
   const { controller, task, pending } = record;
   const taken = {
@@ -326,7 +337,7 @@ const textOf = (record: RunRecord): string =>
 
 const isSame = (one: RunRecord, other: RunRecord): boolean => textOf(one) === textOf(other);
 
-/** No answer is an answer. Only a fault of this program is thrown. */
+/** Treats a failed request as a missing answer, and rethrows only programming errors. */
 function unlessOurs(error: unknown): undefined {
   if (!isDekuperError(error) && !(error instanceof DOMException)) throw error;
 }

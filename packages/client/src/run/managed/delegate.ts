@@ -1,4 +1,4 @@
-/** Gives new runs an allowance, and hires their controller. */
+/** Creates an allowance for new managed runs, and launches their controller. */
 import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { startRun } from "../../lease/order/order.ts";
@@ -17,16 +17,19 @@ import { controllerFile, filesOf } from "./brief.ts";
 import { launchLockOf, newManagedName } from "./control.ts";
 import type { ControllerProposal } from "./proposal.ts";
 
-/** The runs of one submission on their way to a controller. */
+/** The hand-over of one submission's runs to a controller. */
 export interface Delegation {
-  /** Returns how a task starts with the allowance's key, and what its record needs. */
+  /** Prepares a task to start under the allowance's key, and returns it with the extra fields for its record. */
   startOf(start: Start): Promise<Start & { readonly managed: Partial<RunRecord> }>;
-  /** Funds the allowance and hires the controller, for the records that exist now. After a failure, the money is back. */
+  /** Funds the allowance and launches the controller for the stored records. On failure, the money is refunded. */
   hire(ids: readonly Hex[], task: PreparedTask): Promise<void>;
   readonly release: Release;
 }
 
-/** Opens the allowance, without money yet. A resumed run keeps that of the earlier one, whose key has encrypted its work. */
+/**
+ * Opens the allowance without funding it yet. A resumed run reuses the earlier run's allowance, whose key encrypted the
+ * saved work.
+ */
 export async function delegate(
   account: Account,
   proposal: ControllerProposal,
@@ -50,7 +53,7 @@ export async function delegate(
     startOf: async ({ task, ...start }) => ({
       ...start,
       access,
-      // No later run has this key, so nodes need to keep nothing.
+      // No later run will use this key, so nodes do not need to cache anything.
       task: {
         ...task,
         ...(await sealedWork(access.key, task.spec, task.prepaid)),
@@ -81,12 +84,12 @@ interface Hiring {
   readonly name: string;
   readonly proposal: ControllerProposal;
   readonly ids: readonly Hex[];
-  /** One of the trials. They share their inputs. */
+  /** The task of any one trial, since all trials share their inputs. */
   readonly task: PreparedTask;
   readonly resumes: RunRecord | undefined;
 }
 
-/** If it throws, the controller has never had its key. */
+/** Orders the controller. If this throws, the controller never received its key. */
 async function launch(account: Account, hiring: Hiring, { onEvent, signal }: RunOptions): Promise<void> {
   const { name, proposal, ids, task: own, resumes } = hiring;
   const { waitSeconds, roomBytes, offer, node, ratePerHour } = proposal;
@@ -112,7 +115,7 @@ async function launch(account: Account, hiring: Hiring, { onEvent, signal }: Run
     file: controllerFile(network, name, proposal),
     inputs: filesOf(brief, own.inputs?.folder),
   });
-  // Once the order may be on its way, nothing interrupts the hand-over.
+  // Once the order may be in flight, the hand-over must not be interrupted.
   const interrupted = new AbortController();
   const interrupt = (): void => interrupted.abort(signal?.reason);
   const save = async ({ leases }: Run): Promise<void> => {

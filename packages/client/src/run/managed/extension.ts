@@ -6,11 +6,11 @@ import type { RunOverview } from "../overview.ts";
 import { isControlled } from "./control.ts";
 import { spareSeconds } from "./proposal.ts";
 
-/** What a managed run needs beside its own time, if that is extended. */
+/** The extra controller time and allowance that a managed run needs when it is extended. */
 export interface Provision {
-  /** What its controller costs more at most, in token base units. */
+  /** The maximum additional cost of the controller, in token base units. */
   readonly more: bigint;
-  /** Lengthens the controller's lease, and adds to the allowance what the budget has been raised by. */
+  /** Extends the controller's lease, and pays the budget increase into the allowance. */
   provide(raise: bigint, signal: AbortSignal): Promise<void>;
 }
 
@@ -21,7 +21,7 @@ export async function provisionFor(account: Account, run: RunOverview, seconds: 
   const own = record && isControlled(record) ? record.controller?.lease : undefined;
   const lease = own && (await access.market.lease(own.taskId, own.index));
   const left = Math.max(0, (timeLimitAt ?? now) - now) + seconds;
-  // Nodes sell no time beyond 30 days from now.
+  // Nodes do not extend a lease beyond 30 days from now.
   const wanted =
     now + Math.min(left + spareSeconds(left), MAX_RUN_SECONDS - 2 * HAND_OVER_SECONDS) + HAND_OVER_SECONDS;
   const lacking = Math.max(0, wanted - (lease?.endsAt ?? wanted));

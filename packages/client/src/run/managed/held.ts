@@ -8,7 +8,7 @@ import { type RunRecord, stopOf } from "../record.ts";
 import { PLACES } from "./brief.ts";
 import { isControlled } from "./control.ts";
 
-/** Waits for the end of a run's controller. Returns false at once if that still has a run to supervise. */
+/** Waits for a run's controller to end. Returns false immediately if the controller still has a run to supervise. */
 export async function untilControllerEnds(
   account: Account,
   { controller }: RunRecord,
@@ -30,8 +30,9 @@ export async function untilControllerEnds(
 }
 
 /**
- * Makes what a controller has held of a run at its end this machine's own copies: the result, and the checkpoint that no provider may have
- * any more. Returns false if there is nothing new. They may be large, so call it only if the run's providers have failed.
+ * Downloads the copies that a controller held when it ended: the run's result, and a checkpoint that providers may no
+ * longer have. Returns false if there is nothing new. The copies can be large, so call this only if the run's providers
+ * have failed.
  */
 export async function inheritCopies(
   account: Account,
@@ -71,7 +72,7 @@ export async function inheritCopies(
     return true;
   } catch (error) {
     signal?.throwIfAborted();
-    // The controller is lost too, or its node has deleted all.
+    // The controller's node is lost too, or has already deleted the files.
     if (isDekuperError(error) && error.code !== "DISK_FULL" && error.code !== "PATH_INVALID") return false;
     throw error;
   } finally {

@@ -7,15 +7,16 @@ import { PeerProbes } from "../../lease/watch/peer-probes.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { askStatus, isAnswer } from "../../transport/status.ts";
 
-/** A controller that lacks its key after this time never gets it, in seconds. */
+/** A controller that has not received its key after this time never will. */
 const KEY_SECONDS = 240;
-/** Witnesses agree on a node that has just died within this time, in milliseconds. */
+/** The time that other nodes need to agree that a node has died. */
 const VERDICT_MS = 35_000;
 const ASK_MS = 3_000;
 
 /**
- * Tells whether a controller that is paid and does not answer will never do so. A silent node counts as lost only if other nodes
- * miss it too, because a laptop is often the one that is cut off. `neighbours`: the witnesses that the node has named.
+ * Tells whether an unresponsive controller with a running lease is gone for good. Its node counts as lost only if other
+ * nodes cannot reach it either, because it is often the user's laptop that is offline. `neighbours` are the peers that the
+ * node has named for this probe.
  */
 export async function isControllerLost(
   { market, links, clock }: Pick<Signer, "market" | "links"> & { readonly clock: Clock },

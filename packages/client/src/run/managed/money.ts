@@ -12,10 +12,10 @@ import type { Choose } from "../record-heads.ts";
 import type { Records } from "./catch-up.ts";
 import { isManagedName, launchLockOf } from "./control.ts";
 
-/** An unfinished run can go on only with its allowance's key, so that stays open for as long as copies do. In seconds. */
+/** An unfinished run can resume only with its allowance's key, so the allowance stays open as long as copies are kept. */
 const OPEN_SECONDS = 30 * 86_400;
 
-/** What managed runs need of the account. */
+/** The parts of the account that managed runs need. */
 export interface Owner extends Records {
   readonly host: Host;
   readonly signers: readonly [Signer, ...Signer[]];
@@ -25,7 +25,7 @@ export interface Owner extends Records {
   recent(choose?: Choose): Promise<RunRecord[]>;
 }
 
-/** Tells whether nothing can go on from these runs, so that their allowance can be closed. */
+/** Tells whether none of these runs needs to be resumed, so that their allowance can be closed. */
 export const areFinished = (records: readonly RunRecord[]): boolean =>
   records.every(
     ({ end, run, foreign, resumes }) => end?.kind === "succeeded" || !(run ?? foreign ?? resumes),
@@ -34,15 +34,15 @@ export const areFinished = (records: readonly RunRecord[]): boolean =>
 const areOld = (orders: readonly RunSummary[], now: number): boolean =>
   orders.length > 0 && orders.every(({ endedAt = now }) => now > endedAt + OPEN_SECONDS);
 
-/** Tells whether a provider has let its day to claim pass. */
+/** Tells whether a provider has missed its one-day deadline to claim payment. */
 const isUnclaimed = (orders: readonly RunSummary[], now: number): boolean =>
   orders.some(({ leases }) => leases.some(({ fundedUntil = now }) => now > fundedUntil + CLAIM_SECONDS));
 
-/** Tells without a request whether `collect` may have work. */
+/** Tells whether `collect` may have anything to do, without querying the chain. */
 export const mayHaveRest = ({ left, runs, isClosed }: Allowance, now: number): boolean =>
   left > 0n || isUnclaimed(runs, now) || (!isClosed && areOld(runs, now));
 
-/** The allowances of an account's managed runs. Unlike others, they count as keys of the account itself. */
+/** The allowances of an account's managed runs. Unlike other allowances, they count as the account's own keys. */
 export class ManagedAllowances {
   readonly #owner: Owner;
   readonly #found = new Map<Address, Allowance>();
@@ -51,7 +51,7 @@ export class ManagedAllowances {
     this.#owner = owner;
   }
 
-  /** `listing`: all the account's allowances, if the caller reads them anyway. */
+  /** Lists the managed allowances. A caller that already reads all allowances can pass them as `listing`. */
   async list(listing?: Promise<readonly Allowance[]>): Promise<Allowance[]> {
     const managed = ((await (listing ?? this.#owner.allowances?.list())) ?? []).filter(({ name }) =>
       isManagedName(name),
@@ -60,18 +60,18 @@ export class ManagedAllowances {
     return managed;
   }
 
-  /** Returns an allowance as `list` or `find` has last seen it. */
+  /** Returns an allowance from the cache that `list` and `find` fill. */
   at(address: Address): Allowance | undefined {
     return this.#found.get(address);
   }
 
-  /** Makes sure that `at` knows the allowance of a record. */
+  /** Loads a record's allowance into the cache, so that `at` can return it. */
   async find({ consumer, parent }: RunRecord): Promise<void> {
     const isOwn = this.#owner.signers.some((signer) => addressOf(signer) === consumer);
     if (parent !== undefined && !isOwn && !this.#found.has(consumer)) await this.list();
   }
 
-  /** Takes back what an allowance has left, if nobody can need it any more. After a failure, the next list tries again. */
+  /** Reclaims an allowance's balance once no run can need it. If that fails, it is retried when runs are next listed. */
   async collect(address: Address): Promise<void> {
     const allowance = this.#found.get(address);
     const { locks } = this.#owner.host;
@@ -104,7 +104,7 @@ export class ManagedAllowances {
     const isPaid = own.flat().some(({ state }) => state === "running");
     if (isPaid || orders.some(({ state }) => state === "running")) return;
     const isOld = areOld(all, owner.now());
-    // A machine without the task cannot tell whether the one that has it still looks for a provider.
+    // A machine without the task cannot tell whether the original machine is still searching for a provider.
     const isDone = (record: RunRecord) =>
       record.isClosed && (record.task || !record.controller?.goneAt || stopOf(record) || record.end?.outcome);
     if (!isOld && !isClosed && (records.length === 0 || !records.every(isDone))) return;

@@ -1,4 +1,4 @@
-/** What a managed run may be, which controller it gets, and what that adds to its price. */
+/** Checks that a task can run as a managed run, chooses its controller, and adds the controller to the price. */
 import {
   costOf,
   DekuperError,
@@ -19,38 +19,38 @@ import { labelOf } from "../record.ts";
 import { type ControllerSize, controllerFile } from "./brief.ts";
 
 const [MIB, HOUR] = [2 ** 20, 3_600];
-/** For so long a managed run waits for its first provider, and for so long at least. In seconds. */
+/** How long a managed run waits for its first provider: normally, and at the least. */
 const WAIT_SECONDS = 24 * HOUR;
 const MIN_WAIT_SECONDS = 600;
-/** Of a controller's disk, this is for its records and its lists of files, and this at least for copies. */
+/** The disk space that a controller reserves for its records and file lists, and the minimum for its copies. */
 const OWN_MIB = 512;
 const MIN_ROOM_MIB = 512;
 const MEMORY_MIB = 1_024;
-/** For each input file: the supervisor's list, and that of the pod's agent. */
+/** The memory that each input file takes in the file lists of the supervisor and of the pod's agent. */
 const FILE_BYTES = 2_560;
 
-/** The task that supervises a managed run. Amounts in token base units. */
+/** The proposed controller of a managed run. Amounts are in token base units. */
 export interface ControllerProposal extends ControllerSize {
   readonly node: Address;
   readonly provider: string;
   readonly ratePerHour: bigint;
-  /** What it costs if it runs for all its `seconds`. It ends with the run. */
+  /** The controller's cost if it runs for the full `seconds`. It stops sooner if the run does. */
   readonly atMost: bigint;
-  /** The budgets of all trials. Its provider could take this. */
+  /** The sum of all trials' budgets. The controller's provider could steal this amount. */
   readonly allowance: bigint;
-  /** The most that the balance can fall: `allowance` and `atMost`. */
+  /** The most that the account can spend: `allowance` plus `atMost`. */
   readonly total: bigint;
   /** For how long the run waits for its first provider. */
   readonly waitSeconds: number;
-  /** Its disk for the copies of checkpoints and files. A copy needs room beside the last one. */
+  /** The controller's disk space for copies of checkpoints and files. A new copy must fit alongside the previous one. */
   readonly roomBytes: number;
-  /** For people. */
+  /** Warnings to show to the user. */
   readonly warnings: readonly string[];
   /** @internal */
   readonly offer: FoundOffer;
 }
 
-/** Throws `USAGE` for a task that needs the user's machine while it runs, or that no allowance limits. */
+/** Throws `USAGE` if the task needs the user's machine while it runs, or has no budget for its allowance. */
 export function requireManageable({ spec, budget, copyTo, sources = [] }: PreparedTask): void {
   const source = sources[0]?.from;
   const refuse = (field: string, why: Message, hint: Message): never => {
@@ -91,7 +91,7 @@ export function requireManageable({ spec, budget, copyTo, sources = [] }: Prepar
     );
 }
 
-/** An order on the chain has only the beginning of a name, and by that a controller finds the orders of each trial. */
+/** Throws unless the names differ in the prefix stored on the chain, which a controller uses to find each trial's orders. */
 export function requireDistinctLabels(names: readonly string[]): void {
   if (new Set(names.map(labelOf)).size === names.length) return;
   throw new DekuperError(
@@ -104,7 +104,7 @@ export function requireDistinctLabels(names: readonly string[]): void {
   );
 }
 
-/** Returns the nodes that may get the budget and the data. Throws `USAGE` if the user has trusted none. */
+/** Returns the nodes that are trusted with the budget and the data. Throws `USAGE` if the user has named none. */
 export function trustedNodes(
   network: Network,
   task: PreparedTask,
@@ -122,7 +122,10 @@ export function trustedNodes(
   );
 }
 
-/** Returns how long a controller is hired for, and for how much of that its runs may wait. Trials may have to run one after the other. */
+/**
+ * Returns how long to order a controller for, and how much of that time its runs may spend waiting. It allows for trials
+ * that have to run one after another.
+ */
 export function controllerTime(
   leaseSeconds: number,
   trials: number,
@@ -132,10 +135,10 @@ export function controllerTime(
   return { seconds, waitSeconds: Math.max(MIN_WAIT_SECONDS, seconds - running) };
 }
 
-/** A controller outlasts a run by this much, for the work that replacements repeat. */
+/** Returns how much longer than its run a controller lasts, to cover work that is repeated after a provider is replaced. */
 export const spareSeconds = (seconds: number): number => Math.max(HOUR, Math.ceil(seconds / 4));
 
-/** What the proposal of a run has that its controller depends on. */
+/** The fields of a run's proposal that the choice of controller depends on. */
 interface Proposed extends FoundOffers {
   readonly task: PreparedTask;
   readonly token: Parameters<typeof formatAmount>[1];
@@ -145,8 +148,8 @@ interface Proposed extends FoundOffers {
 }
 
 /**
- * Proposes a run together with its controller. They never share a provider: one loss would end both, and a pod cannot reach its own node.
- * `propose` asks the market for the run.
+ * Proposes a run together with its controller. They never share a provider, because losing it would end both, and a pod
+ * cannot reach its own node. `propose` gets the offers for the run itself.
  */
 export async function proposeManaged<Proposal extends Proposed>(
   signer: Signer,
@@ -169,7 +172,7 @@ export async function proposeManaged<Proposal extends Proposed>(
   if (first.offers.length === 0) return first;
   const { trials, token } = first;
   const time = controllerTime(first.task.order.duration, trials);
-  // A node that the user has named for this need not lie in the run's region.
+  // A node that the user named for the controller does not have to be in the run's region.
   const choice = named?.length ? { only } : withChoice(task.choice, { only });
   const { wantedMiB, ...found } = await findController(signer, first, time.seconds, { choice, signal });
   const hired = first.offers.slice(0, first.hires).map(({ node }) => node);
@@ -208,7 +211,7 @@ export async function proposeManaged<Proposal extends Proposed>(
   return { ...run, controller, problem: isShort ? tooPoor(controller.total, free, token) : run.problem };
 }
 
-/** Asks for room for two copies of all that the workers can save, and halves that until a provider has it. */
+/** Asks for enough disk to hold two copies of everything the workers can save, then halves that until a provider accepts. */
 async function findController(
   signer: Signer,
   { task: { spec, inputs }, trials, token }: Proposed,
@@ -230,7 +233,7 @@ async function findController(
       token,
       key,
     });
-    // The node needs room for the inputs on its own disk too.
+    // The node also needs space for the inputs on its own disk.
     const asked = { ...task, choice, spec: { ...task.spec, inputBytes: inputMiB * MIB } };
     const found = await findOffers({ ...signer, task: asked, signal });
     if (found.offers.length > 0 || roomMiB === MIN_ROOM_MIB)

@@ -1,4 +1,4 @@
-/** What a controller and its user tell each other: wishes one way, and the records of its runs the other. */
+/** The protocol between a controller and its user: the user sends requests, and gets back a report with the run records. */
 import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { bytesToString, concatBytes, type Hex, isHash, stringToBytes } from "viem";
 import { memorySink } from "../../data/sink.ts";
@@ -9,22 +9,22 @@ import type { Signer } from "../../transport/signer.ts";
 import { isOpen, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
 import { RECORD, recordText } from "../record-format.ts";
 
-/** The controller answers at this port of its pod, which only its consumer can dial. */
+/** The port that the controller listens on in its pod. Only its consumer can connect to it. */
 export const CONTROL_PORT = 7420;
-/** Its last report, in its `CHECKPOINT_DIR`. The node copies that, and gives it to the next pod. */
+/** The file in `CHECKPOINT_DIR` that holds the last report. The node snapshots it and restores it into the next pod. */
 export const REPORT_FILE = "report.json";
 export const MAX_REPORT_BYTES = 64 * 2 ** 20;
 
 export interface Report {
-  /** The controller's Unix time, milliseconds. */
+  /** Unix time in milliseconds, by the controller's clock. */
   readonly at: number;
   readonly records: readonly RunRecord[];
 }
 
-/** By the id of their record. */
+/** Requests to stop, extend or move runs, keyed by record id. */
 export type ForwardedRequests = Readonly<Record<Hex, readonly RunRequest[]>>;
 
-/** A report has no task and no secrets. */
+/** Serializes a report, leaving out the tasks and their secrets. */
 export function encodeReport({ at, records }: Report): string {
   const texts = records.map(({ task: _, secrets: __, run, ...record }) =>
     recordText.encode({ ...record, run: run?.inputs ? { ...run, inputs: withoutFiles(run.inputs) } : run }),
@@ -41,7 +41,7 @@ export function decodeReport(text: string): Report {
     throw newerRecord(RECORD, undefined, "it is a controller's");
   if (typeof at !== "number" || !Array.isArray(texts)) throw unreadable();
   const records = texts.map((one) => recordText.decode(`${one}`));
-  // These become the names of files.
+  // Validate the ids, because they are used as file names.
   for (const { id, run } of records) {
     const former = (run?.former ?? []).map(({ taskId, index }) => (Number.isInteger(index) ? taskId : ""));
     const ids = [id, ...(run ? [run.taskId, ...former] : []), ...ordersIn({ run })];
@@ -53,8 +53,8 @@ export function decodeReport(text: string): Report {
 const unreadable = () => new DekuperError("MESSAGE_INVALID", "The controller's report cannot be read.");
 
 /**
- * Returns a record with what a controller says of its run. The task, the secrets, the paths and the delivery are each machine's own.
- * A wish that the controller lacks stays, and so does an answer that it has forgotten.
+ * Merges a controller's report of a run into the local record. The task, secrets, paths and delivery state stay local.
+ * Requests that the controller has not seen are kept, as are answers that it has forgotten.
  */
 export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
   const { run, pending, isPreparing, vacancies, saved, diskProblem, end, isClosed } = reported;
@@ -81,13 +81,13 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
   };
 }
 
-/** Returns a record with the wishes that it does not know yet. */
+/** Adds the requests that the record does not have yet. */
 export function withRequests(record: RunRecord, wishes: readonly RunRequest[] = []): RunRecord {
   const news = wishes.filter(({ id }) => !record.wishes.some((request) => request.id === id));
   return news.length === 0 ? record : { ...record, wishes: [...record.wishes, ...news] };
 }
 
-/** Gives a controller the wishes, and returns its report. Throws as `links.dial` does. */
+/** Sends requests to a controller and returns its report. Throws the same errors as `links.dial`. */
 export async function askController(
   { links }: Pick<Signer, "links">,
   { node, taskId, index }: LeaseAt,
@@ -115,7 +115,7 @@ export async function askController(
   }
 }
 
-/** Returns the last report that the controller's node has copied, also after its end. Throws as `fetchCheckpoint` does. */
+/** Fetches the report in the node's last snapshot, even after the controller has ended. Throws as `fetchCheckpoint` does. */
 export async function copiedReport(
   { links, key }: Pick<Signer, "links" | "key">,
   lease: LeaseAt,

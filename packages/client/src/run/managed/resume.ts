@@ -5,7 +5,10 @@ import type { RunOverview } from "../overview.ts";
 import { type RunOptions, shortIdOf } from "../submission.ts";
 import { untilControllerEnds } from "./held.ts";
 
-/** Throws if a run cannot go on from this work. Only the key that has encrypted it can, and a controller finds only what providers have. */
+/**
+ * Throws if a run cannot resume from this saved work. Resuming needs the key that encrypted the work, and a controller can
+ * use only the work that providers still have.
+ */
 export async function requireResumable(
   account: Account,
   from: RunOverview,
@@ -22,7 +25,7 @@ export async function requireResumable(
         hint: `\`dekuper fetch ${id}\` and \`dekuper fetch ${id} --checkpoint\` bring its files. Upload them as inputs.`,
       },
     );
-  // A controller returns all that its allowance has, so nothing may be paid in before its end.
+  // A controller refunds its whole allowance when it ends, so nothing may be paid in before then.
   if (from.record?.controller && !from.isActive && !(await untilControllerEnds(account, from.record, signal)))
     throw new DekuperError("WRONG_STATE", `Run ${id} has a controller that has not ended yet.`, {
       hint: "Resume when all its trials have ended.",

@@ -1,4 +1,4 @@
-/** The SDK's entry for web pages. */
+/** The SDK's entry point for web pages. */
 
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { readKeyFile } from "../../account/key-file.ts";
@@ -25,7 +25,7 @@ interface BrowserConnectOptions extends Pick<ConnectionOptions, "webRtc"> {
 interface BrowserTaskOptions extends RunOptions {
   /** The files next to the task file. Pass a whole folder through `choosePicked` first. */
   readonly files?: readonly PickedFile[] | undefined;
-  /** Values for the names in the task's `env` that have none. */
+  /** Values for the variables that the task's `env` lists without a value. */
   readonly env?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -64,7 +64,7 @@ export async function connect({
  * const run = await dekuper.run(yaml, { files: [{ path: "train.py", blob }] });
  */
 export class BrowserDekuper extends Dekuper {
-  /** Returns what a task would get and cost, and orders nothing. */
+  /** Returns the providers and the price that a task would get, without ordering it. */
   async plan(task: string | TaskFile, options: BrowserTaskOptions = {}): Promise<Proposal> {
     return this.propose(submissionOf(task, options), options);
   }

@@ -3,18 +3,18 @@ import type { CheckpointStore, HeldCheckpoint } from "../../data/checkpoint.ts";
 import { type MemorySink, memorySink, OUTPUT } from "../../data/sink.ts";
 import { mayHoldMetrics } from "../read/metrics.ts";
 
-/** What a page holds of one run's files, in bytes. */
+/** The maximum size of one run's files that a page keeps in memory. */
 const COPIED_BYTES = 256 * 2 ** 20;
 
-/** A file of a run, by its path below `output/`. */
+/** An output file of a run. Its path is relative to `output/`. */
 export interface ListedFile {
   readonly path: string;
   readonly size: number;
 }
 
-/** What this tab holds of one run, for another provider. */
+/** This tab's copies of a run's output and checkpoints, kept so that the run can continue at another provider. */
 export class RunCopies {
-  /** False for a run that this tab cannot give to another provider. Then it takes only files with curves. */
+  /** False if this tab cannot hand the run to another provider. Only metrics files are copied then. */
   isWanted = true;
   #savedBytes = 0;
   readonly output = listingSink(() => this.fits);
@@ -25,7 +25,7 @@ export class RunCopies {
     return this.#stores[site];
   };
 
-  /** Takes what the providers say that they have saved. */
+  /** Records the total size of the snapshots that the providers report. */
   measure(sites: readonly (RunStatus | undefined)[]): void {
     const sizes = sites.map((site) => (site?.output?.size ?? 0) + (site?.checkpoint?.size ?? 0));
     this.#savedBytes = sizes.reduce((sum, size) => sum + size, 0);
@@ -37,7 +37,7 @@ export class RunCopies {
   }
 }
 
-/** Lists all files of a run. It takes those with curves, and the others while `wantsAll`. */
+/** Returns a sink that lists all of a run's files. It stores metrics files, and other files only while `wantsAll` is true. */
 export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): readonly ListedFile[] } {
   const sink = memorySink();
   const empty = () => ({ listing: [] as ListedFile[], room: COPIED_BYTES, isWhole: true });
@@ -66,7 +66,7 @@ export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): 
   };
 }
 
-/** Holds one site's newest checkpoint in memory. It takes no more once `fits` is false. */
+/** Holds one site's newest checkpoint in memory. It rejects further chunks once `fits` returns false. */
 function memoryCheckpoints(fits: () => boolean): CheckpointStore {
   const parts = new Map<Digest, Uint8Array>();
   let newest: HeldCheckpoint | undefined;

@@ -1,4 +1,4 @@
-/** A supervisor's host that needs neither a disk nor a database. Everything in it ends with the page. */
+/** An in-memory `Host`, which needs neither a disk nor a database. Its contents are lost when the page closes. */
 import { DekuperError, type Hex, type SourceFolder } from "@dekuper/protocol";
 import { cached } from "../../base/cached.ts";
 import { systemClock } from "../../base/clock.ts";

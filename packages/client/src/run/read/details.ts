@@ -38,7 +38,7 @@ export async function readDetails(
   signal?: AbortSignal,
 ): Promise<RunDetails> {
   const { links } = account.access(run.consumer);
-  // A warm machine that a later run has taken reports that run's status.
+  // Do not ask a kept machine that a later run has reused, because it would report that run's status.
   const answers = await Promise.allSettled(
     run.leases.map(async (lease) =>
       run.isSuperseded ? undefined : askStatus(links, lease, signal, STATUS_TIMEOUT_MS),

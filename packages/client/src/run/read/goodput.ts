@@ -2,7 +2,7 @@ import { type AttemptTime, formatSeconds, MIN_SECONDS, type RunStatus } from "@d
 import type { RunSummary } from "../../chain/runs.ts";
 import { type LeaseProgress, leasesAt, type Run, type RunRef } from "../../model/run.ts";
 
-/** What paid time went to, with the words for it. */
+/** The categories of paid time, with their display labels. */
 const USES = {
   steps: "new steps",
   starting: "starting",
@@ -16,17 +16,17 @@ const USES = {
 } as const;
 type Use = keyof typeof USES;
 
-/** How much of a run's paid time made new steps. */
+/** How much of a run's paid time was spent on new training steps. */
 export interface Goodput {
   /** From 0 to 1. */
   readonly share: number;
-  /** The paid seconds of all providers, by their use. */
+  /** The paid seconds of all providers, by category. */
   readonly seconds: Readonly<Record<Use, number>>;
-  /** False if the log names no rising steps. Then `steps` is all the time in which the command ran. */
+  /** False if the log shows no increasing step numbers. `steps` then counts all the time in which the command ran. */
   readonly hasSteps: boolean;
 }
 
-/** A lease's paid time, in Unix seconds. */
+/** The period for which a lease was billed, in Unix seconds. */
 interface Tenure {
   readonly from: number;
   readonly to: number;
@@ -34,13 +34,15 @@ interface Tenure {
   readonly progress: LeaseProgress | undefined;
 }
 
-/** A running command counts as stalled once its log has named no new step for this long, in seconds. */
+/** A running command counts as stalled once its log has shown no new step for this long. */
 const STALLED_SECONDS = 120;
 
 /**
- * Splits a run's paid time by what its providers report, which nobody checks. `tasks`: the run's orders on the chain. `statuses`:
- * by site. `now` is Unix time. Returns undefined if no provider has reported an attempt, if nothing is known of a present
- * one, and for later runs on a kept machine.
+ * Splits a run's paid time into categories, based on unverified reports from its providers. `tasks` are the run's orders
+ * on the chain, `statuses` is indexed by site, and `now` is a Unix time.
+ *
+ * Returns undefined if no provider has reported an attempt, if nothing is known about one of the current providers, or if
+ * the run reuses a kept machine.
  */
 export function goodputOf(from: {
   readonly run: RunRef & Pick<Run, "former" | "rerun">;
@@ -76,7 +78,7 @@ export function goodputOf(from: {
     return undefined;
   const seconds = Object.fromEntries(Object.keys(USES).map((use) => [use, 0])) as Record<Use, number>;
   for (const tenures of sites) for (const [use, time] of usesOf(tenures)) seconds[use] += time;
-  for (const { from, to } of unplaced.values()) seconds.moving += to - from; // a move that was called off
+  for (const { from, to } of unplaced.values()) seconds.moving += to - from; // a cancelled move
   const paid = Object.values(seconds).reduce((sum, time) => sum + time);
   return {
     share: paid === 0 ? 0 : seconds.steps / paid,
@@ -87,7 +89,7 @@ export function goodputOf(from: {
 
 const attemptsOf = ({ progress }: Tenure): readonly AttemptTime[] => progress?.attempts ?? [];
 
-/** Gives each paid second of one site exactly one use, whatever the providers' clocks say. */
+/** Assigns each paid second of one site to exactly one category, even if the providers' clocks are wrong. */
 function* usesOf(tenures: readonly Tenure[]): Generator<readonly [Use, number]> {
   const all = tenures.flatMap(attemptsOf);
   const hasSteps = all.some(({ steps }) => steps !== undefined);
@@ -120,7 +122,7 @@ function* usesOf(tenures: readonly Tenure[]): Generator<readonly [Use, number]> 
       ];
       waiting = attempt === all.at(-1) && tenure === tenures.at(-1) ? "ending" : "restarts";
     }
-    // A lease that is paid for its first minute only has ended within it.
+    // A lease that was billed for exactly the minimum minute ended within that minute.
     const commandsEnd = attemptsOf(tenure).at(-1)?.to;
     if (waiting === "ending" && commandsEnd !== undefined && tenure.to === tenure.from + MIN_SECONDS)
       yield* [
@@ -135,14 +137,14 @@ function* usesOf(tenures: readonly Tenure[]): Generator<readonly [Use, number]> 
   }
 }
 
-/** Returns the share of an attempt's steps that later ones made again. */
+/** Returns the fraction of an attempt's steps that later attempts repeated. */
 function repeatedShare({ steps }: AttemptTime, later: readonly AttemptTime[]): number {
   if (steps === undefined || steps.last <= steps.first) return 0;
   const again = Math.min(...later.flatMap((attempt) => attempt.steps?.first ?? []));
   return Math.min(1, Math.max(0, (steps.last - again) / (steps.last - steps.first)));
 }
 
-/** Says the share, and where the rest went, the largest first. */
+/** Formats the goodput, and lists where the rest of the time went, largest category first. */
 export function describeGoodput({ share, seconds, hasSteps }: Goodput): {
   readonly share: string;
   readonly rest: readonly (readonly [use: string, time: string])[];

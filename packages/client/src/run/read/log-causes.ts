@@ -2,14 +2,14 @@ import { closedTo, type TaskSpec } from "@dekuper/protocol";
 import { setOf } from "../../task/command/network-signs.ts";
 import { distributionOf } from "../../task/project/packages/import-names.ts";
 
-/** What a failed command has lacked, by its log. */
+/** What a failed command was missing, according to its log. */
 export type Shortage =
   | { readonly kind: "gpu-memory" }
   | { readonly kind: "gpu" }
   | { readonly kind: "module"; readonly module: string; readonly package: string }
-  /** `host`: a host, a set, or `*` for packages and if the log names none. */
+  /** `host` is a host name or a set of hosts. It is `*` for package installs, and if the log names no host. */
   | { readonly kind: "host"; readonly host: string }
-  /** `words`: those of the error, any of which may be the path. */
+  /** `words` is the error line split into words, any of which may be the missing path. */
   | { readonly kind: "file"; readonly words: readonly string[] }
   | { readonly kind: "setup" };
 
@@ -19,13 +19,13 @@ const NO_CONNECTION =
 const REFUSED = /^.{0,40}dekuper: network: ([\w.-]+) is not in the task's network/gm;
 const HOST = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
 const NO_FILE = /No such file|FileNotFoundError|does not exist|not found|can(no|')t (open|find)/i;
-/** Any other error ends the search: what came before it was survived. */
+/** An unrelated error ends the backward search, because the command survived everything before it. */
 const OTHER_ERROR =
   /^(\S+ )?(\[\w+\]: )?(Name|Type|Key|Index|Attribute|Syntax|ZeroDivision|Assertion)Error\b/;
 const MAX_LINES = 200;
 const LINE_LENGTH = 1_000;
 
-/** Reads the end of a failed run's log. The last error decides. */
+/** Searches the end of a failed run's log for the cause. The last error counts. */
 export function shortageInLog(
   log: string,
   { network = [] }: Pick<TaskSpec, "network">,
@@ -42,7 +42,7 @@ export function shortageInLog(
       return setup ?? { kind: "module", module, package: distributionOf(module) ?? module };
     if (NO_CONNECTION.test(line) && !network.includes("*")) {
       const refused = [...log.matchAll(REFUSED)].at(-1)?.[1];
-      // A task with a network is told of each refusal, so any other failure has another cause.
+      // If the task has a `network` allowlist, every blocked connection is logged, so this failure has another cause.
       if (refused === undefined && (network.length > 0 || /\b403\b/.test(line))) continue;
       const named = [line, log].map((text) => [...text.matchAll(HOST)].at(-1)?.[1]).find(Boolean);
       const isPackage = /\bpip\b|\/simple\//.test(log) && refused === undefined;
@@ -55,7 +55,7 @@ export function shortageInLog(
   return setup;
 }
 
-/** Quoted ones come first. */
+/** Splits a line into words, with quoted strings first. */
 const wordsOf = (line: string): string[] => [
   ...[...line.matchAll(/(?<!\w)['"`]([^'"`]+)['"`]/g)].map(([, word = ""]) => word),
   ...line.split(/[\s:,'"`]+/).map((word) => word.replace(/\.$/, "")),

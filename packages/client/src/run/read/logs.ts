@@ -8,16 +8,18 @@ const MAX_FOLLOWED = 32;
 const TURN_MS = 1_000;
 
 /**
- * Reads workers' logs, one after the other. With `follow`, it reads all at the same time until the run has
- * ended. If a node does not allow that many streams, it reads them in turns. `successorOf` finds the lease that has
- * taken the site of one whose logs have ended or are cut. It returns the same one to try again.
+ * Reads the workers' logs one after another. With `follow`, it streams them all until the run ends, or polls them in turn
+ * if a node does not allow that many streams.
+ *
+ * When a lease's logs end or are interrupted, `successorOf` returns the lease that replaced it, or the same lease to
+ * retry.
  */
 export async function readLogs(
   links: Pick<PeerConnections, "logs" | "ask">,
   run: RunRef,
   options: {
     readonly ranks: readonly number[];
-    /** Number of all workers. */
+    /** The total number of workers in the run. */
     readonly workers: number;
     readonly follow: boolean;
     readonly signal: AbortSignal;

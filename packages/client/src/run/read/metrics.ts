@@ -1,4 +1,4 @@
-/** Finds a run's curves in its output and its log. Training scripts need no change for this. */
+/** Finds a run's training curves in its output and its log, without requiring changes to the training script. */
 import { findCurves, isCurveFile, METRICS_FILE, readMetrics } from "@dekuper/protocol";
 
 /** The points of each curve, by the metric's name. */

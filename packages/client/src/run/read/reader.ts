@@ -104,7 +104,7 @@ export class RunReader {
     return this.#workerCount;
   }
 
-  /** Reads the logs from their beginning, including those from before a move. It waits for `onEvent`, so a slow reader uses no memory. */
+  /** Reads the logs from the beginning, including those from before a move. It awaits `onEvent`, which gives backpressure. */
   async logs(
     { ranks: wanted, follow = false, onWarning }: LogOptions,
     onEvent: (event: LogEvent) => unknown,
@@ -150,12 +150,12 @@ export class RunReader {
     });
   }
 
-  /** Yields the status and the logs of a run that has ended. A supervisor reports nothing about those. */
+  /** Yields the status and logs of a run that has already ended, for which a supervisor emits no events. */
   async *replay(output: ResultSink): AsyncGenerator<RunEvent, void, undefined> {
     yield* watchRun({ ...this.access, run: await this.current(), output, signal: this.#signal });
   }
 
-  /** Says how the run ended. The record knows best, unless another machine ordered the run and its provider has a result. */
+  /** Returns how the run ended. It prefers the record, unless another machine ordered the run and its provider has a result. */
   async end(status: EndFacts | undefined, message?: string): Promise<Pick<RunEnd, "kind" | "words">> {
     const { end, foreign } = (await this.#record()) ?? {};
     if (end?.words && (foreign === undefined || status?.result === undefined)) return end;

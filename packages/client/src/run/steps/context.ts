@@ -11,9 +11,9 @@ import { requireSole } from "../managed/catch-up.ts";
 import { sealNote } from "../note.ts";
 import { type PendingOrder, type RunRecord, stopOf } from "../record.ts";
 
-/** The questions that a person can be asked while a run hires. */
+/** Callbacks that ask the user for confirmation while a run is being ordered. */
 export interface Questions extends Pick<StartOptions, "confirmRate"> {
-  /** Called before a provider gets any data of a task. An error ends the try. */
+  /** Called before a provider receives any of the task's data. Throw to abort this try. */
   readonly confirmProvider?: ((offer: FoundOffer, task: PreparedTask) => Promise<void>) | undefined;
 }
 
@@ -23,14 +23,14 @@ export interface Submitted {
   readonly offers?: readonly FoundOffer[] | undefined;
 }
 
-/** What a step works with. */
+/** The state and services that a supervisor passes to each step. */
 export interface StepContext<Planned extends RunRecord = RunRecord> extends Questions {
   readonly account: Account;
   readonly access: Access;
-  /** As it was when the step was planned. */
+  /** The record as it was when the step was planned. */
   readonly record: Planned;
   readonly watch?: RunWatch | undefined;
-  /** It fires when the run is stopped, too. */
+  /** Also aborts when the user stops the run. */
   readonly signal: AbortSignal;
   update(change: (record: RunRecord) => RunRecord): Promise<RunRecord>;
   emit(event: SupervisorEvent): void;
@@ -47,8 +47,8 @@ export function withoutOrder(record: RunRecord): RunRecord {
 }
 
 /**
- * Returns the options with which the SDK's functions order for a run. Their store writes each order into the record before it is
- * sent, and refuses it once the run is stopped. `guard` may refuse it too.
+ * Returns the options for the SDK functions that send a run's orders. Their `store` writes each order into the record
+ * before it is sent, and rejects it if the run has been stopped or `guard` throws.
  */
 export function ordering(
   context: StepContext,
@@ -60,15 +60,15 @@ export function ordering(
   const known = new Set(planned.run?.leases.map(leaseKey));
   const save = async (run: Run): Promise<void> => {
     const lease = run.leases.find((one) => !known.has(leaseKey(one)));
-    const isOwn = run.spec.salt === task.spec.salt; // `rerun` puts the run before back after a refusal
+    const isOwn = run.spec.salt === task.spec.salt; // after a refusal, `rerun` saves the previous run again
     if (lease !== undefined && isOwn) await guard?.();
     if (lease !== undefined && planned.controller) await requireSole(context.account, planned);
-    // A move that could not write its order must be able to go back on a full disk too.
+    // Skip the write, so that a move that could not record its order can roll back even on a full disk.
     if (lease === undefined && isOwn && (await context.account.load(planned.id)).pending === undefined)
       return;
     await context.update((record) => {
       if (!isOwn) return withoutOrder(record);
-      // A move is called off. Its order stays pending, so that its lease is stopped whenever it is mined.
+      // The move was cancelled. Its order stays pending, so that its lease is stopped if it is ever mined.
       if (lease === undefined) return record.pending === undefined ? record : { ...record, run };
       if (stopOf(record)) throw new DekuperError("WRONG_STATE", "The run was stopped.");
       const { taskId, index, node, orderBefore } = lease satisfies OrderedLease;
@@ -90,7 +90,7 @@ export function ordering(
     confirmRate: context.confirmRate,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
       await context.confirmProvider?.(offer, task);
-      // A first order is prepared for anyway, and says so only if it has waited.
+      // The flag only changes the phase of a moving or waiting run, so other orders do not need to set it.
       if (kind === "move" || planned.phase === "waiting")
         await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
     },
@@ -99,7 +99,7 @@ export function ordering(
   } satisfies Omit<StartOptions, "offers">;
 }
 
-/** Tells whether an error says that a provider was hired, did not take the task's key, and was stopped again. */
+/** Tells whether an error means that the pending order's lease was stopped because its provider did not accept the task's key. */
 export const isKeyRefused = (error: unknown, { pending }: RunRecord): boolean =>
   isDekuperError(error, "PEER_UNREACHABLE") &&
   pending !== undefined &&

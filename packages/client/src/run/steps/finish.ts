@@ -27,7 +27,7 @@ type Over = RunEvent & { readonly kind: "over" };
 
 /** How long to wait for a silent provider that has recorded a result on the chain, in seconds. */
 const SILENT_SECONDS = 600;
-/** Time for a look at the volumes of a run that has ended, in milliseconds. */
+/** The timeout for checking an ended run's volumes for conflicts. */
 const CONFLICTS_MS = 10_000;
 
 /** Records how a run has ended. */
@@ -51,7 +51,7 @@ export async function conclude(context: StepContext): Promise<void> {
   if (over !== undefined) context.emit({ ...over, words: end?.words ?? over.words });
 }
 
-/** Tells whether the chain has a result of one of the run's present leases. */
+/** Tells whether the chain has a result for any of the run's current leases. */
 async function isCompleted({ access, record }: StepContext): Promise<boolean> {
   const { leases } = requireOrdered(record);
   const orders = await ordersOf(
@@ -64,7 +64,7 @@ async function isCompleted({ access, record }: StepContext): Promise<boolean> {
     .some((one) => one.state === "completed" && own.has(leaseKey(one)));
 }
 
-/** `over` is undefined if nobody has watched the run. */
+/** Works out how a run ended. `over` is undefined if the run was not being watched. */
 function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
   const request = stopOf(record);
   const run = runOf(record);
@@ -95,7 +95,7 @@ function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
   };
 }
 
-/** Downloads the result and checks it, and copies it to the task's `output.to` unless that is done. */
+/** Downloads and verifies the result, and copies it to the task's `output.to` if it is not there yet. */
 export async function deliver(context: StepContext, folder?: string): Promise<Delivery | undefined> {
   const { account, access, record, signal } = context;
   const onProgress = (what: string, done: number, total: number) =>
@@ -123,7 +123,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
   const { statement, ended, keepsUntil } = delivery;
   const status = { result: { statement }, ended };
   await context.update((now) => {
-    // A lease that has ended for a move or a drain has a result too, but its run may still go on.
+    // A lease that ended for a move or a drain also has a result, but the run may continue elsewhere.
     const goesOn =
       now.end === undefined &&
       !stopOf(now) &&
@@ -135,7 +135,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
           ...(now.end?.reached && { reached: now.end.reached }),
           ...endOf(now, { kind: "over", status, words: describeEnd(status) } as Over, account.now()),
         };
-    // A provider also copies an output that has only empty folders, from which nothing can resume.
+    // A provider also snapshots an output that has only empty folders, which is nothing to resume from.
     const saved = { hasCheckpoint: now.saved?.hasCheckpoint ?? false, hasFiles: delivery.files.length > 0 };
     return { ...now, end, saved, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
   });
@@ -144,7 +144,10 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
 
 const FETCHING = "fetching the result";
 
-/** A download that found the disk full has confirmed nothing, so the provider keeps the result for the full time. */
+/**
+ * Adds recovery advice to a disk-full error. The download was not confirmed, so the provider keeps the result for the full
+ * time.
+ */
 function withWayOn(error: unknown, { taskId }: KnownRun): unknown {
   if (!isOwnDiskFull(error)) return error;
   const fetch = `dekuper fetch ${taskId.slice(0, 10)}`;
@@ -172,7 +175,7 @@ function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
   );
 }
 
-/** Tells the task's webhook. One that fails gives a warning, and changes nothing else. */
+/** Calls the task's webhook. A failure only produces a warning. */
 export async function notify(
   context: Pick<StepContext, "account" | "record" | "emit">,
   news: Pick<RunNews, "event" | "words">,
@@ -185,7 +188,7 @@ export async function notify(
   if (failure) say(context, `The webhook was not told: ${failure}.`, true);
 }
 
-/** The next run and the list of volumes tell of them too, so this may fail. */
+/** Warns about volume conflicts. Errors are ignored, because the next run and the volume list report conflicts too. */
 async function tellConflicts(context: StepContext): Promise<void> {
   const { access, record, signal } = context;
   const [lease] = record.run?.leases ?? [];
@@ -195,13 +198,13 @@ async function tellConflicts(context: StepContext): Promise<void> {
     say(context, words, true);
 }
 
-/** Tells of the end, and deletes what only another provider would have needed. */
+/** Reports the run's end to the webhook, and deletes the data that was kept only for a change of provider. */
 export async function close(context: StepContext<RecordAt<"ended">>): Promise<void> {
   const { account, record } = context;
   const { kind, words } = record.end;
   const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
   await tellConflicts(context);
-  // The user has just seen a run fail that had no order yet, unless it has waited.
+  // Skip the webhook if the run failed before its order without waiting, because the user has just seen that error.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
     await notify(context, {
       event: problem !== undefined || ruleOf(kind).isFailure ? "failed" : "ended",

@@ -23,7 +23,7 @@ import { revealLike } from "../secrets.ts";
 import { restoreTask } from "../stored-task.ts";
 import { ordering, type StepContext, type Submitted, withoutOrder } from "./context.ts";
 
-/** Sends a run's first order, or starts it on a kept machine. `isHeir`: another process has shown the price. */
+/** Sends a run's first order, or starts it on a kept machine. `isHeir` is true if another process showed the user the price. */
 export async function launch(
   context: StepContext,
   submitted: Submitted | undefined,
@@ -33,16 +33,16 @@ export async function launch(
   let task =
     submitted?.task ??
     (await resumed(context, await restoreTask(account, await account.reveal(record), signal)));
-  // A run that has just been replaced, or one that ran meanwhile, may have saved a volume.
+  // Locate the volumes again: a run that was just replaced, or that ran in the meantime, may have saved one.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
   if (record.reuses !== undefined) return reuse(context, task, await account.load(record.reuses), isHeir);
-  // Nobody can be asked when a run has waited, or has gone to the background, so the price that was shown is its limit.
+  // A waiting or background run cannot prompt the user, so the price that was shown is its limit.
   if (record.terms?.waits || (isHeir && context.confirmRate === undefined))
     task = withAgreedRate(task, record);
   const offers = submitted?.offers ?? (await offersFor(context, task));
   const guard = async (): Promise<void> => {
     const active = record.terms?.isAdded ? [] : namesakesOf(await account.listRecent(), record.name);
-    // This machine's later runs have passed the same guard. An earlier one may have ordered while this one was admitted.
+    // Later runs from this machine have passed the same check. An earlier run may have ordered during this run's admission.
     const others = active.filter(({ run: { record: other, state } }) =>
       other?.terms === undefined
         ? other?.id !== record.id
@@ -54,7 +54,7 @@ export async function launch(
   await context.update((now) => ({ ...now, pending: undefined }));
 }
 
-/** Gives the task of a resumed run the saved work that it begins with. Throws `INPUT_MISSING` if that is gone. */
+/** Attaches the saved work to the task of a resumed run. Throws `INPUT_MISSING` if that work is gone. */
 export async function resumed(context: StepContext, task: PreparedTask): Promise<PreparedTask & Restoring> {
   const { account, access, record, signal } = context;
   if (record.resumes === undefined) return task;
@@ -115,7 +115,10 @@ async function reuse(
   await context.update((now) => ({ ...now, pending: undefined }));
 }
 
-/** Finds out what has become of the pending order. Then it stops the lease that a move has left, or has called off. */
+/**
+ * Finds out whether the pending order was mined. After a move it stops the old lease, or the new one if the move was
+ * cancelled.
+ */
 export async function settle(context: StepContext<RecordAt<"ordering">>): Promise<void> {
   const { access, record, signal } = context;
   const { market } = access;
@@ -138,7 +141,7 @@ export async function settle(context: StepContext<RecordAt<"ordering">>): Promis
   });
 }
 
-/** Tells whether a kept machine has taken a run. */
+/** Tells whether a kept machine has accepted the run. */
 async function hasRerun(
   { access: { market, links }, record, signal }: StepContext<RecordAt<"ordering">>,
   { round }: Run,
@@ -147,7 +150,7 @@ async function hasRerun(
   try {
     return (await askStatus(links, lease, signal)).round === round;
   } catch (error) {
-    // The watch gives a silent provider up, and hires another one.
+    // Assume that a silent provider accepted the run. The watch will give up on it, and it will be replaced.
     signal.throwIfAborted();
     return !isDekuperError(error, "NOT_FOUND") && !(await isClockStopped(market, lease));
   }

@@ -16,12 +16,12 @@ import { restoreTask } from "../stored-task.ts";
 import { ordering, type StepContext, say } from "./context.ts";
 import { resumed } from "./launch.ts";
 
-/** A search for another provider lasts as long as the run had left, and at least this many seconds. */
+/** The search for another provider lasts for the run's remaining time, but at least this long. */
 const MIN_SEARCH_SECONDS = 600;
 
 /**
- * Records that leases need successors. The search counts from now if the loss is news, and otherwise from the lease's end, so
- * that a run which was lost long ago hires nobody.
+ * Records that these leases need replacing. The search period starts now if the loss was just observed (`isNews`), and
+ * otherwise at the lease's end, so that a run that was lost long ago orders nothing.
  */
 export async function unassignSites(
   { account, access, update }: Pick<StepContext, "account" | "access" | "update">,
@@ -48,19 +48,19 @@ export async function unassignSites(
   }));
 }
 
-/** Returns the run and its task as a successor needs them: with their secrets, the raised budget, and the site's last progress. */
+/** Prepares the run and its task for a new provider, with their secrets, any raised budget and the site's last progress. */
 async function prepare(context: StepContext, site: number): Promise<{ run: Run; task: PreparedTask }> {
   const { account, watch, signal } = context;
   const record = await account.reveal(context.record);
   const task = await restoreTask(account, record, signal);
   const own = requireAt("launched", record).run;
-  // The chain does not name the inputs of an order that was adopted.
+  // An order that was adopted from the chain does not list its inputs.
   const inputs = own.inputs ?? (record.controller && (await recordedInputs(task, leaseAt(own, site))));
   const run = { ...own, ...(inputs && { inputs }), budget: budgetOf(record) };
   return { run: watch?.withProgress(run, site) ?? run, task };
 }
 
-/** Refuses a successor if the user has started the name anew, while this run counted as ended. */
+/** Refuses to order a new provider if the user started another run of this name while this one appeared to have ended. */
 async function requireNewest({ account, record }: StepContext): Promise<void> {
   const isNewer = ({ name, createdAt, terms, reuses }: RunRecord) =>
     name === record.name && createdAt > record.createdAt && terms && !terms.isAdded && reuses === undefined;
@@ -74,7 +74,7 @@ async function requireNewest({ account, record }: StepContext): Promise<void> {
   }
 }
 
-/** Hires another provider for a lost one. `isFirstTry`: the user has not heard of the loss yet. */
+/** Orders a replacement for a lost provider. With `isFirstTry`, it also tells the user about the loss. */
 export async function replace(context: StepContext, site: number, isFirstTry: boolean): Promise<void> {
   const { account, record, watch } = context;
   account.host.files.requireCopies?.(record);
@@ -83,7 +83,7 @@ export async function replace(context: StepContext, site: number, isFirstTry: bo
   const { run, task: fresh } = await prepare(context, site);
   const { checkpoints, output } = copiesOf(account, record);
   const hasOwnCheckpoint = (await checkpoints?.(site).newest()) !== undefined;
-  // What a resumed run began with counts until it has saved for itself, and may be gone by then.
+  // A resumed run relies on the earlier run's work until it has saved its own, but that work may be gone by now.
   const task = await resumed(context, fresh).catch((error: unknown) => {
     if (!isDekuperError(error) || (error.retryable && error.code !== "INPUT_MISSING")) throw error;
     return { ...fresh, restore: undefined };
@@ -94,7 +94,7 @@ export async function replace(context: StepContext, site: number, isFirstTry: bo
     files.some(({ origin }) => isOwn(origin?.rank)) || task.restore?.outputs.some(Boolean) === true;
   if (isFirstTry) {
     const hasCheckpoint = hasOwnCheckpoint || task.restore?.checkpoints.flat().some(Boolean);
-    // Whether the files come back depends on the next provider.
+    // Whether the files can be restored depends on the next provider.
     const from = hasCheckpoint
       ? " from the last checkpoint"
       : hasFiles || task.bucket
@@ -154,7 +154,7 @@ export async function move(context: StepContext, site: number, request?: MoveReq
   await account.host.files.onMoved?.(await account.load(context.record.id), access, signal);
 }
 
-/** Moves a site whose lease has ended. Its provider may be gone for its maintenance by now, and then this machine's copies count. */
+/** Moves a site whose lease has ended. If its provider is already down for maintenance, this machine's copies are used. */
 export async function moveEnded(context: StepContext, site: number, isFirstTry: boolean): Promise<void> {
   try {
     await move(context, site);

@@ -19,7 +19,7 @@ import {
 import type { StoredError } from "../stored-error.ts";
 import type { StepContext } from "./context.ts";
 
-/** Ends every lease of a run, also one whose order is still on its way. It waits for no other step. */
+/** Stops every lease of a run, including one whose order is still in flight. It does not wait for other steps. */
 export async function stop(context: StepContext, request: StopRequest): Promise<void> {
   const { account, record, signal } = context;
   await stopLeases(context, request);
@@ -59,7 +59,7 @@ async function stopLeases({ access, record, signal }: StepContext, { why, now }:
   ]);
 }
 
-/** Adds time at all providers, once. Returns undefined if an earlier try has done so. */
+/** Adds the time at all providers, exactly once. Returns undefined if an earlier try already added it. */
 export async function extend(context: StepContext, request: ExtendRequest): Promise<ExtendedRun | undefined> {
   const { access, record, signal } = context;
   let { ends } = request;
@@ -112,7 +112,7 @@ export const UNANSWERED: StoredError = {
   retryable: false,
 };
 
-/** Settles a wish. Of those before it, the record keeps the last few. */
+/** Marks a request as settled, and drops old settled requests from the record. */
 export function answered(
   record: RunRecord,
   request: RunRequest,
@@ -122,10 +122,10 @@ export function answered(
   const next = withRequest(record, request.id, { settledAt, refusal });
   const isRecent = (one: RunRequest, at: number) =>
     isOpen(one) || one.kind === "stop" || at >= next.wishes.length - 16;
-  // The budget of an extension that is still open counts through `budgetOf` alone, because it may be refused.
+  // An open extension may still be refused, so its budget is not stored in the run yet. `budgetOf` accounts for it.
   const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpen(one)) });
   const { [`wish ${request.id}`]: _, ...retries } = next.retries;
-  // A move that was interrupted has left its mark.
+  // An interrupted move may have left `isPreparing` set.
   const isPreparing = request.kind === "move" ? undefined : next.isPreparing;
   const run = next.run && { ...next.run, budget };
   return { ...next, run, wishes: next.wishes.filter(isRecent), retries, isPreparing };
