@@ -1,4 +1,4 @@
-/** Words the SDK's advice after a failure: the cause, and the flag, field or Python argument to change. */
+/** Turns the SDK's advice after a failure into text: the cause, and the flag, field or Python argument to change. */
 import { existsSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
 import type { Advice } from "@dekuper/client";
@@ -17,12 +17,12 @@ import { formatAmount, formatMiB, formatSeconds } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { typedPath } from "../running/find-run.ts";
 
-/** The keys are documented in docs/json.md. */
+/** Advice as the command reports it. The JSON keys are documented in docs/json.md. */
 export interface WordedAdvice {
   readonly cause: string;
-  /** In the words of the caller. */
+  /** What to change, in the caller's terms: a flag, a task file field or a Python argument. */
   readonly change: string;
-  /** The setting that mends it, with a value to try. */
+  /** The setting that fixes the failure, with a value to try. */
   readonly setting: ((typeof SETTINGS)[Setting] & { readonly name: Setting; readonly value: string }) | null;
 }
 
@@ -57,13 +57,13 @@ export function adviceFor(
   return { cause, change, setting: { ...SETTINGS[name], name, value } };
 }
 
-/** A path starts at the task file's folder there. */
+/** Formats a value for the task file, where paths are relative to the file's folder. */
 function inFile(name: Setting, value: string, { origin }: Pick<RunRecord, "origin">): string {
   if (name === "inputs") return relative(origin.project ?? ".", value);
   return value.startsWith("*") ? JSON.stringify(value) : value;
 }
 
-/** Suggests what to change, the command that tries that, and other commands. */
+/** Prints the next steps: what to change, the command that retries with that change, and any further commands. */
 export function printNext(
   out: Terminal,
   advice: WordedAdvice | undefined,
@@ -158,7 +158,10 @@ function mending(
   };
 }
 
-/** Looks on this machine for a path that the task did not find. `mustBeLeftOut`: it may have been uploaded, to no avail. */
+/**
+ * Looks on this machine for a path that the task did not find. With `mustBeLeftOut`, only a path that was excluded from
+ * the upload counts, because the task can also fail to find a file that was uploaded.
+ */
 function missingFile(
   words: readonly string[],
   { origin: { startedIn, project, root }, task }: Pick<RunRecord, "origin" | "task">,

@@ -1,4 +1,4 @@
-/** How `run` and `attach` answer for one run. */
+/** Builds the output of `dekuper run` and `dekuper attach` for a single run, whether it is followed or detached. */
 
 import type { RunHandle } from "@dekuper/client";
 import { endMessage, providersOf, type RunRecord, workersOf } from "@dekuper/client/internal";
@@ -16,11 +16,11 @@ import { describeWarmMachine } from "../running/run-view.ts";
 import { adviceFor, printNext } from "./advice.ts";
 import { printResult, resultExitCode, resultJson } from "./result.ts";
 
-/** Returns the command line that runs a record's task file again. Release 0.1.0 did not store its path. */
+/** Returns the command line that repeats a recorded run. Release 0.1.0 did not store the task file's path. */
 export const runAgain = ({ origin: { file, again } }: RunRecord): string =>
   again ?? `dekuper run ${file === undefined ? "FILE" : quoted(typedPath(file))}`;
 
-/** Hands a run to the background. `told` adds keys to the JSON. */
+/** Hands a run over to a background process. `told` holds extra keys for the JSON output. */
 export async function detachedAnswer(
   context: CommandContext,
   handle: RunHandle,
@@ -48,7 +48,7 @@ export async function detachedAnswer(
   };
 }
 
-/** Follows a run until its result is here, and says how it has ended. `again`: the command that started it. */
+/** Follows a run until its result is downloaded, and reports how it ended. `again` is the command that started it. */
 export async function followToEnd(
   context: CommandContext,
   handle: RunHandle,

@@ -11,7 +11,7 @@ interface Options {
   readonly worker?: string;
 }
 
-/** `dekuper logs [RUN]` */
+/** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers. */
 export const logs: Handler<Options> = async (context, [text = ""], { follow = false, worker }) => {
   const { out, progress, signal } = context;
   const { run, session } = await openRun(context, text, { waits: follow });

@@ -69,7 +69,7 @@ export function printSkipped(out: Terminal, { skipped }: Pick<Delivered, "skippe
   for (const one of skipped) out.paragraph(`Left out ${one.path}: ${describeSkippedFile(one)}.`, "yellow");
 }
 
-/** `words`: how the run has ended, if its record knows more than its provider. */
+/** Prints a run's result. `words` describes how the run ended, for when the local record knows more than the provider. */
 export function printResult(out: Terminal, result: Delivery, id: string, words?: string): void {
   const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
   const facts = { result: { statement }, ended: result.ended };
@@ -106,7 +106,7 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
   printFiles(out, result);
 }
 
-/** Names the save from before a restart, which stays at the provider. */
+/** Describes the snapshot from before a restart, which stays at the provider, and how to fetch it. */
 export function describeEarlierSave(
   out: Terminal,
   { step }: NonNullable<FetchedRun["earlier"]>,
@@ -147,7 +147,7 @@ export function resultExitCode(result: Pick<FetchedRun, "statement" | "skipped">
   return exitCodeOf(result.statement) || (leftOutProblem(result) === undefined ? 0 : 1);
 }
 
-/** The exit code of a command that follows the task. */
+/** Returns the exit code for a `dekuper` command that followed the task to its end. */
 export function exitCodeOf({ outcome, exitCode }: FetchedRun["statement"]): number {
   if (outcome === "Success") return 0;
   return exitCode > 0 ? exitCode : 1;

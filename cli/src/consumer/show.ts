@@ -36,12 +36,12 @@ import { historyOf, type Moment } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
 
-/** The Python package sets this while it waits for a run. It asks every few seconds, which must not download the log each time. */
+/** The Python package sets this variable while it polls a run every few seconds, so that the log is not downloaded each time. */
 const POLLING = "DEKUPER_POLLING";
 /** Maximum number of workers to show in separate rows. */
 const SHOWN = 32;
 
-/** `dekuper show [RUN]` */
+/** Handles `dekuper show [RUN]`: prints a run's state, cost, workers, metrics and timeline. */
 export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   context,
   [text = ""],
@@ -66,7 +66,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const wording = { format: formatCost, names: await providerNames(market, payments) };
   const history = historyOf(run, statuses);
   const { metric: wanted = [] } = options;
-  // A metric that the user names is worth waiting for a slow provider.
+  // If the user asked for a metric by name, it is worth waiting for a slow provider.
   const isWorthAsking = statuses[0] !== undefined || (wanted.length > 0 && run.isActive);
   const found = await reader.metrics(wanted, {
     isLocalOnly: !isWorthAsking || context.env[POLLING] !== undefined,
@@ -202,7 +202,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   };
 };
 
-/** Names the workers at one of several providers. */
+/** Returns the range of workers that one provider hosts, such as `worker-0 to worker-3`. */
 function workersAt({ leases }: RunOverview, site: number, status: RunStatus | undefined): string {
   const workers = status?.workers.length ?? leases.length;
   const ranks = ranksOfSite({ workers, providers: leases.length }, site);
@@ -210,7 +210,7 @@ function workersAt({ leases }: RunOverview, site: number, status: RunStatus | un
   return ranks.length === 1 ? `worker-${first}` : `worker-${first} to worker-${ranks.at(-1)}`;
 }
 
-/** Describes the links between several providers, each once. */
+/** Describes the connections between a run's providers, with one row for each pair. */
 function linkFields(
   statuses: readonly (RunStatus | undefined)[],
   names: readonly (string | null)[],
@@ -241,7 +241,7 @@ function describeTraffic(status: RunStatus | undefined): string | undefined {
   return `${formatBytes(received)} received, ${formatBytes(sent)} sent`;
 }
 
-/** Prints a row for each worker, if there are several and the run was not stopped. Failed ones show the run's exit code. */
+/** Prints a row for each worker, if there are several and the run was not stopped. Failed workers show the run's exit code. */
 function printWorkers(out: Terminal, status: RunStatus | undefined): void {
   if (status === undefined || status.workers.length < 2) return;
   if (status.result?.statement.outcome === "Stopped") return;
@@ -261,7 +261,7 @@ function printWorkers(out: Terminal, status: RunStatus | undefined): void {
   if (others.length > 0) out.line(out.dim(`and ${others.length} more: ${countsOf(others)}`));
 }
 
-/** `30 running, 2 lost`. */
+/** Counts the workers in each state, as in `30 running, 2 lost`. */
 function countsOf(states: readonly WorkerState[]): string {
   const counts = new Map<WorkerState, number>();
   for (const state of states) counts.set(state, (counts.get(state) ?? 0) + 1);
@@ -294,7 +294,7 @@ function timelineOf(
   ];
 }
 
-/** Says how the run ended, or what it does. */
+/** Returns the text that follows a run's state: how the run ended, or what it is doing. */
 function detailOf(run: RunOverview, status: RunStatus | undefined, ended: EndReason | undefined): string {
   const { end, phase, record } = run;
   if (phase === "waiting" || phase === "replacing") {
@@ -319,7 +319,7 @@ const isUnattended = ({ isActive, phase, supervisor, record }: RunOverview): boo
   record !== undefined &&
   record.foreign === undefined;
 
-/** Returns the command that goes on from an unfinished run, if it has saved anything. */
+/** Returns the command that resumes an unfinished run, if the run has saved anything. */
 async function resumeCommandOf(session: Session, run: RunDetails): Promise<string | undefined> {
   const { record } = run;
   if (record === undefined || !run.canResume) return undefined;

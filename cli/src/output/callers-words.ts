@@ -1,4 +1,7 @@
-/** Names a task's settings as the caller can change them: by a flag, by a field, or by an argument in Python. */
+/**
+ * Adapts the SDK's messages to the way the user called Dekuper. The same setting can be a command-line flag, a task file
+ * field or a Python argument, and each message names the form that this user has to change.
+ */
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { type Message, type OptionName, plainText, type SettingName } from "@dekuper/protocol/internal";
 import { quoted } from "../invocation.ts";
@@ -6,7 +9,10 @@ import { quoted } from "../invocation.ts";
 /** The Python package sets this variable to `python`. */
 const CALLER = "DEKUPER_CALLER";
 
-/** By the last name of the field. A list is added to. */
+/**
+ * The field, flag and Python argument of each setting, keyed by the field's last segment. `isList` settings accumulate
+ * values.
+ */
 export const SETTINGS = {
   gpu: { field: "resources.gpu", flag: "--gpu", argument: "gpu" },
   cpu: { field: "resources.cpu", flag: "--cpu", argument: "cpu" },
@@ -53,7 +59,7 @@ export function describeSetting(
   return `${argument}=${texts.length > 1 ? `[${texts.join(", ")}]` : texts.join("")}`;
 }
 
-/** Puts a setting into a `dekuper run` line, before the arguments of its script or command. */
+/** Inserts a setting's flag into a `dekuper run` command line, before the arguments of the user's script or command. */
 export function withSetting(command: string, setting: Setting, value: string): string {
   const words: string[] = command.match(/(?:'[^']*'|\\.|[^\s'\\])+/g) ?? [];
   const end = words.includes("--") ? words.indexOf("--") : words.length;
@@ -77,7 +83,7 @@ export function renderForCaller(caller: Caller, message: Message): string {
   const text = plainText(message, (mention) => {
     switch (mention.kind) {
       case "subject":
-        // After a file's name and line, the field stays a field.
+        // If the message starts with a file name and line number, keep the field's name instead of the flag.
         return (mention === mentions[0] && flagAsSubject(caller, mention.field)) || mention.text;
       case "setting": {
         if (isInFile(caller, mention.name) && !caller.isPython) return mention.text;
@@ -106,10 +112,10 @@ function flagAsSubject(caller: Caller, field: string | undefined): string | unde
   return `${SETTINGS[name][caller.isPython ? "argument" : "flag"]}: `;
 }
 
-/** The same for an error. Any other value stays as it is. */
+/** Applies `renderForCaller` to an error's message and hint. Anything but a `DekuperError` is returned unchanged. */
 export function forCaller<Thrown>(caller: Caller, error: Thrown): Thrown | DekuperError {
   if (!isDekuperError(error)) return error;
-  // A daemon package of another release has its own error class, without parts.
+  // A daemon package from another release has its own error class, which lacks `parts`.
   const parts = error.parts ?? error;
   const message = renderForCaller(caller, parts.message);
   const hint = renderForCaller(caller, parts.hint);

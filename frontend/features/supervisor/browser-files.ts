@@ -10,7 +10,10 @@ type Files = Host["files"];
 
 const nothing = async (): Promise<void> => undefined;
 
-/** A run's inputs come from its sealed draft, which stays for "Run again". What it saves is copied into this tab's memory. */
+/**
+ * The supervisor's file storage in a browser. A run's inputs come from its encrypted draft, which is retained for "Run
+ * again". The files that the run saves are copied into this tab's memory.
+ */
 export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => Dekuper["account"]): Files {
   return {
     ...filesInMemory(copiesOf),
@@ -28,7 +31,7 @@ export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => De
       const { run, trial, consumer } = record;
       const access = account().access(consumer);
       const draft = await draftOf(access, record);
-      // An unfinished order of release 0.2.0 does not know the salt of the work that it resumes.
+      // Release 0.2.0 did not record the salt of the resumed run in an unfinished order, so that task cannot be rebuilt.
       if (draft === undefined || (draft.resume !== undefined && run === undefined)) return undefined;
       return loadDraft(access, draft, { trial: trial?.number, salt: run?.spec.salt, signal });
     },

@@ -2,7 +2,7 @@ import type { Host } from "@dekuper/client/internal";
 
 type Release = () => void;
 
-/** How often a tab that waits for a lock says so, in milliseconds. */
+/** Interval between calls of `onHeld` while a tab waits for a lock, in milliseconds. */
 const HELD_MS = 1_000;
 
 function request(name: string, options: LockOptions): Promise<Release | undefined> {
@@ -18,7 +18,7 @@ async function holderOf(name: string): Promise<object | undefined> {
   return held.some((lock) => lock.name === `dekuper.${name}`) ? {} : undefined;
 }
 
-/** Web Locks, which hold between the tabs of a site, and end with their tab. */
+/** Locks built on the Web Locks API. They apply across the app's tabs, and are released when their tab closes. */
 export const browserLocks: Host["locks"] = {
   take: async (name, { signal, onHeld } = {}) => {
     const givenUp = new AbortController();

@@ -9,7 +9,7 @@ import { useKey } from "../key/key-provider.tsx";
 import { usePolled } from "../market/market-queries.ts";
 import { useSupervision } from "./supervision-provider.tsx";
 
-/** The runs of all the account's keys, newest first. Also those that were never ordered. */
+/** Returns the runs of all the account's keys, newest first, including runs that were never ordered. */
 export function useRuns() {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
@@ -21,7 +21,7 @@ export function useRuns() {
   );
 }
 
-/** `useRuns` with the runs of the account's allowances. No tab supervises those. */
+/** Like `useRuns`, but includes the runs paid from the account's allowances, which no tab supervises. */
 export function useRunsWithAllowances(isWanted = true) {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
@@ -36,7 +36,10 @@ export function useAllowances() {
   return usePolled(["allowances", key?.account.address], read, 3_000, 30_000);
 }
 
-/** `useRuns`, and those that the holders of the account's allowances have ordered. Without allowances, it lists only once. */
+/**
+ * Returns the account's own runs plus those ordered by the holders of its allowances. The second query is skipped if there
+ * are no allowances.
+ */
 export function useListedRuns() {
   const own = useRuns();
   const allowances = useAllowances();
@@ -55,7 +58,7 @@ export function useListedRuns() {
   return { ...own, data, isPending };
 }
 
-/** Finds a run by its id, or by the beginning of that. A whole id finds a stranger's run too. Null: there is none. */
+/** Finds a run by its id or an id prefix. A full id also finds another account's run. `data` is null if nothing matches. */
 export function useRun(id: string) {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
@@ -72,6 +75,6 @@ function found(runs: readonly RunOverview[], id: string): RunOverview | null {
   try {
     return /^0x[0-9a-f]{8}/i.test(id) ? findIn(runs, id) : null;
   } catch {
-    return null; // none fits, or several do
+    return null; // no run matches, or several do
   }
 }

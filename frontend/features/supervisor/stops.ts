@@ -1,12 +1,17 @@
+/**
+ * Makes a request to stop a run survive the closing of its tab. The request is written to localStorage before it is sent,
+ * and removed only once it is confirmed, so any other tab can send it again.
+ */
+
 import type { Dekuper, RunOptions } from "@dekuper/client";
 import type { Address, Hex } from "viem";
 import { keepText, readText, slotsStartingWith } from "../storage/kept-text.ts";
 
 export interface Stop {
   readonly consumer: Address;
-  /** Of the run's record, or else of its order. */
+  /** The id of the run's record, or of its order if there is no record. */
   readonly id: Hex;
-  /** Ends the pay at once. */
+  /** Ends the billing immediately, without waiting for the run to save its files. */
   readonly now: boolean;
 }
 
@@ -15,23 +20,23 @@ const prefixOf = ({ account }: Dekuper, consumer: Address): string =>
 
 const slotOf = (dekuper: Dekuper, { consumer, id }: Stop): string => prefixOf(dekuper, consumer) + id;
 
-/** Notes a stop in localStorage, because a page that closes cancels its writes to IndexedDB. */
+/** Saves a stop request in localStorage, because a closing page cancels its writes to IndexedDB. */
 export function noteStop(dekuper: Dekuper, stop: Stop): void {
   const slot = slotOf(dekuper, stop);
   keepText(slot, stop.now || readText(slot) === "now" ? "now" : "after saving");
 }
 
-/** Sends a noted stop, and returns when provider or chain has confirmed it, to this tab or to another. */
+/** Sends a saved stop request, and resolves once the provider or the chain has confirmed it to this or another tab. */
 export async function sendStop(dekuper: Dekuper, stop: Stop, options: RunOptions): Promise<void> {
   const slot = slotOf(dekuper, stop);
   const noted = readText(slot);
   if (noted === undefined) return;
   await (await dekuper.attach(stop.id, { ...options, by: "app" })).stop({ now: noted === "now" });
-  // Meanwhile the user may have asked to end the pay at once.
+  // Keep the request if the user has changed it to an immediate stop in the meantime.
   if (readText(slot) === noted) keepText(slot, undefined);
 }
 
-/** Returns the stops of the account's keys that nobody has confirmed yet. */
+/** Returns the unconfirmed stop requests for all of the account's keys. */
 export function openStops(dekuper: Dekuper): Stop[] {
   return dekuper.account.signers.flatMap(({ key: { account } }) => {
     const prefix = prefixOf(dekuper, account.address);

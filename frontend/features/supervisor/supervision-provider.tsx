@@ -9,12 +9,12 @@ import type { Supervision } from "./supervision.ts";
 
 const SupervisionContext = createContext<Supervision | undefined>(undefined);
 
-/** Undefined until the supervisor's code is loaded. Before sign-in it has no runs. */
+/** Returns this tab's supervisor, or undefined while its code is loading. It has no runs before the user signs in. */
 export function useSupervision(): Supervision | undefined {
   return use(SupervisionContext);
 }
 
-/** Returns the key that has ordered a run, if it is one of the account's. */
+/** Returns the key and connections for reading a run, or undefined if another account ordered it. */
 export function useAccess({ consumer }: Pick<RunOverview, "consumer">): Access | undefined {
   return useSupervision()?.accessOf(consumer);
 }
@@ -26,7 +26,7 @@ export function SupervisionProvider({ children }: { children: ReactNode }) {
   const { links, key: linked } = useLinksOfPage();
   const { key, former } = useKey();
   const [made, setMade] = useState<{ links: unknown; supervision: Supervision }>();
-  // The other keys change only together with `key`.
+  // The former keys change only when `key` does, so the effect need not depend on them.
   const keysOf = useEffectEvent(() => (key ? [key, ...former] : []));
   useEffect(() => {
     if (key !== linked) return;

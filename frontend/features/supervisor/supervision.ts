@@ -24,7 +24,7 @@ import { noteStop, openStops, type Stop, sendStop } from "./stops.ts";
 export interface Opening {
   readonly market: Market;
   readonly links: PeerConnections;
-  /** The key that orders comes first. Empty before sign-in. */
+  /** The account's keys, starting with the one that places new orders. Empty before sign-in. */
   readonly keys: readonly SpendingKey[];
   /** Called when a run's phase has changed. */
   readonly onChange: () => void;
@@ -32,21 +32,21 @@ export interface Opening {
   readonly signal: AbortSignal;
 }
 
-/** Time between two tries to take up a stop, in milliseconds. */
+/** Delay between attempts to send a pending stop request, in milliseconds. */
 const RETRY_DELAY_MS = 5_000;
 
-/** The account's runs in this tab: the SDK's supervisor in a browser, and a watch for each run that a page shows. */
+/** Manages the account's runs in this tab. It hosts the SDK's supervisor, and has a view store for each run on display. */
 export class Supervision {
   readonly dekuper: Dekuper;
-  /** They are told of an end, and of a short balance. */
+  /** Called when a run ends or the balance runs low. */
   readonly newsListeners = new Set<(title: string) => void>();
   readonly onChange: () => void;
   readonly signal: AbortSignal;
-  /** The copies of each run, by `idOf`. */
+  /** The in-memory copies of each run's files, keyed by `idOf(run)`. */
   readonly copies = new Map<Hex, RunCopies>();
   readonly #keys: Opening["keys"];
   readonly #watches = new Map<Hex, RunViewStore>();
-  /** The stops that this tab is sending. */
+  /** The stop requests that this tab is sending. */
   readonly #sending = new Set<Stop>();
 
   constructor({ market, links, keys, onChange, signal }: Opening) {
@@ -74,7 +74,7 @@ export class Supervision {
     });
   }
 
-  /** Undefined for a stranger's key. */
+  /** Returns the key and connections for a consumer address, or undefined if it belongs to another account. */
   accessOf(consumer: Address | undefined): Access | undefined {
     const isOwn = this.#keys.some(({ account }) => account.address === consumer);
     const { account } = this.dekuper;
@@ -96,7 +96,7 @@ export class Supervision {
     return watch;
   }
 
-  /** Stops a run. Until that is confirmed, the browser asks before it closes this tab, and the wish outlasts the tab. */
+  /** Stops a run. Until the stop is confirmed, the browser warns before closing this tab. The request survives the tab. */
   stop(stop: Stop): void {
     noteStop(this.dekuper, stop);
     const warn = (leaving: Event): void => leaving.preventDefault();
@@ -104,7 +104,7 @@ export class Supervision {
     void this.#send(stop).then(() => removeEventListener("beforeunload", warn));
   }
 
-  /** The run's page tells of a try that fails. */
+  /** Retries a stop request until it is confirmed. Each failed attempt shows as a warning on the run's page. */
   async #send(stop: Stop): Promise<void> {
     const { dekuper, signal } = this;
     const onEvent = (event: SupervisorEvent): void => {
@@ -121,7 +121,7 @@ export class Supervision {
         },
       );
     this.#sending.add(stop);
-    await poll(isStopped, { everyMs: RETRY_DELAY_MS, signal }).then(this.onChange, () => undefined); // the next page goes on
+    await poll(isStopped, { everyMs: RETRY_DELAY_MS, signal }).then(this.onChange, () => undefined); // if this tab closes, the next one retries
     this.#sending.delete(stop);
   }
 
@@ -130,7 +130,7 @@ export class Supervision {
     this.stop({ consumer: run.consumer, id: idOf(run), now: true });
   }
 
-  /** Takes up the stops that other tabs have left, now and for as long as this one is open. */
+  /** Sends the stop requests that other tabs left pending, and keeps checking for more while this tab is open. */
   repeatStops(): void {
     const takeUp = async (): Promise<false> => {
       for (const stop of openStops(this.dekuper))

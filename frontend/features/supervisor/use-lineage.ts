@@ -11,7 +11,7 @@ import { useSupervision } from "./supervision-provider.tsx";
 const RETRY_DELAY_MS = 5_000;
 const SILENT_MS = 60_000;
 
-/** Returns a run's settings and origin. Undefined for a stranger's run, and until they are read. */
+/** Returns a run's settings and origin. Undefined while they are loading, and for another account's run. */
 export function useNote(run: RunOverview): RunNote | undefined {
   const supervision = useSupervision();
   const dekuper = supervision?.accessOf(run.consumer) && supervision.dekuper;
@@ -19,14 +19,14 @@ export function useNote(run: RunOverview): RunNote | undefined {
     queryKey: ["note", idOf(run), run.tasks.length, dekuper !== undefined],
     queryFn: dekuper ? () => noteOf(dekuper, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
-    // The node gets it after the order.
+    // The node receives the note only after the order, so poll until it is there.
     refetchInterval: ({ state }) =>
       run.isActive && !state.data && state.dataUpdateCount < 20 && RETRY_DELAY_MS,
   });
   return data ?? undefined;
 }
 
-/** Returns what came before the present providers of some runs. They are read again when `stage` changes. */
+/** Returns each run's metrics and usage from before its current provider. They are reloaded when `stage` changes. */
 export function useEarlier(runs: readonly RunOverview[], stage = ""): (Earlier | undefined)[] {
   const dekuper = useSupervision()?.dekuper;
   const { data: all, isPending } = useListedRuns();
@@ -42,7 +42,7 @@ export function useEarlier(runs: readonly RunOverview[], stage = ""): (Earlier |
   }).map(({ data }) => data);
 }
 
-/** Returns a run's curves from the first step of its training on, and what came before its present provider. */
+/** Returns a run's metrics from the first training step onwards, and the data from before its current provider. */
 export function useWholeFigures(
   run: RunOverview,
   own: Figures,

@@ -4,13 +4,13 @@ import { type RunView, UNKNOWN } from "../watch/run-view.ts";
 import type { RunViewStore } from "../watch/view-store.ts";
 import { useSupervision } from "./supervision-provider.tsx";
 
-/** Undefined for a stranger's run. */
+/** Returns a run's view store, or undefined if the run belongs to another account. */
 export function useWatch(run: RunOverview): RunViewStore | undefined {
   const supervision = useSupervision();
   return supervision?.accessOf(run.consumer) && supervision.watchOf(run);
 }
 
-/** Returns what is known of one of the account's runs. Unless `follows`, it asks nobody. */
+/** Returns the live view of one of the account's runs. If `follows` is false, the hook starts no requests. */
 export function useRunView(run: RunOverview, follows = true): RunView {
   const watch = useWatch(run);
   useEffect(() => void (follows && watch?.follow()), [watch, follows]);

@@ -2,7 +2,10 @@ import { KEPT_FETCHED_SECONDS, KEPT_SECONDS, type RunStatus } from "@dekuper/pro
 
 type Sites = readonly (Pick<RunStatus, "deletesAt" | "result"> | undefined)[];
 
-/** Returns when the first provider deletes a run's files. One up to release 0.2.0 names no time: then it is `seconds` after the end. */
+/**
+ * Returns the earliest time at which a provider deletes a run's files. Providers up to release 0.2.0 do not report that
+ * time, so it is assumed to be `seconds` after the run ended.
+ */
 function firstOf(sites: Sites, seconds: number): number {
   const times = sites.flatMap(
     (site) => site?.deletesAt ?? (site?.result ? site.result.statement.endedAt + seconds : []),
@@ -10,11 +13,11 @@ function firstOf(sites: Sites, seconds: number): number {
   return Math.min(...times);
 }
 
-/** `now` is Unix time. */
+/** Tells whether a provider may already have deleted the run's files. `now` is Unix time. */
 export const mayBeDeleted = (sites: Sites, now: number): boolean =>
   firstOf(sites, KEPT_FETCHED_SECONDS) <= now;
 
-/** Says until when the providers keep a run's files. Undefined if they have not said that it is over. */
+/** Describes how long the providers retain a run's files. Undefined if none of them has reported that the run is over. */
 export function describeDeletion(sites: Sites, now: number, hasCopy = false): string | undefined {
   const at = firstOf(sites, KEPT_SECONDS);
   if (!Number.isFinite(at)) return undefined;

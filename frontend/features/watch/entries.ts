@@ -5,15 +5,15 @@ import { browserStore } from "../storage/browser-store.ts";
 import type { Figures } from "./figures.ts";
 import type { End } from "./run-view.ts";
 
-/** What this browser knows of a run besides the chain's data. It is small, so that the list can have it for all runs. */
+/** The off-chain details that this browser caches for a run. They are small, so the run list can load them for every run. */
 export interface Entry {
-  /** Null: nobody has one. */
+  /** The run's settings and origin. Null if they were looked up and not found. */
   readonly note?: RunNote | null | undefined;
-  /** The model, as its driver names it. */
+  /** The GPU model, as the driver reports it. */
   readonly gpu?: string | undefined;
-  /** The last point of each curve. */
+  /** The last point of each metric. */
   readonly last?: Figures | undefined;
-  /** Of the worker that has failed, or else of the first. */
+  /** The last log line of the worker that failed, or of the first worker if none did. */
   readonly lastLine?: string | undefined;
   readonly end?: End | undefined;
 }
@@ -47,19 +47,19 @@ function load(): Promise<void> {
   return loading;
 }
 
-/** `id`: see `idOf`. */
+/** Returns the cached entry of a run. `id` comes from `idOf(run)`. */
 export async function entryOf(id: Hex): Promise<Entry> {
   await load();
   return known.get(id) ?? {};
 }
 
-/** Changes an entry until the page closes. */
+/** Updates an entry in memory only, so the change is lost when the page closes. */
 export function showEntry(id: Hex, change: Entry): void {
   known.set(id, { ...known.get(id), ...change });
   tell();
 }
 
-/** Changes an entry for good. Only what cannot change any more belongs here. */
+/** Updates an entry and persists the change. Use it only for values that are final. */
 export async function keepEntry(id: Hex, change: Entry): Promise<void> {
   showEntry(id, change);
   await navigator.locks.request(`dekuper.entry ${id}`, async () =>

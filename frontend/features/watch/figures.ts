@@ -9,11 +9,11 @@ type Files = ReadonlyMap<string, Uint8Array>;
 export const thinnedFigures = (figures: Figures, most: number): Figures =>
   new Map([...figures].map(([name, points]) => [name, thinned(points, most)]));
 
-/** Adds the curves whose names the first ones lack. */
+/** Adds the metrics from `others` that `figures` does not have. */
 export const withOthers = (figures: Figures, others: Figures): Figures =>
   new Map([...figures, ...[...others].filter(([name]) => !figures.has(name))]);
 
-/** Files change far less often than a log. */
+/** Caches the metrics parsed from files, which change far less often than the log. */
 const parsed = new WeakMap<Files, { readonly sources: readonly Uint8Array[]; readonly figures: Figures }>();
 
 async function figuresOfFiles(files: Files): Promise<Figures> {
@@ -28,18 +28,18 @@ async function figuresOfFiles(files: Files): Promise<Figures> {
   return figures;
 }
 
-/** Finds a run's curves: in metrics.jsonl, in the files of its libraries, and in its log. */
+/** Collects a run's metrics from metrics.jsonl, from the files that its libraries write, and from its log. */
 export async function figuresIn(files: Files, log: LogBuffer): Promise<Figures> {
   return withOthers(await figuresOfFiles(files), tidyCurves(log.curves.figures()));
 }
 
-/** Returns the name of the curve that says most: the loss, or else the first. */
+/** Returns the name of the most informative metric: the loss, or else the first one. */
 export function mainFigure(figures: Figures): string | undefined {
   const names = [...figures.keys()];
   return names.find((name) => /loss/i.test(name)) ?? names[0];
 }
 
-/** Puts earlier curves before those that go on from them. Of steps that were made again, the later count. */
+/** Prepends earlier metrics to the ones that continue them. Where steps were repeated, the later values win. */
 export function joinedFigures(earlier: Figures, later: Figures): Figures {
   const start = later.get(mainFigure(later) ?? "")?.[0]?.step ?? Number.POSITIVE_INFINITY;
   const curves = [...new Set([...later.keys(), ...earlier.keys()])].map((name) => {

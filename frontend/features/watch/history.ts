@@ -4,7 +4,7 @@ import type { RunStatus, WorkerState } from "@dekuper/protocol";
 export interface Moment {
   /** Unix time, seconds. */
   readonly time: number;
-  /** The last step of the training that was known then. */
+  /** The latest training step known at that time. */
   readonly step?: number | undefined;
   readonly words: string;
 }

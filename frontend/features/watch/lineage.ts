@@ -1,4 +1,7 @@
-/** Where a run comes from: its note, and the curves of what it continues. */
+/**
+ * Traces a run back through the runs that it resumes and the providers that it has left, so that charts can show the whole
+ * training. The chain of predecessors comes from each run's note, which holds its settings and origin.
+ */
 import type { Dekuper, RunOverview } from "@dekuper/client";
 import type { RunNote, Usage } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
@@ -10,7 +13,7 @@ import { readUsage } from "./usage.ts";
 
 const REQUEST_TIMEOUT_MS = 20_000;
 
-/** Returns a run's note. A provider is asked once for that of a run that has ended. */
+/** Returns a run's note (its settings and origin). For a run that has ended, the provider is asked only once. */
 export async function noteOf(dekuper: Dekuper, run: RunOverview): Promise<RunNote | null> {
   const [id, isOwn] = [idOf(run), run.record?.run !== undefined];
   const { note: known } = await entryOf(id);
@@ -21,14 +24,14 @@ export async function noteOf(dekuper: Dekuper, run: RunOverview): Promise<RunNot
   return note;
 }
 
-/** `readSummary` for a whole run. The list then has its last values. */
+/** Calls `readSummary` for a whole run, and saves the last metric values and log line for the run list. */
 export async function summaryOf(
   dekuper: Dekuper,
   run: RunOverview,
   mostBytes?: number,
 ): Promise<Summary | undefined> {
   const id = idOf(run);
-  // The log at a machine that has gone on is that of a later run.
+  // If a later run has reused the machine, the provider's log belongs to that run.
   const summary = await (run.isSuperseded
     ? summaries.get(id)
     : readSummary(dekuper.read(run).access, id, run, mostBytes));
@@ -48,17 +51,20 @@ export function parentOf(runs: readonly RunOverview[], run: RunOverview, note: R
   return parent && idOf(parent) !== idOf(run) ? parent : undefined;
 }
 
-/** What came before a run's present provider. */
+/** A run's metrics and resource usage from before its current provider. */
 export interface Earlier {
-  /** Of the runs that it resumes, and of its former providers. */
+  /** The metrics from the runs that it resumes and from its former providers. */
   readonly figures: Figures;
-  /** Of its former providers. */
+  /** The resource usage at the run's former providers. */
   readonly usage: readonly Usage[];
-  /** False if a provider did not give its part. */
+  /** False if a provider's data could not be read. */
   readonly isWhole: boolean;
 }
 
-/** `later`: the runs that go on from this one. A note can name any run. */
+/**
+ * Loads the metrics and usage from before a run's current provider. `later` lists the runs already visited, which prevents
+ * a cycle: a note can claim to resume any run.
+ */
 export async function earlierOf(
   dekuper: Dekuper,
   runs: readonly RunOverview[],

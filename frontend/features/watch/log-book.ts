@@ -3,16 +3,16 @@ import { LogCurves } from "@dekuper/protocol/internal";
 
 export interface LogLine {
   readonly rank: number;
-  /** It may hold colours, and no other escape sequence. */
+  /** May contain ANSI colour codes, but no other escape sequences. */
   readonly text: string;
 }
 
-/** Beyond this many characters, a page drops a log's oldest lines. A line counts as `LINE_COST` more. */
+/** Beyond this many characters, the oldest lines are dropped. Each line counts as its length plus `LINE_COST`. */
 const MAX_CHARACTERS = 64_000_000;
 const LINE_COST = 64;
-/** A longer line is cut into several, in characters. */
+/** Lines with more characters than this are split. */
 const MAX_LINE = 16_384;
-/** Number of points of a curve that a page draws. */
+/** Maximum number of points that a chart draws for each metric. */
 export const DRAWN_POINTS = 2_000;
 // biome-ignore-start lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
 const COLOUR = /\u001b\[[0-9;]*m/g;
@@ -23,31 +23,31 @@ export const withoutColours = (text: string): string => text.replaceAll(COLOUR, 
 
 interface Writer {
   readonly decoder: TextDecoder;
-  /** The line that is being written, and the last whole one that says something. */
+  /** `open` is the unfinished line, and `last` is the latest complete line that is not blank. */
   open: string;
   last: string;
 }
 
 /** Turns the bytes of a run's logs into lines, without the earlier states of progress bars. */
 export class LogBuffer {
-  /** Grows with each change. */
+  /** Incremented on every change. */
   version = 0;
-  /** Number of lines that did not fit. */
+  /** Number of old lines dropped to stay within the size limit. */
   dropped = 0;
-  /** Of the first worker: also of lines that did not fit, and of each state of a progress bar. */
+  /** The metrics parsed from the first worker's log, including dropped lines and every update of a progress bar. */
   readonly curves = new LogCurves(undefined, DRAWN_POINTS);
   readonly #writers = new Map<number, Writer>();
   readonly #lines: LogLine[] = [];
   readonly #most: number;
   #characters = 0;
-  /** What `curves` has not read, because it may end in the middle of a number. */
+  /** Text not yet passed to `curves`, because it may end in the middle of a number. */
   #unread = "";
 
   constructor(most = MAX_CHARACTERS) {
     this.#most = most;
   }
 
-  /** Takes the next bytes of a worker's log. */
+  /** Appends the next bytes of a worker's log. */
   write(rank: number, bytes: Uint8Array): void {
     const writer = this.#writerOf(rank);
     const text = writer.decoder.decode(bytes, { stream: true });
@@ -60,13 +60,13 @@ export class LogBuffer {
     this.version++;
   }
 
-  /** Notes that a very long log lacks bytes in its middle. */
+  /** Adds a marker line for the bytes omitted from the middle of a very long log. */
   gap(rank: number, bytes: number): void {
     this.#add(rank, `[${formatBytes(bytes)} of this log are left out here]`);
     this.version++;
   }
 
-  /** Returns the lines of one worker or of all, in the order in which they came. Unfinished ones are last. */
+  /** Returns the lines of one worker or of all workers, in order of arrival. Unfinished lines come last. */
   lines(rank?: number): LogLine[] {
     const open = [...this.#writers].map(([rank, { open }]) => ({ rank, text: lastState(open) }));
     const all = this.#lines.concat(open.filter(({ text }) => text !== ""));
@@ -78,7 +78,7 @@ export class LogBuffer {
     return withoutColours(lastState(open) || last);
   }
 
-  /** Returns a worker's last lines that say something, without colours. */
+  /** Returns a worker's last non-blank lines, without colour codes. */
   tail(rank: number, count: number): string {
     const texts = this.lines(rank)
       .filter(({ text }) => /\S/.test(text))

@@ -1,6 +1,6 @@
 import type { RunNews } from "@dekuper/client/internal";
 
-/** Shows a notification of the system, if the user has allowed them. */
+/** Shows a system notification, if the user has granted permission. */
 export function showNotification({ name, words }: RunNews): void {
   try {
     if (Notification.permission === "granted") new Notification(name, { body: words });

@@ -3,7 +3,7 @@ import { providersOf, type StartProgress } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { isLeft } from "./run-states.ts";
 
-/** Says how far a run is that the chain does not have yet. Only the tab that orders it knows `doing`. */
+/** Describes the progress of a run that is not on the chain yet. Only the ordering tab knows `doing`, the current step. */
 export function describeOrder(run: RunOverview, doing?: string): string {
   const { pending, retries, phase } = run.record ?? {};
   if (isLeft(run)) return "This order was left unfinished. Nothing is paid.";

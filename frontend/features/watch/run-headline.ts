@@ -9,9 +9,9 @@ export interface RunHeadline {
   /** The title without its running time, for the browser's tab. */
   readonly shortTitle?: string;
   readonly tone: Tone;
-  /** What it means, or what comes next. */
+  /** Explains the state, or says what happens next. */
   readonly text?: string | undefined;
-  /** It has not ended. */
+  /** True until the run has ended. */
   readonly isLive: boolean;
   readonly hasFailed: boolean;
 }

@@ -1,10 +1,10 @@
 import type { RunOverview } from "@dekuper/client";
 import type { Hex } from "viem";
 
-/** An order that no page has worked on for longer goes on only after a click, in milliseconds. */
+/** An order that no tab has worked on for this many milliseconds resumes only after the user clicks. */
 const LEFT_MS = 10 * 60_000;
 
-/** Names a run in this browser. It stays the same from the click on Run to the end. */
+/** Returns a run's id in this browser, which stays the same from the click on Run until the run ends. */
 export const idOf = ({ record, taskId }: RunOverview): Hex => record?.id ?? taskId;
 
 /** Tells whether an order was left unfinished a while ago. */
@@ -14,7 +14,7 @@ export function isLeft({ record, tasks, supervisor }: RunOverview): boolean {
   return tasks.length === 0 && supervisor === undefined && Date.now() - triedAt > LEFT_MS;
 }
 
-/** Tells whether a supervisor has work with a run. Earlier releases closed no record, so for their runs only the chain tells. */
+/** Tells whether a run still needs a supervisor. Earlier releases never closed a record, so for their runs the chain decides. */
 export function isOpen({ record, isActive }: RunOverview): boolean {
   if (record === undefined || record.revision === 0) return isActive;
   return !record.isClosed || record.wishes.some(({ settledAt }) => settledAt === undefined);

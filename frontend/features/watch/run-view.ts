@@ -13,17 +13,17 @@ import type { Figures } from "./figures.ts";
 import type { History, Moment } from "./history.ts";
 import { LogBuffer } from "./log-book.ts";
 
-/** A result that was fetched and checked. This browser keeps it: its node deletes its own copy after some days. */
+/** A downloaded and verified result. The browser caches it, because the node deletes its copy after some days. */
 export interface CachedResult {
-  /** By path below /output. */
+  /** The file contents, keyed by their path below /output. */
   readonly files: ReadonlyMap<string, Uint8Array>;
-  /** By the worker's rank. */
+  /** The logs, indexed by worker rank. */
   readonly logs: readonly Uint8Array[];
-  /** What the node left out of the files, with the reason. */
+  /** The files that the node omitted from the result, each with the reason. */
   readonly skipped: readonly Skipped[];
-  /** Further entries that the node left out and does not name. */
+  /** Number of further entries that the node omitted without listing them. */
   readonly unnamed: number;
-  /** What the node said last. */
+  /** The last status that the node reported. */
   readonly status: RunStatus;
   readonly sites?: RunView["sites"];
 }
@@ -40,7 +40,7 @@ export const endOf = (status: Parameters<typeof describeEnd>[0]): End => ({
 });
 
 export const results = browserStore<CachedResult>("results");
-/** How runs ended, as their nodes signed it. */
+/** Stores how each run ended, as signed by its node. */
 export const endings = browserStore<ResultStatement & { readonly ended?: EndReason | undefined }>("endings");
 export const histories = browserStore<History>("histories");
 
@@ -49,23 +49,23 @@ export interface RunView extends LiveState {
   readonly log: LogBuffer;
   readonly files: readonly ListedFile[];
   readonly leftOut?: Pick<CachedResult, "skipped" | "unnamed">;
-  /** At its present provider. */
+  /** The resource usage at the run's current provider. */
   readonly usage?: Usage | undefined;
-  /** What this page has seen: see `useWholeFigures`. */
+  /** The metrics that this page has seen. `useWholeFigures` adds those from earlier runs and providers. */
   readonly figures: Figures;
-  /** Losses of workers, and restarts. */
+  /** Worker losses and restarts. */
   readonly moments: readonly Moment[];
   /** The latest message for the user. */
   readonly notice?: string | undefined;
-  /** What the supervisor does to get a provider. */
+  /** The supervisor's current step in finding a provider. */
   readonly doing?: string | undefined;
   readonly end?: End | undefined;
   readonly result?: CachedResult | undefined;
-  /** This page has what another provider would need. */
+  /** True if this tab holds the data that a replacement provider would need. */
   readonly canReplace?: boolean;
-  /** Its provider has deleted the files. */
+  /** True if the provider has deleted the run's files. */
   readonly isDeleted?: boolean;
-  /** Nothing more will arrive. */
+  /** True once no more updates will arrive. */
   readonly isSettled?: boolean;
   readonly error?: unknown;
 }
@@ -73,11 +73,11 @@ export interface RunView extends LiveState {
 /** The initial view of a run. */
 export const UNKNOWN: RunView = { log: new LogBuffer(), files: [], figures: new Map(), moments: [] };
 
-/** The worker whose log tells why a run has failed. */
+/** Returns the rank of the first failed worker, whose log explains the failure, or 0 if none failed. */
 export const failedRank = (status: RunStatus | undefined): number =>
   Math.max(0, status?.workers.indexOf("failed") ?? 0);
 
-/** What the parts of a run's page share. */
+/** The props that the sections of a run's page share. */
 export interface Shown {
   readonly run: RunOverview;
   readonly view: RunView;

@@ -13,29 +13,29 @@ import { type Figures, figuresIn, thinnedFigures } from "./figures.ts";
 import { LogBuffer } from "./log-book.ts";
 import { failedRank } from "./run-view.ts";
 
-/** What this browser keeps of a run that has ended, or of one of its orders. */
+/** The metrics and last log line that this browser caches for a finished run, or for one of its orders. */
 export interface Summary {
   readonly figures: Figures;
   readonly lastLine: string;
 }
 
-/** Number of points that this browser keeps of a curve. */
+/** Maximum number of points to cache for each metric. */
 const KEPT_POINTS = 600;
 const REQUEST_TIMEOUT_MS = 10_000;
 
 const store = browserStore<Summary>("histories");
 
-/** By `idOf` a run, or by `orderKey`. */
+/** The cached summaries, keyed by `idOf(run)` or by `orderKey`. */
 export const summaries = {
   get: (key: string): Promise<Summary | undefined> => store.get(`summary ${key}`),
   put: (key: string, { figures, lastLine }: Summary): Promise<void> =>
     store.put(`summary ${key}`, { figures: thinnedFigures(figures, KEPT_POINTS), lastLine }),
 };
 
-/** Names the part of a run at a provider that it has left. */
+/** Returns the cache key for the part of a run that took place at a former provider. */
 export const orderKey = ({ taskId }: Pick<RunRef, "taskId">): string => `order ${taskId}`;
 
-/** Asks all providers of a run. */
+/** Requests the status from every provider of a run. */
 export function askSites({ links }: Access, { leases }: Pick<RunRef, "leases">): Promise<RunStatus[]> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   return Promise.all(
@@ -47,8 +47,8 @@ export function askSites({ links }: Access, { leases }: Pick<RunRef, "leases">):
 let turn: Promise<unknown> = Promise.resolve();
 
 /**
- * Returns the curves of a run that has ended: from this browser, or else from its providers, at which that shortens nothing. Undefined if
- * it is not over, or if its log has more than `mostBytes`. Throws if a provider does not answer.
+ * Returns the summary of a finished run from the browser's cache, or else from its providers, which does not shorten their
+ * retention period. Undefined if the run is not over or its log exceeds `mostBytes`. Throws if a provider does not answer.
  */
 export async function readSummary(
   access: Access,
@@ -88,7 +88,7 @@ async function download(
   const sink = listingSink(() => false);
   const from = { ...access, run, sink, isPreview: true };
   await (status.result ? fetchRun(from) : fetchLastOutput(from)).catch((error: unknown) => {
-    if (!isDekuperError(error, "BLOB_NOT_FOUND")) throw error; // a log outlasts the files
+    if (!isDekuperError(error, "BLOB_NOT_FOUND")) throw error; // providers retain the log longer than the files
   });
   return { figures: await figuresIn(sink.files, log), lastLine: log.newest(failed) };
 }

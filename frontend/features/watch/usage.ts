@@ -11,12 +11,12 @@ const IDLE_SECONDS = 600;
 const store = browserStore<Usage>("histories");
 const keyOf = (id: Hex, { taskId }: LeaseAt): string => `usage ${id} ${taskId}`;
 
-/** Returns what this browser has kept of a run's usage at one provider. `id`: see `idOf`. */
+/** Returns a run's cached resource usage at one provider. `id` comes from `idOf(run)`. */
 export const keptUsage = (id: Hex, lease: LeaseAt): Promise<Usage | undefined> => store.get(keyOf(id, lease));
 
 /**
- * Asks a provider what the run's first worker has used, and keeps that. Providers up to release 0.2.0 tell only the present moment,
- * so there each call adds one sample while `isRunning`. Without an answer, it returns what was kept.
+ * Fetches and caches the resource usage of a run's first worker. Providers up to release 0.2.0 report only current values,
+ * so for them each call adds one sample while `isRunning`. Returns the cached usage if the provider does not answer.
  */
 export async function readUsage(
   { links }: Access,
@@ -34,14 +34,14 @@ export async function readUsage(
   const usage = await links
     .ask(node, "usage", { taskId, index }, signal)
     .catch(sample)
-    .catch(() => undefined); // the status tells of a silent node
+    .catch(() => undefined); // the run's status already reports an unreachable node
   const timeOf = (one: Usage | undefined): number => one?.samples.at(-1)?.[0] ?? 0;
   if (usage === undefined || timeOf(usage) <= timeOf(kept)) return kept;
   await store.put(keyOf(id, lease), usage);
   return usage;
 }
 
-/** Returns for how many seconds the GPUs have been idle, if that is long enough to say so. `now` is Unix time. */
+/** Returns how many seconds the GPUs have been idle, or undefined if that is too short to report. `now` is Unix time. */
 export function idleSeconds(usage: Usage | undefined, now: number): number | undefined {
   let [idle, since] = [0, now];
   for (const [at, seconds, percent] of usage?.samples.toReversed() ?? []) {

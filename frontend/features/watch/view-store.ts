@@ -37,16 +37,16 @@ import {
 import { orderKey, summaries } from "./summaries.ts";
 import { keptUsage, readUsage } from "./usage.ts";
 
-/** This browser keeps results up to this size, in bytes. */
+/** The browser caches results up to this size, in bytes. */
 const SMALL_RESULT = 32 * 2 ** 20;
-/** Minimum time between updates of a page, and of its curves, in milliseconds. Many workers may write at the same time. */
+/** Minimum time between page renders, in milliseconds, because many workers may log at once. Charts update less often. */
 const RENDER_INTERVAL_MS = 200;
 const FIGURES_MS = 1_000;
 const USAGE_MS = 10_000;
 const RETRY_DELAY_MS = 5_000;
 const now = (): number => Math.floor(Date.now() / 1000);
 
-/** What the watches of a tab share. */
+/** The state that all run view stores in a browser tab share. */
 export interface Tab {
   readonly dekuper: Dekuper;
   readonly signal: AbortSignal;
@@ -56,9 +56,9 @@ export interface Tab {
   onChange(): void;
 }
 
-/** Holds what the pages show of one run. While the run is open, that comes from its supervisor. */
+/** Holds everything that the pages show about one run. Until the run is over, the data comes from its supervisor. */
 export class RunViewStore {
-  /** As it was last listed. */
+  /** The run as it appeared in the latest listing. */
   run: RunOverview;
   view: RunView = UNKNOWN;
   readonly listeners = new Set<() => void>();
@@ -82,7 +82,7 @@ export class RunViewStore {
     return this.#tab.dekuper.read(this.run, this.#signal);
   }
 
-  /** Safe to repeat. After a failure it begins again, by itself unless the run is over. */
+  /** Starts following the run; repeated calls are harmless. After a failure it retries automatically, unless the run is over. */
   follow(): void {
     if (this.#isFollowing || this.#signal.aborted) return;
     this.#isFollowing = true;
@@ -124,7 +124,7 @@ export class RunViewStore {
       this.#update({ end: await this.reader.end({ ...result.status, ended }) });
       this.#show(result, (rank) => this.view.log.newest(rank) === "");
     } else if (run.leases.length > 0 && !this.run.isSuperseded && this.run.end?.error === undefined) {
-      // A supervisor tells nothing of a run that had ended before.
+      // A supervisor emits no events for a run that had already ended, so replay them.
       if (this.view.end === undefined) {
         const { output } = this.#tab.copiesOf(this.#id);
         this.#update({ log: new LogBuffer() });
@@ -133,9 +133,9 @@ export class RunViewStore {
       await this.#fetch();
     }
     const { log, status } = this.view;
-    // Only what a silent provider has saved is nowhere else.
+    // Keep the in-memory copies only if the provider delivered no result, because then they are the only ones.
     if (status?.result !== undefined) this.#tab.copies.delete(this.#id);
-    // A provider deletes the files first, and later the log.
+    // Providers delete the files before the log, so fill in missing metrics from the cache.
     const kept = await summaries.get(this.#id);
     const figures = withOthers(await figuresIn(this.#files, log), kept?.figures ?? new Map());
     this.#update({ figures, isSettled: true });
@@ -145,7 +145,7 @@ export class RunViewStore {
     await keepEntry(this.#id, { last: lastOf(figures), lastLine });
   }
 
-  /** Makes this tab the run's supervisor, or lets it look on while another one is. */
+  /** Makes this tab the run's supervisor, or an observer while the run has another supervisor. */
   async #supervise(): Promise<void> {
     const { dekuper, signal, newsListeners } = this.#tab;
     const [{ name }, isLive] = [this.run, this.#isLive()];
@@ -167,7 +167,7 @@ export class RunViewStore {
     const { record } = this.run;
     copies.isWanted = this.#isLive() && record !== undefined && !record.foreign && !record.controller;
     this.#files = copies.output.files;
-    this.#sample(signal).catch(() => undefined); // it ends with the signal
+    this.#sample(signal).catch(() => undefined); // sampling ends when the signal aborts
     try {
       for await (const event of events) {
         await this.#take(event);
@@ -209,7 +209,7 @@ export class RunViewStore {
         return showNotification(event.news);
       case "notice":
         if (event.notice === "unreachable" || event.notice === "reachable") return;
-        // The history and the balance have places of their own.
+        // Restarts and a low balance are shown elsewhere on the page, so they need no warning here.
         if (event.notice === "money-short")
           for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: The balance is short`);
         else if (event.notice !== "restarted") this.warn(event.words);
@@ -219,7 +219,7 @@ export class RunViewStore {
         this.#update({ notice: undefined });
         const left = event.run.former?.findLast(({ site }) => site === event.site);
         if (left?.site === 0) {
-          // A lost provider gives its log to nobody.
+          // The log of a lost provider cannot be fetched later, so save its metrics.
           await this.#readFigures();
           await summaries.put(orderKey(left), { figures: this.view.figures, lastLine: "" });
           this.#update({ usage: undefined });
@@ -263,21 +263,21 @@ export class RunViewStore {
     const [lease] = (await this.reader.current()).leases;
     if (lease === undefined) return;
     if (this.view.usage === undefined) this.#update({ usage: await keptUsage(this.#id, lease) });
-    // On a machine that has gone on, the provider's is that of a later run.
+    // If a later run has reused the machine, the provider reports the usage of that run.
     if (!this.run.isSuperseded)
       this.#update({ usage: await readUsage(this.reader.access, this.#id, lease, isRunning) });
     const gpu = this.view.usage?.gpu?.name;
     if (gpu !== undefined && gpu !== (await entryOf(this.#id)).gpu) await keepEntry(this.#id, { gpu });
   }
 
-  /** Checks the result against what its providers have signed, and lists its files. Keeps a small one. */
+  /** Verifies the result against its providers' signatures and lists its files. A small result is cached. */
   async #fetch(): Promise<void> {
     const { status, sites = [status], silentSince } = this.view;
     if (status === undefined || (status.result === undefined && silentSince !== undefined)) return;
     const run = await this.reader.current();
-    // Up to release 0.2.0, a provider that has given the whole result deletes it a day later. Such a one names no date.
+    // Providers up to release 0.2.0, which report no `deletesAt`, delete a result one day after a full download.
     const isHarmless = sites.every((site) => site?.result === undefined || site.deletesAt !== undefined);
-    // A machine that another client keeps may deliver another result. On one's own, the next run deletes it anyway.
+    // Another client's kept machine may deliver a different result. On our own, the next run deletes the result anyway.
     const isKept =
       (status.keepsUntil === undefined ? isHarmless : run.spec !== undefined) &&
       (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= SMALL_RESULT;
@@ -301,7 +301,7 @@ export class RunViewStore {
       sites: this.view.sites,
     };
     await results.put(this.#id, result);
-    void navigator.storage?.persist?.().catch(() => undefined); // else the browser may clear it at any time
+    void navigator.storage?.persist?.().catch(() => undefined); // otherwise the browser may evict the cache at any time
     await this.reader.markDelivered();
     this.#show(result, (rank) => this.view.log.newest(rank) === "");
   }
@@ -320,7 +320,7 @@ export class RunViewStore {
     });
   }
 
-  /** Does something after a while, once for all calls until then. */
+  /** Runs `work` after a delay. Further calls with the same `what` are ignored until then. */
   #soon(what: string, ms: number, work: () => unknown): void {
     if (this.#scheduled.has(what)) return;
     this.#scheduled.add(what);

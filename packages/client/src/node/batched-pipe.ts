@@ -3,16 +3,16 @@ import type { Writable } from "node:stream";
 
 const READ_BYTES = 64 * 1024;
 const BATCH_BYTES = 512 * 1024;
-/** After a read of this size, more will come. Then the batch waits for it, so that the programs down the line wake less often. */
+/** A read this large suggests that more data follows. The batch waits for it, so downstream programs wake up less often. */
 const BULK_BYTES = 16 * 1024;
 const BULK_WAITS_MS = 2;
 
 /**
- * Passes on what a socket reads, in batches, and in memory that is used again. `pipe` allocates for each read, which costs more
- * than TLS. The target must not keep bytes that it has called written.
+ * Forwards a socket's data in batches, using reusable buffers. Node's `pipe` allocates for every read, which costs more
+ * than TLS does. The target must not hold on to a buffer after calling its write callback.
  */
 export class BatchedPipe {
-  /** The socket's option `onread`. */
+  /** Pass this as the socket's `onread` option. */
   readonly onread: OnReadOpts = {
     buffer: Buffer.allocUnsafe(READ_BYTES),
     callback: (length, bytes) => this.add(bytes.subarray(0, length)),
@@ -30,7 +30,7 @@ export class BatchedPipe {
     this.to = to;
   }
 
-  /** Writes what has been read. */
+  /** Writes the current batch to the target. */
   readonly flush = (): void => {
     const { batch, length } = this;
     if (length === 0) return;
@@ -44,7 +44,7 @@ export class BatchedPipe {
     });
   };
 
-  /** Returns false to pause the socket. TLS may still deliver what it has read. */
+  /** Adds bytes to the batch. Returns false to pause the socket, though TLS may still deliver data that it has already read. */
   private add(bytes: Uint8Array): boolean {
     if (this.length + bytes.length > BATCH_BYTES) this.flush();
     if (bytes.length < BULK_BYTES) setImmediate(this.flush);

@@ -12,23 +12,24 @@ const CHECKPOINT: RecordFormat<HeldCheckpoint> = {
   version: 1,
   fields: { digest: "string", size: "number", takenAt: "number", parts: "array", step: "number?" },
 };
-/** A sealed part, or the draft of one. */
+/** Matches the file name of an encrypted chunk, or of its temporary file. */
 const PART = /^0x[0-9a-f]{64}/;
-/** Number of files that are looked at side by side. */
+/** Number of files to check concurrently. */
 const AT_A_TIME = 16;
 
 /**
- * Keeps the last two checkpoints of a run in a folder: a file for each sealed part, and a list for each checkpoint. If the steps fall
- * back, the checkpoint from before stays too, until they have come further.
+ * Stores a run's last two checkpoints in a folder, with a file for each encrypted chunk and a manifest for each
+ * checkpoint. If the training step goes backwards, the checkpoint from before is also retained until training passes its
+ * step.
  */
 export function checkpointFolder(folder: string): CheckpointStore {
   return checkpointsAt(folder);
 }
 
 interface Place {
-  /** The folder that errors name, if the user knows it better. */
+  /** The folder to name in errors, if it is more familiar to the user than the store's own. */
   readonly within?: string;
-  /** Returns the folder of the run that this one goes on from. Its parts are linked instead of downloaded again. */
+  /** Returns the checkpoint folder of the run being resumed, whose chunks are hard-linked instead of downloaded again. */
   lender?(): Promise<string | undefined>;
 }
 
@@ -77,7 +78,7 @@ export function checkpointsAt(
       expected = Math.max(0, bytes - here);
       const lacking = expected + HEADROOM_BYTES - freeBytesAt(folder);
       if (lacking <= 0) return;
-      // The checkpoint before the newest gives way, if that is enough.
+      // Delete the previous checkpoint, but only if that frees enough space.
       const needed = new Set([...parts, ...namesOf(newest, earlier)]);
       const spare = (undamaged(previous)?.parts ?? []).filter(({ name }) => !needed.has(name));
       if (spare.reduce((sum, { size }) => sum + size, 0) >= lacking) await dropPrevious(parts);
@@ -88,7 +89,7 @@ export function checkpointsAt(
         await mkdir(folder, { recursive: true, mode: 0o700 });
         await writeWhole(pathOf(part), bytes);
       } catch (error) {
-        if (isFull(error)) await retain(); // half a checkpoint must not keep the disk full
+        if (isFull(error)) await retain(); // free the space taken by the incomplete checkpoint
         throw diskError(error, need(Math.max(expected, bytes.length)));
       }
     },
@@ -105,7 +106,7 @@ export function checkpointsAt(
   };
 }
 
-/** A damaged list must not keep the next checkpoint from being copied. */
+/** Reads a manifest, treating a damaged one as missing so that it cannot block the next checkpoint. */
 function undamaged(path: string): HeldCheckpoint | undefined {
   try {
     return readRecord(CHECKPOINT, path);

@@ -4,10 +4,16 @@ import { join } from "node:path";
 import type { Digest, PartNames, Piece, TaskKey, TreeOptions } from "@dekuper/protocol";
 
 const LINE = /^([\w-]{43}) (0x[0-9a-f]{64}) (0x[0-9a-f]{64})$/;
-/** A memo may have so many lines beside those that the tree uses. With more, it loses the older half of them. */
+/**
+ * Maximum number of cache entries that the current upload does not use. Beyond that, only the newest half of this number
+ * stay.
+ */
 const SPARE_LINES = 200_000;
 
-/** Remembers in a file which parts the versions of files gave under a key. Without that file, they are only read again. */
+/**
+ * Caches on disk the chunk digests that each file version produces under a task key. Losing the cache is harmless: the
+ * files are just read again.
+ */
 export function chunkCache(folder: string, { salt }: TaskKey): TreeOptions["memo"] {
   const file = join(folder, salt.slice(2, 34));
   const unused = linesIn(tried(() => readFileSync(file)) ?? Buffer.alloc(0));
@@ -22,7 +28,7 @@ export function chunkCache(folder: string, { salt }: TaskKey): TreeOptions["memo
       if (names !== undefined && unused.delete(id)) used.set(id, names);
       return used.get(id);
     },
-    // A tree asks for all its parts before it seals one.
+    // All chunks are looked up before the first is encrypted, so `used` is complete by the time this is called.
     set: (pieces, names) => {
       if (unused.size > SPARE_LINES) {
         tried(() => writeFileSync(file, ""));

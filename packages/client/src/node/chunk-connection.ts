@@ -6,10 +6,10 @@ import type { ChunkConnection } from "../transport/chunk-connections.ts";
 import { ChunkServerAgent } from "./chunk-server-agent.ts";
 import type { GetWork, Got } from "./get-thread.ts";
 
-/** Time limit for connecting to a part server, in milliseconds. */
+/** Time limit for connecting to a chunk server, in milliseconds. */
 const CONNECT_MS = 3_000;
 
-/** Connects to a node's part server. Throws if the server does not answer in time, or has another key. */
+/** Connects to a node's chunk server. Throws if the server does not answer in time, or presents an unexpected key. */
 export async function openChunkConnection(
   host: string,
   access: AnswerOf<"parts">,

@@ -11,10 +11,9 @@ import { type Target, tunnelTo } from "./tunnel.ts";
 
 /** Maximum time without a byte in either direction, in milliseconds. */
 export const IDLE_MS = 60_000;
-/** Bytes of a part that are sent between two progress reports. */
+/** Number of bytes to upload between two progress reports. */
 const STEP_BYTES = 256 * 1024;
 
-/** A request to a part server. */
 export interface Asked {
   readonly method: "HEAD" | "GET" | "POST" | "PUT";
   readonly path: string;
@@ -23,7 +22,7 @@ export interface Asked {
   readonly onSent?: (bytes: number) => void;
 }
 
-/** Node gives no `signal` to an agent, so requests repeat theirs as `until`. */
+/** An HTTPS agent that can tunnel through a proxy. Node.js does not pass `signal` to agents, so requests repeat it as `until`. */
 class TunnellingAgent extends Agent {
   override createConnection(
     options: RequestOptions & Target & { readonly until: AbortSignal },
@@ -38,7 +37,7 @@ class TunnellingAgent extends Agent {
   }
 }
 
-/** Connections to a node's part server. It loads no schemas, so that threads can use it. */
+/** A pool of connections to a node's chunk server. It imports no schemas, so that worker threads can use it. */
 export class ChunkServerAgent {
   private readonly agent: Agent;
   private readonly server: { readonly host: string; readonly port: number };
@@ -73,7 +72,7 @@ export class ChunkServerAgent {
       for (let at = 0; body !== undefined && at < body.length; at += STEP_BYTES) {
         const piece = body.subarray(at, at + STEP_BYTES);
         const written = new Promise<void>((resolve) => sent.write(piece, () => resolve()));
-        await Promise.race([written, answered]); // the response reports failed requests
+        await Promise.race([written, answered]); // a failed write surfaces through `answered`
         onSent?.(at + piece.length);
       }
       sent.end();
@@ -87,7 +86,7 @@ export class ChunkServerAgent {
   }
 }
 
-/** TLS options that accept only the server's certificate, under any name. An older server has none. */
+/** Returns TLS options that accept only the server's own certificate, under any host name. Older servers have no certificate. */
 export function tlsOf({ certificate, ...way }: PartServerWay): ConnectionOptions {
   if (certificate === undefined) return partServerTls(way);
   return {
@@ -97,11 +96,11 @@ export function tlsOf({ certificate, ...way }: PartServerWay): ConnectionOptions
   };
 }
 
-/** The headers of each request. An older server has checked the ticket in the handshake. */
+/** Returns the authorization header for each request. Older servers check the access ticket in the TLS handshake instead. */
 export const ticketOf = ({ identity, key, certificate }: PartServerWay): Record<string, string> =>
   certificate === undefined ? {} : { authorization: `Bearer ${identity} ${key}` };
 
-/** Reads a response's body, at most the size of a part. */
+/** Reads a response body, which must not be larger than a chunk. */
 async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
   const size = Number(answer.headers["content-length"]);
   const wrong = () =>
@@ -109,7 +108,7 @@ async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
   if (!(size <= MAX_SEALED_BYTES)) throw wrong();
   const whole = new Uint8Array(size);
   let at = 0;
-  // An iterator would join the pieces first, which takes another copy.
+  // An async iterator would concatenate the buffers first, which costs an extra copy.
   answer.on("data", (bytes: Uint8Array) => {
     if (at + bytes.length > size) return answer.destroy(wrong());
     whole.set(bytes, at);

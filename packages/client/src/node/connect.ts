@@ -1,3 +1,9 @@
+/**
+ * The SDK's entry point for Node.js. `connect` gives the platform-independent `Dekuper` client what it needs on this
+ * machine: run records and copies on disk, locks between processes, and connections to nodes. By default it uses the same
+ * state folder as the `dekuper` command, so either can attach to a run that the other started.
+ */
+
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -35,36 +41,42 @@ import { runsFolder, stateFolder } from "./state-folder.ts";
 import { loadTask, readTaskFile } from "./task-file.ts";
 
 export interface ConnectOptions {
-  /** A network, or the path of its file. */
+  /** The market's chain configuration, or the path of its network file. */
   readonly network: Network | string;
   /** The spending key, or the path of its file. */
   readonly key: SpendingKey | string;
-  /** The keys that it has replaced. Their runs and volumes count as the account's. */
+  /** The keys that `key` has replaced. Their runs and volumes still belong to the account. */
   readonly formerKeys?: readonly (SpendingKey | string)[] | undefined;
-  /** Where the records of runs are. Default: the command's folder, so that both know each other's runs. */
+  /** The folder for run records. Defaults to that of the `dekuper` command, so that both see the same runs. */
   readonly stateFolder?: string | undefined;
-  /** For the tasks' variables and the user's logins. Default: that of the process. */
+  /** The environment that supplies task variables and the user's credentials. Default: `process.env`. */
   readonly env?: Env | undefined;
-  /** Is told of each stored record that is left out, because it is damaged or newer. */
+  /** Called for each stored record that is skipped because it is damaged or from a newer release. */
   readonly onUnreadable?: ((error: DekuperError) => void) | undefined;
-  /** Is told that the controller of managed runs is gone. This machine has taken over those in `ids`, and should `attach` them. */
+  /**
+   * Called when the controller of managed runs is lost. This machine has taken over the runs in `ids`, and should `attach`
+   * them.
+   */
   readonly onTakeover?:
     | ((news: { readonly words: string; readonly ids: readonly Hex[] }) => void)
     | undefined;
   /** @internal */
   readonly scan?: ScanOptions | undefined;
-  /** @internal Where this process prints, if it runs in the background. */
+  /** @internal The log file of this process, if it runs in the background. */
   readonly logFile?: string | undefined;
-  /** @internal An account that has been released. With the same market and keys, its connections go on. Otherwise it is closed. */
+  /**
+   * @internal A client that is no longer in use. Its connections are reused if the market and keys match, and closed
+   * otherwise.
+   */
   readonly after?: NodeDekuper | undefined;
 }
 
 export interface TaskOptions extends RunOptions {
   /** The folder for the result. Default: `./NAME-ID`, and for a sweep `./NAME-sweep`, with a folder for each trial. */
   readonly to?: string | undefined;
-  /** Stands in for the content of the task file: see `readTaskFile`. */
+  /** A parsed task to use instead of reading the task file: see `readTaskFile`. */
   readonly file?: TaskFile | undefined;
-  /** Changes the file's choice of providers: see `withChoice`. */
+  /** Overrides the task file's choice of providers: see `withChoice`. */
   readonly choice?: ProviderChoice | undefined;
 }
 
@@ -132,7 +144,7 @@ function textOf(path: string, kind: "network" | "key"): Promise<string> {
   return readFile(path)
     .then(decodeText)
     .catch(({ code }: NodeJS.ErrnoException) => {
-      // A key that was given in the place of its path must not be printed.
+      // The caller may have passed the key itself instead of a path, so never print that value.
       const place = kind === "key" ? "" : ` ${resolve(path)}`;
       throw new DekuperError("CONFIG_INVALID", `The ${kind} file${place} cannot be read: ${code}.`, {
         hint: `Give \`connect\` its path as \`${kind}\`.`,
@@ -140,13 +152,21 @@ function textOf(path: string, kind: "network" | "key"): Promise<string> {
     });
 }
 
-/** An account's runs, ordered from task files and supervised by this process. */
+/**
+ * The client that `connect` returns. It launches an account's runs from task files and supervises them in this process.
+ *
+ * @example
+ * const dekuper: NodeDekuper = await connect({ network: "network.json", key: "key" });
+ * const run = await dekuper.run("task.yaml", { to: "result" });
+ * const { end } = await run.result();
+ * await dekuper.close();
+ */
 export class NodeDekuper extends Dekuper implements AsyncDisposable {
-  /** @internal Holds what this machine knows of the market. */
+  /** @internal The folder with this machine's state for the market. */
   readonly folder: string;
   /** @internal */
   readonly index: RecordIndex;
-  /** What this machine keeps of runs beside their results, as in `dekuper copies`. */
+  /** The checkpoints, inputs and logs that this machine stores outside result folders, as listed by `dekuper copies`. */
   readonly copies: LocalCopies;
   readonly #env: Env;
 
@@ -164,7 +184,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     this.copies = new LocalCopies(this.account, folder);
   }
 
-  /** Returns what a task file would get and cost, like `dekuper plan`. `trials`: for a sweep of so many. */
+  /** Returns the offers and cost for a task file, like `dekuper plan`. Set `trials` to plan a sweep of that size. */
   plan(
     path: string,
     options: TaskOptions & { readonly trials?: number | undefined } = {},
@@ -173,14 +193,14 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   }
 
   /**
-   * Runs a task file, like `dekuper run`: on a machine that its project keeps, or at the best provider. Returns when it has
-   * one, or with `wait` when it waits for one. An unchanged task that is running already is not paid twice.
+   * Runs a task file, like `dekuper run`, on the project's kept machine or at the best provider. Resolves once the run has
+   * a machine or, with `wait`, starts waiting for one. An unchanged task that is already running is not paid for twice.
    */
   run(path: string, options: TaskOptions & Parameters<Dekuper["start"]>[1] = {}): Promise<RunHandle> {
     return this.start(this.#submissionOf(path, options), options);
   }
 
-  /** Submits a task file once for each combination of values, such as `lr=1e-3,1e-4`. Each trial hires once it is supervised. */
+  /** Submits a trial for each combination of values, such as `lr=1e-3,1e-4`. Each trial is ordered once it is supervised. */
   async sweep(
     path: string,
     values: readonly string[],
@@ -199,7 +219,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     return this.submit(submissions, options);
   }
 
-  /** @internal Returns the project in which a task of this folder finds these volumes, among those that exist. */
+  /** @internal Returns the project in which a task from `folder` would look for `volumes`, given the volumes that exist. */
   async projectOf(
     folder: string,
     volumes: readonly string[],
@@ -247,7 +267,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
   }
 }
 
-/** Returns the origin of a run that starts from this task file now. */
+/** Returns the paths to record for a new run: the task file, its folder, the project root and the working directory. */
 export function originOf(file: string): Origin {
   const path = resolve(file);
   const folder = realFolder(dirname(path));

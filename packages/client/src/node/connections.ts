@@ -6,7 +6,7 @@ import { owningSockets } from "./owned-sockets.ts";
 import { proxiedTcp, proxiedWebSockets } from "./proxied-transports.ts";
 
 const webRtc: LoadWebRtc = async () => {
-  // Inside `try`, bundlers do without these packages.
+  // Bundlers treat imports inside `try` as optional.
   try {
     const transports = await import("@libp2p/webrtc");
     const release = holdDataChannels(
@@ -20,8 +20,9 @@ const webRtc: LoadWebRtc = async () => {
 };
 
 /**
- * Creates a client's links with all transports of Node: TCP, WebSockets, TLS for parts, and WebRTC if its package is installed.
- * If the process has `HTTPS_PROXY` or `HTTP_PROXY`, the links follow them, and from then on so does its `fetch`.
+ * Creates a client's peer connections with every transport available in Node.js: TCP, WebSockets, TLS for chunks, and
+ * WebRTC if its package is installed. The connections honour `HTTPS_PROXY` and `HTTP_PROXY`, and after this call so does
+ * the global `fetch`.
  */
 export function createNodeConnections(
   options: Omit<ConnectionOptions, "transports" | "webRtc" | "openPartLine" | "openPart">,

@@ -1,4 +1,8 @@
-/** A controller in its pod: the files, the port and the disk that `control` works with. */
+/**
+ * Runs the controller of managed runs inside its pod. The supervision logic is in `control`; this module supplies the
+ * input files, the control port and the disk limit. On exit, the runs' copies are moved to where the user can download
+ * them.
+ */
 import { once } from "node:events";
 import { readFile, stat } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
@@ -27,10 +31,10 @@ import { holdCopies } from "./host/held-copies.ts";
 import { readRecord, replaceFile } from "./record-file.ts";
 import { fileOn } from "./source-file.ts";
 
-/** A connection that is silent for this long is closed, in milliseconds. */
+/** Idle connections are closed after this many milliseconds. */
 const SILENT_MS = 30_000;
 
-/** Supervises the runs that a pod's working folder has a brief of, until they are over. Throws `USAGE` outside of such a pod. */
+/** Supervises the runs assigned to this pod in its input folder until they end. Throws `USAGE` outside a controller's pod. */
 export async function runController(options: {
   readonly network: Network;
   readonly env: Env;
@@ -71,7 +75,7 @@ export async function runController(options: {
     for (const record of await account.records())
       if (record.controller) await holdCopies(dekuper.folder, record, join(work, PLACES.held(record.id)));
   };
-  // After a fault, the command starts again and needs its copies.
+  // After an error the controller is restarted and still needs its copies, so they must not be moved.
   await control(account, brief, pod, signal).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
@@ -92,7 +96,10 @@ async function inputsIn(work: string, { pages = 0 }: Brief): Promise<SourceFolde
   return { ...first, files };
 }
 
-/** A pod sees the whole disk of its machine, and is ended if it takes more than its `storage`. So a copy that does not fit must not begin. */
+/**
+ * Makes a store refuse a checkpoint that would exceed `roomBytes`. Free disk space is no guide here: a pod sees its
+ * machine's whole disk, but is evicted if it uses more than its `storage`.
+ */
 export function withinRoom(store: CheckpointStore, folder: string, roomBytes: number): CheckpointStore {
   const expect: CheckpointStore["expect"] = async (parts, bytes) => {
     let missing = bytes;

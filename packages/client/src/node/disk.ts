@@ -3,19 +3,19 @@ import { dirname } from "node:path";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
 import type { Message } from "@dekuper/protocol/internal";
 
-/** Copies leave so many bytes free, so that the records of runs can still be written. */
+/** Downloads leave this many bytes free, so that run records can still be written. */
 export const HEADROOM_BYTES = 4 * 2 ** 20;
 
-/** What is written, for the error if it does not fit. */
+/** Describes a planned write, for the error message if the disk is too full. */
 export interface Need {
   readonly folder: string;
-  /** Begins a sentence, such as `The checkpoint`. */
+  /** The subject of the error message, such as `The checkpoint`. */
   readonly what: string;
   readonly bytes: number;
   readonly hint?: Message | undefined;
 }
 
-/** Returns the free bytes of the disk on which a folder lies or would lie. A file system that does not say has room for all. */
+/** Returns the free bytes on a folder's disk, or infinity if the file system does not report them. The folder need not exist. */
 export function freeBytesAt(folder: string): number {
   try {
     const { blocks, bavail, bsize } = statfsSync(folder);
@@ -25,7 +25,7 @@ export function freeBytesAt(folder: string): number {
   }
 }
 
-/** Throws `DISK_FULL` before a copy begins that would fill the disk. */
+/** Throws `DISK_FULL` if a planned write would fill the disk. */
 export function requireRoom(need: Need, headroom: number = HEADROOM_BYTES): void {
   const bytes = need.bytes + headroom;
   if (freeBytesAt(need.folder) < bytes) throw diskFull({ ...need, bytes });
@@ -40,7 +40,7 @@ export const diskError = (error: unknown, need: Need): unknown =>
 
 function diskFull({ folder, what, bytes, hint }: Need, cause?: unknown): DekuperError {
   const free = freeBytesAt(folder);
-  // A quota, or a lack of inodes, does not show in the free bytes.
+  // An exhausted quota or a lack of inodes does not show in the free bytes.
   const has = free < bytes ? `has ${formatBytes(free)} free` : "takes no more";
   return new DekuperError(
     "DISK_FULL",

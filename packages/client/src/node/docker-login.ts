@@ -42,13 +42,13 @@ export async function dockerLogin(
   });
 }
 
-/** `user:password` in base64. */
+/** Decodes Docker's `auth` field, which is `user:password` in base64. */
 function decoded(auth: string | undefined): RegistryLogin | undefined {
   const [, username, password] = /^([^:]+):(.+)$/s.exec(Buffer.from(auth ?? "", "base64").toString()) ?? [];
   return username === undefined || password === undefined ? undefined : { username, password };
 }
 
-/** Returns undefined if the helper has no login that a provider can use. */
+/** Queries a Docker credential helper. Returns undefined if it has no login that a provider can use. */
 function askHelper(
   name: string,
   server: string,

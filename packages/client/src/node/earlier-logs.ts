@@ -7,21 +7,22 @@ import { type Run, workersOf } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { replaceFile } from "./record-file.ts";
 
-/** What a worker wrote at a provider from which its run has moved. */
+/** A worker's log from a provider that the run has moved away from. */
 export interface EarlierLog {
   readonly rank: number;
-  /** Counts the run's changes of provider, from 1. */
+  /** The number of the provider change that ended this log, starting at 1. */
   readonly change: number;
   readonly path: string;
 }
 
 const FOLDER = "earlier-logs";
-/** Time limit for one log, in milliseconds. */
+/** Time limit for downloading one log, in milliseconds. */
 const READ_MS = 30_000;
 
 /**
- * Returns this machine's copies of a run's earlier logs, the oldest first. It fetches those that are missing, because a long
- * run outlasts the time for which nodes keep them. `onMissing` gets the words for a provider that does not give its logs.
+ * Returns the local copies of a run's logs from former providers, oldest first. Missing logs are downloaded, because a
+ * long run can outlast the nodes' retention period. `onMissing` receives a message for each provider whose logs are
+ * unavailable.
  */
 export async function earlierLogs(
   { folder, links }: { readonly folder: string; readonly links: Pick<PeerConnections, "logs"> },
@@ -53,7 +54,7 @@ export async function earlierLogs(
   return logs;
 }
 
-/** Copies logs into a result folder. Returns their folder there, if there are any. */
+/** Copies earlier logs into a result folder. Returns the subfolder that holds them, or undefined if there are none. */
 export async function deliverLogs(logs: readonly EarlierLog[], result: string): Promise<string | undefined> {
   for (const { rank, change, path } of logs)
     await cp(path, join(result, FOLDER, `${change}`, `worker-${rank}`));

@@ -5,7 +5,7 @@ import { parseEnvFiles } from "../task/env/env-files.ts";
 import type { EnvFiles } from "../task/env/task-variables.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
 
-/** `parseEnvFiles` for the files of a folder. */
+/** Reads a task's `envFile` entries, relative to `folder`, and parses them with `parseEnvFiles`. */
 export function readEnvFiles(
   file: Pick<TaskFile, "envFile">,
   folder: string,

@@ -1,3 +1,9 @@
+/**
+ * Writes a run's output into a local folder, and updates it as newer snapshots arrive. Files are downloaded into a staging
+ * folder and moved into place by `commit`. A state file lists what was written, so unchanged files are not downloaded
+ * again, and an update deletes only entries that an earlier one wrote.
+ */
+
 import {
   chmod,
   constants,
@@ -63,14 +69,17 @@ export async function folderSink(
   return sink;
 }
 
-/** The user can always change and delete results, and the next state can be written. */
+/** Permissions added to every folder, so that the user can edit and delete results, and later updates can be written. */
 const OWNER_MODE = 0o700;
-/** What an entry takes in the folder's state, at most. */
+/** Upper estimate of the bytes that one entry takes in the folder's state file. */
 const ENTRY_BYTES = 512;
 
 /** A sink that writes a result into a folder. */
 export class FolderSink implements ResultSink {
-  /** Absolute path. The folder contains `output/`, `log`, `logs/` if there are several workers, and `earlier-1/` after a start from the beginning. */
+  /**
+   * The absolute path of the result folder. It contains `output/` and `log`, plus `logs/` if there are several workers,
+   * and `earlier-1/` after a restart from scratch.
+   */
   readonly folder: string;
   private readonly incoming: string;
   private readonly isReplaced: boolean;
@@ -89,7 +98,7 @@ export class FolderSink implements ResultSink {
     this.isReplaced = isReplaced;
   }
 
-  /** Deletes everything, if the caller asked for that. */
+  /** Deletes the folder if it was opened with `replace`, and otherwise throws `PATH_INVALID`. */
   async clear(): Promise<void> {
     if (!this.isReplaced)
       throw new DekuperError("PATH_INVALID", `${this.folder} exists already.`, {
@@ -141,7 +150,7 @@ export class FolderSink implements ResultSink {
         size += length;
       },
       close: async () => {
-        if ((await handle.stat()).size < size) await handle.truncate(size); // it ends with a hole
+        if ((await handle.stat()).size < size) await handle.truncate(size); // a sparse file that ends in a hole
         await handle.close().catch(this.failed);
         await rename(`${place}.part`, place).catch(this.failed);
         this.files.push(file);
@@ -159,7 +168,7 @@ export class FolderSink implements ResultSink {
   }
 
   async commit(): Promise<void> {
-    // Files that are in place but not in the state would count as changed by hand.
+    // Make sure that the state file fits. Files that it does not list would later count as edited by the user.
     const bytes = ENTRY_BYTES * (this.next.size + this.files.length);
     requireRoom(this.need(bytes), 0);
     await this.show().catch(this.failed);
@@ -198,7 +207,7 @@ export class FolderSink implements ResultSink {
     const aside = await this.freeName(new Set(Object.values(earlier)));
     for (const [path, entry] of start === undefined ? [] : entries) {
       if (entry.kind !== "file" || path.startsWith(OWN_FOLDER)) continue;
-      // A file that was changed by hand is never sent, and a log always begins again.
+      // A file that the user edited is never restored to the worker, and a log always starts afresh.
       const isSent = start?.isRestored === true && path.startsWith(OUTPUT);
       const isBack = isSent && (await this.isInPlace({ ...entry, path }));
       if (!isBack) earlier[path] ??= aside;
@@ -234,7 +243,10 @@ export class FolderSink implements ResultSink {
     return join(this.incoming, digestOf(stringToBytes(`${content} ${path}`)));
   }
 
-  /** The last good snapshot shares most files with the output: that of the result, or the copy that the result replaces. */
+  /**
+   * Copies a snapshot file from the identical output file instead of downloading it. The last good snapshot shares most
+   * files with either the incoming output or the output already on disk.
+   */
   private async cloneOutput(file: ResultFile): Promise<boolean> {
     if (!file.path.startsWith(SNAPSHOT)) return false;
     const twin = { ...file, path: OUTPUT + file.path.slice(SNAPSHOT.length) };
@@ -278,12 +290,12 @@ export class FolderSink implements ResultSink {
     }
   }
 
-  /** Moves a file that `preserve` has marked out of the way, once. */
+  /** Moves a file that `preserve` has marked into its `earlier-N` folder, at most once. */
   private async setAside(path: string): Promise<void> {
     const folder = this.state?.earlier?.[path];
     if (folder === undefined) return;
     const [from, to] = [placeIn(this.folder, path), placeIn(this.folder, `${folder}/${path}`)];
-    // If it is there already, an interrupted commit has moved it.
+    // If the target exists, an interrupted commit has already moved the file.
     if ((await factsOf(from))?.isFile() && (await factsOf(to)) === undefined) {
       await mkdir(dirname(to), { recursive: true });
       await rename(from, to);
@@ -291,7 +303,7 @@ export class FolderSink implements ResultSink {
     delete this.state?.earlier?.[path];
   }
 
-  /** Creates the parent folders of a path. None of them may be a link, which could lead anywhere. */
+  /** Creates the parent folders of a path. None of them may be a symlink, which could lead anywhere. */
   private async makeFolders(path: string, made: Set<string>): Promise<void> {
     for (const parent of parentsOf(path)) {
       if (made.has(parent)) continue;
@@ -307,12 +319,12 @@ export class FolderSink implements ResultSink {
     const absolute = placeIn(this.folder, path);
     if ((await factsOf(absolute))?.isSymbolicLink()) await rm(absolute);
     await symlink(targetIn(target), absolute).catch((cause) => {
-      // On Windows, only some users can create links.
+      // On Windows, only some users can create symlinks.
       if (process.platform !== "win32" || cause.code !== "EPERM") inTheWay(absolute, cause);
     });
   }
 
-  /** Removes an entry of an earlier state, and the folders that it leaves empty. */
+  /** Removes an entry that an earlier commit wrote, and any parent folders that become empty. */
   private async remove(path: string): Promise<void> {
     const absolute = placeIn(this.folder, path);
     await this.setAside(path);

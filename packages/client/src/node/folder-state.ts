@@ -7,21 +7,21 @@ import { OWN_FOLDER } from "../data/sink.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
-/** The entries that this program wrote into a result folder, by path. It never removes others. */
+/** The entries that Dekuper wrote into a result folder, by path. It never removes any other entries. */
 export interface FolderState {
-  /** Of the run's data. */
+  /** The salt of the run's data, which identifies the run that the folder belongs to. */
   readonly salt: Hex;
   readonly entries: Readonly<Record<string, Entry>>;
-  /** Paths that a lost provider wrote. They stay when a later state lacks them. */
+  /** Paths that a lost provider wrote. They are retained even if a later snapshot lacks them. */
   readonly preserved?: readonly string[];
-  /** Files that the commands did not get back, each with the subfolder to which it moves before it is overwritten. */
+  /** Files that were not restored after a restart, each with the subfolder to move it to before it is overwritten. */
   readonly earlier?: Record<string, string>;
-  /** The starts for which files were preserved: see `NewStart`. */
+  /** The ids of the restarts for which files have already been preserved: see `NewStart`. */
   readonly starts?: readonly string[];
 }
 
 interface Written {
-  /** Missing for logs, and in folders of release 0.1.0. */
+  /** Undefined for logs, and in folders written by release 0.1.0. */
   readonly origin?: Origin | undefined;
 }
 
@@ -35,7 +35,7 @@ export interface FileEntry extends Written {
   readonly content: Digest;
   readonly mode: number;
   readonly mtime: number;
-  /** Size and date on the disk. If they differ, the file was changed by hand and is written again. */
+  /** Size and modification time as written. If the file no longer matches, the user has edited it, and it is written again. */
   readonly onDisk: { readonly size: number; readonly mtimeMs: number };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Downloads parts in a thread, into memory that threads share. The socket writes into one buffer again and again: Node's HTTP client
- * takes three times as long, because it allocates memory for every 16 KiB.
+ * A worker thread that downloads chunks into shared memory. It speaks HTTP directly on a socket that reuses one buffer:
+ * the HTTP client of Node.js takes three times as long, because it allocates memory for every 16 KiB.
  */
 import { createHash } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -10,18 +10,21 @@ import { unreachable } from "../transport/retries.ts";
 import { IDLE_MS, ticketOf, tlsOf } from "./chunk-server-agent.ts";
 import { connectTls, tunnelTo } from "./tunnel.ts";
 
-/** A part that is wanted. `memory` has room for any part. */
+/** A request to download one chunk. `memory` is large enough for any chunk. */
 export interface GetWork {
   readonly path: string;
   readonly memory: Uint8Array;
 }
 
-/** The answer's bytes are in the memory, from its start. `name` is their digest. If `isFine` is false, they say what is wrong. */
+/**
+ * The outcome of a download. The response body is at the start of the shared memory, and `name` is its digest. If `isFine`
+ * is false, the body describes the error.
+ */
 export type Got =
   | { readonly kind: "got"; readonly isFine: boolean; readonly size: number; readonly name: string }
   | { readonly kind: "failed"; readonly code: DekuperError["code"]; readonly message: string };
 
-/** One record of TLS has at most 16 KiB. */
+/** A TLS record holds at most 16 KiB. */
 const SOCKET_BYTES = 16 * 1024;
 const MAX_HEAD_BYTES = 16 * 1024;
 
@@ -30,7 +33,7 @@ const headers = Object.entries({ host: "node", ...ticketOf(way) }).map(
   ([name, value]) => `${name}: ${value}\r\n`,
 );
 let socket: TLSSocket | undefined;
-/** Takes the bytes of the answer that is awaited. */
+/** Receives the bytes of the pending response. */
 let take: (bytes: Buffer) => void = () => undefined;
 
 parentPort?.on("message", async (work: GetWork) => parentPort?.postMessage(await get(work)));
@@ -83,7 +86,7 @@ async function answerTo(request: string, memory: Uint8Array): Promise<{ isFine: 
   }
 }
 
-/** The length of the body; NaN if the head does not say it. */
+/** Returns the Content-Length of a response, or NaN if the header is missing. */
 const sizeIn = (head: string) => Number(/\r\ncontent-length: *(\d+)\r\n/i.exec(head)?.[1]);
 
 async function connected(): Promise<TLSSocket> {

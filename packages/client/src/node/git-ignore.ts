@@ -6,7 +6,7 @@ import { topOf } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";
 
-/** It names only what a result has, so git still shows what the user puts beside that. */
+/** The rules match only a result's own files, so git still shows anything that the user adds to the folder. */
 const RULES = `# The result of a run of Dekuper. To commit it, delete this file.
 /${GIT_IGNORE}
 /${OWN_FOLDER}/
@@ -16,7 +16,7 @@ const RULES = `# The result of a run of Dekuper. To commit it, delete this file.
 /earlier-*/
 `;
 
-/** Does nothing outside a repository, or if the folder has rules already. */
+/** Writes a .gitignore into a result folder, unless the folder is outside a repository or already has one. */
 export async function hideFromGit(folder: string): Promise<void> {
   if ((await topOf(folder)) === undefined) return;
   await writeFile(join(folder, GIT_IGNORE), RULES, { flag: "wx" }).catch(() => undefined);

@@ -8,10 +8,10 @@ import { invalid } from "../model/task-problems.ts";
 import type { Env } from "./bucket/address.ts";
 import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
 
-/** Time limit for the first answer of Hugging Face, in milliseconds. */
+/** Time limit for checking a Hugging Face repository, in milliseconds. */
 const CHECK_MS = 20_000;
 
-/** A folder in a repository of Hugging Face. */
+/** A folder in a Hugging Face repository. */
 interface HubPlace {
   readonly repo: { readonly type: "model" | "dataset"; readonly name: string };
   readonly path: string;
@@ -29,7 +29,7 @@ interface HubLogin {
   readonly hubUrl: string;
 }
 
-/** Address and token that other programs use for Hugging Face on this machine. Throws `LOGIN_MISSING`. */
+/** Returns the Hugging Face endpoint and token that other tools on this machine use. Throws `LOGIN_MISSING`. */
 async function loginOf(env: Env = process.env): Promise<HubLogin> {
   const home =
     env.HF_HOME || join(env.XDG_CACHE_HOME || join(env.HOME || homedir(), ".cache"), "huggingface");
@@ -60,7 +60,7 @@ export async function checkHubTarget(address: string, env?: Env, signal?: AbortS
     headers,
   }).catch(() => undefined);
   await check?.body?.cancel();
-  // Other answers come from mirrors that do not know the question.
+  // Ignore other statuses, which come from mirrors that lack this endpoint.
   if (check?.status === 401 || check?.status === 403)
     throw refused(
       address,
@@ -97,7 +97,7 @@ export async function copyToHub(options: ResultCopy): Promise<CopiedResult> {
   return { isLogWithheld };
 }
 
-/** Tells whether Hugging Face calls a repository private. A gated one is not: strangers can get access. Throws `BUCKET_REFUSED`. */
+/** Tells whether a repository is private. A gated one is not, because strangers can get access. Throws `BUCKET_REFUSED`. */
 async function isPrivate(address: string, login: HubLogin, signal?: AbortSignal): Promise<boolean> {
   const { repo } = placeOf(address);
   try {

@@ -7,14 +7,14 @@ import type { RecordFormat } from "../model/record-format.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
 import { fileOn } from "./source-file.ts";
 
-/** Enough for a project's code, which people edit while it runs. */
+/** Limits on what is copied. They are enough for a project's code, which people keep editing during a run. */
 const MOST = { files: 2_000, bytes: 64 * 2 ** 20 } as const;
 
 interface Listing extends Omit<SourceFolder, "files"> {
   readonly files: readonly (Pick<SourceFile, "path" | "mode" | "mtime" | "rank"> & {
     readonly onDisk: string;
   })[];
-  /** Number of further lists with files. Default: none. */
+  /** Number of additional listing files. Default: 0. */
   readonly pages?: number | undefined;
 }
 
@@ -24,10 +24,13 @@ const LISTING: RecordFormat<Listing> = {
   fields: { files: "array", links: "array?", folders: "array?", pages: "number?" },
 };
 const listingIn = (folder: string, page = 0): string => join(folder, `list${page || ""}.json`);
-/** Number of files in one list. */
+/** Number of entries in one listing file. */
 const PAGE = MANY_ENTRIES;
 
-/** Lists a task's inputs in a folder, and copies as many as fit, those that were edited last first. Keeps a copy that is there. */
+/**
+ * Writes a listing of a task's inputs into `folder`, and copies as many files as the limits allow, most recently edited
+ * first. An existing copy is left unchanged.
+ */
 export async function copyInputs(
   { files, links = [], folders = [] }: SourceFolder,
   folder: string,
@@ -61,7 +64,10 @@ export async function copyInputs(
   });
 }
 
-/** Returns the inputs of `copyInputs`, or undefined if the list or a file is missing. Files that were not copied may have changed. */
+/**
+ * Returns the inputs saved by `copyInputs`, or undefined if the listing or a file is missing. Files that were only listed
+ * may have changed since.
+ */
 export async function readInputsCopy(folder: string): Promise<SourceFolder | undefined> {
   const first = tryReadRecord(LISTING, listingIn(folder));
   if (first === undefined) return undefined;

@@ -17,11 +17,11 @@ import { leftOutOf } from "./inputs/left-out.ts";
 import { namedBy } from "./inputs/named.ts";
 import { fetchedPlaceOf, sourceOf } from "./sources/table.ts";
 
-/** The inputs of a task, and the files that are not sent. */
+/** A task's inputs, and the files that are excluded from the upload. */
 export interface FoundInputs extends SourceFolder, Pick<InputFacts, "leftOut" | "commits"> {
-  /** What to tell the user before the hire. */
+  /** Warnings to show the user before the order is placed. */
   readonly warnings?: readonly TaskWarning[];
-  /** The same files as release 0.1.0 lays them out, to recognise its runs. Missing if that is no different. */
+  /** The same files in the layout of release 0.1.0, used to recognise its runs. Undefined if the layouts are identical. */
   readonly asReleased?: SourceFolder;
 }
 
@@ -29,11 +29,14 @@ const PULL =
   "Install git-lfs and run `git lfs install && git lfs pull` in their repository or submodule, or name them in .dekuperignore.";
 
 /**
- * Finds the inputs of a task file, with their modes, dates and links. Each arrives at its path from `folder` and under its last
- * name, unless `to` gives another place. From folders it leaves out what `.dekuperignore` names, files with keys, version control
- * data, virtual environments, results of earlier runs, and `own`, the task file. From `.` and its parents it also leaves out what
- * git ignores, whose folders arrive empty. It replaces a link that leads out of its input by the file or folder behind it. Throws `PATH_INVALID`, and
- * `INPUT_MISSING`, also for pointers of Git LFS.
+ * Collects a task's input files, with their modes, modification times and symlinks. Each input appears both at its path
+ * relative to `folder` and under its base name, unless `to` gives another path. A symlink that points outside its input is
+ * replaced by its target.
+ *
+ * Folders are uploaded without the matches of `.dekuperignore`, key files, version control data, virtual environments,
+ * earlier results and the task file (`own`). For `.` and its parents, whatever git ignores is excluded too, and ignored
+ * folders arrive empty.
+ * @throws `PATH_INVALID`, or `INPUT_MISSING` for a missing input or a Git LFS pointer
  */
 export async function readInputs(
   file: TaskFile,
@@ -112,7 +115,10 @@ export function factsOf({ files, leftOut, commits }: FoundInputs): InputFacts | 
   };
 }
 
-/** Warns if named folders mix files that git keeps with files that it ignores: their author may not think of the latter. */
+/**
+ * Warns if an explicitly listed folder mixes git-ignored files with others, since the user may not expect them to be
+ * uploaded.
+ */
 async function warnOfIgnored(inputs: readonly Walked[], context: WalkContext & RulesContext): Promise<void> {
   const paths = new Set<string>();
   for (const { kind, root, own, place, entries } of inputs) {

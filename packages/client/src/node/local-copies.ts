@@ -1,3 +1,9 @@
+/**
+ * Lists, expires and deletes the checkpoints, inputs and logs that this machine stores for runs. A local checkpoint may be
+ * the only one left, so it never expires before the user has been warned. Copies that an active run needs are never
+ * deleted.
+ */
+
 import { basename } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import type { Account } from "../run/account.ts";
@@ -6,18 +12,18 @@ import { type RunRecord, runOf } from "../run/record.ts";
 import { addressOf } from "../transport/signer.ts";
 import { bytesOf, noteTold, removeCopy, type StoredCopy, storedCopies } from "./host/copy-folders.ts";
 
-/** What this machine keeps of one run beside its result folder: checkpoints, inputs and logs. */
+/** What this machine stores for one run outside its result folder: checkpoints, inputs and logs. */
 export interface LocalCopy {
-  /** The run's id. Without a record, the name of the folder. */
+  /** The run's id, or the folder's name if the run has no record. */
   readonly id: string;
-  /** Null if its record is missing or cannot be read. */
+  /** The run's name, or null if its record is missing or unreadable. */
   readonly name: string | null;
-  /** `in-use`: the run goes on, or another one goes on from it. `done`: it has succeeded, and its result is here. */
+  /** `in-use`: the run is active, or an active run depends on it. `done`: the run succeeded and its result is downloaded. */
   readonly state: "in-use" | "done" | "unfinished" | "unknown";
-  /** True if it has a checkpoint. Once the provider has deleted the run, that is the only copy. */
+  /** True if a checkpoint is included. Once the provider has deleted the run, this is the checkpoint's only copy. */
   readonly hasCheckpoint: boolean;
   readonly bytes: number;
-  /** Unix time. Null: it does not expire. */
+  /** The Unix time at which the copy expires, or null if it does not. */
   readonly keptUntil: number | null;
   readonly paths: readonly string[];
 }
@@ -27,7 +33,7 @@ interface Judged extends Omit<LocalCopy, "bytes"> {
   readonly mustTell: boolean;
 }
 
-/** The copies of runs in a deployment's folder. None of this needs room on the disk. */
+/** Manages the copies of runs in a market's state folder. Every method works on a full disk. */
 export class LocalCopies {
   readonly #account: Account;
   readonly #folder: string;
@@ -38,14 +44,15 @@ export class LocalCopies {
     this.#folder = folder;
   }
 
-  /** Returns them, the newest run first. */
+  /** Lists the copies, newest run first. */
   async list(): Promise<LocalCopy[]> {
     return measured(await this.#judged(await this.#records()));
   }
 
   /**
-   * Deletes the copies that have expired, and the secrets of runs that ended a week ago. `tell` gets the checkpoints that expire next,
-   * each once, and must pass that on to the user: a checkpoint stays for at least 7 days after that, and for ever without it.
+   * Deletes expired copies, and the secrets of runs that ended a week ago. `tell` receives each checkpoint that is about
+   * to expire, once, and must warn the user. A checkpoint is retained for at least 7 days after that warning, and
+   * indefinitely without one.
    */
   async expire(tell?: (copies: readonly LocalCopy[]) => unknown): Promise<void> {
     const account = this.#account;
@@ -59,14 +66,14 @@ export class LocalCopies {
       for (const { stored } of due) noteTold(stored, now);
     }
     const own = new Set(account.signers.map(addressOf));
-    // A full disk must not keep the user from clearing it.
+    // Ignore errors, so that a full disk does not stop the user from freeing space.
     await expireSecrets(
       account,
       records.filter(({ consumer }) => own.has(consumer)),
     ).catch(() => undefined);
   }
 
-  /** Deletes copies now, also the only ones. Throws `WRONG_STATE` and deletes nothing if one of them is in use. */
+  /** Deletes copies immediately, even if no other copy exists. Throws `WRONG_STATE` and deletes nothing if any is in use. */
   async clear(copies: readonly Pick<LocalCopy, "id">[]): Promise<void> {
     const ids = new Set(copies.map(({ id }) => id));
     const chosen = (await this.#judged(await this.#records())).filter(({ id }) => ids.has(id));
@@ -82,7 +89,7 @@ export class LocalCopies {
     for (const { paths } of chosen) for (const path of paths) await removeCopy(path);
   }
 
-  /** Those of all keys. Open ones come first, so that what runs share counts for one that needs it. */
+  /** Returns the records of all keys. Open runs come first, so that shared files are assigned to a run that still needs them. */
   async #records(): Promise<RunRecord[]> {
     const records = await this.#account.host.store.all(false);
     return records.sort(

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { LogStore } from "../chain/log-cache.ts";
 import { replaceFile } from "./record-file.ts";
 
-/** Keeps a deployment's logs in a folder, for `createMarket`. The folder can be deleted at any time. */
+/** Caches a market's on-chain event logs in a folder, for `createMarket`. The folder can be deleted at any time. */
 export function logFolder(folder: string): LogStore {
   const pathOf = (name: string) => join(folder, `${name}.json`);
   return {

@@ -6,7 +6,7 @@ import { isUnchanged, readState } from "./folder-state.ts";
 import { placeIn } from "./place-in.ts";
 import { fileOn } from "./source-file.ts";
 
-/** Returns what a run wrote into a result folder, without files that a person added or changed. Undefined: it holds no result. */
+/** Returns what a run wrote into a result folder, except files that the user added or edited. Undefined if there is no result. */
 export async function readOutputCopy(folder: string): Promise<OutputCopy | undefined> {
   const state = await readState(folder);
   if (state === undefined) return undefined;

@@ -4,15 +4,16 @@ import type { Socket } from "node:net";
 import type { Transport } from "@libp2p/interface";
 import type { TransportFactory } from "../transport/libp2p.ts";
 
-/** How long connections may take to close in order when libp2p stops, in milliseconds. */
+/** How long connections may take to close gracefully when libp2p stops, in milliseconds. */
 const CLOSE_MS = 1_000;
 
-/** Holds the function that takes the socket of the current dial. */
+/** Holds the callback that receives the socket of the current dial. */
 let dials: AsyncLocalStorage<(socket: Socket) => void> | undefined;
 
 /**
- * Makes a transport destroy its sockets when a dial fails and when libp2p stops. Node's `WebSocket` does not show its socket, and
- * keeps it until the peer answers, which a frozen node never does. So this takes each dial's first socket from Node's diagnostics.
+ * Makes a transport destroy its sockets when a dial fails or libp2p stops. The `WebSocket` of Node.js hides its socket and
+ * keeps it open until the peer answers, which a frozen peer never does. Each dial's first socket is therefore captured
+ * from a diagnostics channel.
  */
 export function owningSockets(factory: TransportFactory): TransportFactory {
   return (components) => {
@@ -36,7 +37,7 @@ export function owningSockets(factory: TransportFactory): TransportFactory {
       dial,
       start: () => undefined,
       stop: () => undefined,
-      // libp2p's stop may never come to `afterStop`: see `stopLibp2p`.
+      // libp2p's shutdown may never reach `afterStop`: see `stopLibp2p`.
       beforeStop: () => void setTimeout(destroyAll, CLOSE_MS).unref(),
       afterStop: destroyAll,
     });
@@ -46,14 +47,14 @@ export function owningSockets(factory: TransportFactory): TransportFactory {
 function currentDials(): NonNullable<typeof dials> {
   if (dials === undefined) {
     dials = new AsyncLocalStorage();
-    // Node 22 names a TLS socket only on the second channel, after its handshake.
+    // Node.js 22 publishes a TLS socket only on the second channel, after its handshake.
     for (const channel of ["net.client.socket", "undici:client:connected"])
       subscribe(channel, (message) => dials?.getStore()?.((message as { socket: Socket }).socket));
   }
   return dials;
 }
 
-/** Destroys it with an error, because a `WebSocket` that is still connecting notices nothing else. */
+/** Destroys a socket with an error, because a `WebSocket` that is still connecting would not notice otherwise. */
 function destroy(socket: Socket): void {
   socket.on("error", () => undefined).destroy(new Error("The client has closed the connection."));
 }

@@ -5,8 +5,8 @@ const PIP_HOSTS = "from pip._internal.models.index import PyPI as i; print(i.net
 const PIP_MS = 20_000;
 
 /**
- * Returns the hosts of the index that pip asks by default, as this machine's pip knows them. A pod does not get the user's own
- * settings of pip, so they do not count. Undefined if the `PATH` of `env` has no pip.
+ * Returns the hosts of pip's default package index, according to the local pip. The user's pip configuration is ignored,
+ * because pods do not receive it. Undefined if there is no pip on the `PATH` of `env`.
  */
 export async function indexHostsOf(
   env: Readonly<Record<string, string | undefined>>,

@@ -6,8 +6,8 @@ const NOT_IN_NAMES = /[\\:*?"<>|]|[. ]$/g;
 const DEVICE = /^(?=(con|prn|aux|nul|com\d|lpt\d)(\.|$))/i;
 
 /**
- * Returns the path for an entry of a tree in a folder of this machine. On Windows, a file name such as `a\b`
- * would be a path and could lead out of the folder, so such characters are encoded: `a%5Cb`.
+ * Returns the local path of a downloaded entry inside `folder`. On Windows, a file name such as `a\b` would be read as a
+ * path and could escape the folder, so such characters are encoded: `a%5Cb`.
  */
 export function placeIn(folder: string, path: string, platform = process.platform): string {
   return platform === "win32"
@@ -15,7 +15,7 @@ export function placeIn(folder: string, path: string, platform = process.platfor
     : posix.join(folder, path);
 }
 
-/** Where a link of a tree leads on this machine. Its target stays in the tree there too. */
+/** Converts a downloaded symlink's target for this platform, so that it still points inside the downloaded folder. */
 export function targetIn(target: string, platform = process.platform): string {
   if (platform !== "win32") return target;
   const names = target.split("/").map((name) => (/^\.\.?$/.test(name) ? name : onWindows(name)));

@@ -8,7 +8,7 @@ export interface ProcessIdentity {
   readonly startedAt: string;
 }
 
-/** Undefined: no such process runs. */
+/** Returns the identity of a running process, or undefined if there is no such process. */
 export function identify(
   pid: number,
   platform: NodeJS.Platform = process.platform,
@@ -17,21 +17,21 @@ export function identify(
   return startedAt === undefined ? undefined : { pid, startedAt };
 }
 
-/** Whether this very process still runs. */
+/** Tells whether the same process is still running, and not just another one with its id. */
 export function isAlive({ pid, startedAt }: ProcessIdentity): boolean {
   return identify(pid)?.startedAt === startedAt;
 }
 
-/** The boot, and the clock ticks from there to the start. A zombie has ended. */
+/** Returns the boot id and the process's start time in clock ticks since boot. A zombie counts as ended. */
 function startOnLinux(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The command's name, in brackets, may hold spaces and brackets itself.
+    // The command name is in parentheses, and may itself contain spaces and parentheses.
     const [state, ...fields] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
     return state === "Z" ? undefined : `${boot} ${fields[18]}`;
   } catch {
-    return undefined; // the process is gone, which is an answer
+    return undefined; // the process no longer exists
   }
 }
 

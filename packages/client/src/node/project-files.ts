@@ -7,7 +7,13 @@ import { disk, isWithin } from "./inputs/disk.ts";
 import { gitRulesOf } from "./inputs/git-rules.ts";
 import { indexHostsOf } from "./package-index.ts";
 
-/** Opens the project with this root for `inferTask`. */
+/**
+ * Gives `inferTask` read access to the project whose root is `folder`.
+ *
+ * @example
+ * const { file } = await inferTask({ files: projectFiles("."), command: ["train.py"], gpu: "H100" });
+ * const run = await dekuper.run("task.yaml", { file });
+ */
 export function projectFiles(folder: string): ProjectFiles {
   const root = resolve(folder);
   let rules: Promise<GitRules> | undefined;
@@ -37,7 +43,7 @@ async function beginningOf(path: string, maxBytes: number): Promise<Uint8Array |
   return buffer.subarray(0, bytesRead);
 }
 
-/** Undefined for a path outside. The shell's `$PWD` may reach the root through a link. */
+/** Returns a path's segments below `root`, or undefined if it is outside. The shell's `$PWD` may reach `root` via a symlink. */
 async function namesBelow(root: string, path: string): Promise<string[] | undefined> {
   if (isWithin(path, root)) return relative(root, path).split(sep).filter(Boolean);
   if (dirname(path) === path) return undefined;

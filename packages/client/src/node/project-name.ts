@@ -1,4 +1,8 @@
-/** Chooses the project of a task that names none. docs/design/volumes.md has the rules. */
+/**
+ * Chooses the project for a task that does not set `project`. The project determines which volumes and caches a run finds,
+ * so its name is derived from the repository and remembered across moves and changes of remote. The full rules are in
+ * docs/design/volumes.md.
+ */
 import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { inTaskFile, type Message, msg } from "@dekuper/protocol/internal";
@@ -11,21 +15,21 @@ import type { RunRecord } from "../run/record.ts";
 import { tryReadRecord, writeRecord } from "./record-file.ts";
 import { isSameRepository, labelOf, nameOfRepository, type Repository, repositoryOf } from "./repository.ts";
 
-/** What a machine knows of its projects. */
+/** The projects that this machine has used before. */
 export interface KnownProjects {
-  /** The file in which it notes each repository's project, so that a move or a new remote does not change that. */
+  /** The file that records each repository's project, so that moving the repository or changing its remote has no effect. */
   readonly path: string;
-  /** The newest first. */
+  /** Returns the run records, newest first. */
   records(): Promise<readonly Pick<RunRecord, "origin" | "run">[]>;
 }
 
 export interface ProjectSearch {
-  /** Of the task file. */
+  /** The task file's folder. */
   readonly folder: string;
   /** The named volumes that the task needs. */
   readonly volumes: readonly string[];
   readonly known?: KnownProjects | undefined;
-  /** Returns those of some volumes that a provider has. */
+  /** Filters a list of volumes down to those that exist at some provider. */
   readonly existing?: ((volumes: VolumeName[]) => Promise<readonly VolumeName[]>) | undefined;
 }
 
@@ -38,12 +42,12 @@ interface Note extends Repository {
   readonly name: string;
 }
 
-/** A run with the project that its task got by default. */
+/** An earlier run's use of a default project name. */
 interface Use {
   readonly name: string;
   readonly volumes: readonly string[];
   readonly folder: string;
-  /** `gone`: its folder was moved or deleted. */
+  /** Which repository the run came from. `gone` means that its folder was moved or deleted. */
   readonly by: "us" | "other" | "gone";
 }
 
@@ -54,15 +58,21 @@ const NOTES: RecordFormat<{ readonly projects: readonly Note[] }> = {
 };
 const MAX_NOTES = 1_000;
 
-/** Returns the default name of a task file's project: that of its repository. A machine keeps an earlier name that has data. */
+/**
+ * Returns a task file's default project name, derived from its repository. A machine keeps using an earlier name that has
+ * data.
+ */
 export const projectNameOf = (path: string): string => nameOfRepository(repositoryOf(dirname(resolve(path))));
 
-/** Returns the default of releases up to 0.2.0 for a task file in this folder. */
+/** Returns the default project name that releases up to 0.2.0 gave a task file in this folder. */
 export const releasedProjectOf = (folder: string): string => basename(resolve(folder)).slice(0, 63) || "root";
 
 const isOfRepository = (name: string): boolean => /-[0-9a-f]{8}$/.test(name);
 
-/** Chooses a project, and notes it for the repository's next task. It reads the records only for volumes, and the first time. */
+/**
+ * Chooses a project and remembers it for the repository's next task. Run records are read only the first time, or if the
+ * task has volumes.
+ */
 export async function chooseProject(search: ProjectSearch): Promise<Choice> {
   const { folder, volumes, known } = search;
   const own = repositoryOf(folder);
@@ -73,7 +83,7 @@ export async function chooseProject(search: ProjectSearch): Promise<Choice> {
   const fresh = own.remote === undefined && isTaken(usual) ? nameOfRepository(own, own.inode) : usual;
   const uses = noted !== undefined && volumes.length === 0 ? [] : await usesOf(search, own, noted, isTaken);
   const ours = uses.filter(({ by, name }) => by === "us" && !isTaken(name));
-  // Without a remote, the name comes from the path, which a move has changed.
+  // Without a remote, the name derives from the path and would change with a move, so prefer the remembered name.
   const lasting = own.remote === undefined && noted && isOfRepository(noted.name) ? noted.name : fresh;
   const choice =
     volumes.length === 0
@@ -87,7 +97,7 @@ export async function chooseProject(search: ProjectSearch): Promise<Choice> {
   return choice;
 }
 
-/** Asks the providers, for a search's `existing`. */
+/** Implements `ProjectSearch.existing` by querying the providers. */
 export const existingVolumes =
   (search: VolumeSearch): ProjectSearch["existing"] =>
   async (only) =>
@@ -102,7 +112,7 @@ function save(known: KnownProjects, note: Note): void {
   try {
     writeRecord(NOTES, known.path, { projects: [note, ...others].slice(0, MAX_NOTES) });
   } catch {
-    // The next task finds the same name, unless the repository changes before that.
+    // A failed write is harmless: the next task derives the same name, unless the repository changes first.
   }
 }
 
@@ -133,7 +143,7 @@ async function usesOf(
   });
 }
 
-/** A volume stays in the project in which it was made. `usual`: the project for new ones. */
+/** Chooses the project for a task with volumes. Existing volumes stay in their project, and new ones go into `usual`. */
 async function withVolumes(
   search: ProjectSearch,
   own: Repository,

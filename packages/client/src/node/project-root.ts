@@ -2,7 +2,7 @@ import { readdirSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { dirname, resolve } from "node:path";
 
-/** Without git, one of these makes a folder a project. */
+/** Outside a git repository, any of these files marks a folder as a project root. */
 export const PROJECT_MARKS: readonly string[] = [
   "pyproject.toml",
   "requirements.txt",
@@ -11,7 +11,7 @@ export const PROJECT_MARKS: readonly string[] = [
   "environment.yaml",
 ];
 
-/** How many folders above a script a mark counts. */
+/** How many parent folders of a script are searched for a marker file. */
 const MARK_LEVELS = 3;
 
 /**
@@ -30,7 +30,7 @@ export function projectRootOf(folder: string): string | undefined {
   ];
 }
 
-/** Tells whether a folder holds all kinds of things, as the home folder does. */
+/** Tells whether a folder is a general-purpose one, such as the home folder or /tmp, rather than a project. */
 export const isSharedFolder = (folder: string): boolean =>
   [dirname(folder), homedir(), dirname(homedir()), tmpdir(), "/tmp"].includes(folder);
 

@@ -1,4 +1,4 @@
-/** libp2p's transports behind a proxy. Each tells the dialer why its proxy has failed, because libp2p's own error does not. */
+/** Adds proxy support to libp2p's transports. Each reports why the proxy failed, because libp2p's own error omits the cause. */
 import type { Socket } from "node:net";
 import { DekuperError, directHost, proxyFor } from "@dekuper/protocol/thread";
 import type { DialTransportOptions, Transport } from "@libp2p/interface";
@@ -9,7 +9,7 @@ import type { TransportFactory } from "../transport/libp2p.ts";
 import { PROXY_FAILED } from "../transport/retries.ts";
 import { type Target, tunnelTo } from "./tunnel.ts";
 
-/** The method with which both transports open their connection. They have no option for that. */
+/** The private method that both transports use to connect. It is overridden because they offer no option for that. */
 interface Connecting<Opened> {
   _connect(address: Multiaddr, options: DialTransportOptions): Promise<Opened>;
 }
@@ -25,7 +25,7 @@ export const proxiedTcp: TransportFactory = (components) => {
   return transport;
 };
 
-/** Node's `WebSocket` follows `useProxy`, and never says why it has failed. */
+/** The `WebSocket` of Node.js already honours `useProxy`, but never says why it failed, so this adds the proxy error. */
 export const proxiedWebSockets: TransportFactory = (components) => {
   const transport = webSockets()(components) as Transport & Connecting<unknown>;
   const open = transport._connect.bind(transport);

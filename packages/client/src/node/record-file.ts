@@ -1,3 +1,9 @@
+/**
+ * Reads and writes the versioned JSON files that hold this machine's state. Several releases may share a state folder, so
+ * a write preserves unknown fields and never replaces a newer format. Writes are atomic: readers see either the old file
+ * or the new one.
+ */
+
 import { randomUUID } from "node:crypto";
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -36,9 +42,9 @@ export function tryReadRecord<Value>(
 }
 
 /**
- * Writes a record that only this user can read, whole or not at all, and makes its folder. Unknown fields of the stored
- * record stay. An older or damaged one is first copied to `PATH.v1.backup` or `PATH.damaged.backup`.
- * @throws `VERSION_UNSUPPORTED` if the stored record is newer. It stays as it is.
+ * Atomically writes a record that only this user can read, creating its folder. Unknown fields of the stored record are
+ * preserved. An older or damaged record is first copied to `PATH.v1.backup` or `PATH.damaged.backup`.
+ * @throws `VERSION_UNSUPPORTED` if the stored record is newer, in which case it is left unchanged.
  */
 export function writeRecord<Value>(format: RecordFormat<Value>, path: string, value: Value): void {
   const stored = readStored(format, path);
@@ -57,10 +63,10 @@ function readStored<Value>(format: RecordFormat<Value>, path: string): Buffer | 
   }
 }
 
-/** A disk gives no file less than this. */
+/** The minimum disk space that a file occupies. */
 const BLOCK_BYTES = 4_096;
 
-/** Writes a file that only this user can read, whole or not at all, and makes its folder. Throws `DISK_FULL`. */
+/** Atomically writes a file that only this user can read, creating its folder. Throws `DISK_FULL`. */
 export function replaceFile(path: string, content: string | Uint8Array, isFlushed = true): void {
   const [folder, draft] = [dirname(path), `${path}.${randomUUID()}.part`];
   try {

@@ -1,35 +1,35 @@
-/** Tells one repository from another, without running git. */
+/** Identifies a repository without running git, so that it is recognised after a move or in another clone. */
 import { createHash } from "node:crypto";
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { projectRootOf } from "./project-root.ts";
 
-/** A repository, or without git the folder that stands for one. */
+/** A git repository, or the root folder of a project that does not use git. */
 export interface Repository {
-  /** Path without links. For a worktree it is that of the main one. */
+  /** The root path, with symlinks resolved. For a linked worktree, this is the root of the main worktree. */
   readonly root: string;
-  /** Where it was cloned from, the same in each spelling: `host/owner/name`, or a path. */
+  /** The remote that it was cloned from, normalised to `host/owner/name` or a local path. */
   readonly remote?: string | undefined;
   readonly hasGit: boolean;
-  /** The root's inode and its time of birth, which a move keeps. The time is 0 where the disk has none. */
+  /** The root's inode and creation time (`born`), which survive a move. The time is 0 if the file system does not record it. */
   readonly inode: string;
   readonly born: string;
 }
 
 const LABEL_LENGTH = 54;
-/** Maximum number of clones of clones to follow. */
+/** Maximum length of a chain of local clones to follow to the original remote. */
 const MAX_HOPS = 4;
 
 export function realFolder(path: string): string {
   try {
     return realpathSync(path);
   } catch {
-    return resolve(path); // it has been deleted since
+    return resolve(path); // the folder has been deleted
   }
 }
 
-/** Returns the root of a folder's project, without links. */
+/** Returns the root of a folder's project, with symlinks resolved. */
 export function rootOf(folder: string): string {
   const real = realFolder(folder);
   return projectRootOf(real) ?? real;
@@ -60,7 +60,7 @@ function urlIn(config: string): string | undefined {
   return /^\s*url\s*=\s*"?(.+?)"?\s*$/im.exec(section)?.[1];
 }
 
-/** Drops the protocol, the login and the port. A clone of a folder has the remote of that folder, if there is one. */
+/** Normalises a remote URL by dropping the protocol, credentials and port. A local clone inherits its source's remote, if any. */
 function remoteOf(url: string, root: string, hops: number): string {
   const local = /^file:\/\/\//.test(url) ? fileURLToPath(url) : url;
   const [, host, path = ""] = isAbsolute(local)
@@ -75,13 +75,13 @@ function remoteOf(url: string, root: string, hops: number): string {
   return (other?.root === source ? other.remote : undefined) ?? source;
 }
 
-/** The first part of a project's name, for people. */
+/** Returns the human-readable prefix of a project's name. */
 export const labelOf = ({ root, remote }: Pick<Repository, "root" | "remote">): string =>
   basename(remote ?? root)
     .replace(/\.git$/, "")
     .slice(0, LABEL_LENGTH) || "root";
 
-/** Returns a name that only this repository and its clones have. `salt` makes another one. */
+/** Returns a name unique to this repository and its clones. A different `salt` gives a different name. */
 export function nameOfRepository(repository: Repository, salt = ""): string {
   const digest = createHash("sha256").update(`${repository.remote ?? repository.root}${salt}`);
   return `${labelOf(repository)}-${digest.digest("hex").slice(0, 8)}`;
@@ -93,7 +93,7 @@ export function isSameRepository(seen: Repository, now: Repository): boolean {
   if (hasInode && hasBirth) return true;
   if (seen.remote !== undefined && now.remote !== undefined) return seen.remote === now.remote;
   if (seen.root !== now.root) return seen.remote === now.root || seen.root === now.remote;
-  // A folder without git may be unpacked anew. Some disks keep only one of the two marks.
+  // A folder without git may have been unpacked again. Some file systems preserve only the inode or the creation time.
   return !seen.hasGit || hasInode || hasBirth;
 }
 

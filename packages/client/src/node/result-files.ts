@@ -7,9 +7,9 @@ import { GIT_IGNORE } from "./git-ignore.ts";
 /** A file of a result on this machine. */
 export interface ResultFile {
   readonly absolute: string;
-  /** Names of its folders in the result, and its own. */
+  /** The segments of the file's path within the result folder. */
   readonly path: readonly string[];
-  /** Bytes. */
+  /** The size in bytes. */
   readonly size: number;
 }
 
@@ -21,22 +21,25 @@ export interface ResultCopy {
   /** Copies the logs even if everyone can read them at `to`. Default: false. */
   readonly publicLog?: boolean | undefined;
   readonly env?: Env | undefined;
-  /** Both in bytes. */
+  /** Reports the bytes copied so far and the total bytes. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a copy of a result lacks. */
+/** Reports what was omitted when a result was copied. */
 export interface CopiedResult {
   /** The logs were not copied, because everyone can read the copy. */
   readonly isLogWithheld: boolean;
 }
 
-/** Tells whether a file is a worker's log, also of an earlier start or provider. The task's own files are in `output/`. */
+/**
+ * Tells whether a file is a worker's log, including logs of earlier attempts or providers. The task's own files are in
+ * `output/`.
+ */
 export const isLog = ({ path }: ResultFile): boolean =>
   /^(earlier-|earlier-\d+\/)?logs?(\/|$)/.test(path.join("/"));
 
-/** Lists the files in a result's folder. Links are left out, because buckets have none. */
+/** Lists the files in a result folder. Symlinks are skipped, because buckets cannot store them. */
 export async function resultFiles(folder: string): Promise<readonly ResultFile[]> {
   const files: ResultFile[] = [];
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {

@@ -11,8 +11,8 @@ export async function checkTarget(address: string, env?: Env, signal?: AbortSign
 }
 
 /**
- * Copies a run's folder to a bucket or a repository of Hugging Face, with the user's own login. Files keep their paths. A public
- * place gets no logs without `publicLog`. Throws `BUCKET_REFUSED`.
+ * Copies a result folder to a bucket or a Hugging Face repository, with the user's own credentials. Files keep their
+ * paths. Logs are not copied to a public destination unless `publicLog` is set. Throws `BUCKET_REFUSED`.
  */
 export async function copyResult(
   options: Omit<ResultCopy, "files"> & { readonly folder: string },

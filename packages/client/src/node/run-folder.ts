@@ -8,9 +8,9 @@ import { type ListableRuns, RUN_RECORD, recordOf, runOf } from "../model/stored-
 import { readRecord, writeRecord } from "./record-file.ts";
 
 /**
- * Keeps runs in a folder, one file each. Only the owner can read them, because a spec may contain passwords.
- * `load`, `all` and `save` throw `VERSION_UNSUPPORTED` for a record of a newer release, which stays as it is.
- * @param options.onUnreadable is told of each record that is left out: a damaged one, and in `readable` a newer one
+ * Stores runs in a folder, one file each. Only the owner can read them, because a task's spec may contain passwords.
+ * `load`, `all` and `save` throw `VERSION_UNSUPPORTED` for a record from a newer release, and leave it unchanged.
+ * @param options.onUnreadable called for each skipped record: a damaged one or, in `readable`, also a newer one
  */
 export function runFolder(
   folder: string,
@@ -34,7 +34,7 @@ export function runFolder(
   return {
     load: async (taskId) => read(taskId, isDamaged),
     save: async (run) => {
-      read(run.taskId, isDamaged); // its spec alone may be newer
+      read(run.taskId, isDamaged); // throws even if only the stored spec is from a newer release
       writeRecord(RUN_RECORD, pathOf(run.taskId), recordOf(run));
     },
     all: () => readAll(isDamaged),
@@ -59,5 +59,5 @@ export async function taskIdsIn(
   return names.filter((name) => /^0x[0-9a-f]{64}\.json$/.test(name)).map((name) => name.slice(0, 66) as Hex);
 }
 
-/** When the newest order of a run was about to expire, Unix time. */
+/** Approximates when a run was last ordered by the deadline of its newest order, in Unix time. */
 const orderedAt = ({ leases }: Run) => Math.max(...leases.map(({ orderBefore }) => orderBefore));

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 const OF_THE_CALLER =
   /^GIT_(DIR|WORK_TREE|COMMON_DIR|INDEX_FILE|OBJECT_DIRECTORY|PREFIX|NAMESPACE|\w+_PATHSPECS)$/;
 
-/** git is not installed, or has failed. The message has git's own words. */
+/** Thrown if git is not installed or fails. The message quotes git's error output. */
 export class GitError extends Error {
   /** git's exit code, or `ENOENT` if it is not installed. */
   readonly code: number | string | undefined;
@@ -36,7 +36,7 @@ export function runGit(
     const git = execFile("git", args, options, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);
       if (signal?.aborted) return reject(signal.reason);
-      // The cause comes first, and advice after it.
+      // git prints the cause first and advice after it, so pick the first error line.
       const lines = stderr.trim().split(/\r?\n/);
       const words = lines.find((line) => /^(fatal|error):|Permission denied/.test(line)) ?? lines.at(-1);
       const silent =

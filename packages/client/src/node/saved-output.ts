@@ -1,4 +1,4 @@
-/** Reads the output and the log in a result folder. A running task's folder changes meanwhile, so a missing file is no error. */
+/** Reads the output and log in a result folder. The folder changes while a task runs, so a missing file is not an error. */
 
 import { createReadStream } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { isCurveFile } from "@dekuper/protocol";
 import { findMetrics, type Metrics, type SavedOutput } from "../run/read/metrics.ts";
 
-/** Event files above this size hold pictures, and are skipped. */
+/** Event files above this size are assumed to contain images, and are skipped. */
 const MAX_CURVE_FILE_BYTES = 256 * 2 ** 20;
 
 export function outputOnDisk(outputPath: string): SavedOutput {
@@ -25,7 +25,7 @@ export function outputOnDisk(outputPath: string): SavedOutput {
   };
 }
 
-/** Reads the curves of a result from its `output` folder and the log next to it. */
+/** Reads a result's metrics from its `output` folder and the log next to it. */
 export const metricsOnDisk = (outputPath: string, wanted?: readonly string[]): Promise<Metrics> =>
   findMetrics(outputOnDisk(outputPath), wanted);
 
@@ -40,7 +40,7 @@ async function tail(path: string, bytes: number): Promise<string> {
   return text(createReadStream(path, { start: Math.max(0, size - bytes) }));
 }
 
-/** Joins what the first worker printed at all of its providers. */
+/** Concatenates the first worker's logs from all the providers that it has run on. */
 async function wholeLog(result: string): Promise<string> {
   const moves = await readdir(join(result, "earlier-logs")).catch(() => []);
   const earlier = moves

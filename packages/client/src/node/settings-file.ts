@@ -5,8 +5,8 @@ import { DekuperError, MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/proto
 import { decodeText, detectEncoding } from "@dekuper/protocol/internal";
 
 /**
- * Reads a task file or a .env file in UTF-8 or UTF-16. Reads no more than the size limit, also from a pipe or a
- * device. Throws `TASK_FILE_INVALID` if it is too large or no text, and the system's error if it cannot be read.
+ * Reads a task file or a .env file in UTF-8 or UTF-16. Stops at the size limit, even for a pipe or a device. Throws
+ * `TASK_FILE_INVALID` if the file is too large or not text, and the system's error if it cannot be read.
  */
 export async function readSettingsFile(path: string, name = basename(path)): Promise<string> {
   const chunks: Buffer[] = await createReadStream(path, { end: MAX_TASK_FILE_BYTES }).toArray();
@@ -23,7 +23,7 @@ function decode(bytes: Buffer, name: string): string {
     return decodeText(bytes, { fatal: true });
   } catch {
     if (detectEncoding(bytes).encoding !== "UTF-8") throw notText(name, 1);
-    // A comment in an old encoding changes no value.
+    // Tolerate a legacy encoding in comment lines, since they affect no value.
     const lines = bytes.toString("latin1").split(/\r\n?|\n/);
     const bad = lines.findIndex((line) => !/^[ \t]*#/.test(line) && !isUtf8(Buffer.from(line, "latin1")));
     if (bad >= 0) throw notText(name, bad + 1);

@@ -6,17 +6,17 @@ import { msg, subject } from "@dekuper/protocol/internal";
 
 /** Files below this size are read synchronously, which is faster for many small files. */
 const SMALL_BYTES = 64 * 1024;
-/** A file that takes less space than its size has holes, unless its file system compresses it. Smaller ones are read as they are. */
+/** Minimum size for treating a file as sparse. A file that occupies less than its size has holes, unless it is compressed. */
 const MIN_SPARSE_BYTES = 2 ** 20;
 /** Unit of `Stats.blocks`, in bytes. */
 const BLOCK_BYTES = 512;
-/** The coarsest clock of file systems, in milliseconds. A file that is younger may change again without a new date. */
+/** The coarsest timestamp resolution of file systems, in milliseconds. A newer file can change again and keep its timestamp. */
 const CLOCK_TICK_MS = 2_000;
 const zeros = Buffer.alloc(MAX_PART_BYTES);
 /** Number of bytes to search for the end of a script's first line. */
 const FIRST_LINE_BYTES = 256;
 
-/** A file on disk. Reads only as many bytes as `facts` say, even if the file has grown since. */
+/** Wraps a file on disk as a `SourceFile`. Reads stop at the size in `facts`, even if the file has grown since. */
 export function fileOn(
   absolute: string,
   path: string,
@@ -29,7 +29,7 @@ export function fileOn(
   return {
     path,
     onDisk: absolute,
-    // A joined text takes a fraction of the memory of its pieces.
+    // `join` builds a flat string, which takes far less memory than a chain of concatenations.
     ...(isSettled && { version: absolute + ["", `${ino}`, size, mtimeMs, ctimeMs].join(" ") }),
     size,
     mode: mode & 0o777,
@@ -56,14 +56,17 @@ async function isRewritten(path: string, size: number, mtimeMs: number): Promise
 
 const isZeros = (bytes: Uint8Array, length: number) => zeros.subarray(0, length).equals(bytes);
 
-/** Direct reads need memory that begins at a page, as that of a resizable buffer does. */
+/** `O_DIRECT` reads need page-aligned memory, which a resizable `ArrayBuffer` provides. */
 const aligned = new Uint8Array(new ArrayBuffer(MAX_PART_BYTES, { maxByteLength: MAX_PART_BYTES }));
 
-/** Node cannot seek holes. Reading them past the page cache is 20 times faster than through it, but not all file systems allow it. */
+/**
+ * Tells whether a range of a file is all zeros. Node.js cannot seek to holes, so they are read with `O_DIRECT`, which is
+ * 20 times faster than through the page cache. Not all file systems support it.
+ */
 async function readsZeros(path: string, offset: number, length: number): Promise<boolean> {
   const file = await open(path, constants.O_RDONLY | constants.O_DIRECT);
   try {
-    // Most parts with data show it in their first bytes.
+    // Check the first bytes first, since they reveal most chunks that contain data.
     for (const wanted of [Math.min(SMALL_BYTES, length), length])
       if (!isZeros(aligned.subarray(0, readSync(file.fd, aligned, 0, wanted, offset)), wanted)) return false;
     return true;
@@ -119,6 +122,6 @@ export async function scriptMode(path: string, { mode, size }: Stats, isNamed: b
         hint: `Save it with Unix line ends, or run: sed -i 's/\\r$//' ${basename(path)}`,
       },
     );
-  // Everyone who may read it may run it.
+  // Grant execute permission wherever read permission is set.
   return isScript || isShell ? mode | ((mode & 0o444) >> 2) : mode;
 }

@@ -4,23 +4,24 @@ import { type AnswerOf, DekuperError } from "@dekuper/protocol";
 import { BatchedPipe } from "./batched-pipe.ts";
 import { connectTls, tunnelTo } from "./tunnel.ts";
 
-/** Time for the node's port to accept, in milliseconds. Behind a firewall, each ssh waits this long. */
+/** Time limit for connecting to the node, in milliseconds. If a firewall blocks the port, every SSH session waits this long. */
 const CONNECT_MS = 3_000;
 /** Time for the pod to answer and start its sshd, in milliseconds. */
 const GREET_MS = 15_000;
-/** Silence after which the kernel asks whether the node is still there, in milliseconds. It also keeps a NAT's mapping. */
+/** Idle time before TCP keepalive probes start, in milliseconds. The probes also keep NAT mappings alive. */
 const KEEP_ALIVE_MS = 15_000;
 
 /** The streams of an SSH client. */
 export interface SshStreams {
-  /** Opens the socket or pipe with the client's bytes. */
+  /** Opens the socket or pipe that carries the SSH client's outgoing bytes. */
   readonly input: (options: { readonly onread: OnReadOpts }) => Socket;
   readonly output: Writable;
 }
 
 /**
- * Joins a client to a worker's sshd through a node's part server, with TLS up to the pod. It returns once the sshd has spoken. If it
- * throws, it has used neither stream, so the caller can take another way. The client itself notices if `ended` comes too early.
+ * Connects an SSH client to a worker's sshd through the node's chunk server, with TLS all the way to the pod. Resolves
+ * once sshd has sent its first bytes. If it throws, neither stream has been used, so the caller can try another route.
+ * Detecting a premature `ended` is left to the SSH client.
  */
 export async function connectSsh(
   host: string,
@@ -40,7 +41,7 @@ export async function connectSsh(
       return isTrusted && down.onread.callback(length, bytes);
     },
   };
-  // No authority signs the certificate: it is compared instead.
+  // No certificate authority signs the certificate, so it is compared with the expected one below.
   const options = {
     servername: serverName,
     minVersion: "TLSv1.3",

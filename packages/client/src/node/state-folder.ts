@@ -4,7 +4,7 @@ import type { Network } from "@dekuper/protocol";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Where runs and networks are kept; `DEKUPER_STATE` moves it, so that several networks can live side by side. */
+/** Returns the folder for run records and network files. `DEKUPER_STATE` overrides it, so that several networks can coexist. */
 export function stateFolder(env: Environment, platform = process.platform, home = homedir()): string {
   if (env.DEKUPER_STATE) return env.DEKUPER_STATE;
   if (env.XDG_STATE_HOME || platform !== "win32")
@@ -12,7 +12,7 @@ export function stateFolder(env: Environment, platform = process.platform, home 
   return win32.join(env.LOCALAPPDATA || win32.join(home, "AppData", "Local"), "dekuper");
 }
 
-/** Where the runs of one deployment are kept. The block's hash is part of the name, because another chain may have the same id. */
+/** Returns the folder for one market's runs. Its name includes the deployment block's hash, because chains can share an id. */
 export function runsFolder(stateDir: string, { deployment }: Pick<Network, "deployment">): string {
   const { chainId, taskRegistry, deploymentBlockHash } = deployment;
   return join(

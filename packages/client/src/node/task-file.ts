@@ -1,3 +1,9 @@
+/**
+ * Turns a task file on disk into a task that can be ordered. `readTaskFile` only parses and validates the file. `loadTask`
+ * also resolves the image, collects the inputs and checks access to buckets, so that such problems surface before anything
+ * is paid.
+ */
+
 import { existsSync } from "node:fs";
 import { basename, dirname, parse, relative, resolve } from "node:path";
 import {
@@ -47,7 +53,13 @@ interface ReadOptions {
   readonly env?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Reads and checks a task file; errors name its line and field. */
+/**
+ * Reads and validates a task file. Errors name the line and the field at fault.
+ *
+ * @example
+ * const file = await readTaskFile("task.yaml", { duration: "2h" });
+ * const run = await dekuper.run("task.yaml", { file });
+ */
 export async function readTaskFile(path: string, options: ReadOptions = {}): Promise<TaskFile> {
   return parseAt(path, await textOf(path), options);
 }
@@ -68,7 +80,7 @@ function parseAt(path: string, text: string, { duration, env }: ReadOptions = {}
   return parseTaskFile(text, base, own === "" || GENERIC.test(own) ? basename(dir) : own, context);
 }
 
-/** Reads a task file, resolves its image, and finds its inputs: ready to be ordered. */
+/** Prepares a task file for ordering: reads it, resolves its image and collects its inputs. */
 export async function loadTask(from: {
   readonly path: string;
   readonly network: Network;
@@ -76,15 +88,18 @@ export async function loadTask(from: {
   readonly key: SpendingKey;
   /** The parsed file, if the caller has read it already. Default: read from `path`. */
   readonly file?: TaskFile | undefined;
-  /** Stand in for the file's inputs on this machine. */
+  /** Files to use instead of the local inputs that the task file lists. */
   readonly inputs?: SourceFolder | undefined;
-  /** Environment for names in `env` without a value. */
+  /** Supplies the variables that the task's `env` lists without a value. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   /** Where earlier runs are found, for inputs such as `run://train/model`. */
   readonly runs?: Omit<EarlierRuns, "key"> | undefined;
-  /** Salt of an earlier run whose data this one continues with: see `replaceRun`. Default: a random one. */
+  /** The salt of an earlier run whose data this run continues from: see `replaceRun`. Default: a random salt. */
   readonly salt?: Hex | undefined;
-  /** A folder in which this machine notes what it has sent. With it, nodes keep the project's inputs and caches for its next run. */
+  /**
+   * A cache folder that records what this machine has uploaded. If set, nodes retain the project's inputs and caches for
+   * its next run.
+   */
   readonly memoFolder?: string | undefined;
   /** @internal */
   readonly projects?: KnownProjects | undefined;
@@ -154,13 +169,13 @@ export async function loadTask(from: {
   }
 }
 
-/** Returns a function that writes a path below /input as the user would type it now. */
+/** Returns a function that converts a path below /input into a local path relative to the working directory. */
 function typedIn({ inputs = [] }: TaskFile, folder: string): (path: string) => string {
   const root = resolve(folder, inputs.find(({ to }) => to === "")?.from ?? ".");
   return (path) => relative(".", resolve(root, path)) || ".";
 }
 
-/** Resolves the image to a digest, and finds the login for it. The registry that resolves a tag also says the CUDA version. */
+/** Resolves the image to a digest and finds its registry login. For a tag, the registry also supplies the CUDA version. */
 async function resolveTaskImage(
   file: TaskFile,
   network: Network,

@@ -1,4 +1,7 @@
-/** Opens every connection to a node: directly, or through the proxy that the variables name. It loads no schemas, so that threads can use it. */
+/**
+ * Opens connections to nodes, either directly or through the proxy set in the environment. This module imports no schemas,
+ * so that worker threads can use it.
+ */
 import { once } from "node:events";
 import { request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
@@ -7,9 +10,9 @@ import { type ConnectionOptions, connect as connectSecurely, type TLSSocket } fr
 import { DekuperError, proxyFor, proxyWords } from "@dekuper/protocol/thread";
 import { pause } from "../base/clock.ts";
 
-/** Time for the proxy before the direct way is tried too, in milliseconds. */
+/** How long to wait for the proxy before also trying a direct connection, in milliseconds. */
 const HEAD_START_MS = 1_000;
-/** Time for the direct way, in milliseconds. A firewall may drop it without an answer. */
+/** Time limit for a direct connection, in milliseconds. A firewall may drop the packets silently. */
 const DIRECT_MS = 2_000;
 
 export interface Target {
@@ -18,9 +21,10 @@ export interface Target {
 }
 
 /**
- * Connects to a host through its proxy. Returns undefined if it has none, and the caller connects by itself. If the proxy refuses or
- * is slow, the direct way is tried too: many proxies serve only port 443, in networks that close no other.
- * Throws `PEER_UNREACHABLE` with `details.proxy`, and calls `onRefused` with that error as soon as the proxy has failed.
+ * Connects to a host through its proxy. Returns undefined if no proxy applies, in which case the caller connects itself.
+ * If the proxy refuses or is slow, a direct connection is tried too: many proxies allow only port 443, in networks that
+ * leave other ports open. Throws `PEER_UNREACHABLE` with `details.proxy`, and calls `onRefused` with that error as soon as
+ * the proxy fails.
  */
 export function tunnelTo(
   { host: given, port }: Target,
@@ -33,7 +37,10 @@ export function tunnelTo(
   return proxy && firstWay(proxy, { host, port }, signal, onRefused);
 }
 
-/** Begins TLS, in a tunnel if there is one. Node ignores `onread` there, so this calls it, with other memory than its buffer. */
+/**
+ * Starts TLS, inside the tunnel if there is one. Node.js ignores `onread` for a tunnel, so its callback is invoked here,
+ * with buffers other than `onread.buffer`.
+ */
 export function connectTls(
   options: ConnectionOptions & Target & { readonly onread: OnReadOpts },
   tunnel: Socket | undefined,
@@ -127,6 +134,6 @@ async function throughProxy(proxy: URL, { host, port }: Target, signal: AbortSig
     throw failure(`${statusCode} ${statusMessage.replace(/[^ -~]/g, " ").slice(0, 200)}`.trim());
   }
   if (early.length > 0) socket.unshift(early);
-  if (isSecure) socket.resetAndDestroy = socket.destroy; // libp2p calls it, and it throws for TLS
+  if (isSecure) socket.resetAndDestroy = socket.destroy; // libp2p calls this method, which throws on a TLS socket
   return socket;
 }

@@ -1,10 +1,10 @@
 import { DekuperError } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 
-/** Names and values of the environment. */
+/** Environment variables by name. */
 export type Env = Readonly<Record<string, string | undefined>>;
 
-/** `s3://bucket/some/path` as bucket and path. Throws `TASK_FILE_INVALID`. */
+/** Splits `s3://bucket/some/path` into the bucket name and the path. Throws `TASK_FILE_INVALID`. */
 export function parseBucketAddress(
   text: string,
   field: string,
@@ -17,7 +17,7 @@ export function parseBucketAddress(
   });
 }
 
-/** A key as addresses and signatures write it. */
+/** Percent-encodes an object key for use in URLs and request signatures. */
 export const encodeKey = (key: string): string =>
   encodeURIComponent(key)
     .replaceAll("%2F", "/")

@@ -1,3 +1,8 @@
+/**
+ * The SDK's S3 client, used for inputs, checkpoints and results. The user's credentials stay on this machine, and
+ * providers receive only presigned URLs. Import this module lazily, because the AWS SDK is large.
+ */
+
 import { createReadStream } from "node:fs";
 import http from "node:http";
 import https from "node:https";
@@ -18,9 +23,9 @@ import { type Env, encodeKey } from "./address.ts";
 import { type BucketFile, IncompleteListing, listFiles } from "./listing.ts";
 import { type BucketLogin, bucketLogin, loginMissing } from "./login.ts";
 
-/** How long links are valid, in seconds. */
+/** How long a presigned download URL is valid, in seconds. */
 const LINK_SECONDS = 3_600;
-/** Larger files are uploaded in parts, of which S3 takes 10,000. */
+/** Larger files use a multipart upload, for which S3 allows up to 10,000 parts. */
 const PART_BYTES = 16 * 2 ** 20;
 const MAX_CHUNKS = 10_000;
 const REGION_MS = 20_000;
@@ -28,11 +33,11 @@ const SILENCE_MS = 120_000;
 /** Maximum number of tries if the bucket is busy, or a connection breaks. */
 const TRIES = 6;
 
-/** A bucket in S3 or a compatible store, opened with the consumer's own login. Import this file only when it is needed: AWS's library is large. */
+/** A bucket in S3 or a compatible store, opened with the consumer's own credentials. */
 export class Bucket {
   private readonly name: string;
   private readonly login: BucketLogin;
-  /** Where its files lie, without a slash at the end. */
+  /** The bucket's base URL, without a trailing slash. */
   private readonly base: string;
   private readonly client: S3Client;
   private readonly signal: AbortSignal | undefined;
@@ -45,7 +50,7 @@ export class Bucket {
     this.client = clientOf(base, login);
   }
 
-  /** Finds out where the bucket is. Without a login, only a public one can be read. Throws `LOGIN_MISSING`. */
+  /** Resolves the bucket's endpoint and region. Without credentials, only a public bucket is readable. Throws `LOGIN_MISSING`. */
   static async open(name: string, env?: Env, signal?: AbortSignal): Promise<Bucket> {
     const login = await bucketLogin(env);
     const { base, region } = await placeOf(name, login, signal);
@@ -56,7 +61,7 @@ export class Bucket {
     return `${this.base}/${encodeKey(key)}`;
   }
 
-  /** The first files whose keys begin with a prefix, in order. Throws `BUCKET_REFUSED` if some may be missing. */
+  /** Lists up to `most` files under a key prefix, in order. Throws `BUCKET_REFUSED` if the listing may be incomplete. */
   async list(prefix: string, most: number): Promise<BucketFile[]> {
     const { name, client } = this;
     const page = (ContinuationToken: string | undefined) =>
@@ -88,7 +93,7 @@ export class Bucket {
     return answer.ok;
   }
 
-  /** Checks the right to write a file, and leaves none: it begins an upload, and gives it up. */
+  /** Checks write permission without creating a file, by starting a multipart upload and aborting it. */
   async requireWritable(Key: string): Promise<void> {
     if (this.login.credentials === undefined) throw loginMissing(this.login.profile);
     const file = { Bucket: this.name, Key };
@@ -101,7 +106,6 @@ export class Bucket {
       .catch(() => undefined);
   }
 
-  /** Makes an empty file. */
   async putEmpty(Key: string): Promise<void> {
     await this.ask(
       Key,
@@ -128,13 +132,13 @@ export class Bucket {
     }
   }
 
-  /** Signs links that read files, or write them for `writeSeconds`. They differ in their path and signature only. */
+  /** Presigns download URLs, or upload URLs valid for `writeSeconds`. The URLs differ only in their path and signature. */
   async linksTo(
     keys: readonly string[],
     { writeSeconds }: { readonly writeSeconds?: number } = {},
   ): Promise<{ readonly query: string; readonly signatures: string[] }> {
     if (this.login.credentials === undefined && writeSeconds) throw loginMissing(this.login.profile);
-    // Stores ignore these parameters: see `linkTo`.
+    // A public bucket needs no signature, and ignores these placeholder parameters: see `linkTo`.
     if (this.login.credentials === undefined)
       return { query: "X-Public-Algorithm=none", signatures: keys.map(() => "0".repeat(64)) };
     const signing = {
@@ -142,7 +146,7 @@ export class Bucket {
       signingDate: new Date(),
       unhoistableHeaders: new Set([NO_COPY.name]),
     };
-    // Temporary keys must not be renewed between two links.
+    // Resolve the credentials once, so that temporary ones are not refreshed between two URLs.
     const credentials = await this.ask("", this.client.config.credentials());
     const signer = clientOf(this.base, { ...this.login, credentials });
     if (writeSeconds && this.login.endpoint !== undefined)
@@ -166,7 +170,7 @@ export class Bucket {
     return { query, signatures: links.map((pairs) => pairs.find(isSignature)?.split("=")[1] ?? "") };
   }
 
-  /** Uploads a file of `size` bytes, a large one in parts. It appears whole or not at all. */
+  /** Uploads a file of `size` bytes atomically. A large file uses a multipart upload. */
   async put(Key: string, path: string, size: number, onSent: (bytes: number) => void): Promise<void> {
     const upload = new Upload({
       client: this.client,
@@ -230,12 +234,12 @@ function clientOf(base: string, { credentials, region }: BucketLogin): S3Client 
     // Many compatible stores refuse the checksums that AWS's library would add.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    // `useProxy` replaces these agents with ones that follow HTTPS_PROXY. An import by name would keep the old ones.
+    // `useProxy` replaces these agents with ones that honour HTTPS_PROXY. A named import would keep the old agents.
     requestHandler: { httpAgent: http.globalAgent, httpsAgent: https.globalAgent, socketTimeout: SILENCE_MS },
   });
 }
 
-/** Returns a bucket's address and region. AWS tells the region of any bucket without a login. */
+/** Returns a bucket's base URL and region. AWS reports the region of any bucket without credentials. */
 export async function placeOf(
   name: string,
   {

@@ -18,7 +18,7 @@ function folderAt(
   };
 }
 
-/** Returns the folder of a spec's `checkpoints`. It finds the user's login when it is first used. */
+/** Gives access to the bucket folder in a task's `checkpoints` field. Credentials are looked up on first use. */
 export function checkpointBucket(address: string, env?: Env, signal?: AbortSignal): CheckpointBucket {
   const { open, keyOf } = folderAt(address, env, signal);
   return {
@@ -39,7 +39,10 @@ export function checkpointBucket(address: string, env?: Env, signal?: AbortSigna
   };
 }
 
-/** Checks before anything is paid that the login may write and read there. Returns the bucket's host. Throws as `checkTarget` does. */
+/**
+ * Checks, before anything is paid, that the user may read and write the checkpoint folder. Returns the bucket's host name.
+ * Throws the same errors as `checkTarget`.
+ */
 export async function checkCheckpointBucket(
   address: string,
   env?: Env,

@@ -6,17 +6,17 @@ import { encodeKey } from "./address.ts";
 import type { Bucket } from "./bucket.ts";
 import type { BucketFile } from "./listing.ts";
 
-/** A store that lists files and signs links to them. */
+/** An object store that can list files and presign URLs for them. */
 export type LinkingStore = Pick<Bucket, "list" | "addressOf" | "linksTo">;
 
 /** Maximum number of files of an input. Providers have the same limit. */
 const MAX_FILES = 200_000;
-/** Bytes of a link in a request, besides its path and ETag. */
+/** The bytes that one presigned URL adds to a request, not counting its path and ETag. */
 const LINK_BYTES = 150;
 
 /**
- * Lists the folder or file at `path` of the bucket `name`, and pins it to the digest of that listing. `lister`: the command with which
- * the user lists it. Throws `INPUT_MISSING` for an empty one.
+ * Lists the folder or file at `path` in the bucket `name`, and pins the input to the digest of that listing. Throws
+ * `INPUT_MISSING` if nothing is there. `lister` is the command that the error's hint suggests, such as `aws s3 ls`.
  */
 export async function pinBucketInput(
   { from: address, to }: WrittenInput,
@@ -74,7 +74,7 @@ export async function pinBucketInput(
   };
 }
 
-/** Returns the first files, as many as have room for their links in one request. */
+/** Returns as many of the leading files as fit into one request with their presigned URLs. */
 function fitting(files: readonly BucketFile[]): readonly BucketFile[] {
   let room = MAX_LINK_BYTES;
   const end = files.findIndex(({ key, etag }) => {

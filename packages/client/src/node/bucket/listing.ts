@@ -3,7 +3,7 @@ import type { _Object, ListObjectsV2Output } from "@aws-sdk/client-s3";
 /** A file in a bucket. */
 export interface BucketFile {
   readonly key: string;
-  /** Bytes. */
+  /** The size in bytes. */
   readonly size: number;
   readonly etag: string;
 }
@@ -11,13 +11,13 @@ export interface BucketFile {
 /** The bucket's answers do not add up to a complete listing. The message says why. */
 export class IncompleteListing extends Error {}
 
-/** Maximum number of pages in a row without a key. S3 sends such pages while it passes over deleted files. */
+/** Maximum number of consecutive empty pages. S3 sends such pages while it skips deleted objects. */
 const MAX_EMPTY_PAGES = 10_000;
 
-/** Number of keys of a full page. */
+/** Number of keys in a full page. */
 const FULL_PAGE = 1_000;
 
-/** An answer to ListObjectsV2. */
+/** One response to ListObjectsV2. */
 interface Page {
   readonly entries: readonly BucketFile[];
   /** Token of the next page. Undefined on the last one. */
@@ -26,7 +26,7 @@ interface Page {
 
 /**
  * Returns the first `most` files whose keys begin with `prefix`. Throws `IncompleteListing` if some may be missing.
- * @param ask sends ListObjectsV2, from a token on
+ * @param ask sends a ListObjectsV2 request with the given continuation token
  */
 export async function listFiles(
   ask: (token: string | undefined) => Promise<ListObjectsV2Output>,
@@ -43,7 +43,7 @@ export async function listFiles(
       if (!entry.key.startsWith(prefix)) throw new IncompleteListing(`it has ${shown} of another folder`);
       if (keys.has(entry.key)) throw new IncompleteListing(`it repeats ${shown}`);
       keys.add(entry.key);
-      // Consoles show folders with the help of empty files.
+      // Skip the empty objects that web consoles create to represent folders.
       if (!entry.key.endsWith("/")) files.push(entry);
     }
     if (next === undefined || files.length >= most) return files.slice(0, most);
@@ -59,7 +59,7 @@ function readPage(page: ListObjectsV2Output): Page {
   const { Contents = [], KeyCount, IsTruncated, Name } = page;
   if ((IsTruncated ?? KeyCount ?? Name ?? Contents[0]) === undefined)
     throw new IncompleteListing("the answer is no listing");
-  // A store that does not know `encoding-type` sends the keys as they are.
+  // A store that does not support `encoding-type` returns the keys unencoded.
   const entries = Contents.map((entry) => readEntry(entry, page.EncodingType === "url"));
   if ((KeyCount ?? 0) > entries.length)
     throw new IncompleteListing(`a page announces ${KeyCount} files and has ${entries.length}`);

@@ -10,10 +10,10 @@ import type { Env } from "./address.ts";
 /** How this machine reaches S3 or a compatible store. */
 export interface BucketLogin {
   readonly profile: string;
-  /** Temporary ones renew themselves. Missing if there is no login. */
+  /** Undefined if no credentials were found. Temporary credentials refresh automatically. */
   readonly credentials?: NonNullable<S3ClientConfig["credentials"]>;
   readonly region: string;
-  /** Where buckets answer that are not at AWS. */
+  /** The endpoint of an S3-compatible store outside AWS. */
   readonly endpoint?: string;
   /** True if the bucket's name belongs in front of the endpoint's host. */
   readonly isVirtualHosted: boolean;
@@ -57,7 +57,7 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
     /^(aws_access|role_|sso_|credential_|login_)/.test(name),
   );
   const isConfigured = hasLogin || (Boolean(named) && sections[profile] === undefined);
-  // The role of a container or of an instance is for AWS alone.
+  // Container and instance roles apply only to AWS, so do not look them up for a custom endpoint.
   if (!isConfigured && endpoint) return place;
   const init = { ...files, profile, clientConfig: { region } };
   const credentials = isConfigured ? fromIni(init) : defaultProvider(init);

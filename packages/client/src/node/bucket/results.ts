@@ -51,13 +51,13 @@ export async function copyToBucket(options: ResultCopy): Promise<CopiedResult> {
 }
 
 /**
- * Tells whether a new file could be read without a login. Stores grant that in many ways, so it tries to read a file: `sibling`,
- * which was just copied, or else an empty one at `key`.
+ * Tells whether a new file would be publicly readable. Stores grant public access in many ways, so this tries an anonymous
+ * read: of `sibling`, which was just uploaded, or else of an empty probe file at `key`.
  */
 async function wouldBePublic(bucket: Bucket, key: string, sibling: string | undefined): Promise<boolean> {
   if (sibling !== undefined) return bucket.isPublic(sibling);
   await bucket.putEmpty(key);
   if (!(await bucket.isPublic(key))) return false;
-  await bucket.remove(key).catch(() => undefined); // a login that may only write leaves the empty file
+  await bucket.remove(key).catch(() => undefined); // without delete permission, the probe file stays
   return true;
 }

@@ -1,18 +1,18 @@
-/** Where this machine keeps copies of runs in a deployment's folder, apart from their records and result folders. */
+/** Locates the checkpoints, inputs and logs of runs in a market's state folder. Run records and result folders are separate. */
 import { lstat, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { inParallel } from "@dekuper/protocol";
 import type { RunRecord } from "../../run/record.ts";
 import { replaceFile } from "../record-file.ts";
 
-/** All that is on the disk of one run. */
+/** The checkpoints, inputs and logs stored on disk for one run. */
 export interface StoredCopy {
-  /** Missing for checkpoints whose record is damaged, gone, or of a newer release. */
+  /** Undefined for checkpoints whose run record is damaged, missing, or from a newer release. */
   readonly record: RunRecord | undefined;
-  /** Files and folders. That of the checkpoints comes first, if it is there. */
+  /** The copy's files and folders. The checkpoint folder comes first, if there is one. */
   readonly paths: readonly [string, ...string[]];
   readonly hasCheckpoint: boolean;
-  /** Unix times: of the last copy, and when the user was told that it expires. */
+  /** When the copy was last updated, and (`toldAt`) when the user was warned of its expiry. Both are Unix times. */
   readonly changedAt: number;
   readonly toldAt: number | undefined;
 }
@@ -29,7 +29,7 @@ export function checkpointsFolder(state: string, { id, run }: RunRecord): string
   );
 }
 
-/** Returns the paths that a run may have. The trials of a sweep share some. */
+/** Returns every path where a run may have local copies. The trials of a sweep share some of them. */
 export function pathsOf(state: string, record: RunRecord): string[] {
   const { id, run, task } = record;
   return [
@@ -43,7 +43,7 @@ export function pathsOf(state: string, record: RunRecord): string[] {
 const namesIn = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
 const factsOf = (path: string) => lstat(path).catch(() => undefined);
 
-/** Finds the copies of these runs, and checkpoints of no run. A path counts for the first record that has it. */
+/** Finds the copies of these runs, and orphaned checkpoints. A shared path is assigned to the first record that uses it. */
 export async function storedCopies(state: string, records: readonly RunRecord[]): Promise<StoredCopy[]> {
   const listed = KINDS.map(async (kind) =>
     (await namesIn(join(state, kind))).map((name) => join(state, kind, name)),
@@ -77,12 +77,12 @@ export async function storedCopies(state: string, records: readonly RunRecord[])
   return copies;
 }
 
-/** Notes that the user knows when a checkpoint expires. Without that note, it stays. */
+/** Records that the user was warned of a checkpoint's expiry. Without this marker, the checkpoint never expires. */
 export function noteTold({ paths: [folder] }: StoredCopy, now: number): void {
   try {
     replaceFile(join(folder, TOLD), `${now}`);
   } catch {
-    // The user is told again.
+    // If the marker cannot be written, the user is simply warned again.
   }
 }
 
@@ -98,7 +98,7 @@ export async function bytesOf({ paths }: Pick<StoredCopy, "paths">): Promise<num
   return bytes;
 }
 
-/** Deletes a file or a folder. The lists of checkpoints go first, so that an interruption leaves none that lacks its parts. */
+/** Deletes a file or folder. Checkpoint manifests go first, so that an interruption leaves no manifest without its chunks. */
 export async function removeCopy(path: string): Promise<void> {
   for (const site of await namesIn(path))
     for (const name of await namesIn(join(path, site)))

@@ -40,13 +40,19 @@ export function resultName({
 const nameOf = (record: RunRecord): string =>
   resultName({ ...record, taskId: runOf(record)?.taskId ?? record.id });
 
-/** The data of runs in a deployment's folder, and their results wherever the user wants them. `env` has the user's logins. */
+/**
+ * The supervisor's file storage in Node.js. Inputs and checkpoints go into the market's state folder, and results into a
+ * folder of the user's choice. `env` supplies the user's credentials.
+ */
 export function filesIn(state: string, store: RecordStore, env: Env): Files {
   const inputsAt = (id: Hex): string => join(state, "inputs", id);
   const memoFolder = join(state, "sent");
   const defaultFolder = (record: RunRecord): string =>
     resolve((record.terms && record.origin.startedIn) ?? ".", nameOf(record));
-  /** A resumed run has the salt of the earlier one, so a sink cannot tell their folders apart. */
+  /**
+   * Finds a later run that uses the same result folder. A resumed run shares the earlier run's salt, so a sink cannot tell
+   * them apart.
+   */
   const laterIn = async (
     folder: string,
     { id, run, createdAt }: RunRecord,

@@ -1,6 +1,7 @@
 /**
- * Releases up to 0.2.0 spread a run over three files: `TASK.json`, `kept/TASK.json` and `notes/TASK.json`. This reads them into
- * records, and keeps them current, because a process of such a release may still follow a run.
+ * Compatibility with the state of releases up to 0.2.0, which spread a run over three files: `TASK.json`, `kept/TASK.json`
+ * and `notes/TASK.json`. This module converts those legacy files into run records. It also keeps them up to date, because
+ * a process of such a release may still be following the run.
  */
 import { join } from "node:path";
 import type { DekuperError, EndReason, Outcome } from "@dekuper/protocol";
@@ -19,9 +20,9 @@ import type { ProcessIdentity } from "../processes.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 
 interface Following {
-  /** Empty if the result is not wanted. */
+  /** The result folder, or an empty string if the result is not wanted. */
   readonly folder: string;
-  /** True if the run is not to go on: its result has been downloaded, or the user has stopped it. */
+  /** True if the run must not continue, because its result has been downloaded or the user has stopped it. */
   readonly isSettled: boolean;
   readonly outcome?: Outcome | undefined;
   readonly keepsUntil?: number | undefined;
@@ -59,12 +60,15 @@ const NOTES: RecordFormat<Notes> = {
   },
 };
 
-/** `copyOf` names the record from which this release has written it. Earlier ones keep that field when they change the run. */
+/**
+ * A run in the legacy format. `copyOf` identifies the record that it mirrors. Earlier releases preserve that field when
+ * they change the run.
+ */
 type Copy = StoredRun & {
   readonly copyOf?: { readonly id: Hex; readonly round: number; readonly state: string };
 };
 
-/** No node has this feature, so an earlier release cannot order a spec whose secrets it lacks. */
+/** A feature that no node supports. Requiring it stops an earlier release from ordering a task without the task's secrets. */
 const NEEDS_SECRETS = "secrets-of-a-newer-client";
 
 const stateOf = ({ orders, round }: Pick<Run, "orders" | "round">): string =>
@@ -106,7 +110,7 @@ export class FormerRecords {
       : record;
   }
 
-  /** Returns what the two smaller files say, or undefined if there are none. */
+  /** Reads the record fields stored in `kept/TASK.json` and `notes/TASK.json`. Undefined if neither file exists. */
   notesOf(taskId: Hex, isStrict = false): Partial<RunRecord> | undefined {
     const following = tryReadRecord(FOLLOWING, this.#path("kept", taskId), (error) => {
       if (isStrict && error.code === "VERSION_UNSUPPORTED") throw error;
@@ -153,7 +157,7 @@ export class FormerRecords {
     };
   }
 
-  /** Adds to a record what an earlier release has done to its run since it was saved. */
+  /** Merges in the changes that an earlier release has made to the run since the record was saved. */
   merge(record: RunRecord): RunRecord {
     const { run } = record;
     if (run === undefined || record.phase === "ended") return record;
@@ -188,7 +192,7 @@ export class FormerRecords {
     return tryReadRecord(FOLLOWING, this.#path("kept", taskId)) ?? {};
   }
 
-  /** Writes the three files, as far as they change. `isShared`: a process of an earlier release follows the run. */
+  /** Updates whichever of the three legacy files have changed. `isShared` means that an earlier release is following the run. */
   write(record: RunRecord, { follower, logFile }: Follower, isShared: boolean): void {
     const { id, round = 1, run, pending, origin, end, folder = "" } = record;
     const taskId = runOf(record)?.taskId;
@@ -226,7 +230,7 @@ export class FormerRecords {
     this.#replace(NOTES, this.#path("notes", taskId), notes);
   }
 
-  /** A file of a newer release stays as it is. */
+  /** Writes a file if its content has changed, but never overwrites a file from a newer release. */
   #replace<Value>(format: RecordFormat<Value>, path: string, value: Value): void {
     try {
       const stored = tryReadRecord(format, path);

@@ -1,4 +1,7 @@
-/** How the copies of a controller become its output, and then copies of its user's machine. */
+/**
+ * Hands a controller's copies of results and checkpoints over to the user. The controller moves them into its own output,
+ * and the user's machine downloads them from there.
+ */
 import { cp, lstat, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ResultSink } from "../../data/sink.ts";
@@ -21,7 +24,10 @@ async function move(from: string, to: string): Promise<boolean> {
   return true;
 }
 
-/** Moves a run's copies to `held`. A provider that has signed a result keeps the checkpoint itself, and so does one that still works. */
+/**
+ * Moves a run's copies into `held` for the user to download. The checkpoint is omitted if the provider has signed a result
+ * or is still running, because then the provider has it.
+ */
 export async function holdCopies(state: string, record: RunRecord, held: string): Promise<void> {
   const { folder, end, isClosed, vacancies, run } = record;
   const isVacant = run?.leases.some(({ taskId, index }) => vacancies[`${taskId}/${index}`]);
@@ -31,7 +37,10 @@ export async function holdCopies(state: string, record: RunRecord, held: string)
     await move(checkpointsFolder(state, record), join(held, "checkpoints"));
 }
 
-/** `fetch` downloads what `holdCopies` has moved, and returns its path in the sink. Copies that this machine has stay as they are. */
+/**
+ * Adopts the copies that `holdCopies` set aside, without overwriting local ones. `fetch` downloads them and returns their
+ * path within the sink.
+ */
 export async function takeHeldCopies(
   state: string,
   record: RunRecord,
@@ -43,7 +52,7 @@ export async function takeHeldCopies(
   await move(join(held, "checkpoints"), checkpointsFolder(state, record));
   const written = (await move(join(held, "result"), folder)) ? await readState(folder) : undefined;
   if (written !== undefined) {
-    // On another disk, each file would count as changed by hand.
+    // Record the modification times on this disk, or every file would count as edited by the user.
     const entries: Record<string, Entry> = {};
     for (const [path, entry] of Object.entries(written.entries)) {
       const { size, mtimeMs } = (await lstat(placeIn(folder, path)).catch(() => undefined)) ?? {};

@@ -22,23 +22,23 @@ const CLAIM: RecordFormat<Claim> = {
   fields: { process: "object?", logFile: "string?" },
 };
 
-/** Longest pause between two tries, in milliseconds. Each pause is random, so that two processes do not meet again. */
+/** Maximum delay before each retry, in milliseconds. The actual delay is random, so that two processes do not collide again. */
 const pauseMs = backoff(10, 400);
 
-/** The callers of this process that have a lock or wait for it, in their order, by the lock's path. */
+/** For each lock path, the callers in this process that hold the lock or wait for it, in order. */
 const queues = new Map<string, Alarm[]>();
 let self: ProcessIdentity | undefined;
 
 /**
- * Locks between the processes of a machine. Each writes a file of its own and then looks for others, so the claim of a killed
- * process needs no takeover. Earlier releases take the locks of names and of orders in the same way.
+ * Locks shared by the processes of one machine. Each process writes its own claim file and then checks for others, so the
+ * stale claim of a killed process never has to be taken over. Earlier releases lock run names and orders in the same way.
  */
 export class FileLocks implements Locks {
   readonly #folder: string;
   readonly #former: FormerRecords;
   readonly #logFile: string | undefined;
 
-  /** `logFile`: where this process prints, if it runs in the background. */
+  /** `logFile` is the log of this process, if it runs in the background. */
   constructor(folder: string, former: FormerRecords, logFile?: string) {
     this.#folder = folder;
     this.#former = former;
@@ -84,7 +84,7 @@ export class FileLocks implements Locks {
     return holderOf({ process: follower, logFile });
   }
 
-  /** Returns the process that supervises a run. `isShared`: it is of an earlier release, and has no claim. */
+  /** Returns the process that supervises a run. `isShared` means that it is from an earlier release and has no claim file. */
   followerOf(record: RunRecord): Follower & { readonly isShared: boolean } {
     const [claim] = claimsOf(this.#lockOf("supervisors", record.id));
     if (claim !== undefined) return { follower: claim.process, logFile: claim.logFile, isShared: false };
@@ -98,7 +98,7 @@ export class FileLocks implements Locks {
     return [join(this.#folder, kind), hash("sha256", name).slice(0, 32)];
   }
 
-  /** Returns the function that releases the lock, or else the claim that is in the way. */
+  /** Tries to take a lock. Returns a function that releases it, or else the competing claim. */
   #claim(lock: Lock): Release | Claim {
     const [folder, prefix] = lock;
     const own = `${prefix}-${randomUUID()}.json`;

@@ -14,7 +14,7 @@ import type { RecordIndex, Shelf } from "./record-index.ts";
 
 type Read = () => RunRecord | undefined;
 
-/** Keeps each record in `records/ID.json`. `onUnreadable` is told of each one that is left out. */
+/** Stores each run record in `records/ID.json`. `onUnreadable` is called for each record that has to be skipped. */
 export function recordFolder(
   folder: string,
   former: FormerRecords,
@@ -38,7 +38,7 @@ export function recordFolder(
   };
   const listed = () =>
     Promise.all([taskIdsIn(join(folder, "records"), onUnreadable), taskIdsIn(folder, onUnreadable)]);
-  /** Calls `take` for each file with a record. The copies for earlier releases do not count. */
+  /** Calls `take` for each record file, skipping the mirror files written for earlier releases. */
   const each = <Item>(
     [ids, taskIds]: readonly [Hex[], Hex[]],
     isStrict: boolean,

@@ -4,24 +4,27 @@ import type { Hex } from "viem";
 import type { RecordHead } from "../../run/record.ts";
 import { replaceFile } from "../record-file.ts";
 
-/** Records are of this release, in `records/`, or only of an earlier one. */
+/** Where a record is stored: `own` is this release's `records/` folder, and `former` is the files of an earlier release. */
 export type Shelf = "own" | "former";
 
-/** A head, after the version of the file from which it was read. */
+/** The version of a record file, and the summary that was read from it. */
 type Entry = readonly [version: string, head: RecordHead];
 type Entries = Record<Shelf, Map<Hex, Entry>>;
 
-/** The index is written when it lacks this many records. */
+/** The index is saved once it has this many unsaved entries. */
 const SAVE_EVERY = 16;
 
 /**
- * Remembers the heads of the records that are at rest. A head counts only while its file is the same, whichever release writes
- * that. So the index is a cache, and may be deleted.
+ * Caches the summaries (`RecordHead`) of finished runs, so that a listing need not parse every record. An entry is valid
+ * only while its file is unchanged, whichever release writes the file. The index can therefore be deleted at any time.
  */
 export class RecordIndex {
   readonly #folders: Readonly<Record<Shelf, string>>;
   readonly #path: string;
-  /** This file is replaced when a closed record changes. Until then, the own files need to be compared only once. */
+  /**
+   * A marker file that is replaced whenever a closed record changes. Until then, the files in `records/` are checked only
+   * once.
+   */
   readonly #mark: string;
   #comparedAt: string | undefined;
   #entries: Entries | undefined;
@@ -33,7 +36,7 @@ export class RecordIndex {
     this.#mark = `${folder}/records/changed`;
   }
 
-  /** Calls `walk` with a function that gives a record's head. That calls `read` unless it knows the head. */
+  /** Calls `walk` with a lookup function that returns a record's cached summary, or calls `read` on a cache miss. */
   use<Result>(
     walk: (
       headOf: (shelf: Shelf, id: Hex, read: () => RecordHead | undefined) => RecordHead | undefined,
@@ -45,7 +48,7 @@ export class RecordIndex {
     const result = walk((shelf, id, read) => {
       const known = entries[shelf].get(id);
       if (known !== undefined && isCompared && shelf === "own") return known[1];
-      // The version comes first: a file that changes after it is read again.
+      // Take the version before reading, so that a file that changes in between is read again next time.
       const version = versionOf(`${this.#folders[shelf]}/${id}.json`);
       if (known?.[0] === version) return known[1];
       entries[shelf].delete(id);
@@ -61,7 +64,7 @@ export class RecordIndex {
     return result;
   }
 
-  /** Call it after a closed record has been written again. */
+  /** Must be called after a closed record has been rewritten. */
   noteChange(): void {
     this.#comparedAt = undefined;
     tried(() => replaceFile(this.#mark, "", false));
@@ -83,13 +86,13 @@ function load(path: string): Entries {
   return tried(parse) ?? { own: new Map(), former: new Map() };
 }
 
-/** Each write makes a new file. Empty if there is none. */
+/** Returns a fingerprint that changes with every write, since each write creates a new file. Empty if the file is missing. */
 function versionOf(path: string): string {
   const facts = tried(() => statSync(path, { throwIfNoEntry: false }));
   return facts === undefined ? "" : `${facts.ino} ${facts.size} ${facts.ctimeMs}`;
 }
 
-/** A damaged index or a full disk costs only time. */
+/** Ignores errors, because a damaged index or a full disk only makes listing slower. */
 function tried<Value>(work: () => Value): Value | undefined {
   try {
     return work();

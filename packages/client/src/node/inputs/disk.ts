@@ -1,4 +1,4 @@
-/** The local disk, as the project reader sees it. */
+/** Implements `ProjectFileSystem` on the local disk. */
 
 import { existsSync, type Stats } from "node:fs";
 import { lstat, opendir, readdir, readFile, readlink, realpath } from "node:fs/promises";
@@ -36,20 +36,20 @@ export const disk: ProjectFileSystem = {
   }),
 };
 
-/** Returns `top` and the folders below it that lead to `folder`, without `folder`. Empty if it is not below `top`. */
+/** Returns the ancestors of `folder`, from `top` downwards. Empty if `folder` is not below `top`. */
 export function foldersAbove(folder: string, top: string): string[] {
   const names = relative(top, folder).split(sep);
   if (!isWithin(folder, top) || folder === top) return [];
   return names.map((_, depth) => join(top, ...names.slice(0, depth)));
 }
 
-/** Tells whether an absolute path is a folder or lies below it. */
+/** Tells whether an absolute path is `folder` itself or inside it. */
 export const isWithin = (path: string, folder: string): boolean => contains(disk, folder, path);
 
-/** What listing, sealing and sending an entry may take of the heap, in bytes. */
+/** Estimated heap bytes needed to list, encrypt and upload one entry. */
 const ENTRY_HEAP_BYTES = 1_536;
 
-/** Node ends a process that outgrows its heap, with a message that names no cause. */
+/** Throws a helpful error if this many entries would exhaust the heap. Node.js would crash without naming the cause. */
 export function requireHeap(entries: number): void {
   const { heap_size_limit: has } = getHeapStatistics();
   if (entries * ENTRY_HEAP_BYTES <= has) return;

@@ -44,8 +44,9 @@ export async function folderRulesOf(
 }
 
 /**
- * Returns the rules by which SkyPilot or dstack uploads a folder. Both follow git in every folder, also in a named one. A
- * .skyignore at the folder's top takes git's place, and a .dstackignore may also lie above it. `ours` take precedence.
+ * Returns the ignore rules that SkyPilot or dstack would apply to a folder. Both honour git's rules in every folder, even
+ * one that is listed explicitly. A .skyignore at the top of the folder replaces git's rules, and a .dstackignore may also
+ * be in a parent folder. Dekuper's rules (`ours`) take precedence.
  */
 async function toolRulesOf(
   tool: string,
@@ -67,7 +68,7 @@ async function toolRulesOf(
   return { own: both(ours, theirs), git: await gitRulesOf(folder, { ...context, warn }) };
 }
 
-/** Warns of another tool's rules at the top of a folder that is sent without them. */
+/** Returns a warning for each ignore file of another tool that is at the top of a folder but is not applied. */
 export function unreadRulesOf(folder: string, tool: string | undefined): TaskWarning[] {
   if (existsSync(join(folder, ".dekuperignore"))) return [];
   return Object.entries(FILES)

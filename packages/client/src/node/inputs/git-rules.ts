@@ -12,9 +12,9 @@ export interface GitContext {
 }
 
 /**
- * Returns the rules for a folder's entries. In a repository git decides. If git is missing or fails, the same files of rules are
- * read without it, and committed files that match a rule stay at home too. If git ignores the folder itself, the rules that say so do
- * not count, because nothing would be sent.
+ * Returns git's ignore rules for a folder. Inside a repository, git itself is asked. If git is missing or fails, the
+ * ignore files are parsed directly, and committed files that match a rule are excluded too. Rules that ignore the folder
+ * itself are disregarded, because otherwise nothing would be uploaded.
  */
 export async function gitRulesOf(folder: string, context: GitContext): Promise<GitRules> {
   const top = await topOf(folder);
@@ -47,7 +47,7 @@ export async function gitRulesOf(folder: string, context: GitContext): Promise<G
   return withoutGit(folder, await rules.enter(folder), context);
 }
 
-/** Like `gitRulesOf`. But if git keeps nothing of the folder, as of a data set, only the rules inside it count. */
+/** Like `gitRulesOf`, but if git ignores everything in the folder, as with a data set, only the rules inside the folder apply. */
 export async function gitRulesOfData(folder: string, context: GitContext): Promise<GitRules> {
   const kept = await list(folder, ["--cached", "--others"], context).catch((error: unknown) => {
     if (!(error instanceof GitError)) throw error;
@@ -56,7 +56,7 @@ export async function gitRulesOfData(folder: string, context: GitContext): Promi
   return withoutGit(folder, await noRules().enter(folder), context);
 }
 
-/** Lists the files below a folder that git ignores, by their paths in it. Empty if git cannot tell. */
+/** Lists the files that git ignores in a folder, as relative paths. Empty outside a repository or if git fails. */
 export async function ignoredFilesOf(folder: string, context: GitContext): Promise<string[]> {
   if ((await topOf(folder)) === undefined) return [];
   return list(folder, ["--others", "--ignored"], context).catch((error: unknown) => {
@@ -65,13 +65,13 @@ export async function ignoredFilesOf(folder: string, context: GitContext): Promi
   });
 }
 
-/** The answer of `git ls-files` in `root`: the files that git keeps, and their folders. */
+/** The output of `git ls-files` in `root`: the files that git does not ignore, and their parent folders. */
 interface Listing {
   readonly root: string;
   readonly kept: ReadonlySet<string>;
 }
 
-/** Asks git. */
+/** Evaluates ignore rules by running git. */
 class AskedRules implements GitRules {
   private readonly listing: Listing;
   private readonly folder: string;
@@ -86,7 +86,7 @@ class AskedRules implements GitRules {
   async ignored(entries: Parameters<GitRules["ignored"]>[0]): Promise<Set<string>> {
     const { root, kept } = this.listing;
     const pathOf = (name: string): string => relative(root, join(this.folder, name)).split(sep).join("/");
-    // git lists no empty folders, so what it does not list need not be ignored.
+    // git does not list empty folders, so an unlisted entry is not necessarily ignored.
     const unlisted = entries.map(({ name }) => name).filter((name) => !kept.has(pathOf(name).normalize()));
     if (unlisted.length === 0) return new Set();
     const matching = await checkIgnore(root, unlisted.map(pathOf), this.context).catch((error: unknown) => {
@@ -112,7 +112,7 @@ const withoutGit = (folder: string, rules: RuleFiles, context: GitContext): GitR
 
 const noRules = (ignoresCase = false): RuleFiles => new RuleFiles(disk, ".gitignore", ignoresCase);
 
-/** Reads the rules that hold for a folder of a repository, and tells whether they ignore it or a folder above it. */
+/** Reads the rules that a folder inherits in its repository, and tells whether they ignore the folder or an ancestor. */
 async function rulesAbove(
   folder: string,
   top: string,
@@ -129,7 +129,7 @@ async function rulesAbove(
   return { above, isIgnored };
 }
 
-/** Runs a command that only reads. It starts no program that the repository's settings name, and fetches nothing. */
+/** Runs a read-only git command, without starting any program from the repository's configuration or fetching anything. */
 async function ask(
   folder: string,
   args: readonly string[],
@@ -150,10 +150,10 @@ async function checkIgnore(
   paths: readonly string[],
   context: GitContext,
 ): Promise<Set<string>> {
-  const input = paths.map((path) => `./${path}\0`).join(""); // git gives a leading `:` a meaning
+  const input = paths.map((path) => `./${path}\0`).join(""); // git treats a leading `:` as pathspec magic
   const args = ["check-ignore", "-z", "--stdin", "--no-index"];
   const matching = await ask(folder, args, context, input).catch((error: unknown) => {
-    if (error instanceof GitError && error.code === 1) return []; // none matches
+    if (error instanceof GitError && error.code === 1) return []; // no path matches
     throw error;
   });
   return new Set(matching.map((path) => path.slice("./".length).normalize()));

@@ -2,9 +2,9 @@ import { readFile, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 
-/** What decides in a repository, besides its .gitignore files, which files git ignores. */
+/** The settings, apart from .gitignore files, that determine which files git ignores in a repository. */
 export interface GitSettings {
-  /** The global file and `info/exclude`. The later one takes precedence. */
+  /** The global ignore file and `info/exclude`. Later entries take precedence. */
   readonly ruleFiles: readonly string[];
   readonly ignoresCase: boolean;
 }
@@ -22,13 +22,13 @@ export async function gitFolderOf(folder: string): Promise<string | undefined> {
   return (await stat(join(folder, ".git", "HEAD")).catch(() => undefined)) && join(folder, ".git");
 }
 
-/** Returns the top of the repository that holds a folder. */
+/** Returns the root of the repository that contains a folder. */
 export async function topOf(folder: string): Promise<string | undefined> {
   if ((await gitFolderOf(folder)) !== undefined) return folder;
   return dirname(folder) === folder ? undefined : topOf(dirname(folder));
 }
 
-/** Reads a repository's settings without git. It does not evaluate `includeIf`: the rules of each such file count. */
+/** Reads a repository's settings without running git. `includeIf` conditions are not evaluated: every such file's rules apply. */
 export async function readGitSettings(top: string): Promise<GitSettings> {
   const own = (await gitFolderOf(top)) ?? join(top, ".git");
   const common = resolve(own, (await read(join(own, "commondir"))).trim());

@@ -4,8 +4,8 @@ import { below } from "../../base/paths.ts";
 import type { LeftOut, Walked } from "../../task/inputs/walk.ts";
 
 /**
- * Lists what stays at home, by the paths that the task would see. What one input leaves out, another may send. Of a folder that is
- * sent in part, it lists the other entries.
+ * Lists the paths excluded from the upload, as the task would see them. A path that one input excludes and another uploads
+ * is not listed. For a partly uploaded folder, the remaining entries are listed.
  */
 export async function leftOutOf(inputs: readonly Walked[]): Promise<string[]> {
   const sent = new Set<string>();
@@ -20,7 +20,7 @@ export async function leftOutOf(inputs: readonly Walked[]): Promise<string[]> {
   const add = async ({ path, absolute, isLink }: LeftOut): Promise<void> => {
     const real = isLink ? await realpath(absolute).catch(() => absolute) : absolute;
     if (sent.has(absolute) || roots.has(real)) return;
-    // A link to a folder above an input, such as the home folder, is not taken apart.
+    // A symlink to an ancestor of an input, such as the home folder, is listed as a single entry.
     const isPartly =
       holders.has(real) && (real === absolute || inputs.some(({ own }) => own?.startsWith(`${path}/`)));
     if (!isPartly) return void paths.add(path);

@@ -7,9 +7,9 @@ import type { Named } from "../../task/inputs/walk.ts";
 import { isWithin } from "./disk.ts";
 
 /**
- * Returns the paths that `from` stands for: one, or all matches of a pattern such as `*.py`. Throws `INPUT_MISSING`.
+ * Resolves `from` to a single path, or to all matches of a pattern such as `*.py`. Throws `INPUT_MISSING`.
  * @param folder the task file's folder, as the caller wrote it
- * @param project the same without links
+ * @param project the same folder with symlinks resolved
  */
 export async function namedBy(
   { from, to }: { readonly from: string; readonly to?: string | undefined },
@@ -44,7 +44,7 @@ export async function namedBy(
 
 async function missing(from: string, named: string): Promise<DekuperError> {
   const names = await readdir(dirname(named)).catch(() => []);
-  const volume = /^(.+):\/+(.+)$/.exec(from); // as Docker writes it
+  const volume = /^(.+):\/+(.+)$/.exec(from); // Docker's `source:/target` syntax
   const like = names.find(
     (name) => name !== basename(named) && name.toLowerCase() === basename(named).toLowerCase(),
   );

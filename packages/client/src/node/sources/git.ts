@@ -16,7 +16,7 @@ const ADDRESS =
 const COMMIT = /^[0-9a-f]{40}$/;
 /** How long an unused checkout is kept, in milliseconds. */
 const KEPT_MS = 30 * 86_400_000;
-/** Makes git fetch the files of Git LFS, also if `git lfs install` never ran. */
+/** Makes git fetch Git LFS files, even if `git lfs install` never ran. */
 const WITH_LFS = ["-c", "filter.lfs.process=git-lfs filter-process", "-c", "filter.lfs.required=true"];
 
 const VERSIONS =
@@ -35,9 +35,9 @@ export const gitSource: SentSource = {
 };
 
 /**
- * Gets the files of one commit into the user's cache, with git and the user's own login. `@` names a commit, tag or
- * branch; without it, the newest commit of the default branch counts. Throws `INPUT_MISSING` with git's error message,
- * and if it gets pointers of Git LFS in place of files.
+ * Checks out one commit into the user's cache, using git and the user's own credentials. `@` selects a commit, tag or
+ * branch, and the default is the head of the default branch. Throws `INPUT_MISSING` with git's message if git fails, and
+ * also if the checkout contains Git LFS pointers instead of files.
  */
 async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   const [, url, version = "HEAD"] = ADDRESS.exec(from) ?? [];
@@ -66,7 +66,7 @@ async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   const found = { folder, name: basename(url, ".git"), address, commit };
   const now = new Date();
   if ((await utimes(folder, now, now).catch(() => "missing")) !== "missing") {
-    // The cache is shared with release 0.1.0, which keeps checkouts with pointers.
+    // The cache is shared with release 0.1.0, whose checkouts may contain Git LFS pointers.
     if ((await pointersIn(folder)).length === 0) return found;
     await rm(folder, { recursive: true, force: true });
   }
@@ -80,11 +80,11 @@ async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
     const own = [`--git-dir=${repository}`, `--work-tree=${files}`, "-c", "core.autocrlf=false"];
     await git(...own, "fetch", "--quiet", "--depth=1", url, commit);
     const hasLfs = await runGit(["lfs", "version"], { signal }).then(Boolean, () => false);
-    if (hasLfs) await git(...own, "remote", "add", "origin", url); // git-lfs finds its server there
+    if (hasLfs) await git(...own, "remote", "add", "origin", url); // git-lfs derives its server from the remote
     await git(...own, ...(hasLfs ? WITH_LFS : []), "checkout", "--quiet", "--force", commit, "--", ".");
     const pointers = (await pointersIn(files)).map((path) => `${found.name}/${path}`);
     if (pointers.length > 0) throw lfsPointersError(pointers, hasLfs ? NOT_TRACKED : INSTALL_LFS);
-    // The same commit is the same input on every machine.
+    // Set all file times to the commit time, so that a commit gives identical inputs on every machine.
     const time = Number(await git(...own, "log", "-1", "--format=%ct", commit));
     for (const path of await readdir(files, { recursive: true }))
       await lutimes(join(files, path), time, time);
@@ -97,14 +97,14 @@ async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   }
 }
 
-/** Removes passwords from the addresses in a text, and user names too, which may be tokens. Those of SSH are none. */
+/** Removes credentials from the URLs in a text. User names may be tokens and are removed too, except in SSH URLs. */
 function withoutLogin(text: string): string {
   return text.replace(/([a-z]+):\/\/([^/\s]*)@/gi, (_, scheme: string, login: string) =>
     scheme === "ssh" ? `ssh://${login.split(":")[0]}@` : `${scheme}://`,
   );
 }
 
-/** Lists the pointers of Git LFS in a checkout. */
+/** Lists the Git LFS pointer files in a checkout. */
 async function pointersIn(folder: string): Promise<string[]> {
   const pointers: string[] = [];
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {

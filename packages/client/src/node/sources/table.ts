@@ -7,7 +7,7 @@ import { parseBucketAddress } from "../bucket/address.ts";
 import { pinBucketInput } from "../bucket/inputs.ts";
 import { gitSource } from "./git.ts";
 
-/** A folder or a file in S3 or a compatible store. The login stays here: providers get links. */
+/** A folder or file in S3 or a compatible store. Credentials stay on this machine, and providers get presigned URLs. */
 const s3Source: FetchedSource = {
   pattern: /^s3:\/\//,
   usage: "s3://BUCKET/FOLDER",
@@ -18,7 +18,7 @@ const s3Source: FetchedSource = {
   },
 };
 
-/** Every kind of input that has an address. A new kind is a file in this folder, and a row here. */
+/** Every kind of input that is given by URL. To add one, create a file in this folder and list it here. */
 export const inputSources: readonly InputSource[] = [
   hubSource,
   s3Source,
@@ -31,12 +31,12 @@ export const inputSources: readonly InputSource[] = [
 export const sourceOf = (from: string): InputSource | undefined =>
   inputSources.find(({ pattern }) => pattern.test(from));
 
-/** `pinInputs` with all kinds of sources. `readInputs` finds the other inputs. */
+/** Pins the inputs that providers download themselves, from any source. `readInputs` collects the uploaded inputs. */
 export function fetchedInputsOf(context: SourceContext): Promise<FetchedInputs> {
   return pinInputs(inputSources, context);
 }
 
-/** Returns the path below /input of an input that the provider gets by itself, without asking its source. */
+/** Returns the path below /input for an input that the provider downloads itself. Does not contact the source. */
 export function fetchedPlaceOf({ from, to }: WrittenInput): string {
   const source = sourceOf(from);
   const suffix = source !== undefined && "pin" in source ? source.suffix : undefined;
