@@ -1,3 +1,9 @@
+/**
+ * Stores checkpoints in the consumer's own S3 bucket, so that they outlive the provider. A node never gets the consumer's
+ * credentials, only presigned URLs for numbered files ("slots") in its lease's folder. The first slots hold encrypted
+ * manifests, which say where in the other slots each chunk of a checkpoint is.
+ */
+
 import {
   BUCKET_SLOTS,
   type BucketGrant,
@@ -22,25 +28,28 @@ import {
 import { type LeaseAt, leasesAt, type OrderedLease, type Run, type RunRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
-/** The folder of a task's `checkpoints`, opened with the consumer's login: see `checkpointBucket`. Paths are relative to it. */
+/**
+ * The bucket folder in a task's `checkpoints`, opened with the consumer's credentials: see `checkpointBucket`. Paths are
+ * relative to this folder.
+ */
 export interface CheckpointBucket {
-  /** Signs a link for writing each of the files `0` to `count - 1` in a folder. */
+  /** Presigns an upload URL for each of the files `0` to `count - 1` in a folder. */
   signWrites(folder: string, count: number, seconds: number): Promise<BucketGrant>;
   signRead(path: string): Promise<string>;
   /** Returns up to `size` bytes, or undefined if there is no such file. */
   read(path: string, offset: number, size: number): Promise<Uint8Array | undefined>;
 }
 
-/** A whole checkpoint in a bucket. */
+/** A complete checkpoint in a bucket. */
 export interface BucketCheckpoint extends BundleInfo {
   readonly snapshot?: Manifest["snapshot"];
   read(part: Digest): Promise<Uint8Array>;
   link(part: Digest): ReturnType<NonNullable<TreePart["link"]>>;
 }
 
-/** S3 signs for a week at most. */
+/** S3 limits the lifetime of a presigned URL to one week. */
 const MAX_LINK_SECONDS = 7 * 86_400;
-/** Time for the last upload, in seconds. */
+/** How long the URLs stay valid after the lease, to allow for the final upload. */
 const AFTER_SECONDS = 3_600;
 const REQUEST_TIMEOUT_MS = 20_000;
 
@@ -52,7 +61,7 @@ const folderOf = (run: Pick<RunRef, "taskId">, { taskId, index }: LeaseRef): str
 export const storageOfSite = (spec: TaskSpec): number =>
   workersOfSite(spec) * spec.resources.storageMiB * 2 ** 20;
 
-/** Lets the node of a lease write its checkpoints into the bucket, for as long as the run may take. Safe to repeat. */
+/** Gives a lease's node presigned URLs for uploading checkpoints, valid for as long as the run may take. Idempotent. */
 export async function grantBucket(
   {
     links,
@@ -78,7 +87,7 @@ export async function grantBucket(
   await links.ask(node, "grant", { taskId, index, links: signed }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
 }
 
-/** Returns the checkpoints of the last provider of a site that has written any, the newest first. Throws `BUCKET_REFUSED`. */
+/** Lists the checkpoints of the most recent provider of a site that uploaded any, newest first. Throws `BUCKET_REFUSED`. */
 export async function checkpointsIn(
   bucket: CheckpointBucket,
   key: TaskKey,
@@ -99,13 +108,13 @@ export async function checkpointsIn(
   return [];
 }
 
-/** Returns undefined for a missing or damaged manifest, so that the one before counts. */
+/** Returns undefined for a missing or damaged manifest, so that the previous manifest is used instead. */
 async function manifestAt(
   bucket: CheckpointBucket,
   key: TaskKey,
   path: string,
 ): Promise<Manifest | undefined> {
-  // One request, because the node may replace the file at any time.
+  // Read the file in a single request, because the node may replace it at any time.
   const sealed = (await bucket.read(path, 0, MAX_MANIFEST_PARTS * MAX_SEALED_BYTES)) ?? new Uint8Array();
   try {
     const plain: Uint8Array[] = [];

@@ -14,42 +14,41 @@ import { AT_ONCE } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
-/** A checkpoint of all workers. This client has its parts. */
+/** A checkpoint of all workers, whose chunks are stored on this client. */
 export interface HeldCheckpoint extends BundleInfo {
-  /** Every part: of all trees, and last the bundle itself. */
+  /** The chunks of every worker's tree, followed by the bundle itself. */
   readonly parts: readonly { readonly name: Digest; readonly size: number }[];
-  /** The last step in the run's log when it was copied. */
+  /** The last training step in the run's log when the checkpoint was copied. */
   readonly step?: number | undefined;
 }
 
-/** Where a client keeps the newest checkpoint of a run, in sealed parts. */
+/** Client-side storage for a run's newest checkpoint, as encrypted chunks. */
 export interface CheckpointStore {
-  /** Returns the sealed size of a part, in bytes, or undefined if the part is missing. */
+  /** Returns the encrypted size of a chunk in bytes, or undefined if the chunk is missing. */
   size(part: Digest): Promise<number | undefined>;
   read(part: Digest): Promise<Uint8Array>;
   save(part: Digest, bytes: Uint8Array): Promise<void>;
-  /** True if `save` is done with the bytes when it resolves. They may then lie in shared memory that is used again, which is faster. */
+  /** True if `save` does not use the bytes after it resolves. Callers can then reuse a shared buffer, which is faster. */
   readonly isCopying?: boolean;
-  /** Is told the parts of the next checkpoint and their bytes in all, before they come. Throws `DISK_FULL`. */
+  /** Called before a download with the next checkpoint's chunks and their total size. Throws `DISK_FULL`. */
   expect?(parts: ReadonlySet<Digest>, bytes: number): Promise<void>;
-  /** Removes all parts except these and those of the checkpoints that it holds. */
+  /** Deletes every chunk that is neither in `parts` nor in one of the stored checkpoints. */
   retain(parts: ReadonlySet<Digest>): Promise<void>;
-  /** @internal Deletes the checkpoint before the newest, except for these parts. */
+  /** @internal Deletes the second-newest checkpoint, except for the given chunks. */
   dropPrevious?(parts?: ReadonlySet<Digest>): Promise<void>;
-  /** Makes a checkpoint the newest one. All its parts must have been stored. */
+  /** Records a checkpoint as the newest. All of its chunks must already be stored. */
   commit(checkpoint: HeldCheckpoint): Promise<void>;
-  /** Returns the newest checkpoint. */
   newest(): Promise<HeldCheckpoint | undefined>;
   /** Returns the checkpoint before the newest, if the store keeps two. */
   previous?(): Promise<HeldCheckpoint | undefined>;
-  /** Returns the checkpoint from before the steps fell back, if the store keeps it until they have come further. */
+  /** Returns the checkpoint from before a restart lost training steps, if the store retains it until the run has caught up. */
   earlier?(): Promise<HeldCheckpoint | undefined>;
 }
 
-/** Where a client keeps the checkpoints of each site of a run. */
+/** Returns the checkpoint store for one site of a run. */
 export type Checkpoints = (site: number) => CheckpointStore;
 
-/** Downloads it, and returns the function that makes it the store's newest. */
+/** Downloads a checkpoint into the store, and returns a function that commits it as the newest. */
 export async function stageCheckpoint(from: {
   readonly links: Pick<PeerConnections, "get">;
   readonly key: SpendingKey;
@@ -78,7 +77,7 @@ export async function stageCheckpoint(from: {
   for (const { tree } of workers)
     if (tree !== undefined) for (const name of await partsOf(taskKey, tree, read)) names.add(name);
   names.add(checkpoint.digest);
-  await store.retain(names); // an interrupted copy may have left some
+  await store.retain(names); // delete chunks left over from an interrupted copy
   await store.expect?.(names, checkpoint.size);
   const memory = store.isCopying && checkpoint.size > MAX_SEALED_BYTES ? new PartMemory() : undefined;
   await inParallel(names, AT_ONCE, async (name) => {
@@ -94,7 +93,7 @@ export async function stageCheckpoint(from: {
   };
 }
 
-/** The salt of the task key that sealed a part. Throws `BLOB_CORRUPT`. */
+/** Returns the salt of the task key that encrypted a chunk. Throws `BLOB_CORRUPT`. */
 export function saltOf(part: Uint8Array) {
   const salt = sealedSalt(part);
   if (salt === undefined) throw new DekuperError("BLOB_CORRUPT", "The node sent data that is not encrypted.");

@@ -3,20 +3,20 @@ import type { Address } from "viem";
 import { AT_ONCE } from "../base/prefetch.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
-/** A part that lies at another node. */
+/** A chunk that is stored on another node. */
 export type RemoteChunk = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };
 
-/** Numbers of parts in one request. It grows while requests are quick, so that no answer takes long on a slow line. */
+/** Chunks per request. The batch grows only while requests are fast, so that none takes long on a slow connection. */
 const GROUP = { first: 2, most: 64 } as const;
 const QUICK_MS = 2_000;
 
-/** Makes a node get the parts of a lease from other nodes, with tickets that open only their trees. */
+/** Asks a node to fetch a lease's chunks directly from other nodes, using tickets that each grant access to one tree. */
 export class NodeCopy {
   readonly #links: Pick<PeerConnections, "ask">;
   readonly #node: Address;
   readonly #lease: LeaseRef;
   readonly #tickets = new Map<Digest, Promise<AnswerOf<"parts">>>();
-  /** Trees that the node could not get. */
+  /** The trees that the node failed to fetch. */
   readonly #failed = new Set<Digest>();
   #size: number = GROUP.first;
 
@@ -26,7 +26,7 @@ export class NodeCopy {
     this.#lease = { taskId, index };
   }
 
-  /** Calls `onCopied` for those that have arrived. It leaves the others to the caller, and throws only the signal's reason. */
+  /** Calls `onCopied` for the chunks that arrive; the caller must send the rest. Throws only if `signal` is aborted. */
   async copy<Part extends RemoteChunk>(
     parts: readonly Part[],
     onCopied: (parts: readonly Part[]) => void,
@@ -36,7 +36,7 @@ export class NodeCopy {
       all,
       next: 0,
     }));
-    // The trees take turns, so that all workers get their parts side by side.
+    // Take batches from the trees round-robin, so that all workers receive their chunks in parallel.
     const take = (): readonly Part[] | undefined => {
       const tree = trees.shift();
       if (tree === undefined) return undefined;
@@ -76,7 +76,7 @@ export class NodeCopy {
       return true;
     } catch {
       signal?.throwIfAborted();
-      // One break may pass, and the other node may have restarted. A second in a row means that there is no way.
+      // A single failure may be temporary, such as a restart of the source node. Two in a row mean that it is unreachable.
       if (this.#size === 1) this.#failed.add(at.tree);
       this.#size = 1;
       this.#tickets.delete(at.tree);

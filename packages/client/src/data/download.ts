@@ -1,3 +1,9 @@
+/**
+ * Downloads and decrypts a run's files into a `ResultSink`. Each site has one bundle, which lists a file tree for each of
+ * its workers, and each tree's index maps files to ranges of encrypted chunks. Files that the sink already has are
+ * skipped, so repeated or interrupted downloads transfer only the difference.
+ */
+
 import {
   DekuperError,
   type Digest,
@@ -20,42 +26,43 @@ import { saltOf } from "./checkpoint.ts";
 import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
 import { isOwnDiskFull, OUTPUT, type ResultSink } from "./sink.ts";
 
-/** What one site of a run has written. */
+/** The bundle of files that one site of a run has written. */
 export interface SiteBundle {
   readonly bundle: Digest;
-  /** Downloads a part from the site's node and checks its bytes. */
+  /** Downloads a chunk from the site's node and verifies it. */
   readonly read: ReadPart;
 }
 
-/** What a result holds. */
+/** A summary of the files in a downloaded result. */
 export interface Delivered {
   /** Files of all workers, by their path below `output/`. */
   readonly files: readonly { readonly path: string; readonly size: number }[];
-  /** Entries that are missing, with the reason. */
+  /** The entries that were left out of the result, each with its reason. */
   readonly skipped: readonly Skipped[];
-  /** Number of missing entries without a name. */
+  /** The number of skipped entries that are not listed by name. */
   readonly unnamed: number;
-  /** Files that a command had open for writing when they were copied, so they may be incomplete. Missing: none. */
+  /** Files that may be incomplete, because a command had them open for writing during the copy. Omitted if there are none. */
   readonly unfinished?: readonly string[] | undefined;
 }
 
 /**
- * Downloads the bundles of a run's sites into one sink, without `commit`. Reads only files that the sink lacks. Throws `BLOB_CORRUPT`, or
- * `RESULT_INVALID` if there is more than `spec` allows: no node fills this machine's disk.
+ * Downloads the bundles of a run's sites into one sink, but does not commit it. Skips files that the sink already has.
+ * Throws `BLOB_CORRUPT`, or `RESULT_INVALID` if the output is larger than `spec` allows, so that a node cannot fill the
+ * local disk.
  */
 export async function download(from: {
   readonly key: SpendingKey;
-  /** By site. All have the same number of workers. */
+  /** The bundles, keyed by site. Every site has the same number of workers. */
   readonly bundles: ReadonlyMap<number, SiteBundle>;
   readonly sink: ResultSink;
-  /** Decrypts a part, as `TaskKey.open` does in this thread. */
+  /** Decrypts a chunk. Default: `TaskKey.open`, on the current thread. */
   readonly open?: DecryptChunk | undefined;
-  /** True if the bundles have a log for each worker. It may be empty. */
+  /** True if the bundles contain a log, possibly empty, for each worker. */
   readonly hasLogs?: boolean | undefined;
   readonly spec?: Pick<TaskSpec, "workers" | "providers" | "output"> | undefined;
-  /** Indexes of the previous bundles, by tree, so that those of idle workers are not read again. */
+  /** A cache of tree indexes from the previous download, so that those of idle workers are not read again. */
   readonly indexes?: Map<Digest, TreeIndex> | undefined;
-  /** Bytes done so far and in all. */
+  /** Called with the bytes downloaded so far and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }): Promise<Delivered> {
   const { key, open, bundles, sink, hasLogs, spec, onProgress } = from;
@@ -124,7 +131,7 @@ export async function download(from: {
   };
 }
 
-/** `download` with its `commit`. What has come stays for the next try, unless it has filled the disk. */
+/** Runs `download` and commits the sink. After a failure, partial data is kept for a retry, unless the disk is full. */
 export async function commitDownload(from: Parameters<typeof download>[0]): Promise<Delivered> {
   try {
     const delivered = await download(from);
@@ -143,11 +150,11 @@ const missingPart: ReadPart = async (name) => {
 interface PartSource {
   readonly read: ReadPart;
   readonly open?: DecryptChunk | undefined;
-  /** Space for the files, in bytes. */
+  /** The limit on the total size of the files. */
   readonly mostBytes: number;
 }
 
-/** Writes files in the order of their parts, so that each part is read once. Reads a few parts ahead. */
+/** Writes files in the order of their chunks, so that each chunk is read only once. Prefetches a few chunks. */
 async function write(
   files: readonly PlacedFile[],
   sink: ResultSink,
@@ -162,7 +169,7 @@ async function write(
   const sorted = files.toSorted((left, right) => placeOf(left) - placeOf(right));
   const names = sorted.flatMap(({ pieces }) => pieces.map(({ name }) => name));
   const total = sumOf(files);
-  const free: Uint8Array[] = []; // fresh memory for each part would take as long as the transfer
+  const free: Uint8Array[] = []; // reused buffers: allocating one per chunk is as slow as the transfer
   const open = readAhead(
     names,
     async (name: Digest) => {
@@ -171,7 +178,7 @@ async function write(
     },
     ({ memory }) => memory && free.push(memory),
   );
-  /** Parts that hold only zeros: the holes of sparse files. */
+  /** Chunks that contain only zeros, such as the holes of sparse files. */
   const zeros = new Set<Digest>();
   let done = 0;
   let written = 0;
@@ -202,7 +209,7 @@ async function write(
   }
 }
 
-/** Adds up the bytes of distinct pieces. Sparse files repeat one piece for their holes, which take no space. */
+/** Sums the sizes of distinct chunk ranges. Sparse files repeat a single range for their holes, which take no space. */
 function distinctBytes(files: readonly PlacedFile[]): number {
   const pieces = files.flatMap((file) => file.pieces);
   const lengths = new Map(pieces.map(({ name, offset, length = 0 }) => [`${name} ${offset}`, length]));

@@ -21,7 +21,7 @@ import { isCut } from "../transport/retries.ts";
 import { type Delivered, download } from "./download.ts";
 import { type ResultSink, SNAPSHOT, sinkBelow } from "./sink.ts";
 
-/** What one provider has signed about its part of a run. */
+/** One provider's signed statement about its share of a run. */
 export interface SignedResult {
   readonly node: Address;
   readonly statement: ResultStatement;
@@ -29,58 +29,65 @@ export interface SignedResult {
   readonly signature: Hex;
 }
 
-/** A verified result: it matches the nodes' signatures, and the digests that the chain has. */
+/** A result that has been verified against the nodes' signatures and the digests on the chain. */
 export interface FetchedRun extends Delivered, SignedResult {
-  /** Of all providers, by site. The run's own fields are those of the one that decides how it ended. */
+  /** Every provider's result, in site order. The top-level fields come from the one that determines the run's outcome. */
   readonly results: readonly SignedResult[];
   /** The nodes that delivered nothing. */
   readonly missing: readonly Address[];
-  /** Nodes whose signed result the chain does not have, as when they lack gas. Missing if there are none. */
+  /** Nodes whose signed result is not on the chain, for example because they ran out of gas. Omitted if there are none. */
   readonly unconfirmed?: readonly Address[] | undefined;
-  /** Why the run ended, if its node says more than the outcome. It is not signed. */
+  /** Why the run ended, if the node gave more detail than the outcome. The signature does not cover this. */
   readonly ended?: EndReason | undefined;
-  /** Unix time until which the node keeps the machine. The chain gets only the last result, when that time is over. */
+  /** The Unix time until which the node keeps the machine warm. Only then does it record a result, the last one, on the chain. */
   readonly keepsUntil?: number | undefined;
-  /** Number of the run on a kept machine. Missing for the first. */
+  /** The run's sequence number on a kept machine. Omitted for the first run. */
   readonly round?: number | undefined;
-  /** Set if a provider also keeps a save from before a restart, for as long as the result: see `fetchEarlier`. */
+  /** Set if a provider also has a snapshot from before a restart, which expires with the result: see `fetchEarlier`. */
   readonly earlier?: { readonly step?: number | undefined } | undefined;
   /**
-   * Set if a restart would not take the result's files. `isCut`: the commands ended in the middle of a save. `hasOutput`: the last good
-   * snapshot has other output, which is in the sink's `snapshot/`. No provider has signed that.
+   * Set if a restart would use the last good snapshot instead of the result's files. `isCut` means that the commands ended
+   * in the middle of a save. `hasOutput` means that the snapshot's output differs, and was downloaded to the sink's
+   * `snapshot/`. No provider has signed that output.
    */
   readonly snapshot?:
     | { readonly isCut: boolean; readonly hasOutput: boolean; readonly step?: number | undefined }
     | undefined;
-  /** @internal True if the run has gone on from that save. */
+  /** @internal True if the run did resume from the snapshot in `earlier`. */
   readonly isEarlierPassed?: boolean | undefined;
 }
 
 type Result = NonNullable<RunStatus["result"]>;
 
-/** How long the node's last transaction may take to be mined, milliseconds. */
+/** How long to wait for the node's final transaction to be mined. */
 const MINE_MS = 120_000;
 const POLL_MS = 500;
-/** How long to wait for a node to take the confirmation of a download, milliseconds. */
+/** How long to wait for a node to accept the acknowledgement of a download. */
 const CONFIRM_MS = 5_000;
 
 /**
- * Downloads the results of all providers of a run into one sink, and checks the statements, their signatures, the
- * digests on the chain and every part. Skips files that the sink has, so an interrupted download continues with the
- * same sink. Commits the sink only if everything is correct. Throws `RESULT_INVALID` if something is wrong, and
- * `WRONG_STATE` if there is no result, or none yet. Leaves out a provider that ended without a result if another
- * one has one. After the commit it confirms the download, and the providers then keep the result for only one more day.
+ * Downloads the results of all of a run's providers into one sink. The sink is committed only after the statements, their
+ * signatures, the digests on the chain and every chunk have been verified. The download is then acknowledged, after which
+ * providers keep the result for only one more day.
+ *
+ * Files that the sink already has are skipped, so passing the same sink resumes an interrupted download. A provider that
+ * ended without a result is left out, as long as another provider has one.
+ *
+ * Throws `RESULT_INVALID` if verification fails, and `WRONG_STATE` if there is no result, or none yet.
  */
 export async function fetchRun(options: {
   readonly market: Pick<Market, "network" | "lease" | "run">;
   readonly links: Pick<PeerConnections, "ask" | "get" | "openPart">;
   readonly key: SpendingKey;
-  /** With its spec, the result can be no larger than that allows. */
+  /** If the run includes its spec, the spec's size limit is enforced on the result. */
   readonly run: RunRef & Partial<Pick<Run, "spec" | "specDigest" | "inputs" | "round">>;
   readonly sink: ResultSink;
-  /** Confirms nothing, so the providers keep the result for the full time. Set it if the sink does not save all files for good. */
+  /**
+   * Skips the acknowledgement, so that providers keep the result for the full period. Set this unless the sink stores all
+   * files permanently.
+   */
   readonly isPreview?: boolean | undefined;
-  /** Bytes of files done so far and in all. */
+  /** Called with the bytes downloaded so far and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<FetchedRun> {
@@ -159,13 +166,13 @@ export async function fetchRun(options: {
     };
   } catch (error) {
     failed.abort(error);
-    await downloading?.catch(() => undefined); // wait until it has stopped writing
+    await downloading?.catch(() => undefined); // wait for the download to stop writing
     if (!isCut(error) && signal?.aborted !== true) await sink.abort();
     throw error;
   }
 }
 
-/** Tells a node that the consumer has its result. Never throws: a node that does not hear it only keeps the result longer. */
+/** Tells a node that its result was downloaded. Never throws: at worst, the node keeps the result for longer. */
 async function confirmSaved(
   links: Pick<PeerConnections, "ask">,
   { lease: { node, taskId, index }, result }: { readonly lease: LeaseAt; readonly result: Result },
@@ -177,8 +184,8 @@ async function confirmSaved(
 }
 
 /**
- * Returns the results of a run's providers after a check of their signatures. Throws `WRONG_STATE` while a provider still works, or
- * if no provider has a result.
+ * Fetches the results of a run's providers and verifies their signatures. Throws `WRONG_STATE` if a provider is still
+ * running, or if none has a result.
  */
 export async function signedResults(
   market: Pick<Market, "network" | "run">,
@@ -193,7 +200,7 @@ export async function signedResults(
   return found;
 }
 
-/** Asks the nodes for their results. Leaves out a silent node if the chain shows that it ended without one. */
+/** Asks the nodes for their results. Skips an unresponsive node if the chain shows that its lease ended without one. */
 async function resultsOf(
   market: Pick<Market, "run">,
   links: Pick<PeerConnections, "ask">,
@@ -257,8 +264,9 @@ async function requireSigned(
 }
 
 /**
- * Checks that a result is for the ordered spec, and that the chain has no other. Waits until the node's last transaction is
- * mined. Returns false if that does not come: the consumer has paid, and the node's signature binds it all the same.
+ * Waits for the node's final transaction, then checks that the result is for the ordered spec and matches the digest on
+ * the chain. Returns false if the transaction does not arrive. That is not an error: the consumer has paid, and the node's
+ * signature is still binding.
  */
 export async function checkOnChain(
   market: Pick<Market, "lease" | "run">,

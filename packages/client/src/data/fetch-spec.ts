@@ -5,8 +5,8 @@ import type { PeerConnections } from "../transport/connections.ts";
 import { saltOf } from "./checkpoint.ts";
 
 /**
- * Gets the spec of an order from its node, and checks it against the order. Returns undefined if the node has deleted it, does not have
- * it yet, or runs release 0.1.0.
+ * Fetches an order's task spec from its node, and verifies it against the order's digest. Returns undefined if the node
+ * has deleted the spec, has not received it yet, or runs release 0.1.0.
  */
 export async function fetchSpec(from: {
   readonly links: Pick<PeerConnections, "ask" | "get">;
@@ -29,7 +29,7 @@ export async function fetchSpec(from: {
   return undefined;
 }
 
-/** `BLOB_CORRUPT`: it is the spec of a later run on a kept machine. */
+/** `BLOB_CORRUPT` is included because a kept machine may return the spec of a later run, which has a different digest. */
 const ABSENT: readonly string[] = ["NOT_FOUND", "BLOB_NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
 
 function unlessAbsent(error: unknown): undefined {

@@ -10,21 +10,21 @@ import { parentsOf } from "../base/paths.ts";
 import type { Origin } from "./output-copy.ts";
 import { logPath, OUTPUT, type ResultFile, SHADOWED } from "./sink.ts";
 
-/** A piece of a file: `length` bytes of the plain part `name`, from `offset` on. */
+/** A segment of a file: `length` bytes of the decrypted chunk `name`, starting at `offset`. */
 export interface Piece {
   readonly name: Digest;
   readonly offset: number;
-  /** If undefined, up to the end. */
+  /** If omitted, the range extends to the end of the chunk. */
   readonly length?: number;
 }
 
-/** A file of a result, with the positions of its bytes. */
+/** A result file, with the chunk ranges that make up its content. */
 export interface PlacedFile extends ResultFile {
   readonly size: number;
   readonly pieces: readonly Piece[];
 }
 
-/** An entry that is missing in a result. */
+/** An entry that was left out of a result. */
 export interface Skipped {
   readonly path: string;
   readonly reason: string;
@@ -33,12 +33,12 @@ export interface Skipped {
 /** The output of all workers, with each entry's path in the result. */
 export interface Layout {
   readonly files: PlacedFile[];
-  /** Below `SHADOWED`. */
+  /** Working-folder files whose path also exists in /output. They are placed under `SHADOWED`. */
   readonly shadowed: PlacedFile[];
   readonly links: { readonly path: string; readonly target: string; readonly origin: Origin }[];
   readonly folders: { readonly path: string; readonly mode: number; readonly origin: Origin }[];
   readonly skipped: Skipped[];
-  /** Number of skipped entries without a name. */
+  /** The number of skipped entries that are not listed by name. */
   unnamed: number;
 }
 
@@ -50,8 +50,8 @@ export interface WorkerData {
 }
 
 /**
- * Puts the files of worker 0 into `output/`, and those of the others into `output/worker-1/` and so on. Skips
- * entries that conflict with earlier ones, and links that may lead outside.
+ * Places worker 0's files in `output/`, and the other workers' files in `output/worker-1/` and so on. Skips entries that
+ * conflict with earlier ones, and symlinks that could point outside the output.
  */
 export function layoutOf(workers: readonly WorkerData[]): Layout {
   const layout: Layout = { files: [], shadowed: [], links: [], folders: [], skipped: [], unnamed: 0 };
@@ -106,7 +106,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
   return layout;
 }
 
-/** Removes control characters from the name of a skipped entry, which could manipulate a terminal. */
+/** Replaces control characters in the name of a skipped entry, because they could manipulate a terminal. */
 const printable = (name: string) => name.replace(/\p{Cc}/gu, "?");
 
 const whole = (name: Digest): Piece => ({ name, offset: 0 });
@@ -115,12 +115,12 @@ function fileOf(path: string, pieces: readonly Piece[]): PlacedFile {
   return { path, mode: 0o644, mtime: 0, size: 0, pieces, content: digestOf(canonicalJson(pieces)) };
 }
 
-/** The paths in use. A file's path cannot also be a folder. */
+/** Tracks the paths in use, so that no path is both a file and a folder. */
 class Places {
   private readonly files = new Set<string>();
   private readonly folders = new Set<string>();
 
-  /** Returns false if the path is in use already, or leads through a file. A folder may have entries already. */
+  /** Claims a path. Returns false if it is taken, or if one of its parents is a file. An existing folder can be claimed again. */
   take(path: string, isFolder: boolean): boolean {
     const parents = parentsOf(path);
     if ([path, ...parents].some((part) => this.files.has(part))) return false;
@@ -140,6 +140,6 @@ const WORDS: Readonly<Record<string, string>> = {
   "link-outside": "the link leads outside",
 };
 
-/** Says why an entry is missing in a result or a checkpoint, as part of a sentence. */
+/** Explains why an entry was left out of a result or checkpoint, as a sentence fragment. */
 export const describeSkippedFile = ({ reason }: Pick<Skipped, "reason">): string =>
   Object.hasOwn(WORDS, reason) ? (WORDS[reason] as string) : reason.replaceAll("-", " ");

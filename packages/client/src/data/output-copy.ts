@@ -13,10 +13,10 @@ import {
 import type { Hex } from "viem";
 import type { SavedTree, SavedTrees } from "./saved-tree.ts";
 
-/** Who wrote an entry of a result, and where. */
+/** Which worker wrote an entry of a result, and to which folder. */
 export interface Origin {
   readonly rank: number;
-  /** True: into the working folder. Missing: into /output, or the pod's agent does not say. */
+  /** True for the working folder. Omitted for /output, or if the pod's agent does not record the folder. */
   readonly work?: true | undefined;
   /** True if the working folder and /output have the same file. */
   readonly isTwice?: true | undefined;
@@ -24,27 +24,27 @@ export interface Origin {
   readonly unfinished?: true | undefined;
 }
 
-/** Copies that release 0.1.0 made have no origin. */
+/** The origin is optional, because copies made by release 0.1.0 do not record it. */
 type Copied<Entry> = Entry & { readonly origin?: Origin | undefined };
 
-/** The last state of a run's output that a sink has. Paths are below `output/`. */
+/** A sink's latest copy of a run's output. Paths are relative to `output/`. */
 export interface OutputCopy {
-  /** Of the run's data. */
+  /** The salt of the key that encrypts the run's data. */
   readonly salt: Hex;
   readonly files: readonly Copied<SourceFile>[];
-  /** Files of the working folder whose path /output has too. */
+  /** Working-folder files whose path also exists in /output. */
   readonly shadowed: readonly Copied<SourceFile>[];
   readonly links: readonly Copied<TreeIndex["links"][number]>[];
   readonly folders: readonly Copied<TreeIndex["folders"][number]>[];
-  /** Files that were changed or deleted on this machine. They are not in `files`, because the run did not write them so. */
+  /** Files that were changed or deleted locally. `files` omits them, because they differ from what the run wrote. */
   readonly edited: readonly string[];
-  /** Seals the files. Default: this thread. */
+  /** Encrypts the files. By default, they are encrypted on the current thread. */
   readonly sealer?: ((key: TaskKey) => SealPieces) | undefined;
 }
 
 /**
- * Turns a copy into the trees of these workers again. It reads each file now to name its parts, and again when they are
- * sent, so it needs no space. `workers`: number of all the run's workers.
+ * Rebuilds the encrypted trees of the wanted workers from a local copy. To avoid using disk space, each file is read
+ * twice: here to compute its chunks' digests, and again for the upload. `workers` is the run's total number of workers.
  */
 export async function sealCopy(
   key: TaskKey,
@@ -90,7 +90,7 @@ export async function sealCopy(
   return Array.from(trees);
 }
 
-/** Returns an entry as its worker had it: see `layoutOf`. */
+/** Reverses `layoutOf`: returns an entry with its worker's rank and the path that it had on that worker. */
 function placed<Entry extends Copied<{ readonly path: string }>>(entry: Entry, workers: number) {
   const named = Number(/^worker-([1-9]\d*)\//.exec(entry.path)?.[1] ?? 0);
   const { rank, work, unfinished }: Origin = entry.origin ?? { rank: named < workers ? named : 0 };

@@ -1,3 +1,9 @@
+/**
+ * The saved data that a resumed, moved or replaced run starts from: checkpoints for CHECKPOINT_DIR, and files for the
+ * working folder and /output. This module splits that data into bundles for each lease. It also adds the required node
+ * features to the spec, so that a node that cannot restore the data declines the task.
+ */
+
 import {
   type Digest,
   type Reached,
@@ -10,26 +16,26 @@ import {
 } from "@dekuper/protocol";
 import { bundleOf, type SavedTrees } from "./saved-tree.ts";
 
-/** What a task's workers find when they start. */
+/** The saved data that is restored into a task's workers before they start. */
 export interface Restore {
-  /** Seals this data and the task. */
+  /** The key that encrypts both this data and the task. */
   readonly key: TaskKey;
-  /** For CHECKPOINT_DIR, by the site that saved them. */
+  /** The contents of CHECKPOINT_DIR, indexed by the site that saved them. */
   readonly checkpoints: readonly SavedTrees[];
-  /** For the working folder and /output, by rank. They are sent only if the spec needs `restore`. */
+  /** The contents of the working folder and /output, by rank. Sent only if the spec requires the `restore` feature. */
   readonly outputs: SavedTrees;
-  /** How far the run had come when it saved this. */
+  /** The run's progress when it saved this data. */
   readonly reached?: Reached | undefined;
-  /** Set for a forced snapshot: the good one before it, which the workers get if they fail with this one. */
+  /** The last good snapshot, if this one was forced and may be incomplete. The workers fall back to it if they fail. */
   readonly fallback?: Pick<Restore, "checkpoints" | "outputs"> | undefined;
 }
 
-/** A task that may go on from saved data. */
+/** A task that may resume from saved data. */
 export interface Restoring {
   readonly restore?: Restore | undefined;
 }
 
-/** The saved data for one lease: the names of its bundles, and all their parts. */
+/** The saved data for one lease: the digests of its bundles, and all of their chunks. */
 export interface LeaseData {
   readonly checkpoint?: Digest | undefined;
   readonly output?: Digest | undefined;
@@ -38,7 +44,7 @@ export interface LeaseData {
   readonly parts: readonly TreePart[];
 }
 
-/** Returns the saved data for the lease with this index in the spec's order. */
+/** Returns the saved data for one lease. `index` is the lease's position in the on-chain order. */
 export async function leaseDataOf(
   { spec, restore }: Restoring & { readonly spec?: TaskSpec | undefined },
   index: number,
@@ -48,7 +54,7 @@ export async function leaseDataOf(
   const site = siteOf(spec, index);
   // If the number of providers has changed, any of them may need any checkpoint file.
   const isSameSpread = checkpoints.length === (spec.providers ?? 1);
-  // Each worker gets the parts of its own trees before the hire, and those of others with the key.
+  // A worker receives the chunks of its own trees before the order, and the others' chunks once the node has the task key.
   const placed = (trees: SavedTrees): SavedTrees =>
     trees.map(
       (tree, place) =>
@@ -74,10 +80,13 @@ export async function leaseDataOf(
   return { ...data, fallback, parts: [...parts, ...more.filter(({ name }) => !names.has(name))] };
 }
 
-/** A released node takes no more saved files than this, in bytes. */
+/** The most saved data that a node without the `large-checkpoints` feature accepts. */
 export const RELEASED_SAVED_BYTES = 2 ** 39;
 
-/** Returns a spec that only nodes which restore files accept, or one that all accept. `savedBytes`: what one provider gets. */
+/**
+ * Sets the node features that a spec requires: `restore` if `isNeeded`, and `large-checkpoints` if `savedBytes`, the
+ * amount that one provider receives, calls for it.
+ */
 export function withRestore(spec: TaskSpec, isNeeded: boolean, savedBytes = 0): TaskSpec {
   const { needs = [], ...others } = spec;
   const next = [
@@ -97,7 +106,10 @@ export function checkpointBytesOf({ checkpoints = [] }: Partial<Pick<Restore, "c
   return Math.max(0, ...checkpoints.map(bytesOf));
 }
 
-/** Returns what the saved files take of one worker's storage, in bytes. A lower bound: workers share most checkpoint files, and parts leave out holes. */
+/**
+ * Estimates how many bytes of one worker's storage the saved files need. This is a lower bound, because workers share most
+ * checkpoint files, and chunks omit the holes of sparse files.
+ */
 export function savedBytesOf({
   checkpoints = [],
   outputs = [],
@@ -107,7 +119,7 @@ export function savedBytesOf({
   return largest(outputs) + largest(checkpoints.flat());
 }
 
-/** Tells whether the node of an offer or a lease puts saved files back where they were written. */
+/** Checks whether the node of an offer or lease can restore saved files to their original locations. */
 export function restoresFiles({ features }: { readonly features?: readonly string[] | undefined }): boolean {
   return features?.includes("restore") === true;
 }

@@ -1,3 +1,9 @@
+/**
+ * Reads and edits the file trees that workers have saved. A tree is a set of encrypted chunks: the file contents, an index
+ * that lists the files, and a root that points to the index. Contents are read only on demand, so a client can filter a
+ * large snapshot and pass it to another node without downloading it.
+ */
+
 import {
   type Digest,
   openBundle,
@@ -14,34 +20,34 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 
-/** What one worker has saved, in sealed parts that can be sent to a node. */
+/** The files that one worker has saved, as encrypted chunks that can be sent to a node. */
 export interface SavedTree {
   readonly root: Digest;
   readonly index: TreeIndex;
-  /** Contents, index and root. */
+  /** The chunks of the file contents, the index and the root. */
   readonly parts: readonly TreePart[];
 }
 
-/** By rank. A worker that saved nothing has no tree. */
+/** The workers' trees, indexed by rank. A worker that saved nothing has no tree. */
 export type SavedTrees = readonly (SavedTree | undefined)[];
 
-/** A file, link or folder of a tree. */
+/** A file, symlink or folder in a tree. */
 export type TreeEntry = TreeIndex["files" | "links" | "folders"][number];
 
 type Entries = NonNullable<TreeIndex["shadowed"]> & Pick<TreeIndex, "shadowed">;
 type Read = (name: Digest) => Promise<Uint8Array>;
 
-/** Files below this size may share a part, in bytes. */
+/** Files smaller than this may share a chunk. */
 const MAX_SHARED_BYTES = 2 ** 20;
 
-/** Returns all entries of a tree, also the shadowed ones. */
+/** Returns all entries of a tree, including working-folder entries that /output shadows. */
 export function entriesOf({ files = [], links = [], folders = [], shadowed }: Entries): readonly TreeEntry[] {
   return [...files, ...links, ...folders, ...(shadowed ? entriesOf(shadowed) : [])];
 }
 
 /**
- * Reads the lists of a bundle's files, but not their contents. `node` has the bundle as a run's output, so other nodes can
- * get the contents there. Throws `BLOB_CORRUPT`.
+ * Reads the file indexes of a bundle, but not the file contents. If `node` stores the bundle as a run's output, other
+ * nodes can fetch the contents directly from it. Throws `BLOB_CORRUPT`.
  */
 export async function openTrees(
   key: TaskKey,
@@ -55,7 +61,7 @@ export async function openTrees(
   return trees;
 }
 
-/** `openTrees` for one tree. */
+/** Like `openTrees`, but for a single tree. */
 export async function openTree(key: TaskKey, root: Digest, read: Read, node?: Address): Promise<SavedTree> {
   const lists: TreePart[] = [];
   const readList: Read = async (name) => {
@@ -67,7 +73,7 @@ export async function openTree(key: TaskKey, root: Digest, read: Read, node?: Ad
   return { root, index, parts: [...contentsOf(index, read, node && { node, tree: root }), ...lists] };
 }
 
-/** Returns the parts that hold the contents of a tree's files. */
+/** Returns the chunks that hold the contents of a tree's files. */
 export function contentsOf(index: TreeIndex, read: Read, at?: TreePart["at"]): TreePart[] {
   const used = new Map<number, { readonly end: number; readonly isShared: boolean }>();
   for (const file of filesOf(index))
@@ -78,14 +84,14 @@ export function contentsOf(index: TreeIndex, read: Read, at?: TreePart["at"]): T
       });
   return [...used].map(([number, { end, isShared }]) => {
     const name = index.parts[number] as Digest;
-    // A part that small files share may end with one that the tree does not have any more.
+    // The size of a shared chunk is an estimate, because the chunk may end with a file that has been removed from the tree.
     return { name, size: sealedSize(end), isEstimate: isShared, seal: () => read(name), ...(at && { at }) };
   });
 }
 
 const filesOf = ({ files = [], shadowed }: Entries) => [...files, ...(shadowed?.files ?? [])];
 
-/** Makes a tree of the entries that `change` returns. Reads no contents. */
+/** Builds a new tree from the entries that `change` returns, without reading any file contents. */
 export async function changeTree(
   key: TaskKey,
   { index, parts }: SavedTree,
@@ -119,7 +125,7 @@ export async function changeTree(
   return { root: sealed.root, index: next, parts: [...contents, ...sealed.parts.map(partOf)] };
 }
 
-/** Seals a bundle of trees. `parts` has the bundle too. Returns undefined if there is no tree. */
+/** Builds an encrypted bundle of trees. `parts` includes the bundle's own chunk. Returns undefined if there are no trees. */
 export async function bundleOf(
   key: TaskKey,
   trees: SavedTrees,

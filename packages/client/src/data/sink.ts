@@ -1,55 +1,60 @@
+/**
+ * A sink is the destination of a download, such as a local folder or a browser's memory. It receives successive versions
+ * of a run's output, each as a transaction: `begin`, the entries, and then `commit` or `abort`. A version becomes visible
+ * only when it is committed, and unchanged files are not downloaded again.
+ */
+
 import type { Digest } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { concatBytes, type Hex } from "viem";
 import type { Origin, OutputCopy } from "./output-copy.ts";
 import { bytesFile } from "./sources.ts";
 
-/** A file of a result. */
 export interface ResultFile {
-  /** `output/...`, `log`, or `logs/worker-1.log`. Checked: relative, and no other entry is in its way. */
+  /** `output/...`, `log`, or `logs/worker-1.log`. Guaranteed to be relative, and not to conflict with another entry. */
   readonly path: string;
-  /** In bytes. 0 for a log. */
+  /** The size in bytes, or 0 for a log. */
   readonly size?: number | undefined;
   /** Permission bits. */
   readonly mode: number;
-  /** Unix time, milliseconds. */
+  /** The modification time, in Unix milliseconds. */
   readonly mtime: number;
   /** Identifies the file's content: the same value means the same bytes. */
   readonly content: Digest;
-  /** Missing for a log. */
+  /** Omitted for a log. */
   readonly origin?: Origin | undefined;
 }
 
-/** Commands start in a new pod. */
+/** A start of the run's commands in a new pod. */
 export interface NewStart {
-  /** Names the start. A sink prepares for each one once. */
+  /** Identifies the start, so that a sink handles it only once. */
   readonly id: string;
-  /** False if they do not find the files that the sink has. */
+  /** False if the commands start without the files that the sink has. */
   readonly isRestored: boolean;
 }
 
-/** Receives results. Each `commit` makes one complete state of them visible. */
+/** Receives a run's results. Each `commit` makes one complete version of them visible. */
 export interface ResultSink {
-  /** Begins the next state. `salt` is that of the run's data. Throws `PATH_INVALID` if the sink contains another run's data. */
+  /** Begins a new version. `salt` identifies the run's data. Throws `PATH_INVALID` if the sink contains another run's data. */
   begin(salt: Hex): Promise<void>;
-  /** Tells whether the sink has the file already, from an earlier state or an interrupted download. */
+  /** Checks whether the sink already has the file, from an earlier version or an interrupted download. */
   has(file: ResultFile): Promise<boolean>;
-  /** Is told how many bytes the files have that it lacks, before they come. Throws `DISK_FULL`. */
+  /** Called before the download with the total size of the missing files. Throws `DISK_FULL`. */
   expect?(bytes: number): void;
-  /** Writes a file that the sink lacks. */
+  /** Opens a missing file for writing. */
   file(file: ResultFile): Promise<ByteSink>;
-  /** Creates a link. `target` must stay inside the output. */
+  /** Creates a symlink. `target` must stay inside the output. */
   link(path: string, target: string, origin?: Origin): void;
-  /** Creates a folder with these permission bits. It may have entries. */
+  /** Creates a folder with the given permission bits. The folder may already have entries. */
   makeFolder(path: string, mode: number, origin?: Origin): void;
-  /** Makes this state visible, and removes entries that only an earlier state had. */
+  /** Makes this version visible, and removes entries that exist only in earlier versions. */
   commit(): Promise<void>;
   /**
-   * Lets no later state remove the files of the present one, because their pod is lost. With `start`, it also keeps those
-   * that a later state overwrites although the commands never got them.
+   * Protects the current files from deletion by later versions, for when their pod has been lost. With `start`, it also
+   * keeps files that a later version overwrites even though they were never restored to the new pod.
    */
   preserve?(start?: NewStart): Promise<void>;
-  /** Returns the output of the present state, so that another provider can get it. Undefined: there is none. */
+  /** Returns the current output so that it can be sent to another provider, or undefined if there is none. */
   copy?(): Promise<OutputCopy | undefined>;
   /** Discards everything since the last `commit`. */
   abort(): Promise<void>;
@@ -57,19 +62,19 @@ export interface ResultSink {
 
 export interface ByteSink {
   write(bytes: Uint8Array): Promise<void>;
-  /** Adds zeros that take no space. Sinks without it get them as bytes. */
+  /** Appends zeros as a sparse hole. A sink without this method receives them through `write`. */
   hole?(length: number): void;
-  /** All bytes were written. */
+  /** Finishes the file after all bytes have been written. */
   close(): Promise<void>;
-  /** Gives up the file: its content is incomplete. */
+  /** Abandons an incomplete file. */
   abort(): Promise<void>;
 }
 
-/** Keeps a result in memory, for browsers and small results. Ignores links. */
+/** Keeps a result in memory, for browsers and small results. Ignores symlinks. */
 export interface MemorySink extends ResultSink {
-  /** By their path below `output/`; empty before `commit`. */
+  /** The file contents, keyed by path relative to `output/`. Empty until `commit`. */
   readonly files: ReadonlyMap<string, Uint8Array<ArrayBuffer>>;
-  /** The log of a worker. Default: of the first. */
+  /** Returns the log of a worker, by default worker 0. */
   logBytes(rank?: number): Uint8Array<ArrayBuffer>;
 }
 
@@ -143,18 +148,24 @@ export function memorySink(): MemorySink {
 /** The folder of a result that holds what the workers wrote to /output. */
 export const OUTPUT = "output/";
 
-/** The folder of a result for files of the working folder whose path /output has too, with other content. Only sinks with `copy` get them. */
+/**
+ * Where a result stores working-folder files that differ from the file at the same path in /output. Only sinks that
+ * implement `copy` receive them.
+ */
 export const SHADOWED = ".dekuper/working/";
 
-/** The folder of a result for the output of the last good snapshot, if the commands have left other files. */
+/** Where a result stores the output of the last good snapshot, if it differs from the files that the commands left behind. */
 export const SNAPSHOT = "snapshot/";
 const SNAPSHOT_SHADOWED = ".dekuper/snapshot-working/";
 
-/** Returns the two folders of a result with these paths that a restart takes: see `OUTPUT` and `SHADOWED`. */
+/**
+ * Given a result's paths, returns the two folders to restart from: the snapshot's if present, or else `OUTPUT` and
+ * `SHADOWED`.
+ */
 export const restartFoldersOf = (paths: readonly string[]): readonly [string, string] =>
   paths.some((path) => path.startsWith(SNAPSHOT)) ? [SNAPSHOT, SNAPSHOT_SHADOWED] : [OUTPUT, SHADOWED];
 
-/** Puts a download into another folder of a sink. `hasBegun`: it joins the state that the one before has begun. */
+/** Redirects a download into another folder of a sink. With `hasBegun`, it adds to the version that is already in progress. */
 export function sinkBelow(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
   const placed = (path: string): string =>
     path.startsWith(SHADOWED)
@@ -174,14 +185,14 @@ export function sinkBelow(folder: string, sink: ResultSink, hasBegun: boolean): 
   };
 }
 
-/** Where a worker's log lies in a result. */
+/** Returns the path of a worker's log within a result. */
 export function logPath(rank: number): string {
   return rank === 0 ? "log" : `logs/worker-${rank}.log`;
 }
 
-/** Subfolder for the state and for incomplete files. */
+/** The subfolder for a sink's own state and for incomplete files. */
 export const OWN_FOLDER = ".dekuper";
 
-/** Tells whether an error is about a full disk of this machine. That of a node names no path. */
+/** Checks whether an error means that the local disk is full. A node's `DISK_FULL` error has no path. */
 export const isOwnDiskFull = (error: unknown): error is DekuperError =>
   isDekuperError(error, "DISK_FULL") && error.details.path !== undefined;

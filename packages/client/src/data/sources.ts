@@ -2,7 +2,7 @@ import type { SourceFile } from "@dekuper/protocol";
 
 const MODE = 0o644;
 
-/** An input in memory. `path` is its place below /input. */
+/** Creates an input file from bytes in memory. `path` is relative to /input. */
 export function bytesFile(path: string, bytes: Uint8Array): SourceFile {
   return {
     path,
@@ -13,7 +13,7 @@ export function bytesFile(path: string, bytes: Uint8Array): SourceFile {
   };
 }
 
-/** An input that a person picked in a browser. `path` is its place below /input. */
+/** Creates an input file from a file that the user picked in a browser. `path` is relative to /input. */
 export function blobFile(path: string, blob: Blob & { readonly lastModified?: number }): SourceFile {
   return {
     path,

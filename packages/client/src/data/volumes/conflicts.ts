@@ -1,24 +1,23 @@
-/** The names under which a volume keeps both sides of a conflict, and the words that tell of them. */
+/** Names the copies that preserve both versions of a conflicting file in a volume, and describes conflicts to the user. */
 import type { TreeIndex } from "@dekuper/protocol";
 import type { Hex } from "viem";
 
-/** Runs that did not know of each other have changed the same path of a volume. */
+/** A path in a volume that several runs changed independently of each other. */
 export interface VolumeConflict {
-  /** It has what was written last. */
+  /** The original path, which holds the most recently written version. */
   readonly path: string;
-  /** It has the other side, and its name ends with the id of that run. */
+  /** The path of the other version. It ends with the id of the run that wrote it. */
   readonly copy: string;
 }
 
 const COPY = /\.conflict-0x[0-9a-f]{8}(-\d+)?$/;
-/** Limits of a file's name and of a tree's path, in bytes. */
+/** The maximum lengths of a file name and of a path in a tree, in bytes. */
 const [MAX_NAME, MAX_PATH] = [255, 1_024];
-/** Number of conflicts that a message names. */
 const NAMED = 3;
 
 const bytesOf = (text: string): number => new TextEncoder().encode(text).length;
 
-/** Returns a free path for the side of a run. The mark comes last, so that a pattern such as `*.pt` does not find both. */
+/** Returns an unused path for a run's version of a file. The suffix follows the extension, so `*.pt` does not match both. */
 export function conflictName(path: string, taskId: Hex, isTaken: (path: string) => boolean): string {
   for (let number = 1; ; number++) {
     const mark = `.conflict-${taskId.slice(0, 10)}${number > 1 ? `-${number}` : ""}`;
@@ -37,7 +36,7 @@ export function conflictsIn({ files, links }: Pick<TreeIndex, "files" | "links">
     .map(({ path }) => ({ path: path.replace(COPY, ""), copy: path }));
 }
 
-/** Says where both sides are. `folder`: where the task has the volume. */
+/** Tells the user where both versions of each file are. `folder` is the volume's mount path in the task. */
 export function describeConflict(
   volume: string,
   conflicts: readonly VolumeConflict[],

@@ -1,4 +1,9 @@
-/** Decides which saves of a named volume are the newest, from what the nodes list and the chain shows. It reads no tree. */
+/**
+ * Finds the heads of a named volume: the snapshots from which no other snapshot descends, like branch tips in Git.
+ * Snapshots are ordered by ancestry, because each provider has its own clock. A snapshot is trusted only if the chain
+ * shows that its run had a lease on that node. No file trees are read here; see docs/design/volumes.md for the design.
+ */
+
 import {
   type Descent,
   fittedLineage,
@@ -12,14 +17,14 @@ import {
 import type { Address, Hex } from "viem";
 import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
 
-/** Where a volume lies. `owner`: the account's other key, if it is that one's. */
+/** Where a volume is stored. `owner` is set if the volume belongs to another of the account's keys. */
 export interface VolumePlace {
   readonly node: Address;
   readonly id: Hex;
   readonly owner?: Address | undefined;
 }
 
-/** What one node knows of a volume: see the channel `saves`. */
+/** The snapshots of a volume on one node, as returned by the `saves` request. */
 export interface Replica extends VolumePlace {
   readonly replica: string;
   readonly lines: number;
@@ -28,21 +33,21 @@ export interface Replica extends VolumePlace {
 
 export type Save = KeptSave & Descent & VolumePlace;
 
-/** An order of the account. */
+/** One of the account's orders. */
 export type Ordered = Pick<RunSummary, "taskId" | "orderedAt"> & {
   readonly leases: readonly Pick<LeaseSummary, "node" | "state" | "endedAt">[];
 };
 
 export interface History {
-  /** The saves from which no other comes, the last first. The volume is their merge. */
+  /** The heads, newest first: the snapshots with no descendants. The volume's content is their merge. */
   readonly sides: readonly Save[];
-  /** All that are listed, in the same order. */
+  /** All known snapshots, newest first. */
   readonly saves: readonly Save[];
-  /** What a run has seen that begins with the merge. */
+  /** The ancestry to record for a run that starts from the merged heads. */
   readonly parents: Lineage;
 }
 
-/** A save, and the times of its lease. `age`: 0 for the account's last order. */
+/** A snapshot with the start and end times of its lease. `age` counts back from the account's newest order, which is 0. */
 interface Dated {
   readonly save: Save;
   readonly age: number;
@@ -50,7 +55,7 @@ interface Dated {
   readonly endedAt: number;
 }
 
-/** Describes the one tree that a node up to 0.2.0 has of a volume. */
+/** Builds a replica from the single tree that nodes up to release 0.2.0 store for a volume. */
 export function releasedReplica(
   place: VolumePlace,
   { root, bytes, taskId, savedAt }: Pick<KeptSave, "root" | "bytes" | "taskId" | "savedAt">,
@@ -61,7 +66,7 @@ export function releasedReplica(
   return { ...place, replica, lines: savedAt, saves: [save] };
 }
 
-/** `runs`: the account's orders, the last first, as they were before the nodes were asked. */
+/** `runs` must be the account's orders, newest first, read before the nodes were queried. */
 export function historyOf(replicas: readonly Replica[], runs: readonly Ordered[]): History {
   const ages = new Map(runs.map(({ taskId }, age) => [taskId, age]));
   const seen: Lineage[] = [];
@@ -75,7 +80,7 @@ export function historyOf(replicas: readonly Replica[], runs: readonly Ordered[]
       return lease === undefined ? [] : [{ save: { ...save, ...place }, age, orderedAt, endedAt }];
     });
     const open = saves.filter(({ isOpen }) => isOpen).map(({ line, number }) => [line, number]);
-    // A save whose order the chain does not show yet is not merged, so the run must not claim it.
+    // A snapshot whose order is not on the chain yet is not merged, so the new run must not list it as an ancestor.
     if (known.length === saved.length)
       seen.push({
         [place.replica]: { lines, counts: Object.fromEntries(open), over: overAt(place.node, runs) },
@@ -99,7 +104,7 @@ export function historyOf(replicas: readonly Replica[], runs: readonly Ordered[]
   };
 }
 
-/** Returns the time up to which all orders at a node are over. */
+/** Returns a time such that every order placed with the node until then has finished. */
 function overAt(node: Address, runs: readonly Ordered[]): number {
   let over = 0;
   for (const { orderedAt, leases } of runs.toReversed()) {
@@ -110,7 +115,10 @@ function overAt(node: Address, runs: readonly Ordered[]): number {
   return over;
 }
 
-/** Tells whether a save's run had seen the other's node after that one's lease. So a node cannot add saves once it is not hired any more. */
+/**
+ * Checks whether a snapshot's run had queried the node of `old` after the lease of `old` ended. If so, `old` is ignored,
+ * which stops a node from adding snapshots after its lease.
+ */
 function knowsAllOf({ save, endedAt }: Dated, old: Dated): boolean {
   const isThere = (replica: string) => replica.startsWith(replicaOfVolume(old.save.id, ""));
   return (
@@ -120,7 +128,10 @@ function knowsAllOf({ save, endedAt }: Dated, old: Dated): boolean {
   );
 }
 
-/** Releases up to 0.2.0 record no parents. Their runs began with what other nodes had saved before the order. */
+/**
+ * Infers ancestry for releases up to 0.2.0, which record no parents. Their runs start from whatever other nodes saved
+ * before the order.
+ */
 function replaces({ save, age, orderedAt }: Dated, old: Dated): boolean {
   const savedAt = Math.min(old.save.savedAt, old.endedAt);
   return save.isBlind === true && save.id !== old.save.id && age < old.age && savedAt <= orderedAt;

@@ -10,58 +10,61 @@ import { conflictsIn, type VolumeConflict } from "./conflicts.ts";
 import { type History, historyOf, type Ordered, type Replica, releasedReplica } from "./history.ts";
 import { mergeOf, type Readers } from "./sides.ts";
 
-/** A volume as one node keeps it. */
+/** One node's copy of a volume. */
 export interface Volume extends VolumeName, Omit<KeptVolume, "label" | "replica"> {
   readonly node: Address;
-  /** Set if it belongs to another key of the account than the one that searches. */
+  /** Set if the volume belongs to one of the account's other keys, rather than the key that made the search. */
   readonly owner?: Address | undefined;
-  /** True if other nodes have all that counts of this named volume. */
+  /** True if copies on other nodes supersede this copy of a named volume. */
   readonly isOutdated: boolean;
-  /** Set if runs have saved side by side, here or elsewhere. The next run begins with their merge, which has so many sealed bytes. */
+  /** Set if runs saved concurrently, on any nodes. The next run starts from their merge, whose encrypted size is `bytes`. */
   readonly merge?: { readonly saves: number; readonly bytes: number } | undefined;
-  /** Missing if there is none. */
+  /** Omitted if there are no conflicts. */
   readonly conflicts?: readonly VolumeConflict[] | undefined;
 }
 
 export interface FoundVolumes {
-  /** Outdated ones come last, and before them those that the oldest runs have saved. */
+  /** Sorted by the run that saved them, newest first, with outdated copies at the end. */
   readonly volumes: readonly Volume[];
-  /** Nodes that the account has hired lately, and that did not answer. */
+  /** Nodes that the account used recently, but that did not respond. */
   readonly silent: readonly Address[];
 }
 
 export interface VolumeSearch {
   readonly market: Pick<Market, "runs">;
-  /** Without `get`, the list says nothing of merges and conflicts. */
+  /** Without `get`, merges and conflicts are not reported. */
   readonly links: Pick<PeerConnections, "ask"> & Partial<Pick<PeerConnections, "get">>;
   readonly key: SpendingKey;
-  /** @internal The account's other keys, whose volumes count too. */
+  /** @internal The account's other keys, whose volumes are included too. */
   readonly otherKeys?: readonly Pick<VolumeSearch, "links" | "key">[] | undefined;
-  /** Default: all. */
+  /** The volumes to look for. Default: all. */
   readonly only?: readonly VolumeName[] | undefined;
-  /** @internal Nodes that count as silent. */
+  /** @internal Nodes to treat as unresponsive without querying them. */
   readonly unasked?: readonly Address[] | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** `saves`: only for a named volume. */
+/** One node's copy of a volume. `saves` is set only for named volumes. */
 interface Copy {
   readonly volume: Omit<Volume, "isOutdated">;
   readonly saves?: Replica | undefined;
 }
 
-/** What the nodes have answered, and the account's orders before that, the last first. */
+/** The copies that the nodes reported, and the account's orders (newest first) as read just before. */
 export interface Survey extends Pick<FoundVolumes, "silent"> {
   readonly copies: readonly Copy[];
   readonly runs: readonly Ordered[];
 }
 
-/** Maximum number of nodes to ask: those of the newest runs. */
+/** The maximum number of nodes to query, starting with those of the newest runs. */
 const MAX_NODES = 64;
 const MAX_PAGES = 1_000;
 const PAGE_MS = 15_000;
 
-/** Asks the nodes that the account has hired for its volumes. The chain names them, so every machine with the key finds the same. */
+/**
+ * Lists the account's volumes by querying the nodes that it has used. Those nodes are read from the chain, so every
+ * machine with the key gets the same list.
+ */
 export async function listVolumes(search: VolumeSearch): Promise<FoundVolumes> {
   const survey = await surveyVolumes(search);
   return { volumes: await volumesOf(search, survey), silent: survey.silent };
@@ -86,7 +89,7 @@ export const historyIn = ({ copies, runs }: Survey, name: VolumeName): History =
     runs,
   );
 
-/** Judges the copies of a survey. It reads the indexes of volumes that have several sides, or have had a conflict. */
+/** Marks outdated copies, merges and conflicts. Reads indexes only for volumes that have several heads or have had a conflict. */
 export async function volumesOf(search: VolumeSearch, survey: Survey): Promise<Volume[]> {
   const ageOf = ({ taskId, node }: Copy["volume"]) =>
     survey.runs.findIndex((run) => run.taskId === taskId && run.leases.some((lease) => lease.node === node));
@@ -106,7 +109,7 @@ export async function volumesOf(search: VolumeSearch, survey: Survey): Promise<V
   );
 }
 
-/** Leaves out the sides that add nothing, such as the copy of a run that has only read. */
+/** Finds a volume's pending merge and conflicts. Drops heads that add nothing, such as that of a run that only read. */
 async function stateOf(
   search: VolumeSearch,
   { sides }: History,
@@ -176,7 +179,7 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
   return found;
 }
 
-/** Only a later line can supersede a save, so none is missed between two pages. */
+/** Lists a replica's snapshots. Pages follow run order and only a later run can supersede a snapshot, so paging misses none. */
 async function savesAt(
   { links, signal }: VolumeSearch,
   place: Omit<Replica, "lines" | "saves">,
@@ -193,12 +196,12 @@ async function savesAt(
   throw new RangeError("The node lists saves without end.");
 }
 
-/** Has the nodes delete these copies. Throws `WRONG_STATE` if a run uses one. */
+/** Asks the nodes to delete these copies. Throws `WRONG_STATE` if a run is using one. */
 export async function removeVolumes(
   links: Pick<PeerConnections, "ask">,
   volumes: readonly Volume[],
   signal?: AbortSignal,
 ): Promise<void> {
-  // The oldest first, so that a failure never leaves an outdated copy as the newest.
+  // Delete the oldest first, so that a failure never leaves an outdated copy as the newest.
   for (const { node, id } of volumes.toReversed()) await links.ask(node, "discard", { ids: [id] }, signal);
 }

@@ -1,6 +1,8 @@
 /**
- * Merges the saves of a volume, entry by entry, on their indexes. An entry's stamp names the save that changed it last. If a side comes
- * from that save and lacks the entry, it has changed or deleted it since. That is a three-way merge which needs no parent's index.
+ * Merges the heads (newest snapshots) of a volume entry by entry, using only their indexes. Each entry has a version
+ * stamp, `by`, that identifies the snapshot that last changed it. If a head descends from that snapshot but lacks the
+ * entry, it must have changed or deleted the entry since. This gives a three-way merge without the common ancestor's
+ * index.
  */
 import {
   type Digest,
@@ -17,19 +19,19 @@ import type { TreeEntry } from "../saved-tree.ts";
 import { conflictName } from "./conflicts.ts";
 import type { Save } from "./history.ts";
 
-/** An entry as one side has it. */
+/** One head's version of an entry. */
 interface Version {
   readonly entry: TreeEntry;
   readonly by: string;
   readonly taskId: Hex;
-  /** The save that has its content, and the parts that a file's numbers refer to. */
+  /** The snapshot that stores the entry's content. A file's chunk numbers are indexes into `parts`. */
   readonly save: Save;
   readonly parts: readonly Digest[];
 }
 
 export interface MergedTree {
   readonly index: TreeIndex;
-  /** For each of its parts, a save that has it. */
+  /** For each chunk in the index, a snapshot that stores it. */
   readonly sources: readonly Save[];
 }
 
@@ -44,9 +46,9 @@ function* versionsOf(save: Save, { files, links, folders, parts }: TreeIndex): I
     for (const entry of entries) yield { entry, by: entry.by ?? own, taskId: save.taskId, save, parts };
 }
 
-/** Takes one side after the other, so that only the result and one more index are in memory. */
+/** Merges heads one at a time, so that only the result and one other index are in memory. */
 export class Merge {
-  /** The sides that have all that the merge has, and nothing else. */
+  /** The heads that are identical to the merged result. */
   equals: readonly Save[] = [];
   #versions = new Map<string, readonly Version[]>();
   #lineage: Lineage = {};
@@ -75,7 +77,7 @@ export class Merge {
     this.#lineage = joinLineages([this.#lineage, lineage]);
   }
 
-  /** Takes the contents of unchanged files from an older save, whose node then need not get them again. */
+  /** Points unchanged files at the chunks of an older snapshot, so that its node does not have to fetch them again. */
   borrow(save: Save, index: TreeIndex): void {
     for (const old of versionsOf(save, index)) {
       const { entry } = old;
@@ -89,7 +91,7 @@ export class Merge {
     }
   }
 
-  /** Of different versions of a path, a folder keeps the name, or else the file that was written last. The others lie beside it. */
+  /** Builds the merged tree. In a conflict, a folder keeps the path, or else the newest file does. The others are renamed. */
   tree(): MergedTree {
     const folders = foldersOf(this.#versions.keys());
     const copies = new Set<string>();
@@ -103,7 +105,8 @@ export class Merge {
         }
         const copy = conflictName(path, version.taskId, isTaken);
         copies.add(copy);
-        // Without a stamp, it counts as written by the run that begins with it. Its own side never had it under this name.
+        // No snapshot has the file under this name, so omit the stamp. It then counts as written by the run that starts from
+        // the merge.
         tree.add(version, { path: copy, by: undefined });
       }
     }
@@ -112,8 +115,8 @@ export class Merge {
 }
 
 /**
- * Returns the versions with different contents, that which keeps the name first. Of equal ones, every merge picks the same. Otherwise
- * two merges could each give up the one that the other has kept.
+ * Removes versions with duplicate content, and puts the one that keeps the path first. The choice among duplicates is
+ * deterministic, because otherwise two merges could each drop the version that the other kept.
  */
 function distinct(versions: readonly Version[]): readonly Version[] {
   if (versions.length === 1) return versions;

@@ -16,29 +16,29 @@ import {
 import type { Signer } from "../../transport/signer.ts";
 import { surveyVolumes, type Volume, type VolumeSearch, volumesOf } from "./list.ts";
 
-/** What a task shares with the other runs of its project. */
+/** The caches and volumes that a task shares with the other runs of its project. */
 export interface Project {
   readonly name: string;
   /** True if nodes may keep the inputs and the caches. */
   readonly isCached: boolean;
-  /** The named volumes, in the order of the spec's mounts. `newest`: see `locateVolumes`. */
+  /** The named volumes, in the order of the spec's mounts. `locateVolumes` fills in `newest`. */
   readonly named: readonly {
     readonly name: string;
     readonly newest?: Volume | undefined;
-    /** @internal The nodes without which no run may begin. */
+    /** @internal The nodes with the volume's latest data, which must respond before a run can start. */
     readonly holders?: readonly Address[];
-    /** @internal The lost provider that had it last. */
+    /** @internal The provider that last had the volume, if that provider was lost. */
     readonly missed?: string;
   }[];
   /** Nodes that may have a newer copy, but did not answer. */
   readonly silent?: readonly Address[] | undefined;
   /** Returns the ids that the task's volumes have at a node. */
   idsAt(node: Address): Hex[];
-  /** Returns the inputs as sealed for a node that keeps them, and their volume's id. */
+  /** Returns the inputs, encrypted for caching on the given node, and the id of the volume that caches them. */
   inputsAt(node: Address): { readonly id: Hex; readonly tree: FolderTree } | undefined;
 }
 
-/** `treeOf` seals the task's inputs, if it has any. */
+/** `treeOf` encrypts the task's inputs, and is undefined if there are none. */
 export function projectOf(
   name: string,
   { cache = true, volumes = {} }: Pick<TaskFile, "cache" | "volumes">,
@@ -66,7 +66,7 @@ export function projectOf(
 export const namesOf = ({ name: project, named }: Pick<Project, "name" | "named">): VolumeName[] =>
   named.map(({ name }) => ({ project, kind: "named", name }));
 
-/** Returns the volumes that a task uses at the node of an offer, or undefined for none. `sendProject` adds what they begin with. */
+/** Returns the volumes that a task would use on an offer's node, if any. `sendProject` adds their initial contents. */
 export function volumesAt(
   project: Project | undefined,
   { volumeSeconds }: Pick<FoundOffer, "volumeSeconds">,
@@ -77,7 +77,7 @@ export function volumesAt(
   return isCached || named.length > 0 ? { project: project.name, isCached, named } : undefined;
 }
 
-/** Tells whether a kept machine would lack a newer save. Nodes of release 0.2.0 fill a pod's volumes only once. */
+/** Checks whether a kept machine would miss a newer snapshot. Nodes of release 0.2.0 fill a pod's volumes only once. */
 export function lacksSaves(
   { taskId, features, volumes }: OrderedLease,
   project: Project | undefined,
@@ -88,7 +88,7 @@ export function lacksSaves(
   return !features?.includes("saves") && project?.named.some(isNewer) === true;
 }
 
-/** Returns the sealed bytes that a volume begins with. */
+/** Returns the encrypted size of a volume's initial contents, in bytes. */
 export const bytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
 
 export const silentVolume = (name: string, { node, provider }: Pick<OrderedLease, "node" | "provider">) =>
@@ -103,8 +103,8 @@ export const silentVolume = (name: string, { node, provider }: Pick<OrderedLease
   );
 
 /**
- * Finds the newest state of each named volume of a task. Throws `INPUT_MISSING` if the node that had one last is silent, unless its
- * lease was given up, and `TASK_FILE_INVALID` if they do not fit into the task's storage.
+ * Finds the newest state of each of a task's named volumes. Throws `INPUT_MISSING` if the node that last had a volume does
+ * not respond, unless its lease was abandoned. Throws `TASK_FILE_INVALID` if the volumes do not fit in the task's storage.
  */
 export async function locateVolumes<Task extends Sized & { readonly project?: Project | undefined }>(
   task: Task,
@@ -112,7 +112,7 @@ export async function locateVolumes<Task extends Sized & { readonly project?: Pr
     readonly runs?: Pick<RunStore, "all"> | undefined;
     /** @internal */
     readonly otherKeys?: readonly Signer[] | undefined;
-    /** @internal A node that the run is leaving for good, whatever its lease's state. */
+    /** @internal A node that the run is abandoning, regardless of the state of its lease. */
     readonly lost?: Address | undefined;
   },
 ): Promise<Task> {

@@ -1,4 +1,4 @@
-/** Reads the indexes of a volume's saves from their nodes. */
+/** Reads the indexes of a volume's snapshots from the nodes that store them. */
 import type { Digest, TaskKey, TreeIndex } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -36,7 +36,7 @@ export const keyAt = (readers: Readers, place: VolumePlace): TaskKey =>
 export const chunkAt = (readers: Readers, place: VolumePlace, name: Digest): Promise<Uint8Array> =>
   readerOf(readers, place).links.get(place.node, name, readers.signal);
 
-/** Returns undefined for an empty save. Throws `BLOB_NOT_FOUND` if its run has saved again meanwhile. */
+/** Returns undefined for an empty snapshot. Throws `BLOB_NOT_FOUND` if its run has since replaced it with a newer one. */
 export async function treeOf(readers: Readers, save: Save): Promise<SavedTree | undefined> {
   return (
     save.root && openTree(keyAt(readers, save), save.root, (name) => chunkAt(readers, save, name), save.node)

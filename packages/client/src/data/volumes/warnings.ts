@@ -1,4 +1,4 @@
-/** What a user must hear of a run's volumes, before it starts and after it has ended. */
+/** Warnings about a run's volumes, shown before it starts and after it ends. */
 import type { TaskSpec } from "@dekuper/protocol";
 import type { OrderedLease } from "../../model/run.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
@@ -6,7 +6,7 @@ import { describeConflict } from "./conflicts.ts";
 import { listVolumes, type VolumeSearch } from "./list.ts";
 import { namesOf, type Project } from "./project.ts";
 
-/** Says what a run lacks that goes on without a lost provider. */
+/** Warns that a run starts without a volume's latest data, because the provider that has it was lost. */
 export function missedVolumeWarning(name: string, provider: string, hasCopy: boolean): string {
   return (
     `The volume ${name} was last at ${provider}, which does not answer. So it begins ${hasCopy ? "with an older copy" : "empty"}. ` +
@@ -28,7 +28,7 @@ export function volumeWarnings(
   ]);
 }
 
-/** Describes the conflicts of an ended run's volumes, if another run went on beside it. It asks only the nodes of those runs. */
+/** Describes conflicts in a finished run's volumes, if other runs overlapped with it. Queries only those runs' nodes. */
 export async function conflictsAfter(
   search: VolumeSearch,
   { taskId, volumes }: Pick<OrderedLease, "taskId" | "volumes">,

@@ -7,7 +7,10 @@ import { findOffers } from "../order/find.ts";
 import { type Preparation, prepareNode, reasonOf } from "../order/prepare.ts";
 import { leaseOf, noSuccessor, type Succession, type SuccessorOptions } from "../order/successor.ts";
 
-/** Finds the best other provider for a site, and has it make the pods and take the inputs. Nothing is paid. Throws `NO_NODE_FITS`. */
+/**
+ * Finds the best alternative provider for a site, has it create the pods, and uploads the inputs. This costs nothing.
+ * Throws `NO_NODE_FITS`.
+ */
 export async function prepareDestination(
   options: SuccessorOptions & { readonly to?: Address | undefined },
   { spec, limits, members, without: partners }: Succession,

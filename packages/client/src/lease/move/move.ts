@@ -37,28 +37,30 @@ import { PausedLease, patientStatus, requireUnfinished } from "./paused-lease.ts
 import { streamSave } from "./stream.ts";
 
 export interface MoveOptions extends SuccessorOptions {
-  /** The node to move to. The run's choice of providers must admit it. Default: the best offer. */
+  /** The node to move to, which the run's provider filters must allow. Default: the best offer. */
   readonly to?: Address | undefined;
   /** Called when the commands are told to save, and when they run at the new provider. */
   readonly onStage?: ((stage: "saving" | "started") => void) | undefined;
 }
 
-/** The budget keeps room for paying both providers this long after the order, in seconds. */
+/** The budget must cover both providers for this long after the new order. */
 const OVERLAP_SECONDS = 300;
 const POLL_MS = 100;
 
 /**
- * Moves one site of a run to another provider, within the rest of its time and money. It prepares the new provider, has the
- * commands save as at any stop, streams their checkpoint and files from pod to pod, starts them there, and then ends the old lease.
- * If that fails, the run goes on where it was; the error's `details.wasPaused` tells whether its commands start again.
- * It also moves a run that its provider has just ended for a drain. Change a run's providers one at a time.
+ * Moves one site of a run to another provider, within the run's remaining time and budget. It prepares the new provider,
+ * lets the commands save as they would on any stop, streams their checkpoint and files from pod to pod, starts them there,
+ * and ends the old lease. This also works for a run that a draining provider has just ended.
+ *
+ * If the move fails, the run continues at the old provider, and the error's `details.wasPaused` says whether its commands
+ * restart. Change only one of a run's providers at a time.
  */
 export async function moveRun(given: MoveOptions): Promise<Run> {
   const { market, links, run, site = 0, onStage, signal } = given;
   const old = leaseOf(given);
   const status = await patientStatus(links, old, signal);
   requireUnfinished(status);
-  // The last save leaves its pods through the node's own disk.
+  // The final snapshot is copied out of the pods through the node's own disk.
   if (status.isDiskFull === true)
     throw new DekuperError(
       "DISK_FULL",
@@ -104,7 +106,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       confirmProvider: undefined,
     };
     moved = await orderLeases(order, async (_, [lease]) => {
-      // The old provider was paid while the new one got ready.
+      // Check the budget again, because the old provider kept billing while the new one was being prepared.
       const words = tooDear(
         { ...task, ...(await successionNow(options)).limits },
         lease.ratePerHour,
@@ -142,12 +144,12 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
 }
 
 async function successionNow(options: MoveOptions): Promise<Succession> {
-  // If the chain is quiet, its head is old.
+  // On an idle chain, the latest block's timestamp lags behind the real time.
   const now = Math.max(Number((await options.market.head()).timestamp), Math.floor(Date.now() / 1000));
   return successionOf(options, now, now + OVERLAP_SECONDS);
 }
 
-/** Reads the lists of what the old node has saved. Throws if that is not all. */
+/** Reads the file indexes of the old node's snapshot. Throws if the snapshot omits files because they were too large. */
 async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore> {
   const { checkpoint, fallback } = status;
   const { links, run, site = 0, signal } = options;
@@ -178,7 +180,7 @@ async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore
   };
 }
 
-/** Tells the run's other providers who has the site. One that is away hears it from `watchRun`. */
+/** Tells the run's other providers about the site's new node. `watchRun` later informs any that are unreachable. */
 async function tellPartners(
   { market, links, key, otherKeys, site = 0 }: MoveOptions,
   run: Run,
@@ -213,7 +215,7 @@ async function requireStart(
   await poll(hasStarted, { everyMs: POLL_MS, signal });
 }
 
-/** Lets the old provider go on. `moved`: the record with the new lease, if that may have been ordered. */
+/** Resumes the run at the old provider. `moved` is the run with the new lease, if that lease may have been ordered. */
 async function goBack(options: MoveOptions, paused: PausedLease, moved: Run | undefined): Promise<void> {
   const { market, links, store, run, site } = options;
   if (moved !== undefined) {

@@ -7,12 +7,12 @@ import type { PeerConnections } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
-/** A node ends the pause if its client is silent for this long, in seconds. */
+/** A node ends the pause if the client does not renew it within this time. */
 const SILENCE_SECONDS = 60;
 const RENEW_MS = 15_000;
 const POLL_MS = 100;
 
-/** Asks for a lease's status, and waits out a short break of the connection. */
+/** Requests a lease's status, retrying through brief connection failures. */
 export function patientStatus(
   links: Pick<PeerConnections, "ask">,
   lease: LeaseAt,
@@ -35,12 +35,12 @@ export function requireUnfinished(status: RunStatus): void {
   );
 }
 
-/** The lease that a run leaves. Its commands rest for as long as this client says so. */
+/** The lease that a run is moving away from. Its commands stay paused while this client keeps renewing the pause. */
 export class PausedLease {
   private readonly links: Pick<PeerConnections, "ask">;
   private readonly lease: LeaseAt;
   private timer: ReturnType<typeof setInterval> | undefined;
-  /** Requests go one after the other, so that no renewal overtakes the end of the pause. */
+  /** Serializes requests, so that a renewal cannot arrive after the request that ends the pause. */
   private asking: Promise<unknown> = Promise.resolve();
   private isFinal = false;
 
@@ -49,7 +49,10 @@ export class PausedLease {
     this.lease = lease;
   }
 
-  /** Has the commands save and end. Returns the status that names what they left. `seconds`: time to copy that. */
+  /**
+   * Tells the commands to save and exit, and returns the status with their snapshot. `seconds` is the time allowed to copy
+   * it.
+   */
   async save(seconds: number, signal?: AbortSignal): Promise<RunStatus> {
     this.timer = setInterval(() => this.ask(SILENCE_SECONDS).catch(() => undefined), RENEW_MS);
     let first: RunStatus | undefined = await this.ask(SILENCE_SECONDS);
@@ -68,7 +71,10 @@ export class PausedLease {
     throw new DekuperError("TIMED_OUT", "The provider did not save the run in time.");
   }
 
-  /** From now on, the commands start again only after `resume`. Throws if they have run since `saved`, as when this machine slept. */
+  /**
+   * Makes the pause final, so that only `resume` restarts the commands. Throws if they have run since `saved`, for example
+   * because this machine was asleep.
+   */
   async commit(saved: RunStatus): Promise<void> {
     this.isFinal = true;
     const status = await this.ask(SILENCE_SECONDS);

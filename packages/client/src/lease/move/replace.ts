@@ -34,11 +34,14 @@ export interface ReplaceOptions extends SuccessorOptions {
 }
 
 /**
- * Hires another provider for a lost one, whose clock must have stopped, with one transaction. The new one has the same ranks, and
- * continues from the newest checkpoint and files that this client or the task's bucket has of them, in the rest of the command's time
- * and of the budget. It prefers providers that restore files; the new lease has `output` if it got them. Throws
- * `NO_NODE_FITS` if no other provider accepts it now, and `WRONG_STATE` if a run without a budget has cost as much as
- * its first order could. `watchRun` tells the run's other providers about the new one.
+ * Orders a replacement for a lost provider in one transaction. Billing for the lost lease must already have stopped.
+ *
+ * The new provider takes over the same ranks, with the remaining time and budget, and resumes from the newest checkpoint
+ * and files on this client or in the task's bucket. Providers that can restore files are preferred, and the new lease has
+ * `output` if it received them. `watchRun` tells the run's other providers about the replacement.
+ *
+ * Throws `NO_NODE_FITS` if no other provider currently accepts the run, and `WRONG_STATE` if a run without a budget has
+ * reached the maximum cost of its first order.
  */
 export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { market, links, key, run, site = 0, signal } = options;
@@ -49,12 +52,12 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const unasked = bucket === undefined || links.isSilent(lost.node) ? lost.node : undefined;
   const saved = await findSavedWork({ ...options, site, bucket, unasked });
   const { spec, limits, without, members, isBlameless } = await successionOf(options, saved?.checkpointAt);
-  // The old provider may have lost only one machine, and still have room for a run with fewer workers.
-  // One that has delivered a result was only cut off from the others.
+  // The old provider can be a candidate too. It may have lost only one machine, and still have capacity for fewer workers. And
+  // if it delivered a result, it was merely partitioned from the other providers.
   const mayStay = spec.minWorkers !== undefined || isBlameless;
   const restore = await restoreOf(task, saved);
   const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
-  /** `refusal`: why nobody has taken the run with its files. */
+  /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */
   const hire = async (refusal?: DekuperError): Promise<Run> => {
     const sendsFiles = hasFiles && refusal === undefined;
     const work = await sealedWork(
@@ -64,7 +67,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     );
     const next = withRoomFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
     const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
-    // A provider that restores files never begins without them. It may have been busy only for a moment.
+    // Never start without the files on a provider that can restore them: it may only have been busy for a moment.
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer) === sendsFiles);
     if (refusal !== undefined && able.length === 0 && offers.length > 0) throw refusal;
     const [old, others] = split(able, ({ node }) => node === lost.node);
@@ -82,7 +85,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   return replaced;
 }
 
-/** Where a site has saved nothing yet, a resumed run begins as it did before. */
+/** Chooses the data to restore. If the site has saved nothing yet, it reuses the data that the run was resumed from. */
 async function restoreOf(
   task: ReplaceOptions["task"],
   saved: SavedWork | undefined,

@@ -7,8 +7,8 @@ import type { Preparation } from "../order/prepare.ts";
 const POLL_MS = 100;
 
 /**
- * Passes the parts of a paused lease's last save on to its destination, as soon as they have left the pods. It ends when `isSaved` says
- * so or at a failure, and never throws: the move sends whatever is missing then.
+ * Forwards the chunks of a paused lease's final snapshot to the destination as soon as they leave the pods. Stops when
+ * `isSaved` returns true or a request fails. Never throws, because the move sends any missing chunks afterwards.
  */
 export async function streamSave(
   links: Pick<PeerConnections, "ask">,
@@ -30,6 +30,6 @@ export async function streamSave(
       await (far.length === 0 ? pause(POLL_MS, signal) : copy.copy(far, () => undefined, signal));
     }
   } catch {
-    // A node of release 0.2.0 does not say what has come.
+    // Nodes of release 0.2.0 cannot list the chunks that they have received so far.
   }
 }

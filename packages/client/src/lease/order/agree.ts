@@ -1,3 +1,9 @@
+/**
+ * Turns offers into an order. Providers first create their pods and receive the task's data, and only then sign a quote,
+ * which is a price that expires within minutes. Billing starts with the order, so a provider that fails before it can be
+ * swapped for the next best at no cost.
+ */
+
 import {
   DekuperError,
   isDekuperError,
@@ -22,7 +28,7 @@ import { keepReady, type Preparation, prepareNode, reasonOf, unready } from "./p
 import { connect } from "./routes.ts";
 import type { StartOptions } from "./start-options.ts";
 
-/** A provider that has the task ready, and its signed price. */
+/** A provider that is ready to run the task, with its signed quote. */
 export interface Agreed {
   readonly offer: FoundOffer;
   readonly quote: Quote;
@@ -43,16 +49,16 @@ export interface AgreeOptions
     | "confirmProvider"
     | "signal"
   > {
-  /** Nodes that the run has already. */
+  /** The nodes that are already part of the run. */
   readonly members?: readonly Address[] | undefined;
   readonly isHurried?: Preparation["isHurried"];
-  /** Orders with the signed prices. Called again with others if a provider is the reason that it failed. */
+  /** Places the order with the signed quotes. If it fails because of a provider, it is called again with a replacement. */
   readonly order: (task: PreparedTask, agreed: readonly Agreed[]) => Promise<Run>;
 }
 
-/** Minimum time until a quote expires, so that the order can still be mined, in seconds. */
+/** A quote must stay valid for at least this long, so that the order has time to be mined. */
 const MIN_SECONDS = 20;
-/** Maximum time until a quote expires, in seconds. Until then, an order that was sent may still be mined. */
+/** A quote must expire within this time, because a submitted order can still be mined until then. */
 const MAX_SECONDS = 600;
 
 /** One of several providers failed, so another one may succeed in its place. */
@@ -68,8 +74,8 @@ class ProviderFailed extends Error {
 }
 
 /**
- * Prepares the task at as many providers as it needs, gets their signed prices, and orders. If a provider fails
- * before the order, the next best one takes its place. Throws `NO_NODE_FITS` if too few are left.
+ * Prepares the task on as many providers as it needs, collects their signed quotes, and places the order. A provider that
+ * fails before the order is replaced by the next best. Throws `NO_NODE_FITS` if too few remain.
  */
 export async function agree(options: AgreeOptions): Promise<Run> {
   const { market, key, signal, onProgress, confirmRate } = options;
@@ -84,7 +90,7 @@ export async function agree(options: AgreeOptions): Promise<Run> {
     const { chosen } = await connect({ ...options, token, offers, most });
     if (chosen.length < fewest) throw tooFew(options.offers, offers, fewest, last);
     const seats = seated(chosen, before);
-    // A consumer who was asked has agreed to the price of the provider that failed, and to no higher one.
+    // The consumer confirmed only the failed provider's price, so a more expensive replacement needs a new confirmation.
     for (const [at, { node, ratePerHour }] of confirmRate ? seats.entries() : []) {
       const old = before[at];
       const rate = old && (accepted.get(old.node) ?? old.ratePerHour);
@@ -110,7 +116,7 @@ export async function agree(options: AgreeOptions): Promise<Run> {
   }
 }
 
-/** Keeps each provider's place, because its pods belong to one lease of the order. */
+/** Keeps each provider at its previous index, because its pods were created for that lease of the order. */
 function seated(chosen: readonly FoundOffer[], before: readonly FoundOffer[]): readonly FoundOffer[] {
   const kept = chosen
     .map((_, index) => before[index])
@@ -119,7 +125,7 @@ function seated(chosen: readonly FoundOffer[], before: readonly FoundOffer[]): r
   return kept.map((offer) => offer || (others.next().value as FoundOffer));
 }
 
-/** Prepares all providers, and then asks all for their price, so that no price expires while a node pulls an image. */
+/** Prepares every provider before requesting any quote, so that no quote expires while another node pulls an image. */
 async function quotesOf(
   options: AgreeOptions,
   offers: readonly FoundOffer[],
@@ -159,7 +165,7 @@ async function quotesOf(
   }
 }
 
-/** Gets a signed price from a node that has the task ready. */
+/** Requests a signed quote from a prepared node, and verifies its signer and expiry. */
 async function quoteOf(
   { market, links }: AgreeOptions,
   offer: FoundOffer,
@@ -172,18 +178,18 @@ async function quoteOf(
   const signer = await quoteSigner(market.network.deployment, lease, quote);
   if (signer === undefined || !isAddressEqual(signer, offer.node))
     throw unready(offer, "another key signed its price");
-  // Only a price that looks wrong by this machine's clock costs a round trip, because the chain's time decides.
+  // The chain's time is authoritative, but to save a round trip, read it only if the expiry looks wrong by the local clock.
   const left = quote.expiry - Date.now() / 1000;
   if (left >= MIN_SECONDS && left <= MAX_SECONDS) return quote;
   const now = Number((await market.head()).timestamp);
   if (quote.expiry < now + MIN_SECONDS) throw unready(offer, "its price expires too soon");
-  // If the chain is quiet, its head is old.
+  // On an idle chain, the latest block's timestamp lags behind the real time.
   if (quote.expiry > Math.max(now, Date.now() / 1000) + MAX_SECONDS)
     throw unready(offer, "its price expires too late");
   return quote;
 }
 
-/** Does the same with all providers at the same time. After the first failure, it cancels the others and throws. */
+/** Runs `work` for all providers concurrently. The first failure cancels the others and is thrown. */
 async function atAll<Result>(
   offers: readonly FoundOffer[],
   signal: AbortSignal | undefined,
@@ -194,7 +200,7 @@ async function atAll<Result>(
   const works = offers.map((offer, index) =>
     work(offer, index, until).catch((error: unknown) => {
       const isFault = isNodesFault(error) && signal?.aborted !== true;
-      failed.abort(isFault ? new ProviderFailed(offer, error) : error); // only the first one counts
+      failed.abort(isFault ? new ProviderFailed(offer, error) : error); // only the first abort counts
       throw error;
     }),
   );
@@ -203,7 +209,7 @@ async function atAll<Result>(
   return Promise.all(works);
 }
 
-/** Finds the provider because of which the contract refused an order. */
+/** Identifies the provider that caused the contract to reject an order. */
 function blamed(error: unknown, agreed: readonly Agreed[]): unknown {
   if (!isNodesFault(error)) return error;
   const { index, node = error.details.account } = error.details;
@@ -233,7 +239,7 @@ function tooFew(
   });
 }
 
-/** Tells whether another node may succeed after this error. This is so for every error that a node reports. */
+/** Checks whether a different node might succeed after this error. This includes every error that a node reports itself. */
 function isNodesFault(error: unknown): error is DekuperError {
   const codes = [
     "NO_NODE_FITS",

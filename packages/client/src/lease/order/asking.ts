@@ -1,17 +1,21 @@
+/**
+ * Decides which nodes to ask for an offer, and when. Many registered nodes may be offline, so requests go out in growing
+ * waves that do not wait for slow nodes. Cheap nodes that have earned money before come first, but a share of the requests
+ * goes to new providers.
+ */
+
 import type { Address } from "viem";
 import { pause } from "../../base/clock.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
-/** Number of nodes to ask first. */
 const FIRST_WAVE = 8;
-/** Maximum number of nodes that were asked and have not answered. */
 const MAX_OPEN = 256;
-/** One in this many asked nodes has not earned anything yet, so that new providers get a chance. */
+/** One in this many requests goes to a node that has not earned anything yet, so that new providers get a chance. */
 const NEWCOMER_EACH = 4;
-/** How long to wait for the first nodes before asking the next, in milliseconds. Later answers still count. */
+/** How long to wait for one wave of requests before sending the next. Late responses are still accepted. */
 const PATIENCE_MS = 400;
-/** Number of answers whose live nodes are asked out of turn. */
+/** How many responses may move the peers that they report as alive to the front of the queue. */
 const HINTS = 3;
 
 /** A node whose announced offer fits a task. */
@@ -20,17 +24,18 @@ export interface Candidate extends MarketNode {
 }
 
 export interface Asking<Node extends Candidate> {
-  /** Asks a node, and never throws. Returns the nodes that it says are alive. */
+  /** Queries a node, and returns the peers that it reports as alive. Must not throw. */
   readonly ask: (node: Node) => Promise<readonly Address[] | undefined>;
   readonly isEnough: (next: Node) => boolean;
-  /** Called when nodes are asked out of turn. */
+  /** Called when nodes skip the queue because a peer reported them as alive. */
   readonly onHint: () => void;
   readonly until: AbortSignal;
 }
 
 /**
- * Asks some nodes at the same time, and then twice as many while there are too few offers, up to the last one. Nodes that an
- * answer calls alive need not wait behind those that may be mere registrations. Returns when all have answered, or at `until`.
+ * Queries nodes in waves that double in size, until there are enough offers or no nodes are left. Nodes that a peer
+ * reports as alive skip ahead of those that may be registered but offline. Returns when all queried nodes have responded,
+ * or when `until` is aborted.
  */
 export async function askInWaves<Node extends Candidate>(
   order: readonly Node[],
@@ -85,7 +90,10 @@ export function askingOrder<Node extends Candidate>(
   return [...ordered, ...silent];
 }
 
-/** Only one node can listen at an address, so each address has a turn before any has its second. */
+/**
+ * Interleaves nodes by network address. Only one node can listen on an address, so try every address once before repeating
+ * any.
+ */
 function oneOfEachAddress<Node extends Candidate>(nodes: readonly Node[]): Node[] {
   const turns = new Map<string | undefined, number>();
   const withTurns = nodes.map((node) => {
@@ -105,11 +113,11 @@ export function split<Item>(items: readonly Item[], belongs: (item: Item) => boo
   return [items.filter(belongs), items.filter((item) => !belongs(item))];
 }
 
-/** How long to wait for more offers after the first one, in milliseconds. It passes in ticks, so that a stall of this process does not use it up. */
+/** How long to wait for more offers after the first. It is counted in ticks, so that a stalled process does not use it up. */
 const GRACE_MS = 800;
 const TICK_MS = 20;
 
-/** The time that a search gives slower nodes once it has an offer. */
+/** Times the grace period that slower nodes get once a search has an offer. */
 export class Grace {
   readonly #onOver: () => void;
   #timer: ReturnType<typeof setInterval> | undefined;
@@ -119,12 +127,12 @@ export class Grace {
     this.#onOver = onOver;
   }
 
-  /** Safe to repeat. */
+  /** Starts the timer, unless it has already been started. */
   begin(): void {
     this.#timer ??= setInterval(() => ++this.#ticks * TICK_MS >= GRACE_MS && this.#onOver(), TICK_MS);
   }
 
-  /** Gives the whole time again. */
+  /** Restarts the grace period. */
   renew(): void {
     this.#ticks = 0;
   }

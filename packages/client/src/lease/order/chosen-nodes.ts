@@ -7,13 +7,13 @@ import type { DeclinedOffer } from "../../model/offer.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
 import { UNLISTED } from "./no-provider.ts";
 
-/** The market, as far as a search reads nodes. Without `node`, it finds those of `only` among the usual ones. */
+/** The market methods that a search uses to read nodes. Without `node`, the nodes in `only` are looked up in `nodes()`. */
 export type NodeSource = Pick<Market, "nodes"> & Partial<Pick<Market, "allNodes" | "node" | "network">>;
 
-/** Every node can claim these classes, and no client can check them. */
+/** Isolation classes that any node can claim and no client can verify. */
 const UNCHECKED: readonly Isolation[] = ["sandbox", "tee"];
 
-/** Reads the nodes that a task may hire, and says why it may not hire the others. */
+/** Returns the nodes that a task is allowed to use, and the reason why each of the others is excluded. */
 export async function chosenNodes(
   market: NodeSource,
   isolation: Isolation,
@@ -38,7 +38,7 @@ export async function chosenNodes(
   return { nodes, declined };
 }
 
-/** Reads nodes by their addresses, so that it finds them however many others have earned more. */
+/** Looks nodes up by address, so that they are found even if they are not among the market's top earners. */
 async function readEach(market: NodeSource, addresses: readonly Address[]): Promise<MarketNode[]> {
   const { node } = market;
   if (node === undefined) return (await market.nodes()).filter(({ address }) => addresses.includes(address));

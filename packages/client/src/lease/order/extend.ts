@@ -10,27 +10,27 @@ import { askStatus } from "../../transport/status.ts";
 import { rateOfAll } from "./limits.ts";
 import type { StartOptions } from "./start-options.ts";
 
-/** What an extension costs at most, in token base units. */
+/** The maximum cost of an extension, in token base units. */
 export interface ExtensionCost {
-  /** The added time alone. */
+  /** The cost of the added time alone. */
   readonly more: bigint;
-  /** The whole run with it. */
+  /** The cost of the whole run, including the extension. */
   readonly atMost: bigint;
 }
 
 export interface ExtendOptions extends Pick<StartOptions, "fund"> {
-  /** Its wallet must belong to the spending key. */
+  /** The market's wallet must belong to the spending key. */
   readonly market: Market;
   readonly links: Pick<PeerConnections, "ask">;
   /** With `orders`, the cost includes providers that were replaced. */
   readonly run: RunRef & Partial<Pick<Run, "orders" | "budget">>;
   /** The time to add. */
   readonly seconds: number;
-  /** Called before any node is asked. Returns whether to go on. Default: only within the run's `budget`. */
+  /** Approves the cost before any node is contacted. By default, any cost within the run's `budget` is approved. */
   readonly confirm?: ((cost: ExtensionCost) => Promise<boolean>) | undefined;
-  /** True for a machine that is kept: it has no command whose time limit could move. */
+  /** True for a kept machine, which has no running command whose time limit would need updating. */
   readonly isKept?: boolean | undefined;
-  /** @internal Called with the leases' new ends, before the transaction is sent. */
+  /** @internal Called with the leases' new end times, before the transaction is sent. */
   readonly onSigned?:
     | ((ends: readonly (LeaseRef & { readonly endsAt: number })[]) => Promise<void>)
     | undefined;
@@ -38,9 +38,9 @@ export interface ExtendOptions extends Pick<StartOptions, "fund"> {
 }
 
 export interface ExtendedRun extends SentTransaction, ExtensionCost {
-  /** Unix time at which the first of its leases ends at the latest now. */
+  /** The earliest of the leases' new deadlines, in Unix time. */
   readonly endsAt: number;
-  /** False if a node has not said within a minute that the command has its new time limit. */
+  /** False if any node failed to confirm the command's new time limit within a minute. */
   readonly isConfirmed: boolean;
 }
 
@@ -49,8 +49,8 @@ const CONFIRM_MS = 60_000;
 const POLL_MS = 300;
 
 /**
- * Gives a running task more time, at the same price: at all its providers or at none. Throws `WRONG_STATE` if the run has
- * ended or a node declines, and `VERSION_UNSUPPORTED` if the contracts or a node are too old.
+ * Gives a running task more time at the same price. Either all of its leases are extended or none is. Throws `WRONG_STATE`
+ * if the run has ended or a node declines, and `VERSION_UNSUPPORTED` if the contracts or a node are too old.
  */
 export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   const { market, run, seconds, signal } = options;
@@ -96,11 +96,11 @@ async function signedBy(options: ExtendOptions, { node, taskId, index }: LeaseAt
       hint: "Nothing has changed. After the run's end, `dekuper run --resume` continues from any work that it has saved.",
     });
   }
-  // The contract refuses a signature for another end.
+  // If the node signed a different end time, the contract rejects the signature.
   return { taskId, index, extension: { ...answer.extension, endsAt } };
 }
 
-/** Waits until a node has moved its command's time limit. */
+/** Waits until a node has applied the new time limit to its command. */
 async function isApplied(options: ExtendOptions, lease: LeaseSummary): Promise<boolean> {
   const { links, seconds, signal } = options;
   const look = async (): Promise<boolean> => {

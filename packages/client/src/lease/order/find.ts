@@ -1,3 +1,9 @@
+/**
+ * Searches the market for providers that can run a task. Nodes are first filtered by the hardware and prices that they
+ * advertise, and the remaining ones are asked for a live offer. Nodes that are ruled out are returned with the reason, so
+ * that the user can see what to change.
+ */
+
 import {
   closedTo,
   DekuperError,
@@ -44,13 +50,13 @@ interface Candidate extends Asked {
   readonly sizes: SizeRange | undefined;
 }
 
-/** The market's answer to a task. */
+/** The result of searching the market for a task. */
 export interface FoundOffers {
-  /** First the `hires` that the run would hire, then the next best. Empty if there are too few. */
+  /** The run would use the first `hires` offers, and the rest are fallbacks. Empty if there are too few providers. */
   readonly offers: readonly FoundOffer[];
-  /** Number of providers that the run would hire together. */
+  /** The number of providers that the run would use together. */
   readonly hires: number;
-  /** The measured connections between them. Nodes measure none for an account without a balance. */
+  /** The measured connections between those providers. Nodes do not measure for an account without a balance. */
   readonly ways: readonly SiteRoute[];
   readonly declined: readonly DeclinedOffer[];
 }
@@ -64,7 +70,7 @@ interface Search {
     readonly indexHosts?: readonly string[] | undefined;
     readonly sizing?: Sizing | undefined;
   };
-  /** Nodes that the run has already. The new ones must reach them. */
+  /** The nodes that are already part of the run. New nodes must be able to reach them. */
   readonly members?: readonly Address[] | undefined;
   /** Nodes to leave out. */
   readonly without?: readonly Address[] | undefined;
@@ -72,15 +78,16 @@ interface Search {
 }
 
 /**
- * Asks the most suitable nodes for their price. Returns the offer with the cheapest workers first, and nodes that have
- * just failed this consumer last. The nodes reserve nothing, and slow or dead ones do not delay the others. If a task needs
- * several providers, they measure the connections between each other.
+ * Asks the most suitable nodes for their prices. Offers are sorted by price per worker, except that nodes that recently
+ * failed this consumer come last. Nothing is reserved, and slow or dead nodes do not delay the others. If the task needs
+ * several providers, they measure the connections between them.
  */
 export async function findOffers(from: Search): Promise<FoundOffers> {
   let found: FoundOffers = { offers: [], hires: 0, ways: [], declined: [] };
   for (const shape of shapesOf(from.task.spec)) {
     found = await choose(from, shape, await askForOffers(from, shape));
-    // Each provider's processors may take its part of the limits, but a dear partner needs more than its own.
+    // Extra vCPUs can use up each provider's share of the price limits, leaving too little for a more expensive provider. In
+    // that case, search again with the minimum of vCPUs.
     const { sizing, rateCap, budget } = from.task;
     const isLimited = (rateCap ?? budget) !== undefined && sizing?.open.vCpus !== undefined;
     if (isLimited && shape.most > 1 && found.hires < shape.most) {
@@ -99,7 +106,7 @@ async function choose(
   { offers, declined }: Pick<FoundOffers, "offers" | "declined">,
 ): Promise<FoundOffers> {
   const token = await market.token();
-  const isQuote = members === undefined; // the order measures again
+  const isQuote = members === undefined; // connections are measured again before ordering
   const { chosen, ways, apart } = await connect({
     links,
     task,
@@ -137,13 +144,13 @@ async function choose(
 }
 
 async function withFileRoute(links: Search["links"], offer: FoundOffer): Promise<FoundOffer> {
-  const files = await links.fileRoute?.(offer.node).catch(() => undefined); // the upload reports a node that has gone
+  const files = await links.fileRoute?.(offer.node).catch(() => undefined); // the upload reports a lost node
   return files === undefined || files.kind === "direct" ? offer : { ...offer, files };
 }
 
 const nameOf = ({ node, provider }: FoundOffer) => ({ node, provider });
 
-/** `isFrugal`: the task buys no more processors than it must. */
+/** With `isFrugal`, the task asks for only the minimum number of vCPUs. */
 async function askForOffers(
   from: Search,
   shape: Shape,
@@ -157,7 +164,7 @@ async function askForOffers(
   const [chosen, token, records] = await Promise.all([
     chosenNodes(market, resources.isolation, task.choice),
     market.token(),
-    readProviderRecords(market).catch(() => undefined), // the order reports an RPC that fails
+    readProviderRecords(market).catch(() => undefined), // an RPC failure is reported when ordering
   ]);
   signal?.throwIfAborted();
   const fewest = fewestOf(envelope);
@@ -174,7 +181,7 @@ async function askForOffers(
       workers,
       announcedRate: lowestRateOf(node.offer, resources, workers),
     };
-    // An offer lists only the machines that are ready, and so none while a kubelet restarts.
+    // An offer lists only machines that are ready, so the list can be empty while a kubelet restarts.
     const misfit =
       node.offer.machines.length === 0
         ? { reason: "no-machines" }
@@ -248,7 +255,7 @@ async function askForOffers(
   const isEnough = (next: Candidate) =>
     countOffers((offer) => !isLastResort(offer)) >=
     (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH);
-  // The nodes of the last runs may have the project's data.
+  // Ask the nodes of recent runs first, because they may have the project's data cached.
   const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT);
   const order = split(
     askingOrder(candidates, links),

@@ -1,4 +1,9 @@
-/** Finds what one provider gives a task in the fields that it leaves open: see `Sizing`. */
+/**
+ * Chooses a worker's vCPUs, memory and storage at one provider when the task does not specify them: see `Sizing`. A worker
+ * gets its GPUs' share of the machine, as far as the task's price limits allow. If the node cannot provide that, smaller
+ * sizes are tried, down to the task's minimum.
+ */
+
 import {
   type AnswerOf,
   leaseSeconds,
@@ -28,26 +33,26 @@ import {
 } from "../../model/sizing.ts";
 import type { Limits } from "./limits.ts";
 
-/** The sizes that a task may have at a provider. */
+/** The range of worker sizes that a task can have at a provider. */
 export interface SizeRange {
   readonly least: GivenSize;
-  /** The most that the task can pay for. */
+  /** The largest size that the task can afford. */
   readonly most: GivenSize;
-  /** Set if the run would lose its GPUs there. */
+  /** Set if the run could not keep using GPUs at this provider, because its CUDA version is too old. */
   readonly refusal?: Misfit | undefined;
   readonly fitOf: (size: GivenSize) => Fit;
 }
 
-/** A price that is higher by less than this factor is not worth a word. */
+/** A price increase below this factor is not worth a warning. */
 const NOTICEABLE = 1.02;
 
-/** Returns a task's spec with the smallest workers that can run it. A provider that declines those declines all. */
+/** Returns a task's spec with the smallest workers that can run it. A provider that declines these would decline any size. */
 export const smallestSpec = (task: Sized): Sized["spec"] =>
   withSize(task, task.sizing && leastSize(task.spec, task.sizing));
 
 /**
- * Returns the sizes of a task at a node, or undefined if it has one size that needs no word, or no machine fits. `workers` is their number at all
- * providers that share the task's limits.
+ * Returns the range of worker sizes for a task at a node. Returns undefined if no machine fits, or if the size is fixed
+ * and needs no warning. `workers` is the total across all providers that share the task's price limits.
  */
 export function sizeRangeAt(
   task: Limits & Sized,
@@ -59,20 +64,20 @@ export function sizeRangeAt(
   const fitting = offer.machines.filter((machine) => roomFor(resources, machine) > 0);
   if (fitting.length === 0) return undefined;
   if (sizing === undefined) return withoutGpus(resources, offer);
-  // A machine that names no version may have any.
+  // A machine that does not report its CUDA version may still be compatible.
   const usable = fitting.filter(({ cuda }) => cuda === undefined || runsCuda(cuda, sizing.cuda));
   const machines = usable.length > 0 ? usable : fitting;
   const oldCuda = usable.length > 0 ? undefined : newestCuda(fitting);
   const isMixed = usable.length < fitting.length && usable.some(({ cuda }) => cuda !== undefined);
   const cuda = isMixed ? { cuda: sizing.cuda } : {};
   const least = { ...leastSize(spec, sizing), ...cuda };
-  // The node may use any kind of machine that fits, so the smallest share counts.
+  // The node may schedule the task on any machine type that fits, so use the smallest share.
   const shares = machines.map((machine) => sizeForGpus(resources.gpus, machine, filledMiBOf(spec, sizing)));
   const usual = sizeWith((kind) => {
     const share = Math.min(...shares.map((size) => size[kind]), sizing.before?.[kind] ?? Infinity);
     return kind in sizing.open ? Math.max(least[kind], share) : least[kind];
   });
-  // Within that share, only processors cost money.
+  // Within the GPUs' share of a machine, only vCPUs cost extra.
   const spare = spareRate(task, lowestRateOf({ ...offer, machines }, resources, workers));
   const each = offer.rates.vCpuHour * BigInt(workers);
   const affordable = spare === undefined || each === 0n ? Infinity : least.vCpus + Number(spare / each);
@@ -100,7 +105,7 @@ export function sizeRangeAt(
   return { least, most, fitOf, ...(isStepBack && { refusal }) };
 }
 
-/** A task without GPUs has one size. It is worth a word if it blocks a whole GPU, and pays for that. */
+/** A task without GPUs has a fixed size. It needs a warning only if it is large enough to block a whole GPU and pay for it. */
 function withoutGpus(
   size: Sized["spec"]["resources"],
   offer: Pick<NodeOffer, "machines" | "rates">,
@@ -112,7 +117,7 @@ function withoutGpus(
 const newestCuda = (machines: readonly PricedMachine[]): string =>
   machines.reduce((newest, { cuda = "" }) => (runsCuda(newest, cuda) ? newest : cuda), "0.0");
 
-/** Returns what a task may pay in an hour beyond `rate`. Half of a budget's rest stays free for moves and extensions. */
+/** Returns how much a task can spend per hour on top of `rate`. Half of the spare budget is reserved for moves and extensions. */
 function spareRate({ spec, rateCap, budget }: Limits, rate: bigint): bigint | undefined {
   const spares = [
     ...(rateCap === undefined ? [] : [rateCap - rate]),
@@ -129,7 +134,7 @@ function excessOf(
   const [machine] = machines
     .filter((one) => roomFor(need, one) > 0)
     .sort((one, other) => Number(workerRateOn(one, rates, need) - workerRateOn(other, rates, need)));
-  // A node of release 0.1.0 sells only the GPUs that a task names.
+  // Nodes of release 0.1.0 charge only for the GPUs that a task requests.
   if (machine?.gpuHour === undefined) return undefined;
   const gpusFor = (kind: keyof Size) => (need[kind] * machine.gpus) / machine[kind];
   const dear = SIZE_KINDS.filter((kind) => gpusFor(kind) > Math.max(1, need.gpus) * NOTICEABLE);
@@ -143,8 +148,8 @@ function excessOf(
 }
 
 /**
- * Asks a node for the largest size, and for smaller ones if it has no room for that or asks too much. So a node that takes the
- * smallest size always makes an offer. `isTooDear` judges a price.
+ * Asks a node for the largest size, then for smaller ones if it lacks capacity or `isTooDear` rejects its price. A node
+ * that can run the smallest size therefore always makes an offer.
  */
 export async function askWithin(
   range: SizeRange | undefined,
@@ -173,9 +178,9 @@ export async function askWithin(
   return "refused" in second || isTooLarge(second) ? smallest : second;
 }
 
-/** The refusals that a smaller worker may avoid. */
+/** The refusal reasons that a smaller worker might avoid. */
 const OF_SIZE = /^(busy|vcpus|memory|storage|workers|disk|disk-reserved)$/;
 
-/** Tells whether an offer is only for a task that has no other. */
+/** Checks whether an offer should be used only if there is no other, because its workers are small or its CUDA is old. */
 export const isLastResort = ({ fit }: { readonly fit?: Fit | undefined }): boolean =>
   (fit?.cramped ?? fit?.oldCuda) !== undefined;

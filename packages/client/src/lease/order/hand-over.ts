@@ -1,3 +1,9 @@
+/**
+ * Sends the task's key to its nodes, which is the last step of a launch. Nodes receive the spec and inputs in encrypted
+ * form before the order, and need this key to start the command. Billing has already begun at this point, so delivery is
+ * retried, and the new leases are stopped if it keeps failing.
+ */
+
 import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { within } from "../../base/clock.ts";
@@ -9,7 +15,7 @@ import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
 import { askStatus, isUnreadable, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import type { StartOptions } from "./start-options.ts";
 
-/** Time for a hired node to accept the key, in milliseconds. */
+/** How long a node has to accept the task's key after the order. */
 const HAND_OVER_MS = 180_000;
 
 type HandOverOptions = Pick<
@@ -21,7 +27,7 @@ type HandOverOptions = Pick<
   readonly task?: Pick<StartOptions["task"], "bucket">;
 };
 
-/** Gives the task's key to these sites of a run that was just ordered. If a node does not accept it, all of them are stopped. */
+/** Sends the task's key to the given sites of a newly ordered run. If any node does not accept it, all of them are stopped. */
 export async function handOver(options: HandOverOptions, sites: readonly number[]): Promise<void> {
   const { market, run, signal } = options;
   const hired = sites.flatMap((site) => run.leases[site] ?? []);
@@ -41,14 +47,14 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
         );
       });
       const bucket = options.task?.bucket;
-      // `watchRun` tries again, and tells of a failure.
+      // `watchRun` retries this, and reports any failure.
       if (bucket !== undefined)
         await grantBucket({ ...options, bucket }, { taskId, index, node }).catch(() => undefined);
     }),
   );
 }
 
-/** Tells whether a node has taken the key, although no confirmation arrived. */
+/** Checks whether a node received the key even though its confirmation did not arrive. */
 async function hasKey({ links }: HandOverOptions, lease: LeaseAt): Promise<boolean> {
   return askStatus(links, lease).then(
     ({ phase }) => phase !== "waiting",
@@ -78,9 +84,8 @@ export async function handOverOf(
 }
 
 /**
- * Gives the task's key to the node of one site, and tells it who the run's other nodes are. Repeats this until the
- * node confirms, or its lease is over. Throws the node's error after three minutes. Safe to repeat: a node only
- * takes what is new.
+ * Sends the task's key and the list of the run's other nodes to one site. Retries until the node confirms or its lease
+ * ends, and throws the node's error after three minutes. Idempotent: a node applies only what is new.
  */
 export async function giveKey(options: HandOverOptions, site: number): Promise<void> {
   const { market, links, run, onProgress, signal } = options;
@@ -101,9 +106,10 @@ export async function giveKey(options: HandOverOptions, site: number): Promise<v
       await links.ask(node, "start", request, within(REQUEST_TIMEOUT_MS, signal));
     } catch (error) {
       signal?.throwIfAborted();
-      // The node has answered, and may well have the key. `watchRun` gives it again to a node that still waits.
+      // An unreadable response means that the node probably has the key. If it is still waiting, `watchRun` resends the key.
       if (!isUnreadable(error)) {
-        // The lease is over, and its status says why. An RPC that lags behind may not know the task yet.
+        // Stop retrying if the lease has ended; its status says why. Check the task too, because a lagging RPC may not have it
+        // yet.
         if ((await market.task(taskId)) !== undefined && (await market.lease(taskId, index)) === undefined)
           return;
         throw error;

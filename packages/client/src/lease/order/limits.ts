@@ -3,7 +3,7 @@ import type { TokenInfo } from "../../chain/account.ts";
 import type { DeclineReason } from "../../model/offer.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
-/** A task's `rate` and `budget`. Both count for all its providers together. */
+/** A task's `rate` and `budget`. Both apply to the total across its providers. */
 export type Limits = Pick<PreparedTask, "spec" | "rateCap" | "budget">;
 type Priced = { readonly ratePerHour: bigint };
 
@@ -11,7 +11,7 @@ type Priced = { readonly ratePerHour: bigint };
 export const rateOfAll = (offers: readonly Priced[]): bigint =>
   offers.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
 
-/** Says which limit an hourly price breaks, if any. The price is in token base units. */
+/** Describes the limit that an hourly price exceeds, if any. The price is in token base units. */
 export function tooDear(
   { spec, rateCap, budget }: Limits,
   rate: bigint,
@@ -26,11 +26,14 @@ export function tooDear(
   return undefined;
 }
 
-/** Returns the longest time limit that a budget pays for at this hourly price, in seconds. It is negative if saving the result may cost more. */
+/**
+ * Returns the longest time limit, in seconds, that a budget covers at this hourly price. It is negative if the budget does
+ * not even cover the time reserved for saving the result.
+ */
 export const affordableSeconds = (spec: Limits["spec"], budget: bigint, rate: bigint): number =>
   Number((budget * 3600n) / rate) - leaseSeconds({ ...spec, duration: 0 });
 
-/** Returns why an offer is declined, if its hourly price breaks a limit. `before` begins the words. */
+/** Returns the reason to decline an offer whose hourly price exceeds a limit. `before` is a prefix for the message. */
 export function priceRefusal(
   task: Limits,
   rate: bigint,

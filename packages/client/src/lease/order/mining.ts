@@ -5,7 +5,7 @@ import type { OrderedLease } from "../../model/run.ts";
 /** Maximum difference between this machine's clock and the chain's, in seconds. */
 const CLOCK_SECONDS = 60;
 
-/** Tells whether an order that is not on the chain may still get there. `now` is this machine's Unix time. */
+/** Checks whether an order that is not on the chain yet can still be mined. `now` is the local Unix time. */
 export function canBeMined(
   { orderBefore = Number.POSITIVE_INFINITY }: Partial<Pick<OrderedLease, "orderBefore">>,
   now: number,
@@ -21,10 +21,10 @@ export async function wasOrdered(
 ): Promise<boolean> {
   if (lease === undefined) return false;
   const look = async () => {
-    // Read the time before the task, so that an order in a later block has expired.
+    // Read the time before the task. Otherwise an order that is mined between the two reads could be reported as expired.
     const { timestamp } = await market.head();
     if ((await market.task(lease.taskId)) !== undefined) return "mined";
-    // If the chain is quiet, its head is old, but the next block will have the current time.
+    // On an idle chain, the latest block is old, but the next block will have the current time.
     return (timestamp > lease.orderBefore || !canBeMined(lease, Date.now() / 1000)) && "expired";
   };
   return (await poll(look, { everyMs: 1_000, signal })) === "mined";

@@ -3,10 +3,10 @@ import { inTaskFile, msg, option, setting } from "@dekuper/protocol/internal";
 import type { DeclinedOffer } from "../../model/offer.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
-/** Why a node is passed over that the network file does not list. */
+/** The reason given for skipping a node that the network file does not list. */
 export const UNLISTED = "is not among this market's providers";
 
-/** Says why no provider takes a task. The error is retryable if one of them may take it later. */
+/** Builds the error that explains why no provider accepts a task. It is retryable if a provider may accept it later. */
 export function noProvider(
   { choice, budget, rateCap }: Pick<PreparedTask, "choice" | "budget" | "rateCap">,
   declined: readonly DeclinedOffer[],

@@ -1,3 +1,9 @@
+/**
+ * Places a run's order on the chain, which starts the billing. The run is saved before the transaction is sent, so that a
+ * client that crashes can find it again. If the transaction's outcome is unclear, the client waits until it is mined or
+ * has expired before trying other providers, so that it does not pay twice.
+ */
+
 import {
   costOf,
   DekuperError,
@@ -30,9 +36,9 @@ import type { StartOptions } from "./start-options.ts";
 const UNSENT: ReadonlySet<ErrorCode> = new Set(["NOT_ALLOWED", "INSUFFICIENT_GAS", "NETWORK_MISMATCH"]);
 
 /**
- * Prepares as many providers as the task needs, sends them the spec and the inputs, orders with one transaction,
- * and hands over the key. If a node fails before the order, the next best one takes its place. It saves the run
- * before it sends the order: see `findRun`.
+ * Prepares as many providers as the task needs, uploads the spec and inputs, places the order in one transaction, and
+ * sends the task's key. A node that fails before the order is replaced by the next best. The run is saved before the order
+ * is sent: see `findRun`.
  */
 export async function startRun(options: StartOptions): Promise<Run> {
   const run = await orderLeases(options, async (task, leases) => {
@@ -58,7 +64,7 @@ export async function startRun(options: StartOptions): Promise<Run> {
   return run;
 }
 
-/** Orders the leases of a task with one transaction. `runWith` makes the record that is saved before. */
+/** Orders a task's leases in one transaction. `runWith` builds the run record, which is saved before the order is sent. */
 export async function orderLeases(
   options: Omit<AgreeOptions, "order"> & Pick<StartOptions, "store" | "fund" | "onUnordered">,
   runWith: (task: PreparedTask, leases: readonly [OrderedLease, ...OrderedLease[]]) => Promise<Run>,
@@ -79,7 +85,7 @@ export async function orderLeases(
       );
       const run = await runWith(task, leases as [OrderedLease, ...OrderedLease[]]);
       const quotes = agreed.map(({ quote }) => quote);
-      market.expectOrder?.(task.order, quotes); // beside the store's own look at the chain
+      market.expectOrder?.(task.order, quotes); // runs in parallel with the store's own read of the chain
       await store.save(run);
       const ratePerHour = rateOfAll(leases);
       const shortfall = commitments && shortfallOf(commitments, { ...task.order, ratePerHour });
@@ -88,7 +94,8 @@ export async function orderLeases(
         const { hash } = await market.createTask(task.order, quotes);
         onProgress?.({ step: "ordered", taskId, transaction: hash });
       } catch (error) {
-        // An RPC may fail after it has sent the transaction. So the client must know that no node was hired before it tries others.
+        // An RPC can fail after broadcasting the transaction, so make sure that the order was not mined before trying other
+        // nodes.
         const isMined = () => wasOrdered(market, leases[0], signal);
         if (!isRefused(error) && (await retry(isMined, { everyMs: 1_000, mayPass: isDekuperError, signal })))
           return run;
@@ -100,7 +107,7 @@ export async function orderLeases(
   });
 }
 
-/** Returns a task's inputs as a node gets them. */
+/** Returns a task's inputs in the form in which they are uploaded to the given node. */
 function inputsFor(
   { inputs, project }: PreparedTask,
   { node, volumes }: Pick<OrderedLease, "node" | "volumes">,
@@ -108,7 +115,7 @@ function inputsFor(
   return volumes?.isCached ? project?.inputsAt(node)?.tree : inputs;
 }
 
-/** Describes the inputs that a lease has got, for the run's record. */
+/** Describes the inputs that were uploaded for a lease, for the run's record. */
 export async function recordedInputs(
   task: PreparedTask,
   lease: Pick<OrderedLease, "node" | "volumes">,
@@ -155,7 +162,7 @@ async function leaseOf(
   };
 }
 
-/** Finds a current run of the same work, so that a restarted client can continue with it: see `watchRun`. */
+/** Finds an active run of the same task and inputs, so that a restarted client can reattach to it: see `watchRun`. */
 export async function findRun(from: {
   readonly market: Pick<Market, "task" | "lease" | "head">;
   readonly store: RunStore;
@@ -184,8 +191,8 @@ function isRefused(error: unknown): boolean {
 }
 
 /**
- * Checks that the account can pay for the prepaid time, and for the gas of an order and a `stop` even if the fee doubles. Returns
- * its commitments, if they can be read.
+ * Checks that the account can pay for the prepaid time, and for the gas of an order and a `stop` even if fees double.
+ * Returns what the account has committed to its other runs, if that can be read.
  */
 async function requireFunds(
   { market, key, task: { order }, fund }: Pick<StartOptions, "market" | "key" | "task" | "fund">,
@@ -198,7 +205,7 @@ async function requireFunds(
       seen.funds(account),
       seen.coinFor(leases),
       seen.token(),
-      readCommitments(seen, account).catch(() => undefined), // a warning must not fail the order
+      readCommitments(seen, account).catch(() => undefined), // only needed for a warning
     ]);
   const [reclaimed, before] = await Promise.all([
     market.reclaim().catch(() => undefined), // the next order tries again

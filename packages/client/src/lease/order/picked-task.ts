@@ -20,7 +20,7 @@ import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { resolveImageAtNodes } from "./resolve-image.ts";
 
-/** Names the logins on the user's machine that a task needs, such as `AWS`. A browser has none of them. */
+/** Lists the local credentials that a task needs, such as `AWS`. None of them is available in a browser. */
 export function loginsOf({ login, inputs = [], output, checkpoints }: TaskFile): string[] {
   const has = (scheme: string): boolean => inputs.some(({ from }) => from.startsWith(scheme));
   const needs = {
@@ -32,14 +32,14 @@ export function loginsOf({ login, inputs = [], output, checkpoints }: TaskFile):
   return Object.entries(needs).flatMap(([name, isNeeded]) => (isNeeded ? [name] : []));
 }
 
-/** Does in a browser what `loadTask` does on a disk. Throws `USAGE` if the task needs a login: see `loginsOf`. */
+/** The browser's equivalent of `loadTask`. Throws `USAGE` if the task needs local credentials: see `loginsOf`. */
 export async function loadPickedTask(from: {
   readonly file: TaskFile;
-  /** The files beside the task file. */
+  /** The files in the task file's folder. */
   readonly files: readonly PickedFile[];
   /** @internal The paths that `choosePicked` has excluded. */
   readonly leftOut?: readonly string[] | undefined;
-  /** Values for the names in `env` that have none. */
+  /** Values for the variables that the task's `env` lists without a value. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly market: Market;
   readonly links: PeerConnections;

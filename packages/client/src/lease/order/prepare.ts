@@ -1,3 +1,9 @@
+/**
+ * Gets a node ready before the order, so that this time is not billed. The client polls with `prepare` requests while the
+ * node creates the pods, and uploads the task's data in parallel. Polling also acts as a keep-alive, because a node
+ * deletes the pods of a client that goes silent.
+ */
+
 import {
   DekuperError,
   envelopeOf,
@@ -28,18 +34,17 @@ import { sendTask } from "../upload/inputs.ts";
 import { type Sending, sendProject } from "../upload/volumes.ts";
 import type { StartProgress } from "./start-options.ts";
 
-/** Intervals between questions to a node that gets ready, in milliseconds. They grow slowly, because most pods are ready within seconds. */
+/** The polling interval while a node prepares. It grows slowly to `POLL_MS`, because most pods are ready within seconds. */
 const FIRST_POLL_MS = 100;
 const POLL_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 15_000;
-/** Time limit for a node to get ready while no data is sent, in milliseconds. Shorter if it has the image. */
+/** How long a node may take to get ready while no data is being uploaded. The limit is shorter if it has the image. */
 const READY_MS = { withImage: 3 * 60_000, withoutImage: 15 * 60_000, furtherWorker: 3_000 } as const;
-/** Maximum time without an answer, in milliseconds. */
 const AWAY_MS = 30_000;
-/** Time in which a node's RPC may not show a deposit yet, in milliseconds. */
+/** How long a node's RPC may take to show a new deposit. */
 const LAG_MS = 15_000;
 
-/** Interval between questions to a node that is ready while others are not, in milliseconds. It deletes the pods if its client is silent. */
+/** How often to ping a ready node while others are still preparing. It deletes the pods if its client goes silent. */
 const KEEP_MS = 20_000;
 
 export interface Preparation extends Partial<Pick<Sending, "market" | "otherKeys">> {
@@ -52,13 +57,13 @@ export interface Preparation extends Partial<Pick<Sending, "market" | "otherKeys
     PreparedTask,
     "order" | "spec" | "sealedSpec" | "inputs" | "borrowed" | "signInputs" | "secrets" | "project"
   >;
-  /** The order goes out while the node still puts the data into the pods, because another provider is paid meanwhile. */
+  /** Places the order while the node is still loading data into the pods, because another provider is billing in the meantime. */
   readonly isHurried?: boolean | undefined;
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Lets a node create the pods while it receives the spec and the inputs. Returns its volumes when both are done. Safe to repeat. */
+/** Has a node create the pods while the spec and inputs upload. Returns the lease's volumes when both are done. Idempotent. */
 export async function prepareNode(from: Preparation): Promise<LeaseVolumes | undefined> {
   const ended = new AbortController();
   const signal = from.signal ? AbortSignal.any([from.signal, ended.signal]) : ended.signal;
@@ -71,7 +76,7 @@ export async function prepareNode(from: Preparation): Promise<LeaseVolumes | und
   }
 }
 
-/** Keeps a prepared node's pods until `done` fires, which happens when the run's other providers are ready too. */
+/** Keeps a prepared node's pods alive until `done` is aborted, which happens when the other providers are ready too. */
 export async function keepReady(from: Preparation, done: AbortSignal): Promise<void> {
   while (!done.aborted) {
     await pause(KEEP_MS, done).catch(() => undefined);
@@ -86,10 +91,10 @@ const requestOf = ({ task, lease }: Preparation) => ({
   envelope: envelopeOf(task.spec),
 });
 
-/** Sends a task's data, again if the node has lost it. */
+/** Uploads a task's data, and uploads it again if the node loses it. */
 class Upload {
   isDone = false;
-  /** Time of the last progress, in milliseconds. */
+  /** When the upload last made progress, in Unix milliseconds. */
   movedAt = Date.now();
   /** Settles when the current transfer ends. */
   running: Promise<void> | undefined;
@@ -110,7 +115,8 @@ class Upload {
         this.isDone = true;
       })
       .catch((error: unknown) => {
-        // The node has dropped the order, because it prepares another one of the account. It will ask for the data again.
+        // `NOT_FOUND` means that the node dropped this order to prepare another from the same account. It will ask for the
+        // data again.
         if (!isDekuperError(error, "NOT_FOUND")) this.failure = { error };
       })
       .finally(() => {
@@ -148,7 +154,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
   const mostMs =
     (offer.hasImage ? READY_MS.withImage : READY_MS.withoutImage) +
     READY_MS.furtherWorker * (request.envelope.workers - 1);
-  // Only the node knows the size of its downloads and volumes, but they fit into the task's storage. So do saved files.
+  // Only the node knows the size of its downloads and volumes. Like saved files, they are bounded by the task's storage.
   const { envelope } = request;
   const isOpenEnded =
     (envelope.remoteInputs ?? envelope.mounts ?? task.project ?? task.spec.after) !== undefined;
@@ -174,7 +180,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
       requireMasking(from, answer.features);
       reachedAt = Date.now();
       if (answer.isQueued === true)
-        began = reachedAt; // that is not the node's fault
+        began = reachedAt; // time in the queue does not count against the node
       else if (!upload.isDone || answer.lacksData === true) upload.begin(); // a node accepts data only for orders that it knows
       // While the node downloads inputs, it may take as long as it makes progress.
       if (answer.doing !== said && request.envelope.remoteInputs !== undefined) began = reachedAt;
@@ -197,7 +203,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
   }
 }
 
-/** Gives up a node that offered to mask the task's secrets, and whose pods turn out to have an agent that cannot. */
+/** Rejects a node that offered to mask the task's secrets if its pod agent turns out not to support masking. */
 function requireMasking({ offer, task }: Preparation, features: readonly string[] | undefined): void {
   const isPromised = Boolean(task.secrets?.length) && offer.features?.includes("mask-secrets") === true;
   const missing = isPromised && features ? missingFeatures(["mask-secrets"], features) : [];
@@ -208,6 +214,6 @@ function requireMasking({ offer, task }: Preparation, features: readonly string[
 export const unready = ({ node, provider }: FoundOffer, why: Message) =>
   new DekuperError("NO_NODE_FITS", msg`${locationPrefix(provider)}${why}.`, { details: { node } });
 
-/** Returns why a provider failed, without its name. */
+/** Returns the reason for a provider's failure, without the provider's name. */
 export const reasonOf = (error: Error): string =>
   isDekuperError(error, "NO_NODE_FITS") ? withoutSubject(error.parts.message) : error.message;

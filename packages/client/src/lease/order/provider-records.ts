@@ -4,10 +4,10 @@ import type { Market } from "../../chain/market.ts";
 import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
 import type { ProviderRecord } from "../../model/offer.ts";
 
-/** Time for which a node is passed over after a lease without a result, in seconds. */
+/** How long a node is ranked lower after one of its leases ends without a result. */
 export const PASSED_OVER_SECONDS = 6 * 3_600;
 
-/** Reads what the account of the market's wallet has seen of each node. The chain has it, so all its machines agree. */
+/** Reads each node's track record with the wallet's account. It comes from the chain, so it is the same on every machine. */
 export async function readProviderRecords(
   market: Partial<Pick<Market, "wallet" | "runs" | "head">>,
 ): Promise<ReadonlyMap<Address, ProviderRecord>> {
@@ -17,11 +17,11 @@ export async function readProviderRecords(
   return providerRecordsOf(runs, Number(head?.timestamp ?? 0));
 }
 
-/** `runs` come newest first. `now` is the chain's Unix time. */
+/** `runs` must be sorted newest first. `now` is the chain's Unix time. */
 export function providerRecordsOf(runs: readonly RunSummary[], now: number): Map<Address, ProviderRecord> {
   const hasEnded = ({ state, endedAt = now }: LeaseSummary) =>
     state === "stopped" ? now > endedAt + HAND_OVER_SECONDS : state !== "running";
-  // Of two leases that ended in the same second, the newer run counts.
+  // If two leases ended in the same second, the newer run's lease is treated as the later one.
   const ended = runs
     .toReversed()
     .flatMap(({ leases }) => leases.filter(hasEnded))
@@ -31,7 +31,7 @@ export function providerRecordsOf(runs: readonly RunSummary[], now: number): Map
     const { runs = 0, failed = 0 } = records.get(node) ?? {};
     const hasFailed = state !== "completed";
     const isPassedOver = hasFailed && now < endedAt + PASSED_OVER_SECONDS;
-    records.delete(node); // so that the nodes of the last runs come last
+    records.delete(node); // reinsert, so that the most recently used nodes come last
     records.set(node, { runs: runs + 1, failed: failed + Number(hasFailed), isPassedOver });
   }
   return records;

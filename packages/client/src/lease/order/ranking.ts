@@ -2,7 +2,7 @@ import { loadingSeconds } from "@dekuper/protocol";
 import type { FoundOffer } from "../../model/offer.ts";
 import { isLastResort } from "./fit.ts";
 
-/** The most that a provider with the project's data may cost beyond the cheapest, as a share of its price. */
+/** How much extra a provider that has the project's data may cost, as a fraction of the cheapest price. */
 const MAX_PREMIUM = 0.1;
 
 const compare = (left: bigint, right: bigint): number => (left < right ? -1 : left > right ? 1 : 0);
@@ -10,9 +10,9 @@ export const isPassedOver = ({ record }: FoundOffer): boolean => record?.isPasse
 const priceOf = ({ ratePerHour, workers }: FoundOffer): number => Number(ratePerHour) / workers;
 
 /**
- * Sorts offers by the price of one worker, then by the number of workers. One with the project's data comes first if its higher
- * price costs less over the task's `duration` than the time of sending that data would. Those that reach fewer of the task's hosts than
- * another come after the rest, as do those with too little room or an old driver.
+ * Sorts offers by price per worker, then by number of workers. A provider that has the project's data comes first if the
+ * upload time that it saves is worth more than its extra cost over the task's `duration`. Providers come last if they
+ * reach fewer of the task's hosts than others do, have too little capacity or an old driver, or failed recently.
  */
 export function ranked(offers: readonly FoundOffer[], duration: number): FoundOffer[] {
   const fewest = Math.min(...offers.map(({ unreachable }) => unreachable?.length ?? Infinity));

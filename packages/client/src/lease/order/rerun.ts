@@ -36,17 +36,17 @@ export interface RerunOptions
   readonly run: Run;
 }
 
-/** Time for a node to see an extension, or to answer again, in milliseconds. */
+/** How long to wait for a node to see an extension on the chain, or to become reachable again. */
 const PATIENCE_MS = 30_000;
 const POLL_MS = 200;
 
-/** Returns the field of the task file for which a task cannot use the machine that a run keeps, or undefined if it can. */
+/** Returns the task file field that prevents a task from reusing a run's kept machine, or undefined if nothing does. */
 export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
   const [lease] = run.leases;
   const { choice, rateCap, project, sizing } = task;
   const spec = asWritten(task);
   if (lease === undefined || run.spec.keep === undefined) return "keep";
-  // A task with a range of workers takes those that are there.
+  // A task that accepts a range of worker counts uses the workers that already exist.
   const fits =
     spec.minWorkers !== undefined &&
     spec.minWorkers === run.spec.minWorkers &&
@@ -62,7 +62,7 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
       ? "resources"
       : undefined) ??
     (secretsOf(run) === secretsOf(task) ? undefined : "secrets") ??
-    // No offer is asked for, at which a node that lacks a feature would decline.
+    // A rerun skips the offer request, where a node would normally decline a feature that it lacks, so check features here.
     (missingFeatures(spec.needs, [...(lease.features ?? []), ...(run.spec.needs ?? [])]).length === 0
       ? undefined
       : "need for a newer release") ??
@@ -73,13 +73,16 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
   );
 }
 
-/** Returns the size of the workers that a run keeps. It may have moved since its first order. */
+/** Returns the size of a run's kept workers. It can differ from the first order if the run has moved. */
 export const keptSize = (run: Run): GivenSize => withSize(run, run.leases[0]?.fit?.size).resources;
 
 /**
- * Starts a task in the pods that a run keeps, without an order: see `whyNotKept`. It extends the lease if that is too short, within
- * the task's `budget`, which counts for all runs of the lease. The returned run replaces the earlier one under the same id.
- * Throws `WRONG_STATE` if the machine cannot be used, and `NOT_ALLOWED` for the budget. Then the earlier run is as it was.
+ * Starts a task in the pods that an earlier run has kept, without a new order: see `whyNotKept`. If the lease is too
+ * short, it is extended within the task's `budget`, which covers all runs on the lease. The returned run replaces the
+ * earlier one under the same id.
+ *
+ * Throws `WRONG_STATE` if the machine cannot be used, and `NOT_ALLOWED` if the budget is too small. In both cases, the
+ * earlier run is unchanged.
  */
 export async function rerun(options: RerunOptions): Promise<Run> {
   const { links, key, store, run, onProgress, signal } = options;
@@ -138,18 +141,21 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   return next;
 }
 
-/** What one more run asks of a kept machine's lease. */
+/** The lease time and money needed for one more run on a kept machine. */
 export interface RerunCost {
-  /** The extension that it needs: none, or enough for the time to keep too, so that the next runs need none. */
+  /** The required extension, or 0. An extension also covers the `keep` time, so that the next runs do not need another. */
   readonly seconds: number;
-  /** The most that the lease can cost with it, for all its runs. Token base units. */
+  /** The maximum cost of the extended lease across all of its runs, in token base units. */
   readonly atMost: bigint;
-  /** The chain's time, and the lease's extensions before this one. */
+  /** The chain's current time. `extendedSeconds` is the total of the lease's earlier extensions. */
   readonly at: number;
   readonly extendedSeconds: number;
 }
 
-/** Throws `WRONG_STATE` if the lease is over or cannot be extended, and `NOT_ALLOWED` for the budget. `inSeconds`: when the run starts. */
+/**
+ * Computes the cost of a rerun that starts after `inSeconds`. Throws `WRONG_STATE` if the lease has ended or cannot be
+ * extended, and `NOT_ALLOWED` if the budget is too small.
+ */
 export async function rerunCostOf(
   market: StartOptions["market"],
   { taskId, index, ratePerHour }: OrderedLease,
@@ -180,14 +186,14 @@ export async function rerunCostOf(
   );
 }
 
-/** Makes the lease last for the task's time limit. Returns where the run begins in the lease's time. */
+/** Extends the lease, if necessary, to cover the task's time limit. Returns the point in the lease at which the run starts. */
 async function requireTime(options: RerunOptions, lease: OrderedLease): Promise<Run["rerun"]> {
   const { seconds, at, extendedSeconds } = await rerunCostOf(options.market, lease, options.task);
   if (seconds > 0) await extendRun({ ...options, seconds, confirm: async () => true, isKept: true });
   return { taskId: lease.taskId, at, extendedSeconds: extendedSeconds + seconds };
 }
 
-/** Tells whether a file has changed that the setup names, or that installers read. */
+/** Checks whether `setup` must run again, because a file that it mentions or that package installers read has changed. */
 function mustSetUp(before: Run, next: Run): boolean {
   const { setup } = next.spec;
   const relevant = ({ inputs }: Run) =>

@@ -7,14 +7,14 @@ import { imageNameOf, imageOf } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 
-/** Nodes to ask at once, and in all. */
 const AT_ONCE = 3;
 const MAX_ASKED = 12;
 const REQUEST_TIMEOUT_MS = 20_000;
 
 /**
- * Returns a task's image with its digest. For a tag it asks nodes that the task may hire, because registries do not answer browsers. A
- * dishonest node can name another version of the same repository. Throws `IMAGE_NOT_FOUND`.
+ * Returns a task's image, pinned to a digest. Registries do not answer browsers, so a tag is resolved by nodes that the
+ * task is allowed to use. A dishonest node could return another version from the same repository. Throws
+ * `IMAGE_NOT_FOUND`.
  */
 export async function resolveImageAtNodes(from: {
   readonly market: NodeSource & Pick<Market, "network">;

@@ -13,21 +13,21 @@ export interface SiteRoute extends Measured {
 /** Offers of providers that reach each other directly. */
 export interface Connected {
   readonly chosen: readonly FoundOffer[];
-  /** Between all chosen ones. */
+  /** The connections between every pair of chosen providers. */
   readonly ways: readonly SiteRoute[];
-  /** Providers that were passed over, with the reason. */
+  /** The providers that were skipped, each with its reason. */
   readonly apart: readonly { readonly offer: FoundOffer; readonly reason: DeclineReason }[];
 }
 
 /** Time limit for measuring one connection, in milliseconds. */
 const MEASURE_MS = 20_000;
-/** Number of providers from which to begin. If the first one reaches no other, the next one may. */
+/** How many providers to try as the first member of the group, in case the best one cannot reach any other. */
 const BEGINNINGS = 3;
 
 /**
- * Chooses the first `most` offers whose nodes reach each other, and the nodes `members` that the run has already.
- * Returns fewer if there are no more, or if the task cannot pay for more. Nodes remember what they measured for
- * 10 minutes, so asking again is quick.
+ * Chooses the first `most` offers whose nodes can reach each other and the run's existing `members`. Returns fewer if the
+ * offers run out or the task cannot afford more. Nodes cache their measurements for 10 minutes, so repeated calls are
+ * fast.
  */
 export async function connect(from: {
   readonly links: Pick<PeerConnections, "ask">;
@@ -36,7 +36,10 @@ export async function connect(from: {
   readonly offers: readonly FoundOffer[];
   readonly most: number;
   readonly members?: readonly Address[] | undefined;
-  /** Nodes measure only for accounts with a balance. With this, others get offers as if the nodes reached each other, and no `ways`. */
+  /**
+   * Nodes measure only for accounts with a balance. If this is set, unmeasured connections are assumed to work, and are
+   * left out of `ways`.
+   */
   readonly isQuote?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }): Promise<Connected> {
@@ -81,8 +84,8 @@ async function gather(
 }
 
 /**
- * Measures the connection between two nodes. It is enough if one of them can dial the other. Returns the reason if neither can, and
- * for a quote undefined if one does not try it for this account.
+ * Measures the connection between two nodes. It is enough for one to be able to dial the other; if neither can, the reason
+ * is returned. With `isQuote`, returns undefined if a node refuses to measure for this account.
  */
 async function measure(
   links: Pick<PeerConnections, "ask">,

@@ -18,11 +18,11 @@ interface AtNode {
 export type StartProgress =
   /** `doing` is what the node reports, such as `pulling the image`. */
   | (AtNode & { readonly step: "preparing"; readonly doing: string })
-  /** Uploaded bytes of the sealed spec and inputs. */
+  /** The upload progress of the encrypted spec and inputs, in bytes. */
   | (AtNode & { readonly step: "sending"; readonly sent: number; readonly total: number })
   /** The node failed before the order, so nothing was paid. The next node is tried. */
   | (AtNode & { readonly step: "failed"; readonly words: string })
-  /** All providers are ready. `ratePerHour`: of all together. `shortfall`: set if the balance ends before the run does. */
+  /** All providers are ready. `ratePerHour` is their total, and `shortfall` is set if the balance will not last for the run. */
   | {
       readonly step: "ordering";
       readonly leases: readonly OrderedLease[];
@@ -30,32 +30,32 @@ export type StartProgress =
       readonly shortfall?: Shortfall | undefined;
     }
   | { readonly step: "ordered"; readonly taskId: Hex; readonly transaction: Hex }
-  /** The node has the key. `watchRun` tells the rest. */
+  /** The node has the task's key. `watchRun` reports all later progress. */
   | { readonly step: "started"; readonly taskId: Hex; readonly node: Address };
 
 export interface StartOptions {
-  /** Its wallet must belong to the spending key. */
+  /** The market's wallet must belong to the spending key. */
   readonly market: Market;
   readonly links: PeerConnections;
   readonly key: SpendingKey;
   readonly store: RunStore;
-  /** From `prepareTask`, or from `resumeTask` to go on from an earlier run. */
+  /** The result of `prepareTask`, or of `resumeTask` to resume an earlier run. */
   readonly task: PreparedTask & Restoring;
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;
   /**
-   * Called if a node asks for more than it offered, or than the failed node whose place it takes. Returns whether to
-   * accept. Default: accept each node's own offer, and no more. The task's `rate` and `budget` always hold.
+   * Decides whether to accept a quote that is higher than the node's offer, or than the price of the failed node that it
+   * replaces. By default, each node is held to its own offer. The task's `rate` and `budget` always apply.
    */
   readonly confirmRate?: ((offer: FoundOffer, ratePerHour: bigint) => Promise<boolean>) | undefined;
-  /** Called once before a node gets any data, also one that takes the place of another. An error ends the start. */
+  /** Called once for each node, including replacements, before it receives any data. Throwing cancels the launch. */
   readonly confirmProvider?: ((offer: FoundOffer) => Promise<void>) | undefined;
-  /** @internal The account's other keys, whose volumes count too. */
+  /** @internal The account's other keys, whose volumes are included too. */
   readonly otherKeys?: readonly Signer[] | undefined;
-  /** @internal Returns the sealed note for the node of a site: see `runNoteSchema`. */
+  /** @internal Returns the encrypted note about the run that is stored on a site's node: see `runNoteSchema`. */
   readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
-  /** @internal Called before the balance must suffice for an order or an extension. */
+  /** @internal Called before an order or extension, so that the caller can top up the balance. */
   readonly fund?: ((demand: Demand) => Promise<void>) | undefined;
   /** @internal Called if the order of a saved run will never be mined. */
   readonly onUnordered?: (() => Promise<void>) | undefined;

@@ -1,3 +1,9 @@
+/**
+ * Stops a run and makes sure that its billing ends. Normally each node saves the output and then ends its own lease on the
+ * chain. The client checks the chain instead of trusting the node, and sends the `stop` transaction itself if the node
+ * stalls or keeps billing.
+ */
+
 import { type EndReason, handOverSeconds, type TaskSpec } from "@dekuper/protocol";
 import { within } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
@@ -6,7 +12,7 @@ import type { LeaseAt, RunRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
-/** Time without progress after which the client sends the transaction `stop`, in milliseconds. */
+/** How long a node may make no progress before the client sends the `stop` transaction. */
 const STANDSTILL_MS = 120_000;
 const POLL_MS = 1_000;
 const CHAIN_POLL_MS = 300;
@@ -22,10 +28,9 @@ interface StopOptions {
 }
 
 /**
- * Asks all nodes of a run to end it and hand over its output, and waits until they have done so and are no longer
- * paid. Sends the transaction `stop` if a node makes no progress for two minutes, or if the end takes longer than
- * ten minutes and twice a long `grace`.
- * With `now`, it sends the transaction at once and does not wait for the nodes.
+ * Asks all of a run's nodes to end it and deliver its output, and waits until they have and billing has stopped. Sends the
+ * `stop` transaction if a node makes no progress for two minutes, or takes longer than ten minutes plus twice the spec's
+ * `longGrace`. With `now`, it sends the transaction immediately and does not wait for the nodes to finish.
  */
 export async function stopRun(
   options: StopOptions & {
@@ -39,7 +44,7 @@ export async function stopRun(
     return;
   }
   const told = leases.map((lease) => askLease(options, lease, "stop").catch(() => undefined));
-  // Providers that were replaced belong to tasks of their own.
+  // Each replacement provider has its own task id on the chain.
   for (const [taskId, same] of Map.groupBy(leases, (lease) => lease.taskId))
     await options.market.stopLeases(
       taskId,
@@ -68,7 +73,7 @@ async function stopLease(options: StopOptions, lease: LeaseAt, spec: Patience): 
       kind = "status";
       if (phase === "over") return "over";
       const state = `${phase} ${lastLogAt} ${workers} ${copiedBytes}`;
-      // The pod's agent ends a command that stops saving.
+      // A command in its grace period counts as making progress, because the pod's agent ends it if it stops saving.
       const isSaving = workers.includes("running") && Date.now() < graceEnd;
       if (state !== seen.state || isSaving) seen = { state, at: Date.now() };
     } catch {
@@ -83,9 +88,8 @@ async function stopLease(options: StopOptions, lease: LeaseAt, spec: Patience): 
 }
 
 /**
- * Waits until the node of a finished lease is no longer paid, because a node could report the end and still
- * claim pay. If the node's last transaction does not come within two minutes, it sends the transaction `stop`
- * and returns true.
+ * Waits until billing stops for a finished lease, because a node could report the end and keep claiming payment. If the
+ * node's final transaction does not arrive within two minutes, this sends the `stop` transaction and returns true.
  */
 export async function endClock(
   market: StopOptions["market"],
@@ -98,7 +102,7 @@ export async function endClock(
   return true;
 }
 
-/** Tells whether a lease's node is no longer paid, now or `inSeconds`. */
+/** Checks whether a lease's billing has stopped, or will stop within `inSeconds`. */
 export async function isClockStopped(
   market: Pick<Market, "lease" | "head">,
   { taskId, index }: LeaseAt,

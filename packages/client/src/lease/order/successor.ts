@@ -1,3 +1,8 @@
+/**
+ * The logic that moves and replacements share. A successor is the provider that takes over one site of a run under a new
+ * order. It must run the same task with the same inputs, and gets only what remains of the run's time and budget.
+ */
+
 import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
 import { inTaskFile, msg, setting } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
@@ -20,7 +25,10 @@ import { isClockStopped } from "./stop.ts";
 
 /** Minimum time limit of the new lease, in seconds. */
 const MIN_SECONDS = 60;
-/** Nobody is asked about a successor. Without `rate` and `budget`, it may raise the hourly price by this factor. */
+/**
+ * The user does not confirm a successor's price. Without `rate` or `budget`, the hourly price may rise by at most this
+ * factor.
+ */
 const MAX_RISE = 2n;
 /** Maximum number of declined offers in an error. */
 const SHOWN = 8;
@@ -33,11 +41,11 @@ export interface SuccessorOptions extends Omit<StartOptions, "offers"> {
   readonly task: PreparedTask & Restoring;
 }
 
-/** What is left of a run for the next provider of one site. */
+/** The spec and the remaining limits for the next provider of one site. */
 export interface Succession {
   readonly spec: TaskSpec;
   readonly limits: Pick<PreparedTask, "budget" | "rateCap" | "choice" | "sizing">;
-  /** The nodes of the other sites, and those of them that go on. */
+  /** The nodes of the other sites. `members` lists those that are still running. */
   readonly without: readonly Address[];
   readonly members: readonly Address[];
   /** True if the old lease has a result, or was never mined. */
@@ -48,7 +56,10 @@ export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site"
   return leaseAt(run, site);
 }
 
-/** Returns the task with the newest copies of its volumes. Throws `INPUT_CHANGED` if it is not the run's any more. `lost`: see `locateVolumes`. */
+/**
+ * Returns the task with the newest copies of its volumes. Throws `INPUT_CHANGED` if it has changed since the run began.
+ * For `lost`, see `locateVolumes`.
+ */
 export async function sameTask(options: SuccessorOptions, lost?: Address): Promise<SuccessorOptions["task"]> {
   const { run, signal } = options;
   const runs = { all: async () => [run] };
@@ -69,8 +80,9 @@ export async function sameTask(options: SuccessorOptions, lost?: Address): Promi
 }
 
 /**
- * `doneAt`: Unix time up to which the old lease's work counts. `paidUntil`: when its clock will stop, if it still runs. Throws
- * `WRONG_STATE` if a run without a budget has cost as much as its first order could.
+ * Computes the time and budget left for a successor. `doneAt` is the Unix time up to which the old lease's work is
+ * preserved, and `paidUntil` is when its billing will stop, if it is still running. Throws `WRONG_STATE` if a run without
+ * a budget has reached the maximum cost of its first order.
  */
 export async function successionOf(
   options: SuccessorOptions,
@@ -98,7 +110,7 @@ export async function successionOf(
       msg`The run has cost as much as was planned. With a ${setting("budget")}, it can continue.`,
     );
   const rest = run.leases.toSpliced(site, 1);
-  // Others may be lost too. The new provider must reach only those that go on.
+  // Other sites may be lost too. The new provider needs to reach only those that are still running.
   const ended = await Promise.all(rest.map((lease) => isClockStopped(market, lease)));
   const going = rest.filter((_, at) => !ended[at]);
   const mostCost = (order: RunSummary): bigint =>
@@ -112,7 +124,7 @@ export async function successionOf(
       details: { limit: "budget" },
     });
   const mostRate = task.rateCap ?? (task.budget === undefined ? MAX_RISE * firstRate : undefined);
-  // Downloads are bounded by the first order's sizes.
+  // The successor's workers must not be larger than in the first order, because download limits are based on that size.
   const before = { ...sizeWith((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
   return {
     spec: withTorchOf({ ...spread, duration, after: old.taskId }, run.leases),
@@ -128,7 +140,7 @@ export async function successionOf(
   };
 }
 
-/** Returns the record of a run in which another lease has taken a site. */
+/** Returns the run's record with a new lease in place of the site's current one. */
 export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMoved = false): Run {
   const { taskId, index, node, provider, progress, reached: before } = leaseOf({ run, site });
   const reached = (lease.checkpoint ?? lease.output) && reachedBy(progress, before);
@@ -156,7 +168,10 @@ export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[],
   });
 }
 
-/** Returns the versions of a task's inputs in buckets, and the other places that the task and not the spec must reach. */
+/**
+ * Returns a comparison key for the storage that a successor can access only through the local task: the versions of bucket
+ * inputs, the volumes, and the checkpoint bucket.
+ */
 const placesOf = ({ spec }: Pick<Run, "spec">): string =>
   JSON.stringify([
     (spec.remoteInputs ?? []).filter(needsLinks).map(({ from }) => from),

@@ -7,17 +7,17 @@ import { SnapshotList } from "./snapshot-list.ts";
 import { pickCheckpoint } from "./snapshot-picks.ts";
 
 type Options = Omit<Parameters<typeof fetchRun>[0], "market"> & {
-  /** The copies that `watchRun` made. They stand in for nodes that are lost, or have deleted the run. */
+  /** The local copies that `watchRun` made. They are used if a node is lost or has deleted the run. */
   readonly checkpoints?: Checkpoints | undefined;
-  /** The folder of the spec's `checkpoints`, which stands in too. */
+  /** The bucket folder in the spec's `checkpoints`, which is another fallback. */
   readonly bucket?: CheckpointBucket | undefined;
   /** Fetches the checkpoint before the newest one. */
   readonly previous?: boolean | undefined;
 };
 
 /**
- * Downloads the newest checkpoint of each provider into a sink, while the run goes on or after its end. Throws
- * `NOT_FOUND` if the run has no such checkpoint.
+ * Downloads each provider's newest checkpoint into a sink, during or after the run. Throws `NOT_FOUND` if the run has no
+ * such checkpoint.
  */
 export async function fetchCheckpoint(options: Options): Promise<Delivered> {
   const { key, run, sink, previous, onProgress } = options;

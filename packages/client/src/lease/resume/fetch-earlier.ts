@@ -10,9 +10,9 @@ type Options = Omit<Parameters<typeof fetchCheckpoint>[0], "run" | "previous" | 
   readonly run: KnownRun;
 };
 
-/** What a run had saved before a restart. A part that it had not saved is missing. */
+/** The data that a run saved before a restart. A field is omitted if the run saved nothing for it. */
 export interface EarlierSave {
-  /** The last step in its log by then, if that names steps. */
+  /** The last training step in the run's log at that time, if the log shows steps. */
   readonly step?: number | undefined;
   /** The working folder and /output, in the sink's `output/`. */
   readonly output?: Delivered | undefined;
@@ -21,14 +21,18 @@ export interface EarlierSave {
 }
 
 /**
- * Downloads what a run had saved before its commands started again: after a crash, a move, a replacement or a resume. Of several
- * such saves, it takes the one that had come furthest. Throws `NOT_FOUND` if there is none, as when the steps have come further since.
+ * Downloads what a run saved before its commands restarted after a crash, move, replacement or resume. If there are
+ * several such snapshots, it takes the one with the highest step. Throws `NOT_FOUND` if there is none, for example because
+ * training has since passed that step.
  */
 export function fetchEarlier(options: Options): Promise<EarlierSave> {
   return fetchPick(options, pickEarlier, noEarlierSave);
 }
 
-/** Downloads the last files that no restart has taken, such as a save that was cut short. Throws `NOT_FOUND` if there are none. */
+/**
+ * Downloads the latest files that were not used for a restart, such as an interrupted save. Throws `NOT_FOUND` if there
+ * are none.
+ */
 export function fetchNewer(options: Options): Promise<EarlierSave> {
   const noneError = (): DekuperError =>
     new DekuperError("NOT_FOUND", "The provider has no files that are newer than the run's snapshot.", {

@@ -5,13 +5,14 @@ import type { ResultSink } from "../../data/sink.ts";
 import { findWork, type SavedWorkOptions } from "./find-saved.ts";
 
 /**
- * Downloads the last copy of a run's output that its nodes took, for a run that ended without a result. No node has signed it. Where a
- * node is gone, `output` stands in: a sink that `watchRun` has filled, which may be `sink` itself. Returns undefined if there is no copy.
+ * Downloads the nodes' last, unsigned copy of the output of a run that ended without a result. If a node is gone, its
+ * files come from `output`, a sink that `watchRun` has filled and that may be `sink` itself. Returns undefined if there is
+ * no copy.
  */
 export async function fetchLastOutput(
   options: Omit<SavedWorkOptions, "checkpoints" | "site"> & {
     readonly sink: ResultSink;
-    /** Bytes of files done so far and in all. */
+    /** Called with the bytes downloaded so far and the total. */
     readonly onProgress?: ((done: number, total: number) => void) | undefined;
   },
 ): Promise<Delivered | undefined> {

@@ -16,9 +16,9 @@ import { forRestart, pickEarlier } from "./snapshot-picks.ts";
 /** The checkpoints and files that a run has saved. */
 export interface SavedWork extends Restore {
   readonly run: KnownRun;
-  /** A task that goes on from this data must be prepared with this salt. */
+  /** A task that resumes from this data must be prepared with this salt. */
   readonly salt: Hex;
-  /** Files of this machine's copy that are left out, because they were changed or deleted here. */
+  /** Files that are left out because they were changed or deleted in the local copy. */
   readonly edited: readonly string[];
   /** When the newest of the checkpoints was taken, Unix time. */
   readonly checkpointAt?: number | undefined;
@@ -29,7 +29,7 @@ export interface SavedWork extends Restore {
 }
 
 export interface SavedWorkOptions {
-  /** Without it, only this machine's copies count. */
+  /** The connections to the nodes. If omitted, no node is queried and only copies are searched. */
   readonly links?:
     | (Pick<PeerConnections, "ask" | "get"> & Partial<Pick<PeerConnections, "isSilent">>)
     | undefined;
@@ -37,28 +37,28 @@ export interface SavedWorkOptions {
   readonly run: KnownRun;
   /** The checkpoints that `watchRun` copied. */
   readonly checkpoints?: Checkpoints | undefined;
-  /** The folder of the spec's `checkpoints`. */
+  /** The bucket folder in the spec's `checkpoints`. */
   readonly bucket?: CheckpointBucket | undefined;
-  /** A node that is known to be lost. */
+  /** A node to skip, because it is known to be lost. */
   readonly unasked?: LeaseAt["node"] | undefined;
   /** The sink into which `watchRun` or `fetchRun` copied the output. */
   readonly output?: Pick<ResultSink, "copy"> | undefined;
-  /** Takes the save from before a restart, as `fetchEarlier` does, and not the newest. */
+  /** Uses the snapshot from before a restart instead of the newest, as `fetchEarlier` does. */
   readonly earlier?: boolean | undefined;
-  /** Default: all sites. */
+  /** The site to search. Default: all sites. */
   readonly site?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Finds what a run has saved: at its nodes while they keep it, and otherwise in its bucket and in this machine's copies. It downloads only lists of
- * files. Returns undefined if there is nothing to go on from.
+ * Finds a run's saved checkpoints and files: on its nodes while they retain them, and otherwise in its bucket and the
+ * local copies. Only file indexes are downloaded. Returns undefined if there is nothing to resume from.
  */
 export function findSavedWork(options: SavedWorkOptions): Promise<SavedWork | undefined> {
   return findWork(options, false);
 }
 
-/** `prefersNewer` takes the output as the commands left it, also if no restart would. */
+/** With `prefersNewer`, this uses the output as the commands left it, even if a restart would use an older snapshot. */
 export async function findWork(
   options: SavedWorkOptions,
   prefersNewer: boolean,
@@ -111,7 +111,7 @@ export async function findWork(
 
 interface Opened {
   readonly checkpoint?: SavedTrees | undefined;
-  /** Undefined: the copy in the result folder stands in. */
+  /** If undefined, the copy in the local result folder is used instead. */
   readonly output?: SavedTrees | undefined;
 }
 
@@ -181,7 +181,7 @@ async function savedAt(options: SavedWorkOptions, site: number, prefersNewer: bo
   return found({ output });
 }
 
-/** Tells whether the result folder has come further than a snapshot that has only output. */
+/** Checks whether the local result folder is more recent than a snapshot that contains only output. */
 async function isBehindCopy(snapshot: Snapshot, { output }: SavedWorkOptions): Promise<boolean> {
   if (snapshot.place === "provider" || snapshot.checkpoint !== undefined) return false;
   const copy = await output?.copy?.();

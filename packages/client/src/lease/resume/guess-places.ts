@@ -4,14 +4,15 @@ import type { PreparedTask } from "../../task/task.ts";
 import type { SavedWork } from "./find-saved.ts";
 
 const NAMES_OUTPUT = /(?<![\w.}/-])\/output\b|\bDEKUPER_OUTPUT_DIR\b/;
-/** Inputs that may name a folder: scripts and settings, up to this size in bytes. */
+/** The inputs to search for mentions of /output: scripts and configuration files of up to `MAX_BYTES`. */
 const SEARCHED = /(^|\/)[^./]+$|\.(py|ipynb|sh|bash|js|mjs|ts|r|jl|ya?ml|json|toml|ini|cfg|conf|gin)$/i;
 const MAX_BYTES = 2 ** 20;
 const MAX_FILES = 2_000;
 
 /**
- * The agent of release 0.1.0 does not record whether a file was in the working folder or in /output. A task that never names /output
- * wrote all into its working folder. The files of any other task return to /output, and `isUnsure` says so.
+ * Guesses whether saved files came from the working folder or /output, which the agent of release 0.1.0 does not record. A
+ * task that never mentions /output is assumed to have used its working folder. Otherwise, all files are restored to
+ * /output and `isUnsure` is set.
  */
 export async function guessPlaces(
   { run, key, outputs }: SavedWork,

@@ -1,4 +1,4 @@
-/** Decides between a changed input and a saved entry of the working folder that claim the same path. */
+/** Decides which file wins when a changed input has the same path as a saved entry of the working folder. */
 import type { SourceFile, TaskKey } from "@dekuper/protocol";
 import { parentsOf } from "../../base/paths.ts";
 import { changeTree, entriesOf, type SavedTrees, type TreeEntry } from "../../data/saved-tree.ts";
@@ -6,7 +6,7 @@ import { changeTree, entriesOf, type SavedTrees, type TreeEntry } from "../../da
 export interface InputChanges {
   /** The inputs that are new or have changed since the earlier run. */
   readonly paths: readonly string[];
-  /** The task's local inputs. One without a date, such as bytes from a program, has `mtime` 0. */
+  /** The task's local inputs. `mtime` is 0 for an input without a date, such as bytes passed in by a program. */
   readonly files: readonly Pick<SourceFile, "path" | "mtime">[];
   /** When the earlier run was launched, in Unix milliseconds. */
   readonly launchedAt: number;
@@ -15,11 +15,11 @@ export interface InputChanges {
 export interface ResolvedConflicts {
   /** The saved trees, without the entries that inputs replace. */
   readonly outputs: SavedTrees;
-  /** The changed inputs that the command will find. */
+  /** The changed inputs that the command will see. */
   readonly changedInputs: readonly string[];
-  /** The saved files and links that give way to those. */
+  /** The saved files and symlinks that changed inputs replace. */
   readonly replacedFiles: readonly string[];
-  /** The changed inputs that give way to saved entries, because they are older than the run. */
+  /** The changed inputs that lose to saved entries, because they are older than the run. */
   readonly olderInputs: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export async function resolveConflicts(
 
 const hasContent = (entry: TreeEntry): boolean => "size" in entry || "target" in entry;
 
-/** Returns a test of whether an entry cannot exist beside these files. */
+/** Returns a function that checks whether a path collides with any of these files. */
 function collisionsWith(paths: readonly string[]): (path: string, isFolder?: boolean) => boolean {
   const [files, folders] = [new Set(paths), new Set(paths.flatMap(parentsOf))];
   return (path, isFolder = false) =>

@@ -22,23 +22,23 @@ import type { SavedWork } from "./find-saved.ts";
 import { guessPlaces } from "./guess-places.ts";
 import { resolveConflicts } from "./input-conflicts.ts";
 
-/** What a task gets from an earlier run. */
+/** A summary of the data that a task inherits from an earlier run. */
 export interface ResumeFacts {
-  /** The run that saved it. Null: the task starts from the beginning. */
+  /** The run that saved the data, or null if the task starts from scratch. */
   readonly from: Hex | null;
-  /** When it saved the newest of it, Unix time. */
+  /** When the newest of the data was saved, in Unix time. */
   readonly savedAt?: number | undefined;
   /** Number of files for CHECKPOINT_DIR. */
   readonly checkpointFiles: number;
   /** Number of files for the working folder and /output. */
   readonly files: number;
-  /** Of both. */
+  /** The total size of the checkpoint files and the other files. */
   readonly bytes: number;
-  /** Inputs that are new or have changed since. They win over saved files of the same path. */
+  /** Inputs that were added or changed since the earlier run. They override saved files with the same path. */
   readonly changedInputs: readonly string[];
-  /** The saved files that those inputs replace. An input that is older than the run replaces none. */
+  /** The saved files that changed inputs replace. An input that is older than the run never replaces one. */
   readonly replacedFiles?: readonly string[] | undefined;
-  /** What does not come back as it was, for people. */
+  /** Messages for the user about anything that is not restored exactly as it was. */
   readonly notes: readonly string[];
 }
 
@@ -46,19 +46,20 @@ export interface ResumeOptions {
   readonly market: Pick<Market, "nodes" | "token" | "task" | "head">;
   readonly links: Pick<PeerConnections, "ask" | "isSilent">;
   readonly key: SpendingKey;
-  /** Prepared with the salt of `saved`. Everything else may differ from the earlier run. */
+  /** The task must be prepared with the salt of `saved`. Everything else may differ from the earlier run. */
   readonly task: PreparedTask;
   /** From `findSavedWork`. */
   readonly saved: SavedWork;
-  /** The last run that went on from this data, if there was one. The same task can be ordered only once after a run. */
+  /** The last run that resumed from this data, if any. An identical task can be ordered only once after a given run. */
   readonly after?: Hex | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Makes a task that goes on from what an earlier run has saved. Order it with `startRun`: its workers then find the checkpoint, and
- * the files of their working folder and /output. Only providers that restore files accept it. If only others are free and there is a
- * checkpoint, it goes on from that alone. Throws `TASK_FILE_INVALID` if the saved data does not fit into the task's storage.
+ * Builds a task that resumes from an earlier run's saved data. When it is ordered with `startRun`, its workers start with
+ * the checkpoint and the files of their working folder and /output. Only providers that can restore files accept it. If
+ * only other providers are available and there is a checkpoint, the task resumes from the checkpoint alone. Throws
+ * `TASK_FILE_INVALID` if the saved data does not fit in the task's storage.
  *
  * @example
  * const saved = await findSavedWork({ links, key, run: earlier });
@@ -148,7 +149,7 @@ export async function resumeTask(
   return { task: isPartial ? partial : whole, facts };
 }
 
-/** Tells whether no provider will take the task with its files, but one takes it without them. */
+/** Checks whether providers will accept the task only without its saved files. */
 async function isOnlyChoice(
   { market, links, signal }: ResumeOptions,
   whole: PreparedTask,
@@ -184,7 +185,7 @@ const filesOf = (trees: SavedTrees) => trees.flatMap((tree) => tree?.index.files
 const isUnfinished = ({ reason }: { readonly reason: string }) => reason === "unfinished";
 const isTooLarge = ({ reason }: { readonly reason: string }) => reason === "too-large";
 
-/** Names the first few paths, and counts the others. */
+/** Lists the first few paths, followed by a count of the rest. */
 export function listedPaths(paths: readonly string[], most = 5): string {
   const names = paths
     .slice(0, most)

@@ -1,3 +1,9 @@
+/**
+ * A site's snapshots can be in four locations: its current provider, its former providers, the task's bucket, and this
+ * machine. This module presents them as one sequence in order of preference, from which `snapshot-picks.ts` chooses. An
+ * unresponsive provider is recorded instead of causing an error, so that a run can still resume from a copy.
+ */
+
 import { type Digest, isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { restartOutputOf, type SnapshotInfo } from "@dekuper/protocol/internal";
 import {
@@ -12,10 +18,10 @@ import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 
-/** A node that is slow still has the newest state. In milliseconds. */
+/** This is generous, because even a slow node has the newest state. */
 const STATUS_MS = 20_000;
 
-/** The places that may have a run's snapshots. */
+/** The locations that may store a run's snapshots. */
 export interface SnapshotSources {
   readonly links?:
     | (Pick<PeerConnections, "ask" | "get"> & Partial<Pick<PeerConnections, "isSilent">>)
@@ -24,14 +30,14 @@ export interface SnapshotSources {
   readonly run: KnownRun;
   readonly checkpoints?: Checkpoints | undefined;
   readonly bucket?: CheckpointBucket | undefined;
-  /** A node that is known to be lost. */
+  /** A node to skip, because it is known to be lost. */
   readonly unasked?: LeaseAt["node"] | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** One snapshot of a site's workers, at one place. That place may have deleted it and still name it. */
+/** A snapshot of a site's workers at one location. It may still be listed there after its data has been deleted. */
 export interface Snapshot {
-  /** What it is to its place: see the fields of `RunStatus`. */
+  /** The snapshot's role at its location: see the corresponding fields of `RunStatus`. */
   readonly role: "latest" | "previous" | "earlier" | "newer";
   readonly place: "provider" | "former" | "bucket" | "here";
   /** Unix time. */
@@ -39,9 +45,12 @@ export interface Snapshot {
   readonly step?: number | undefined;
   readonly checkpoint?: Digest | undefined;
   readonly output?: Digest | undefined;
-  /** False if a missing bundle may be elsewhere: this machine has the output in the result folder, and release 0.3.0 copies the two apart. */
+  /**
+   * False if a missing checkpoint or output may be stored elsewhere. This machine keeps the output in the result folder,
+   * and release 0.3.0 copies the two separately.
+   */
   readonly isWhole?: boolean;
-  /** What a restart takes if it fails with this one. */
+  /** The snapshot to use if a restart from this one fails. */
   readonly fallback?: Snapshot | undefined;
   readonly node?: LeaseAt["node"];
   readonly link?: BucketCheckpoint["link"];
@@ -50,7 +59,7 @@ export interface Snapshot {
 
 type Former = ReturnType<typeof leasesAt>[number];
 
-/** Lists the snapshots of one site of a run. It asks each place only when a pick gets there. */
+/** Lists the snapshots of one site of a run. Each location is queried only when the iteration reaches it. */
 export class SnapshotList {
   /** The status of the first provider that has answered. */
   status: RunStatus | undefined;
@@ -65,7 +74,7 @@ export class SnapshotList {
     this.#site = site;
   }
 
-  /** Yields those of the provider, then those of the former providers that are worth asking, and then the copies. */
+  /** Yields the current provider's snapshots, then those of former providers that pass `isWorthAsking`, then the copies. */
   async *entries(
     isWorthAsking: (former: Former) => boolean | Promise<boolean> = () => false,
   ): AsyncGenerator<Snapshot> {
@@ -75,7 +84,7 @@ export class SnapshotList {
     yield* await this.copies();
   }
 
-  /** Returns those in the bucket and on this machine, the newest first. */
+  /** Returns the snapshots in the bucket and on this machine, newest first. */
   copies(): Promise<Snapshot[]> {
     this.#copies ??= Promise.all([this.#inBucket(), this.#here()]).then((found) =>
       found.flat().sort((one, other) => other.takenAt - one.takenAt),
@@ -89,7 +98,7 @@ export class SnapshotList {
     if (links === undefined || node === unasked) return [];
     const status = await askStatus(links, lease, signal, STATUS_MS).catch((error: unknown) => {
       signal?.throwIfAborted();
-      if (isDekuperError(error, "VERSION_UNSUPPORTED")) throw error; // it may have newer data than this machine
+      if (isDekuperError(error, "VERSION_UNSUPPORTED")) throw error; // the node may have newer data than this machine
       if (!isDekuperError(error, "NOT_FOUND") && (place === "provider" || lease.isMoved))
         this.silence ??= error;
       return undefined;
@@ -158,12 +167,12 @@ export class SnapshotList {
           ];
     return [
       ...entry("latest", await store.newest()),
-      ...entry("previous", await store.previous?.().catch(() => undefined)), // a damaged one must not hide the newest
+      ...entry("previous", await store.previous?.().catch(() => undefined)), // ignore a damaged older checkpoint
       ...entry("earlier", await store.earlier?.()),
     ];
   }
 
-  /** Parts that this machine has are not downloaded again. */
+  /** Wraps `download` so that chunks that are stored locally are not downloaded again. */
   #reader(download: Snapshot["read"]): Snapshot["read"] {
     const store = this.sources.checkpoints?.(this.#site);
     return async (part) =>

@@ -1,4 +1,4 @@
-/** The ways to pick one snapshot from a site's list. */
+/** Strategies for choosing a snapshot from a site's `SnapshotList`. */
 import { DekuperError, type Digest, isDekuperError } from "@dekuper/protocol";
 import type { Snapshot, SnapshotList } from "./snapshot-list.ts";
 
@@ -7,10 +7,11 @@ export const noEarlierSave = (): DekuperError =>
     hint: "It goes once the steps have come further, or with the result. Look for `earlier-1` in the result folder.",
   });
 
-/** Yields what a restart may take, the best first. */
+/** Yields the snapshots that a restart can use, best first. */
 export async function* forRestart(list: SnapshotList): AsyncGenerator<Snapshot> {
   let hasMoved = false;
-  // Until a run has saved again, a provider before has its newest state: the one that it moved from, or a lost one that is back.
+  // Until the run saves again, its newest state is at a former provider: the one it moved from, or a lost one that has
+  // returned.
   const entries = list.entries(async ({ isMoved = false, progress, node }) => {
     if (hasMoved) return false;
     hasMoved = isMoved;
@@ -20,7 +21,7 @@ export async function* forRestart(list: SnapshotList): AsyncGenerator<Snapshot> 
   for await (const snapshot of entries) if (snapshot.role === "latest") yield snapshot;
 }
 
-/** Picks the newest snapshot with a checkpoint, or the one with the checkpoint before that. */
+/** Picks the snapshot with the newest checkpoint or, with `isPrevious`, the second-newest. */
 export async function pickCheckpoint(list: SnapshotList, isPrevious: boolean): Promise<Snapshot | undefined> {
   let newest: Digest | undefined;
   let deleted: unknown;
@@ -42,7 +43,7 @@ export async function pickCheckpoint(list: SnapshotList, isPrevious: boolean): P
   return undefined;
 }
 
-/** Of the snapshots from before a restart, picks the one that had come furthest. */
+/** Picks the snapshot with the highest training step among those taken before a restart. */
 export async function pickEarlier(list: SnapshotList): Promise<Snapshot | undefined> {
   let best: Snapshot | undefined;
   const isFurther = (step = -1): boolean =>
@@ -62,7 +63,7 @@ export async function pickEarlier(list: SnapshotList): Promise<Snapshot | undefi
   return best;
 }
 
-/** Picks the last files that no restart has taken. */
+/** Picks the latest files that were not used for a restart. */
 export async function pickNewer(list: SnapshotList): Promise<Snapshot | undefined> {
   for await (const snapshot of list.entries(({ isMoved = false }) => isMoved))
     if (snapshot.role === "newer") return snapshot;

@@ -3,15 +3,15 @@ import type { InputDigests, KnownRun } from "../../model/run.ts";
 import { taskOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
-/** Limits of a run's record: number of files, and bytes that are read again for their digests. */
+/** Limits on the input digests in a run's record: the number of files, and the bytes that are reread to hash them. */
 const MAX_FILES = 2_000;
 const MAX_BYTES = 64 * 2 ** 20;
-/** Length of a digest in the record. It detects edits, and protects nothing. */
+/** Recorded digests are truncated to this length. They only detect edits, and are not a security measure. */
 const DIGEST_LENGTH = 18;
 
 const shortened = (digest: Digest) => digest.slice(0, DIGEST_LENGTH);
 
-/** Returns the digests of a sealed tree's files. Of a large tree, it takes the files nearest to the top. */
+/** Returns the digests of an encrypted tree's files. For a large tree, only the least deeply nested files are included. */
 export async function inputDigestsOf(inputs: FolderTree): Promise<InputDigests> {
   const byDepth = Map.groupBy(inputs.files, ({ path }) => path.split("/").length);
   const nearest = [...byDepth].sort(([one], [other]) => one - other).flatMap(([, files]) => files);
@@ -26,8 +26,8 @@ export async function inputDigestsOf(inputs: FolderTree): Promise<InputDigests> 
 }
 
 /**
- * Returns the paths of a task's inputs that are new or have changed since an earlier run. A file of which the run's record
- * has no digest counts as changed if its date is after `orderedAt` (Unix milliseconds).
+ * Returns the paths of inputs that were added or changed since an earlier run. If the run's record has no digest for a
+ * file, it counts as changed if it was modified after `orderedAt` (Unix milliseconds).
  */
 export async function changedInputs(
   task: PreparedTask,

@@ -1,3 +1,9 @@
+/**
+ * Gets a task's encrypted chunks to a node before the order. Where possible, the node fetches chunks directly from a
+ * bucket or another node, so that large checkpoints bypass the user's connection. This machine uploads the rest, including
+ * any chunks whose direct transfer failed.
+ */
+
 import {
   type FolderTree,
   inParallel,
@@ -16,18 +22,18 @@ import { leaseDataOf, type Restoring } from "../../data/restore.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
-/** Without `ask`, parts of earlier runs' outputs pass through this machine. */
+/** Without `ask`, chunks from the output of earlier runs are relayed through this machine. */
 type Sender = Pick<PeerConnections, "put"> & Partial<Pick<PeerConnections, "ask">>;
 
 export interface SendOptions {
-  /** Bytes done so far and in all. */
+  /** Called with the bytes uploaded so far and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Uploads what a node needs before it is hired: the sealed spec, the inputs, and the saved data that it goes on from. Seals the inputs
- * meanwhile. Safe to repeat: it skips what the node has.
+ * Uploads what a node needs before the order: the encrypted spec, the inputs, and any saved data to resume from. Inputs
+ * are encrypted during the upload. Idempotent: data that the node already has is skipped.
  */
 export async function sendTask(
   links: Sender,
@@ -58,7 +64,7 @@ export async function sendTask(
   await uploadChunks(links, node, lease, ends, { signal: options.signal });
 }
 
-/** Returns the contents of the inputs that the workers of a lease need. Their ranks count from the lease's first worker. */
+/** Returns the input chunks that a lease's workers need. Their ranks are relative to the lease's first worker. */
 export function contentsAt(
   inputs: FolderTree | undefined,
   spec: TaskSpec | undefined,
@@ -79,14 +85,14 @@ export function contentsAt(
   });
 }
 
-/** Returns a part with its exact size, which a node must be told first. */
+/** Replaces a chunk's estimated size with the exact size, which a node needs before the upload. */
 async function measured(part: TreePart): Promise<TreePart> {
   if (part.isEstimate !== true) return part;
   const bytes = await part.seal();
   return { name: part.name, rank: part.rank, size: bytes.length, seal: async () => bytes };
 }
 
-/** Makes a node get a part from a bucket. Returns whether it could. */
+/** Asks a node to download a chunk from a bucket. Returns true if it succeeded. */
 async function pull(
   links: Pick<PeerConnections, "ask">,
   node: Address,
@@ -111,8 +117,8 @@ async function pull(
 }
 
 /**
- * Uploads parts to a node, several at the same time. Skips those that it has. Those of an earlier run's output go directly from node
- * to node, if the two can reach each other. Safe to repeat.
+ * Uploads chunks to a node in parallel, skipping those that it already has. Chunks from an earlier run's output are copied
+ * directly between the nodes if they can reach each other. Idempotent.
  */
 export async function uploadChunks(
   links: Sender,
@@ -132,7 +138,7 @@ export async function uploadChunks(
     }
     onProgress?.(done, total);
   };
-  // This machine passes on what the node cannot get by itself.
+  // Try direct transfers first. This machine then relays whatever the node could not fetch itself.
   if (links.ask !== undefined) {
     const asking = { ask: links.ask.bind(links) };
     const named = parts.filter((part): part is TreePart => !("named" in part));
@@ -155,7 +161,7 @@ export async function uploadChunks(
       let before = 0;
       const report = (sentBytes: number) => {
         const bytes = Math.min(sentBytes, part.size);
-        done += bytes - before; // less than before, if the connection broke
+        done += bytes - before; // negative if the connection broke
         before = bytes;
         onProgress?.(done, total);
       };

@@ -1,4 +1,4 @@
-/** Brings what a named volume begins with to a lease's node. */
+/** Transfers the initial contents of a named volume to a lease's node. */
 import {
   DekuperError,
   type Digest,
@@ -26,7 +26,7 @@ export interface Destination {
   readonly links: Pick<PeerConnections, "ask" | "put">;
   readonly node: Address;
   readonly lease: LeaseRef;
-  /** The volume's id there. */
+  /** The volume's id on the destination node. */
   readonly id: Hex;
   /** True if the node has the feature `saves`. */
   readonly hasSaves: boolean;
@@ -35,8 +35,8 @@ export interface Destination {
 type Beginning = Destination & Readers & SendOptions;
 
 /**
- * Gives a node the newest state of a volume. Only what it lacks travels, from node to node. Throws `BLOB_NOT_FOUND` if a save has been
- * superseded since the history was read.
+ * Gives a node the newest state of a volume. Only missing chunks are transferred, directly between nodes. Throws
+ * `BLOB_NOT_FOUND` if a snapshot has been superseded since the history was read.
  */
 export async function beginVolume(to: Beginning, { sides, saves, parents }: History): Promise<VolumeStart> {
   const isHere = ({ id }: Save) => id === to.id;
@@ -71,7 +71,10 @@ async function beginWithSave(to: Beginning, save: Save): Promise<VolumeStart> {
   return { from: { root, ...keyName(save), by: stampOf(save) } };
 }
 
-/** The parts keep their keys. A node of release 0.2.0 takes only one, so this machine encrypts the others' parts again for it. */
+/**
+ * Sends a merged tree whose chunks keep their original encryption keys. A node of release 0.2.0 accepts only one key, so
+ * this machine re-encrypts the other chunks for it.
+ */
 async function beginWithMerge(to: Beginning, { index, sources }: MergedTree): Promise<VolumeStart> {
   const byKey = [...Map.groupBy(sources, ({ id }) => id).values()].sort(
     (one, other) => other.length - one.length,
@@ -110,7 +113,10 @@ async function send(to: Beginning, parts: readonly (TreePart | UnnamedPart)[]): 
   await claim(lacking);
 }
 
-/** Tells a node which parts belong to a volume, or with `isStart` to what it begins with. Returns those that it has. */
+/**
+ * Tells a node which chunks belong to a volume or, with `isStart`, to its initial contents. Returns those that it already
+ * has.
+ */
 export async function reuseChunks(
   {
     links,

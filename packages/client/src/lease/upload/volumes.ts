@@ -16,19 +16,22 @@ export interface Sending {
   readonly key: SpendingKey;
   readonly otherKeys?: readonly Signer[] | undefined;
   readonly node: Address;
-  /** Of the node. */
+  /** The features that the node supports. */
   readonly features?: readonly string[] | undefined;
   readonly lease: LeaseRef;
   readonly task: Pick<PreparedTask, "spec" | "sealedSpec" | "inputs" | "borrowed" | "project">;
   readonly volumes: LeaseVolumes;
-  /** True if the pods have had their volumes and caches. */
+  /** True if the pods already received their volumes and caches for an earlier run. */
   readonly isRerun?: boolean;
 }
 
-/** How often a volume is looked up, while other runs keep superseding its saves. */
+/** How many times to look a volume up if other runs keep superseding its snapshots. */
 const MAX_LOOKS = 4;
 
-/** `sendTask` for a node that keeps volumes: it sends only what the node lacks. Returns the volumes with what they begin with. */
+/**
+ * Like `sendTask`, but for a node that stores volumes: only missing data is sent. Returns the volumes with their initial
+ * state.
+ */
 export async function sendProject(sending: Sending, options: SendOptions = {}): Promise<LeaseVolumes> {
   const { links, key, node, lease, task, volumes, features, isRerun } = sending;
   const { signal } = options;
@@ -46,7 +49,7 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
       ...ends.map(({ name }) => ({ knownName: name })),
     ]);
   }
-  // The node puts these into the pods before the hire.
+  // The node loads these caches into the pods before the order.
   const caches = isRerun ? [] : foldersOf(volumes).filter(({ kind }) => kind === "cache");
   await Promise.all(
     caches.map((one) => links.ask(node, "reuse", { ...lease, id: volumeKeyOf(key, node, one).salt }, signal)),
@@ -61,7 +64,7 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
   }
 }
 
-/** `reuseChunks` for the parts whose names are known, each for the workers that need it. */
+/** Calls `reuseChunks` for the chunks whose digests are known, grouped by the workers that need them. */
 async function reuseInputs(
   reusing: Parameters<typeof reuseChunks>[0],
   parts: readonly Pick<UnnamedPart, "knownName" | "rank">[],
@@ -74,7 +77,10 @@ async function reuseInputs(
   return there;
 }
 
-/** Looks the volumes up only now: the run that this one replaces or moves has saved since the plan. */
+/**
+ * Looks the volumes up again just before sending, because a run that is being replaced or moved may have saved since
+ * planning.
+ */
 async function sendNamed(
   sending: Sending,
   project: Project,

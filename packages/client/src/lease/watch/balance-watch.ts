@@ -4,12 +4,11 @@ import type { Market } from "../../chain/market.ts";
 import type { RunRef } from "../../model/run.ts";
 import { rateOfAll } from "../order/limits.ts";
 
-/** Interval between checks of the balance, in milliseconds. */
 const MONEY_MS = 60_000;
-/** Warn an hour before the command is stopped, which a node does early enough to save the result. In seconds. */
+/** Warn an hour before the node stops the command. It does so before the balance runs out, to leave time to save the result. */
 const SHORT_SECONDS = 3_600 + HAND_OVER_SECONDS + MONEY_MS / 1_000;
 
-/** Checks whether the consumer's balance lasts for a run, next to the account's other runs. */
+/** Checks whether the consumer's balance will last for a run, taking the account's other runs into account. */
 export class Money {
   private readonly market: Pick<Market, "lease" | "task" | "head" | "funds" | "runs">;
   private lookedAt = 0;
@@ -19,7 +18,7 @@ export class Money {
     this.market = market;
   }
 
-  /** Returns a warning if the balance has become short. Looks at most once a minute. */
+  /** Returns a warning when the balance first becomes low. Checks at most once a minute. */
   async look({ leases }: Pick<RunRef, "leases">): Promise<string | undefined> {
     if (Date.now() - this.lookedAt < MONEY_MS) return undefined;
     this.lookedAt = Date.now();
@@ -31,7 +30,7 @@ export class Money {
     ]);
     const live = states.filter((state) => state !== undefined);
     if (live.length === 0 || task === undefined) return undefined;
-    // If the other runs cannot be read, the run's own needs still give a warning.
+    // If the other runs cannot be read, base the warning on this run's cost alone.
     const account = await readCommitments(market, task.consumer).catch(async () => ({
       free: (await market.funds(task.consumer)).free,
       leases: [],

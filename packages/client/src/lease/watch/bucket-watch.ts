@@ -3,11 +3,11 @@ import { grantBucket } from "../../data/bucket-checkpoints.ts";
 import type { LeaseAt } from "../../model/run.ts";
 import type { WatchOptions } from "./watch-options.ts";
 
-/** Links end with the temporary keys that signed them, so a node gets new ones this often. In seconds. */
+/** How often a node gets new presigned URLs, which expire with the temporary credentials that signed them. */
 const RENEW_SECONDS = 900;
 const RETRY_SECONDS = 60;
 
-/** Keeps one node's links to the task's bucket valid. */
+/** Renews one node's presigned URLs for the task's bucket. */
 export class BucketWatch {
   private readonly options: Pick<WatchOptions, "links" | "bucket" | "run">;
   private readonly warn: (words: string) => Promise<void>;

@@ -1,3 +1,9 @@
+/**
+ * Mirrors a run's output and checkpoints to this machine, so that the run can resume elsewhere if a provider is lost.
+ * Where possible, a site's checkpoint and output are committed together, so that both come from the same snapshot. A
+ * failed copy never stops the run.
+ */
+
 import {
   type BundleInfo,
   type Digest,
@@ -22,12 +28,11 @@ import { largeCheckpointWarning, localDiskWarning } from "./warnings.ts";
 const OUTPUT_MS = 3_000;
 /** Number of tries to copy the last state of a site. */
 const LAST_TRIES = 3;
-/** Errors that trying again does not mend. */
+/** Errors that a retry cannot fix. */
 const OWN_ERRORS: ReadonlySet<string> = new Set(["PATH_INVALID", "STATE_DAMAGED", "VERSION_UNSUPPORTED"]);
-/** Time after which a copy that found the disk full is tried again, in milliseconds. */
 const ROOM_MS = 10_000;
 const MIB = 2 ** 20;
-/** From this size on, the user hears that checkpoints come to this machine. */
+/** For checkpoints of at least this size, the user is warned that they are being copied to this machine. */
 const LARGE_BYTES = 10 * 2 ** 30;
 
 export interface CopyOptions {
@@ -36,12 +41,12 @@ export interface CopyOptions {
   readonly run: RunRef & Partial<Pick<Run, "spec">>;
   /** Receives copies of /output while the workers write it. */
   readonly output?: ResultSink | undefined;
-  /** Keep the newest checkpoint of each site, so that it can continue at another provider. */
+  /** Stores each site's newest checkpoint, so that the site can resume at another provider. */
   readonly checkpoints?: Checkpoints | undefined;
 }
 
 type Kind = "output" | "checkpoint";
-/** Makes a downloaded checkpoint the newest. Returns false if this client keeps none. */
+/** Commits a downloaded checkpoint as the newest. Returns false if this client does not store checkpoints. */
 type Commit = () => Promise<boolean>;
 type Notify = (
   notice: "not-copied" | "disk-full" | "copied" | "large-checkpoint",
@@ -49,8 +54,8 @@ type Notify = (
 ) => Promise<void>;
 
 /**
- * Copies output and checkpoints of a current run: one copy of the output of all sites at a time, and one of the
- * checkpoint of each. After a failure it tries again with the next status.
+ * Copies the output and checkpoints of an active run. At any time, there is at most one output download for the whole run,
+ * and one checkpoint download per site. A failed copy is retried on the next status update.
  */
 export class Copies {
   private readonly options: CopyOptions;
@@ -63,18 +68,18 @@ export class Copies {
   private readonly indexes = new Map<Digest, TreeIndex>();
   /** The newest output of each site. */
   private readonly outputs = new Map<number, SiteBundle>();
-  /** Those that the sink has. */
+  /** The output bundles that have been committed to the sink. */
   private shown = new Map<number, SiteBundle>();
-  /** The checkpoints that come with the next copy of the output, so that this machine has one instant of each site. */
+  /** Checkpoints to commit with the next copy of the output, so that both come from the same snapshot of a site. */
   private readonly paired = new Map<number, { readonly digest: Digest; stage(): Promise<Commit> }>();
   private readonly unpaired = new Set<number>();
   private outputAt = 0;
-  /** When each copy that waits for room has last found the disk full. */
+  /** For each copy that is waiting for disk space, when it last found the disk full. */
   private readonly fullAt = new Map<string, number>();
   private hasFailed = false;
   private isLarge = false;
 
-  /** `notify` hears once that this machine cannot write the copies. After a node's errors, it just tries again. */
+  /** `notify` is called once if this machine cannot write the copies. Errors from a node are retried silently. */
   constructor(
     options: CopyOptions,
     signal: AbortSignal,
@@ -90,12 +95,12 @@ export class Copies {
   /** Starts copying new data of one site. */
   follow(site: number, lease: LeaseAt, status: RunStatus): void {
     const { snapshot, fallback, checkpoint, result, pause, ended, bucket, attempts } = status;
-    if (pause !== undefined || ended?.reason === "moved") return; // that state goes from node to node
-    if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // a copy has no fallback
+    if (pause !== undefined || ended?.reason === "moved") return; // a move copies directly between nodes
+    if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // keep the last good snapshot
     const isUploaded = bucket !== undefined && bucket.problem === undefined;
     const bundle = isFinal(result) ? undefined : restartOutputOf(status);
     this.paired.delete(site);
-    // A later run may go on from the last checkpoint, when the node has deleted it.
+    // Copy the checkpoint, so that a later run can resume from it even after the node has deleted it.
     if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success") {
       const { digest } = checkpoint;
       const stage = (): Promise<Commit> =>
@@ -114,10 +119,10 @@ export class Copies {
       this.begin("output", "output", newest, () => this.copyOutput());
   }
 
-  /** Copies the last state of a site that may have to go on elsewhere. */
+  /** Copies the final state of a site that may have to resume at another provider. */
   async finish(site: number, lease: LeaseAt, last: RunStatus | undefined): Promise<void> {
     if (last === undefined || last.result?.statement.outcome === "Success") return;
-    // `fetchRun` gets the output of a result faster than a copy does.
+    // If there is a final result, wait only for the checkpoint, because `fetchRun` downloads the output faster.
     const settled = () => (isFinal(last.result) ? this.busy.get(`checkpoint ${site}`) : this.settled());
     for (let tries = 0; tries < LAST_TRIES; tries++) {
       await settled();
@@ -128,7 +133,7 @@ export class Copies {
     await settled();
   }
 
-  /** Keeps the output so far, because new pods may begin without it. */
+  /** Protects the output copied so far, because new pods may start without it. */
   async preserve(start?: NewStart): Promise<void> {
     while (this.busy.has("output")) await this.busy.get("output");
     const preserving = Promise.resolve(this.options.output?.preserve?.(start))
@@ -138,7 +143,7 @@ export class Copies {
     await preserving;
   }
 
-  /** Ends all copies. `fetchRun` replaces them by the result. */
+  /** Cancels all copies in progress. `fetchRun` replaces them with the result. */
   async stop(): Promise<void> {
     this.stopped.abort();
     await this.settled();
@@ -168,7 +173,7 @@ export class Copies {
     if (isOwnDiskFull(error) && !this.signal.aborted) {
       const isNews = !this.fullAt.has(what);
       this.fullAt.set(what, Date.now());
-      if (what === "output") await this.options.output?.abort().catch(() => undefined); // it frees what has come
+      if (what === "output") await this.options.output?.abort().catch(() => undefined); // frees the partial download
       return isNews ? this.notify("disk-full", localDiskWarning(error.message)) : undefined;
     }
     const isNodes = isDekuperError(error) && !OWN_ERRORS.has(error.code);
@@ -208,7 +213,10 @@ export class Copies {
     }
   }
 
-  /** If this machine cannot take a checkpoint, the output comes alone. After a node's error, both stay as they were. */
+  /**
+   * Handles a failed checkpoint download. After a local failure, the output is copied without the checkpoint. After a
+   * node's error, neither is updated.
+   */
   private unpair(site: number, error: unknown): undefined {
     this.paired.delete(site);
     if (isOwnDiskFull(error) || !isDekuperError(error) || error.code === "WRONG_STATE")
@@ -258,7 +266,7 @@ export class Copies {
   }
 }
 
-/** Reads the output of one site. Keeps the list of its files, because the site may end long before the others. */
+/** Returns a reader for one site's output. It caches the bundle, because the site may end long before the others. */
 function outputOf(
   links: CopyOptions["links"],
   { node }: LeaseAt,

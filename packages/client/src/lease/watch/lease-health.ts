@@ -1,49 +1,54 @@
-/** The rules by which a follower judges one provider. All times are Unix times in milliseconds, unless they say otherwise. */
+/**
+ * Pure rules that decide whether a provider is healthy, stalled or lost. A node that does not respond may be fine, because
+ * the client itself may be offline or asleep. The rules therefore also weigh heartbeats, payment claims on the chain, and
+ * probes by other nodes. Timestamps are in Unix milliseconds unless noted otherwise.
+ */
+
 import { type DekuperError, type RunStatus, workersOfSite } from "@dekuper/protocol";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import { hasBegun, standstillOf } from "./standstill.ts";
 
-/** Time without an answer after which to tell the user. */
+/** How long a node may be unresponsive before the user is told. */
 const AWAY_MS = 15_000;
-/** Shortest and longest time between two questions for the status. */
+/** The shortest and longest intervals between status requests. */
 export const POLL_MS = 1_000;
 const CALM_POLL_MS = 5_000;
-/** The longest time applies once all commands have run for this long. */
+/** Polling reaches its longest interval once all commands have been running for this long. */
 const CALM_AFTER_MS = 30_000;
-/** Default of `lostAfter`, and the minimum number of unanswered questions, because a laptop may have slept. */
+/** The default for `lostAfter`. `LOST_TRIES` requests must also go unanswered, because a laptop may have been asleep. */
 export const LOST_SECONDS = 120;
 const LOST_TRIES = 8;
-/** Least silence of a node that others miss too. Kubernetes usually restarts a crashed daemon sooner. */
+/** The minimum silence before peer probes can declare a node lost. Kubernetes usually restarts a crashed daemon sooner. */
 const GONE_MS = 20_000;
-/** If the client hears no node at all, its own connection may be down. Then it waits this many times longer. */
+/** Multiplies the timeout when the client gets no heartbeats from any node, because its own connection may be down. */
 const ALONE_FACTOR = 10;
-/** Time to reach the node once this machine is online again. The chain usually answers first. */
+/** The time allowed to reach the node after this machine comes back online. The chain usually responds first. */
 const RECONNECT_MS = 60_000;
 
-/** What a follower has seen of one lease. */
+/** What the client has observed about one lease. */
 export interface LeaseHealth {
   readonly status?: RunStatus | undefined;
   readonly statusAt: number;
   /** The node's last answer, if it was an error or could not be read. Then `status` is out of date. */
   readonly problem?: DekuperError | undefined;
-  /** The last answer or other sign of life, and the questions without one since. */
+  /** When the node last responded or showed another sign of life. `unanswered` counts the failed requests since then. */
   readonly answeredAt: number;
   readonly unanswered: number;
   /** True once the user has been told that the node does not answer. */
   readonly isAway: boolean;
-  /** True once the lease was seen before its end. */
+  /** True if the lease has been observed while it was still active. */
   readonly wasLive: boolean;
   /** When the command was last seen running, or the watch began. */
   readonly ranAt: number;
-  /** Since when all commands run and the node answers. */
+  /** The start of the current period in which all commands have been running and the node has been responding. */
   readonly calmSince: number;
   /** When the commands were last seen paused for a move. */
   readonly pausedAt: number;
-  /** When neither the node nor the chain answered last. */
+  /** The last time that both the node and the chain were unreachable. */
   readonly offlineAt: number;
-  /** Up to when the node had claimed its pay when it was last unreachable, in seconds. */
+  /** The Unix time, in seconds, up to which the node had claimed payment when it was last found unreachable. */
   readonly paidUntil?: number | undefined;
-  /** Since when the node says that it has no such lease, and how often it has said so. */
+  /** When the node began to report that it has no such lease, and how many times it has done so. */
   readonly denied?: { readonly since: number; readonly count: number } | undefined;
 }
 
@@ -75,14 +80,14 @@ export function withStatus(health: LeaseHealth, status: RunStatus, now: number):
   };
 }
 
-/** A kept machine that never got a run still tells of the one before. To this run, it has ended without a result. */
+/** A kept machine that never received this run still reports the previous one. Treat that as an end without a result. */
 export function statusOfRound(status: RunStatus, round = 1): RunStatus {
   const { phase, workers } = status;
   if (phase !== "over" || (status.round ?? 1) >= round) return status;
   return { phase, workers, attempt: 0, round, left: { reason: "not-kept" } };
 }
 
-/** After an answer that is an error or cannot be read. The node is there, and its work may be fine. */
+/** Records a response that is an error or is unreadable. The node is reachable, and its workers may be fine. */
 export function withProblem(health: LeaseHealth, problem: DekuperError, now: number): LeaseHealth {
   const { since = now, count = 0 } = health.denied ?? {};
   const denied = problem.code === "NOT_FOUND" ? { since, count: count + 1 } : undefined;
@@ -95,18 +100,18 @@ export function withSilence(health: LeaseHealth, now: number): LeaseHealth {
   return { ...health, unanswered: health.unanswered + 1, calmSince: now, isAway, problem };
 }
 
-/** What the chain and the market's heartbeats say of a silent node. */
+/** What the chain and the market's heartbeats reveal about an unresponsive node. */
 export interface Evidence {
-  /** Of the lease, in seconds. */
+  /** The Unix time, in seconds, up to which the node has claimed payment for the lease. */
   readonly paidUntil: number | undefined;
-  /** When its last heartbeat arrived. Undefined if it does not count as present. */
+  /** When the node's last heartbeat arrived. Undefined if the node is not considered online. */
   readonly heartbeatAt: number | undefined;
   readonly isAnyoneHeard: boolean;
-  /** True if its witnesses cannot reach it either: see `PeerProbes`. */
+  /** True if other nodes cannot reach the node either: see `PeerProbes`. */
   readonly isMissed: boolean;
 }
 
-/** Judges a node that is away. `isAlive`: there is a fresh sign of life, which outweighs its witnesses. */
+/** Decides whether an unresponsive node is lost. `isAlive` reports a recent sign of life, which overrides failed peer probes. */
 export function judgeSilence(
   health: LeaseHealth,
   { paidUntil, heartbeatAt, isAnyoneHeard, isMissed }: Evidence,
@@ -114,7 +119,7 @@ export function judgeSilence(
   lostAfter = LOST_SECONDS,
 ): { readonly health: LeaseHealth; readonly isAlive: boolean; readonly isLost: boolean } {
   const hasClaimed = paidUntil !== (health.paidUntil ?? paidUntil);
-  // In a large market, a heartbeat counts as presence for minutes.
+  // In a large market, a node is considered online for minutes after a heartbeat, so check the heartbeat's age.
   const isAlive = hasClaimed || now - (heartbeatAt ?? 0) < AWAY_MS;
   const isSeen = hasClaimed || heartbeatAt !== undefined;
   const next = { ...health, paidUntil, ...(isSeen && { answeredAt: now - AWAY_MS, unanswered: 0 }) };
@@ -124,7 +129,7 @@ export function judgeSilence(
   return { health: next, isAlive, isLost };
 }
 
-/** Tells whether a node has been silent for long enough that its witnesses count. */
+/** Checks whether a node has been silent for long enough to act on peer probes. */
 export const mayBeGone = ({ statusAt }: LeaseHealth, now: number): boolean => now - statusAt >= GONE_MS;
 
 /** Tells whether a node keeps saying that it has no such lease. */
@@ -132,20 +137,23 @@ export function isDenied({ denied }: LeaseHealth, now: number, lostAfter = LOST_
   return denied !== undefined && denied.count >= LOST_TRIES && now - denied.since >= lostAfter * 1_000;
 }
 
-/** Tells whether the node has answered, or has failed to. */
+/** Checks whether at least one status request has completed, successfully or not. */
 export const wasAsked = ({ status, unanswered, problem }: LeaseHealth): boolean =>
   status !== undefined || unanswered > 0 || problem !== undefined;
 
-/** Tells whether the node answers, but this client cannot tell what its workers do. */
+/** Checks whether the node responds, but the state of its workers is unknown to this client. */
 export const isUnclear = ({ status, problem }: LeaseHealth): boolean =>
   problem !== undefined || status?.phase === "unknown";
 
-/** Returns the time until the next question. It grows while all commands just run, because each answer costs the node processor time. */
+/**
+ * Returns the delay until the next status request. It grows while the run is steady, because each request costs the node
+ * CPU time.
+ */
 export function pollMsOf({ calmSince }: LeaseHealth, now: number): number {
   return Math.max(POLL_MS, Math.min(1, (now - calmSince) / CALM_AFTER_MS) * CALM_POLL_MS);
 }
 
-/** Returns why to stop a lease that makes no progress. `lastLogAt`: of any worker of the run, in seconds. */
+/** Returns the reason to stop a stalled lease, if any. `lastLogAt` is the last log output of any worker, in Unix seconds. */
 export function stallOf(
   { status, ranAt, pausedAt }: LeaseHealth,
   { spec, leases }: Partial<Pick<Run, "spec">> & { readonly leases: readonly unknown[] },
@@ -154,9 +162,9 @@ export function stallOf(
 ): ReturnType<typeof standstillOf> {
   const seconds = now / 1000;
   const { phase = "waiting", startedAt = seconds, output, checkpoint } = status ?? {};
-  const othersAge = leases.length > 1 ? CALM_POLL_MS / 1000 : 0; // another provider's log may have grown since
+  const othersAge = leases.length > 1 ? CALM_POLL_MS / 1000 : 0; // other sites' statuses may be this stale
   const savedBytes = Math.max(restoredBytes, (output?.size ?? 0) + (checkpoint?.size ?? 0));
-  // A node that names more than its workers can have saved gains no time by it.
+  // Cap the size at the workers' storage, so that a node cannot gain time by overstating what they saved.
   const storageBytes = spec === undefined ? 0 : spec.resources.storageMiB * 2 ** 20 * workersOfSite(spec);
   return standstillOf(phase, {
     waitingFor: seconds - ranAt / 1000,

@@ -26,39 +26,42 @@ import type { Notice, RunEvent, Watching } from "./watch-options.ts";
 
 /** Time after which to retry a failed stop, in milliseconds. */
 const STOP_RETRY_DELAY_MS = 30_000;
-/** If the order is younger than this, its command cannot have run before the watch began. In seconds. */
+/** If the order is more recent than this, assume that its command did not run before the watch began. */
 const NEW_SECONDS = 600;
-/** Time limit for the rest of the log after the end of a run, in milliseconds. */
+/** How long to wait for the remaining log output after a run ends. */
 const LOG_MS = 15_000;
-/** Time between two warnings of a provider's full disk, which may have room for moments. In milliseconds. */
+/** The minimum time between warnings about a provider's disk, which may alternate between full and not full. */
 const DISK_MS = 3_600_000;
 
-/** The watch of a whole run, as that of one lease needs it. */
+/** What a `LeaseWatch` needs from the watch of the whole run. */
 export interface Sites {
   readonly options: Watching;
   readonly run: Watching["run"];
   readonly copies: Copies;
   readonly signal: AbortSignal;
   emit(event: RunEvent): Promise<void>;
-  /** Called after each question for the status. `isNew`: the status has changed. */
+  /** Called after each status request. `isNew` is true if the status has changed. */
   onAsked(site: number, isNew: boolean): Promise<void>;
-  /** Called when the node can need the task's key, or news of the run's other nodes: at first, and after it was away. */
+  /**
+   * Called on first contact and after an outage, when the node may need the task's key or the current list of the run's
+   * nodes.
+   */
   onPresent(site: number, status: RunStatus | undefined): void;
   /** When any worker of the run last wrote to its log, Unix time. */
   lastLogAt(): number;
   /** Tells whether a provider is ready and waits for another one. */
   isHeldUp(site: number): boolean;
-  /** The nodes of the other sites. Undefined while one of them has a link to this site's workers. */
+  /** Returns the nodes of the other sites, or undefined while any of them is connected to this site's workers. */
   partnersOf(site: number): readonly LeaseAt["node"][] | undefined;
 }
 
-/** Follows one lease until it is over: gathers the facts for the rules in `lease-health.ts`, and does what they say. */
+/** Watches one lease until it ends. It collects observations for the rules in `lease-health.ts`, and acts on their decisions. */
 export class LeaseWatch {
   readonly lease: LeaseAt & Partial<OrderedLease>;
   health: rules.LeaseHealth;
   /** Set when the lease is over and no longer costs anything. */
   end: LeaseEnd | undefined;
-  /** Why this watch has stopped the lease, or tries to. */
+  /** The reason why this watch stopped the lease, or is trying to. */
   why: EndReason | undefined;
   readonly #sites: Sites;
   readonly #site: number;
@@ -96,7 +99,7 @@ export class LeaseWatch {
     const alarm = new Alarm(clock);
     // When the logs end, the run has usually ended too.
     this.#logs.onEnded = () => void clock.sleep(rules.POLL_MS / 5, signal).then(alarm.ring, alarm.ring);
-    if (this.#site === 0) this.#logs.follow(1); // the others follow once the node has said how many there are
+    if (this.#site === 0) this.#logs.follow(1); // the other logs are added once the worker count is known
     while (!(await this.#ask())) {
       if (options.mayStop) await this.#requireMotion();
       const pollMs = this.isStopping ? rules.POLL_MS : rules.pollMsOf(this.health, clock.now());
@@ -118,7 +121,7 @@ export class LeaseWatch {
     this.end = { kind, problem, needsProvider: this.#needsProvider(kind) };
   }
 
-  /** Ends the provider's part of the run, in the background. The status shows when it has ended. */
+  /** Stops this lease in the background. The status shows when it has ended. */
   stop(reason: KnownEndReason, now = false): void {
     const { options, signal } = this.#sites;
     const why = endedBecause(reason, "follower");
@@ -149,13 +152,13 @@ export class LeaseWatch {
   #needsProvider(kind: EndKind): boolean {
     const hasOthers = this.#sites.run.leases.length > 1;
     if (kind === "cut-off") return hasOthers && this.why === undefined;
-    // It has waited for another provider in vain, and so would its replacement.
+    // This provider gave up waiting for another site, and a replacement would have the same problem.
     if (hasOthers && this.health.status?.left?.reason === "not-started" && this.why === undefined)
       return false;
     return ENDS[kind].next === "replace" || this.#mayMove;
   }
 
-  /** Tells whether the lease's state goes to its next provider from node to node. */
+  /** True if the lease's state can be transferred directly to its next provider. */
   get #mayMove(): boolean {
     return this.#sites.options.canMove && this.why === undefined && isHandedOn(this.health.status);
   }
@@ -183,7 +186,10 @@ export class LeaseWatch {
     return isAnswer(answer.error) ? this.#onProblem(answer.error, before) : this.#onSilence();
   }
 
-  /** A machine without power refuses nothing, so each question takes its full time. Its witnesses are asked meanwhile. */
+  /**
+   * Requests the status, but gives up early if peer probes find that the node is gone. A powered-off machine does not
+   * refuse connections, so each request would otherwise run until its timeout.
+   */
   async #statusUnlessMissed(): Promise<RunStatus> {
     const { options, signal } = this.#sites;
     const { links, clock } = options;
@@ -221,16 +227,16 @@ export class LeaseWatch {
     this.#logs.follow(status.workers.length);
     if (!this.#mayMove) copies.follow(this.#site, lease, status);
     await this.#bucket.follow(lease, status);
-    // A node waits for an order that it has prepared, also if that was never sent.
+    // A node keeps waiting for an order that it has prepared, even if the order was never sent.
     const isExpired = status.phase === "waiting" && !canBeMined(lease, options.clock.now() / 1000);
-    // A node with a full disk waits for room, also after a stop at once. If it gets some, `fetchRun` brings the result.
+    // A node with a full disk waits for space, even after an immediate stop. If space frees up, `fetchRun` can get the result.
     const isStuck = status.isDiskFull === true && status.ended !== undefined;
     return status.phase === "unknown" || isExpired || isStuck
       ? this.#isOverOnChain()
       : status.phase === "over";
   }
 
-  /** Comes before the copies, which may overwrite what the script has not loaded. */
+  /** Must run before copying, because a new copy could overwrite saved files that the restarted script failed to load. */
   async #guardSavedWork(status: RunStatus): Promise<void> {
     const { options, copies, run } = this.#sites;
     const disk = providerDiskWarning(run, status);
@@ -238,7 +244,7 @@ export class LeaseWatch {
       this.#diskWarnedAt = options.clock.now();
       await this.#notify("provider-disk-full", disk);
     }
-    // After a move, the run has the next lease before this one has ended.
+    // After a move, the run's record already has the next lease while this one is still ending.
     if (this.#warnedAttempt === status.attempt || run.leases[this.#site]?.taskId !== this.lease.taskId)
       return;
     const setback = setbackOf(run, this.#site, status);
@@ -249,7 +255,10 @@ export class LeaseWatch {
     await copies.preserve({ id: `before step ${setback.reached}`, isRestored: false });
   }
 
-  /** Only the chain tells the end then. The exception is a node that keeps saying that it has no such lease. */
+  /**
+   * Without a readable status, only the chain can show that the lease has ended, unless the node keeps denying that it has
+   * the lease.
+   */
   async #onProblem(error: DekuperError, before: rules.LeaseHealth): Promise<boolean> {
     const { clock, lostAfter = rules.LOST_SECONDS } = this.#sites.options;
     if ((before.problem ?? before.status) === undefined) this.#sites.onPresent(this.#site, undefined);
@@ -285,14 +294,14 @@ export class LeaseWatch {
     return isLost && this.#giveUp(words);
   }
 
-  /** Tells whether nobody else hears the node either. Haste helps only a run that can go on elsewhere. */
+  /** Checks whether other nodes cannot reach the node either. Early detection is used only if the run can resume elsewhere. */
   async #isMissed(): Promise<boolean> {
     const { market, clock, canReplace, lostAfter } = this.#sites.options;
     if (!canReplace || lostAfter !== undefined) return false;
     const partners = () => this.#sites.partnersOf(this.#site);
     const isGone = await this.#witnesses.isGone(this.health.status?.witnesses ?? [], partners() ?? []);
     if (!isGone || partners() === undefined || !rules.mayBeGone(this.health, clock.now())) return false;
-    // The clock of a lease that its consumer has stopped runs to the end of the first minute.
+    // A lease that the consumer has stopped is still billed until the end of its first minute.
     return !(await isClockStopped(market, this.lease, MIN_SECONDS).catch(() => true));
   }
 
@@ -308,7 +317,7 @@ export class LeaseWatch {
     }
   }
 
-  /** Stops the clock of a lost node. Returns true if it did. */
+  /** Stops the billing of a lost node. Returns true on success. */
   async #giveUp(words: string): Promise<boolean> {
     const { market, mayStop, onStop } = this.#sites.options;
     if (!mayStop) return false;
@@ -325,7 +334,7 @@ export class LeaseWatch {
     return true;
   }
 
-  /** Stops the clock of a node that reported the end but is still paid. */
+  /** Stops the billing of a node that has reported the end of the run but is still charging for it. */
   async #requireEnd(): Promise<void> {
     const { options, signal } = this.#sites;
     const why = "The node reported the end of the run, but was still paid";

@@ -2,12 +2,12 @@ import { pause } from "../../base/clock.ts";
 import type { LeaseAt } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
-/** Number of workers whose logs are followed: the first ones. */
+/** Logs are followed for only this many workers, starting at rank 0. */
 export const FOLLOWED_LOGS = 16;
 const RETRY_MS = 1_000;
 
 export type LogEvent =
-  /** Bytes of a worker's log from `offset` on. */
+  /** Bytes of a worker's log, starting at `offset`. */
   | { readonly kind: "log"; readonly rank: number; readonly offset: number; readonly bytes: Uint8Array }
   /** Number of bytes missing from the middle of a very long log. */
   | { readonly kind: "gap"; readonly rank: number; readonly bytes: number };
@@ -20,7 +20,7 @@ interface LogsOptions {
   readonly onEvent: (event: LogEvent) => Promise<void>;
 }
 
-/** Follows the logs of one site's workers. Events have the ranks that the workers have in the run. */
+/** Follows the logs of one site's workers. Events carry each worker's global rank in the run. */
 export class Logs {
   private readonly options: LogsOptions;
   /** Called when the last open log has ended. */
@@ -33,7 +33,7 @@ export class Logs {
     this.options = options;
   }
 
-  /** Follows the logs of the site's workers, up to `FOLLOWED_LOGS`. `workers`: their number. Safe to repeat. */
+  /** Starts following the workers whose rank is below `FOLLOWED_LOGS`. `workers` is the site's worker count. Idempotent. */
   follow(workers: number): void {
     const first = this.options.site * workers;
     for (let rank = first; rank < Math.min(first + workers, FOLLOWED_LOGS); rank++)
@@ -58,7 +58,7 @@ export class Logs {
     return this.followed.size > 0 && this.open === 0;
   }
 
-  /** Reads one log. `place`: the worker's rank at its site. */
+  /** Reads one worker's log. `place` is the worker's rank within its site. */
   private async read(rank: number, place: number): Promise<void> {
     const { links, lease, signal, onEvent } = this.options;
     const { taskId, index, node } = lease;

@@ -3,19 +3,19 @@ import { within } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
 const PROBE_MS = 8_000;
-/** Witnesses must miss a node for this long, in milliseconds. They begin to 10 seconds after its last heartbeat. */
+/** How long peers must keep reporting a node as gone. They start to do so 10 seconds after its last heartbeat. */
 const GONE_MS = 12_000;
 const RETRY_DELAY_MS = 2_000;
-/** After a longer time between two rounds of questions, this machine may have slept. In milliseconds. */
+/** A longer gap than this between two rounds of probes suggests that this machine was asleep. */
 const SLEPT_MS = 30_000;
 
-/** Finds out from other nodes whether a silent one is gone, or only out of this client's reach. */
+/** Asks other nodes whether an unresponsive node is really gone, or only unreachable from this client. */
 export class PeerProbes {
   private readonly links: Pick<PeerConnections, "ask">;
   private readonly node: Address;
   private goneSince: number | undefined;
   private askedAt = 0;
-  /** What the last round has found. */
+  /** True if the last round of probes concluded that the node is gone. */
   private isAgreed = false;
 
   constructor(links: Pick<PeerConnections, "ask">, node: Address) {
@@ -23,14 +23,15 @@ export class PeerProbes {
     this.node = node;
   }
 
-  /** Call it after any sign of life. */
+  /** Call this whenever the node shows a sign of life. */
   reset(): void {
     this.goneSince = undefined;
   }
 
   /**
-   * Call it while a question is unanswered. Of the node's `neighbours`, who would know of a planned restart, one must answer.
-   * Any of them and of its `partners` can save it.
+   * Call this while a status request is unanswered. At least one of the node's `neighbours`, which would know about a
+   * planned restart, must report it as gone. Any neighbour, or any of the run's other nodes (`partners`), can veto that by
+   * reporting it as alive.
    */
   async isGone(neighbours: readonly Address[], partners: readonly Address[]): Promise<boolean> {
     const now = Date.now();

@@ -1,3 +1,9 @@
+/**
+ * Decides the next step for a run's sites: replace a provider, move a site, stop the remaining sites, wait, or finish.
+ * Like a Kubernetes reconciler, it looks only at the current state. It has no side effects: the caller carries out the
+ * step and then asks again.
+ */
+
 import type { DekuperError, RunStatus } from "@dekuper/protocol";
 import { isHandedOn } from "../../model/end-messages.ts";
 import { ENDS, type EndKind } from "../../model/ends.ts";
@@ -6,24 +12,24 @@ import type { KnownRun, OrderedLease } from "../../model/run.ts";
 /** How a lease ended. */
 export interface LeaseEnd {
   readonly kind: EndKind;
-  /** True if another provider can go on with its work. */
+  /** True if another provider can resume the lease's work. */
   readonly needsProvider: boolean;
   /** Set if the node's last answer could not be used. */
   readonly problem?: DekuperError | undefined;
 }
 
-/** What a watch knows of the lease that a site has now. */
+/** What a watch knows about a site's current lease. */
 export interface SiteFacts {
   readonly status: RunStatus | undefined;
-  /** False until its node has answered, or has failed to. */
+  /** False until the first status request has completed, successfully or not. */
   readonly wasAsked: boolean;
-  /** True once it was seen before its end. */
+  /** True if the lease has been observed while it was still active. */
   readonly wasLive: boolean;
   readonly isStopping: boolean;
   readonly end: LeaseEnd | undefined;
 }
 
-/** A change of provider. `drain` moves a lease that still runs, and `move` one that has ended. */
+/** A change of provider. `drain` moves a lease that is still running, and `move` moves one that has ended. */
 export interface SiteChange {
   readonly kind: "replace" | "move" | "drain";
   readonly site: number;
@@ -31,7 +37,7 @@ export interface SiteChange {
 
 export type SitesStep =
   | SiteChange
-  /** Too few sites are left for the others to succeed. */
+  /** Stop the remaining sites, because too few are left for the run to succeed. */
   | { readonly kind: "stop-sites"; readonly sites: readonly number[] }
   | { readonly kind: "over" }
   | { readonly kind: "wait" };
@@ -65,7 +71,8 @@ export function planSites(
   const isEnding = sites.some(({ end, status }, site) =>
     end === undefined ? isFinal(status?.result) && !isHandedOn(status) : !isPossible(wanted[site]),
   );
-  // The old provider of a half-done move has given up a lease that could have gone on.
+  // Finish a half-completed move even if the run is ending, because the old provider gave up a lease that could have
+  // continued.
   const changes = wanted.map((change, site) =>
     isPossible(change) && (!isEnding || sites[site]?.end?.kind === "moved") ? change : undefined,
   );
@@ -84,7 +91,7 @@ export function planSites(
   return changes.find((change) => change !== undefined && may(change) === "now") ?? { kind: "wait" };
 }
 
-/** A run without a checkpoint stays until this long before the drain, in seconds. It may end by then, and would begin anew elsewhere. */
+/** A run without a checkpoint moves only this long before a drain. It may finish first, and moving restarts it from scratch. */
 const LEAD_SECONDS = 1_800;
 
 /** Tells whether to move a lease now, because its provider will end it before its time limit. `now` is Unix time. */

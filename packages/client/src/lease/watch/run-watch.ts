@@ -1,3 +1,8 @@
+/**
+ * Combines one `LeaseWatch` per site into a single stream of events for the whole run. It also handles what the sites
+ * share: the local copies, the balance warning, and resending the task's key and node list after a provider changes.
+ */
+
 import type { RunStatus } from "@dekuper/protocol";
 import type { KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
@@ -14,10 +19,10 @@ import type { SiteFacts } from "./plan-sites.ts";
 import { isHeldUp } from "./standstill.ts";
 import type { RunEvent, Watching } from "./watch-options.ts";
 
-/** A partner's word on its links counts for this long, in milliseconds. */
+/** How long another site's report of its connections is trusted. */
 const FRESH_MS = 20_000;
 
-/** Observes all sites of a run, and copies what they save. It hires nobody: its owner does, by `planSites`. */
+/** Watches all sites of a run and copies what they save. It never places orders: the caller does, guided by `planSites`. */
 export class RunWatch implements Sites {
   readonly options: Watching;
   readonly copies: Copies;
@@ -44,7 +49,7 @@ export class RunWatch implements Sites {
     this.#watches = options.run.leases.map((lease, site) => this.#watch(lease, site));
   }
 
-  /** A site that still says farewell to its former lease counts as not asked. */
+  /** A site that is still finishing the watch of its former lease is reported as not yet polled. */
   get sites(): SiteFacts[] {
     return this.#watches.map(({ health, end, isStopping }, site) => {
       const isCurrent = this.#isCurrent(site);
@@ -58,13 +63,13 @@ export class RunWatch implements Sites {
     });
   }
 
-  /** Waits for news, or for this time. Throws what has ended the watch. */
+  /** Waits for an update, for at most `ms`. Throws the error that ended the watch, if any. */
   async changed(ms: number): Promise<void> {
     await this.#alarm.sleep(ms, this.signal);
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  /** Takes the run's newest leases. A site turns to its next lease when the log of the former one has ended. */
+  /** Adopts the run's latest leases. A site switches to its new lease once the log of the former one has ended. */
   async update(run: Watching["run"]): Promise<void> {
     this.run = run;
     for (const [site, { end }] of this.#watches.entries()) {
@@ -72,11 +77,11 @@ export class RunWatch implements Sites {
       const isMoved = run.former?.findLast((lease) => lease.site === site)?.isMoved === true;
       await this.emit({ kind: "replaced", run, site, ...(isMoved && { isMoved }) });
       this.#watches[site] = this.#watch(leaseAt(run, site), site);
-      for (const other of run.leases.keys()) if (other !== site) this.#giveKey(other); // they must know the new one
+      for (const other of run.leases.keys()) if (other !== site) this.#giveKey(other); // announce the new node
     }
   }
 
-  /** Notes a site's attempts in the run, because its node may never answer again. */
+  /** Stores a site's attempts in the run's record, because its node may never respond again. */
   withProgress(run: Run, site: number): Run {
     const { status, statusAt } = this.#isCurrent(site) ? (this.#watches[site]?.health ?? {}) : {};
     return withProgress(run, site, status, statusAt);
@@ -92,14 +97,15 @@ export class RunWatch implements Sites {
     for (const site of sites) this.#watches[site]?.stop(reason, reason === "lost");
   }
 
-  /** Ends the copies, and returns the last event. Call it when all sites have ended. */
+  /** Stops copying and returns the final event. Call this when all sites have ended. */
   async conclude(): Promise<RunEvent & { readonly kind: "over" }> {
     const ends = this.#watches.map(({ end }) => end);
     for (const [site, end] of ends.entries())
       if (end && ENDS[end.kind].next === "move") await this.copyLast(site);
     await this.copies.stop();
     const whole = wholeStatus(this.#statuses, true);
-    // Only a node that was told, and is new enough, repeats why it was stopped.
+    // A node reports why it was stopped only if it was told and its release is recent enough, so fall back to the local
+    // reason.
     const isStopped = (whole?.result?.statement.outcome ?? "Stopped") === "Stopped";
     const why = isStopped ? this.#watches.find((watch) => watch.why !== undefined)?.why : undefined;
     const status = whole && why ? { ended: why, ...whole } : whole;
@@ -134,7 +140,7 @@ export class RunWatch implements Sites {
   }
 
   onPresent(site: number, status: RunStatus | undefined): void {
-    // The client was closed before the node had the key, or the node was away while another one was replaced.
+    // The client may have exited before sending the key, or the node may have been unreachable while another was replaced.
     const { phase = "waiting" } = status ?? {};
     if (phase === "waiting" || (this.run.orders?.length ?? 0) > 1) this.#giveKey(site);
   }
@@ -151,7 +157,7 @@ export class RunWatch implements Sites {
   }
 
   partnersOf(site: number): readonly LeaseAt["node"][] | undefined {
-    // The last status of a partner that is lost too says nothing.
+    // Ignore stale statuses, because the other site may be lost too.
     const isLinked = this.#watches.some(
       ({ health: { status, statusAt } }) =>
         statusAt > this.options.clock.now() - FRESH_MS &&

@@ -2,24 +2,24 @@ import { isAbsent, loadingSeconds, type RunPhase, type RunStatus } from "@dekupe
 
 /** Time limit for a command to start, in seconds. */
 const START_SECONDS = 180;
-/** Added for a private image, which no node pulls before it is hired. The node gives up after as long, seconds. */
+/** Extra time for a private image, which a node can pull only after the order. It matches the node's own timeout. */
 const PULL_SECONDS = 420;
 
-/** Tells whether the command is running or has run. A phase of a newer release counts as that, so it stops nothing. */
+/** Checks whether the command has started. Unknown phases from newer releases count as started, so they never cause a stop. */
 export const hasBegun = (phase: RunPhase) => phase !== "waiting" && phase !== "starting";
 
 /** Returns why the client should stop a run, or undefined if the run makes progress. */
 export function standstillOf(
   phase: RunPhase,
   run: {
-    /** Time without a running command, seconds. */
+    /** How long no command has been running, in seconds. */
     readonly waitingFor: number;
     /** Time since the last output in the log, in seconds. */
     readonly silentFor: number;
-    /** Bytes that the node puts into the pods first: inputs and saved files. */
+    /** The size of the inputs and saved files that the node must first load into the pods. */
     readonly inputBytes: number;
     readonly isPrivate?: boolean | undefined;
-    /** Maximum silence that the spec allows, in seconds. 0: no limit. */
+    /** How long the spec allows the log to be silent, in seconds, or 0 for no limit. */
     readonly idle: number;
   },
 ): "never-started" | "stands-still" | undefined {
@@ -31,8 +31,9 @@ export function standstillOf(
 type Seen = Pick<RunStatus, "phase" | "workers" | "links"> | undefined;
 
 /**
- * Tells whether a site has its workers, but waits for another site before the command can start. If all have their workers
- * and some do not reach each other, one site is the reason: the one with the most broken links, or the last such one.
+ * Checks whether a site's workers are ready, but must wait for another site before the command can start. If all sites are
+ * ready but some cannot reach each other, the one with the most broken connections is blamed (the last one, in a tie), and
+ * the others count as waiting.
  */
 export function isHeldUp(statuses: readonly Seen[], site: number): boolean {
   const isReady = (status: Seen) =>

@@ -1,4 +1,4 @@
-/** What a provider's status says about dangers to a run's saved work. */
+/** Warnings about risks to a run's saved work, derived from its providers' statuses. */
 
 import { formatBytes, type RunStatus } from "@dekuper/protocol";
 import { overdueWarning } from "@dekuper/protocol/internal";
@@ -6,10 +6,10 @@ import { restoresFiles } from "../../data/restore.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { setbackOf } from "../../model/steps.ts";
 
-/** A name may mean a newer run by the time that the user types it. */
+/** Suggested commands use the run's id, because its name may refer to a newer run by the time the user types it. */
 const typed = ({ taskId }: KnownRun): string => taskId.slice(0, 10);
 
-/** Warns if a site's script has begun again although it had saved. */
+/** Warns if a site's script restarted from scratch even though it had saved its progress. */
 export function restartedFromScratchWarning(
   run: KnownRun,
   site: number,
@@ -29,7 +29,7 @@ export function restartedFromScratchWarning(
   );
 }
 
-/** A move passes the provider's disk too, so it cannot be the first thing to do. */
+/** Warns that a provider's disk is full. A move needs that disk too, so it cannot be the first suggestion. */
 export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): string | undefined {
   if (!isDiskFull) return undefined;
   return (
@@ -39,7 +39,7 @@ export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): s
   );
 }
 
-/** Returns the warnings that hold for a run now, each with the name of its notice. `statuses` are by site. */
+/** Returns a run's current warnings, each with its kind of notice. `statuses` is indexed by site. */
 export function warningsOfSites(
   run: KnownRun,
   statuses: readonly (RunStatus | undefined)[],
@@ -64,13 +64,13 @@ export const localDiskWarning = (problem: string): string =>
 
 type Seen = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
 
-/** Says what the workers of a new attempt go on from. `before` is the last status of the earlier attempt. */
+/** Describes what the workers of a new attempt resume from. `before` is the last status of the previous attempt. */
 export function describeRestart(
   lease: Partial<Pick<OrderedLease, "checkpoint" | "output" | "features">>,
   before: Seen,
   now: Seen,
 ): string {
-  // If the pause between the attempts was seen, anything newer may be the new attempt's own.
+  // If `before` was taken between the attempts, ignore anything newer, because the new attempt may have written it.
   const seen = before.phase === "running" ? [lease, before, now] : [lease, before];
   const hasCheckpoint = seen.some(({ checkpoint }) => checkpoint !== undefined);
   const hasFiles = seen.some(({ output }) => output !== undefined);

@@ -9,7 +9,7 @@ import type { CopyOptions } from "./copies.ts";
 import type { LogEvent } from "./logs.ts";
 
 export type RunEvent =
-  /** Sent whenever something has changed. `status` has the workers of all providers; `sites` is what each of them says. */
+  /** Sent on every change. `status` combines the workers of all providers, and `sites` has each provider's own status. */
   | {
       readonly kind: "status";
       readonly status: RunStatus;
@@ -28,11 +28,11 @@ export type RunEvent =
       /** Missing if no node ever answered. */
       readonly status?: RunStatus | undefined;
       readonly words: string;
-      /** True if a provider failed and not the command. `replaceRun` then continues at another one. */
+      /** True if a provider failed, rather than the command. `replaceRun` can then resume the run at another provider. */
       readonly isLost: boolean;
     };
 
-/** With the last three reasons, the client stops the provider's part of the run. */
+/** The kinds of notice. With the last three, the client also stops the provider's lease. */
 export type Notice =
   | "money-short"
   | "draining"
@@ -55,27 +55,29 @@ export interface WatchOptions extends CopyOptions {
   readonly market: Market;
   readonly links: PeerConnections;
   readonly run: KnownRun;
-  /** Time after which a silent provider counts as lost if others are heard, in seconds. Default: 120, and with `replace` less if other nodes miss it too. */
+  /**
+   * Seconds until an unresponsive provider is considered lost, as long as other nodes' heartbeats arrive. Default: 120, or
+   * less if `replace` is set and other nodes cannot reach the provider either.
+   */
   readonly lostAfter?: number | undefined;
-  /** Hires another provider for a lost one: see `replaceRun`. The other providers go on meanwhile. Default: the run ends. */
+  /** Replaces a lost provider while the others keep running: see `replaceRun`. Without this, the run ends. */
   readonly replace?: ((run: Run, site: number) => Promise<Run>) | undefined;
   /**
-   * Moves a site whose provider gives notice: see `moveRun`. If another process has moved it, it returns the newer record. Default:
-   * the run ends with the provider.
+   * Moves a site whose provider has announced a drain: see `moveRun`. If another process has already moved the site, this
+   * returns the newer record. Without this, the run ends when the provider drains.
    */
   readonly move?: ((run: Run, site: number) => Promise<Run>) | undefined;
-  /** The folder of the spec's `checkpoints`. With it, nodes get new links before theirs expire. */
+  /** The bucket folder in the spec's `checkpoints`. If set, the nodes' presigned URLs are renewed before they expire. */
   readonly bucket?: CheckpointBucket | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What the owner of a `RunWatch` gives it. */
 export interface Watching extends Omit<WatchOptions, "replace" | "move"> {
   readonly clock: Clock;
-  /** The account's other keys, for volumes that come from them. */
+  /** The account's other keys, for the volumes that belong to them. */
   readonly otherKeys?: readonly { readonly key: SpendingKey }[] | undefined;
   readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
-  /** False if another client looks after the run. Then the watch stops no provider that is lost or stands still. */
+  /** False if another client supervises the run. This watch then does not stop lost or stalled providers. */
   readonly mayStop: boolean;
   readonly canReplace: boolean;
   readonly canMove: boolean;

@@ -11,10 +11,12 @@ import type { RunEvent, WatchOptions } from "./watch-options.ts";
 const MOVE_RETRY_DELAY_MS = 30_000;
 
 /**
- * Follows a run until it is over: reports status and logs, and copies output and checkpoints. It gives the task's key
- * to nodes that lack it. It stops a provider's part of the run if the command does not start within three minutes,
- * if the log is silent for longer than the spec allows, or if the node is lost. If the command fails at one
- * provider, it ends the others. An answer that it cannot read stops nothing. It stores nothing: `connect` does.
+ * Follows a run until it ends: reports status and logs, copies output and checkpoints, and sends the task's key to nodes
+ * that lack it. It does not persist the run's record; use `connect` for that.
+ *
+ * A provider's lease is stopped if the command does not start within three minutes (plus time to load data and pull a
+ * private image), if the log is silent for longer than the spec allows, or if the node is lost. If the command fails at
+ * one provider, the others are stopped too. An unreadable response never causes a stop.
  */
 export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent, void, undefined> {
   const queue = new EventQueue<RunEvent>();
@@ -34,11 +36,11 @@ export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent,
     yield* queue.read();
   } finally {
     queue.end();
-    await Promise.all([watch.close(), options.signal?.aborted && following]); // a move must be called off
+    await Promise.all([watch.close(), options.signal?.aborted && following]); // let an aborted move roll back
   }
 }
 
-/** Takes the steps of `planSites` with the caller's functions. Only the move from a drain is tried more than once. */
+/** Carries out the steps from `planSites` with the caller's callbacks. Only a move ahead of a drain is retried. */
 async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise<void> {
   const failures = new Map<string, { readonly words: string; readonly againAt: number }>();
   const keyOf = ({ kind, site }: SiteChange) => `${kind} ${leaseKey(leaseAt(watch.run, site))}`;
@@ -46,7 +48,7 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
   const may = (change: SiteChange) => {
     const { againAt = 0 } = failures.get(keyOf(change)) ?? {};
     const { wasLive, end } = watch.sites[change.site] ?? {};
-    const isStale = end?.kind === "drained" && !wasLive; // a run that was drained long ago hires nobody
+    const isStale = end?.kind === "drained" && !wasLive; // do not revive a run that was drained before this watch
     if (!hireFor(change) || !isOwn(watch.run) || isStale || againAt === Number.POSITIVE_INFINITY)
       return "never";
     return againAt > Date.now() ? "later" : "now";
@@ -69,7 +71,7 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
     } catch (error) {
       watch.signal.throwIfAborted();
       const words = errorMessageOf(error);
-      // After a pause, each further try would restart the commands.
+      // Do not retry once the commands have been paused, because every further attempt would restart them.
       const isAgain = step.kind === "drain" && !(isDekuperError(error) && error.details.wasPaused === true);
       const cannot = `The run cannot move${step.kind === "drain" ? " now" : ""}.`;
       if (step.kind === "replace") problem = words;
