@@ -1,17 +1,24 @@
+/**
+ * Key derivation for allowances. An account's key yields one root secret per market, and the root yields every allowance's
+ * key, the keys that own the on-chain lists, and the masks that encrypt the lists' entries. So the account's key is enough
+ * to recover all of its allowances. Derivation is one-way (HKDF): an allowance's holder cannot compute the parent's key or
+ * a sibling's.
+ */
+
 import type { Deployment } from "@dekuper/protocol";
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToBigInt, hexToBytes, numberToBytes } from "viem";
 import { type SpendingKey, spendingKeyOf } from "../model/keys.ts";
 
-/** Size of a secret, and of an entry in a list on the chain. */
+/** Size of a derived secret, and of an entry in an on-chain list. */
 export const WORD_BYTES = 32;
 const text = new TextEncoder();
 
-/** The secret from which all allowances of one key in one market follow. It does not give that key. */
+/** The secret from which all allowances of one key in one market are derived. It does not reveal that key. */
 export type Root = Uint8Array;
 
-/** A root's lists on the chain: the names of its allowances, and the roots of the keys that its own has replaced. */
+/** Each root has two on-chain lists: the names of its allowances, and the roots of the account's former keys. */
 export type ListKind = "names" | "roots";
 
 const derive = (secret: Uint8Array, purpose: string, salt?: Uint8Array): Uint8Array =>
@@ -21,7 +28,7 @@ export function rootOf(key: SpendingKey, { chainId, taskRegistry }: Deployment):
   return derive(key.reveal(), `root ${chainId}`, hexToBytes(taskRegistry));
 }
 
-/** Derives the key of the allowance at a position, from 0. Its address takes a millisecond, so that waits until it is needed. */
+/** Derives the key of the allowance at a zero-based position. The address takes a millisecond, so it is computed lazily. */
 export function allowanceKeyOf(root: Root, position: number): SpendingKey {
   const secret = derive(root, `key ${position}`);
   let key: SpendingKey | undefined;
@@ -34,11 +41,11 @@ export function allowanceKeyOf(root: Root, position: number): SpendingKey {
   };
 }
 
-/** Derives the key whose first permit closes an allowance. Only its holder and its parent can. */
+/** Derives the key whose first permit marks an allowance as closed. Only the holder and the parent can derive it. */
 export const closerOf = (allowance: SpendingKey): SpendingKey =>
   spendingKeyOf(derive(allowance.reveal(), "closer"));
 
-/** Derives the key that owns a list. It never holds tokens or coin. */
+/** Derives the key that owns an on-chain list. This key never holds tokens or coin. */
 export const listKeyOf = (root: Root, kind: ListKind): SpendingKey =>
   spendingKeyOf(derive(root, `list of ${kind}`));
 
@@ -52,7 +59,7 @@ export function sealEntry(root: Root, kind: ListKind, position: number, bytes: U
   return bytesToBigInt(word) ^ maskOf(root, kind, position);
 }
 
-/** Decrypts an entry. Zeros fill it up to 32 bytes. */
+/** Decrypts a list entry. The result is zero-padded to 32 bytes. */
 export function openEntry(root: Root, kind: ListKind, position: number, entry: bigint): Uint8Array {
   return numberToBytes(entry ^ maskOf(root, kind, position), { size: WORD_BYTES });
 }

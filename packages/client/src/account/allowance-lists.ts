@@ -1,6 +1,7 @@
 /**
- * Lists in the token's state, which only grow. Entry n is the approval of the list's key for the address n + 1, and permits write
- * it. So the key's nonce is the list's length, two writers never get one position, and any account can pay the gas.
+ * Append-only lists, stored as ERC-20 approvals in the payment token. Each list is owned by a key. Entry n is the amount
+ * that this key has approved for the address n + 1, and is written with a permit (ERC-2612). As a result, the key's permit
+ * nonce is the list's length, two writers can never take the same position, and any account can pay the gas.
  */
 import { DekuperError, demoDollarAbi, readNumbers, rpcFaultOf, voucherOf } from "@dekuper/protocol";
 import { type Address, type ContractFunctionParameters, numberToHex } from "viem";
@@ -25,7 +26,7 @@ export const tokenOf = ({ network }: Chain) =>
 
 const spenderAt = (position: number): Address => numberToHex(position + 1, { size: 20 });
 
-/** With a token that has no permits, all lists are empty. */
+/** Reads the number of entries in a list. If the token does not support permits, every list is empty. */
 export async function lengthOf(chain: Chain, { account }: SpendingKey): Promise<number> {
   const nonce = await chain.publicClient
     .readContract({ ...tokenOf(chain), functionName: "nonces", args: [account.address] })
@@ -47,8 +48,8 @@ export async function readList(chain: Chain, list: SpendingKey): Promise<bigint[
 }
 
 /**
- * Writes an entry at the end of a list, which must have `position` entries. Returns false if the position is taken. The chain's
- * wallet pays the gas. `what` completes "refuses to ...".
+ * Appends an entry to a list that has exactly `position` entries. Returns false if that position is already taken.
+ * `chain.wallet` pays the gas. `what` names the action in error messages, after "refuses to".
  */
 export async function append(
   chain: Chain,
@@ -74,7 +75,7 @@ export async function append(
   }
 }
 
-/** Lets providers that list the account admit the allowance: see `isOpenAllowance`. */
+/** Records the allowance's parent on the chain, so that providers that admit the parent admit it too. See `isOpenAllowance`. */
 export async function vouchFor(parent: Signer, allowance: SpendingKey): Promise<void> {
   const { market } = parent;
   const voucher = voucherOf(market.network.deployment, allowance.account.address);

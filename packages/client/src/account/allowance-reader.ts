@@ -11,27 +11,27 @@ import type { SpendingKey } from "../model/keys.ts";
 import { allowanceKeyOf, closerOf, listKeyOf, openEntry, type Root } from "./allowance-keys.ts";
 import { entryCall, lengthOf, senderOf, tokenOf } from "./allowance-lists.ts";
 
-/** A key with a balance of its own, which follows from its parent's key. Amounts in token base units. */
+/** A sub-account with its own balance, whose key is derived from its parent's key. Amounts are in token base units. */
 export interface Allowance {
   readonly name: string;
   readonly address: Address;
-  /** Its holder needs this: see `writeKeyFile`. */
+  /** The key to give to the allowance's holder. See `writeKeyFile`. */
   readonly key: SpendingKey;
-  /** A closed allowance stays closed. Its name can be given again, with a new key. */
+  /** Closing is permanent, but the name can be reused for a new allowance with a new key. */
   readonly isClosed: boolean;
-  /** True if a key that the account has replaced gave it. It gets no more money. */
+  /** True if it was created by a key that the account has since replaced. Such an allowance cannot be topped up. */
   readonly isOfFormerKey: boolean;
-  /** What it can still spend, with what is prepaid for time to come. */
+  /** The amount left to spend, including money that is prepaid but not yet used. */
   readonly left: bigint;
   /** What its runs have cost so far. */
   readonly spent: bigint;
-  /** Its orders, the newest first. */
+  /** The allowance's orders, newest first. */
   readonly runs: readonly RunSummary[];
-  /** @internal Closed, empty, and all its runs are over. */
+  /** @internal True if the allowance is closed and empty, and all its runs have ended. */
   readonly isSettled: boolean;
 }
 
-/** Returns how many orders of an allowance are paid now, and their price in token base units per hour. */
+/** Returns how many of an allowance's orders are being billed, and their total price in token base units per hour. */
 export function runningOf({ runs }: Pick<Allowance, "runs">): { running: number; ratePerHour: bigint } {
   const leases = runs.flatMap((run) => run.leases).filter(({ state }) => state === "running");
   return {
@@ -42,26 +42,26 @@ export function runningOf({ runs }: Pick<Allowance, "runs">): { running: number;
 
 export const ALLOWANCE_NAME = /^[a-z0-9][a-z0-9._-]{0,31}$/;
 
-/** Number of allowances that are read together, at one block. */
+/** Number of allowances per page. A page is read at a single block. */
 const PAGE = 100;
-/** Number of an account's first orders that come with its page. An account with more is read by itself. */
+/** Up to this many orders per allowance are read with the page. An allowance with more needs a separate request. */
 const FIRST_RUNS = 4;
 
-/** What the chain says of an allowance. */
+/** An allowance's on-chain data. */
 interface Facts<Run = RunSummary> {
   readonly entry: Hex;
   readonly address: Address;
   readonly runs: readonly Run[];
 }
 
-/** A root's settled allowances by their positions, as a block had them. */
+/** A root's settled allowances, keyed by position, and the block at which they were read. */
 interface Settled<Run = RunSummary> {
   readonly version: 1;
   readonly block: { readonly number: Hex; readonly hash: Hex };
   readonly at: Readonly<Record<number, Facts<Run>>>;
 }
 
-/** Finds the allowances of one root. It asks the RPC only about those that can still change. */
+/** Reads the allowances of one root. Settled allowances are cached, so the RPC is only asked about the others. */
 export class AllowanceReader {
   readonly root: Root;
   readonly names: SpendingKey;
@@ -78,7 +78,7 @@ export class AllowanceReader {
     this.names = listKeyOf(root, "names");
   }
 
-  /** Returns all allowances, by their positions. */
+  /** Returns all allowances, indexed by position. */
   async read(): Promise<Allowance[]> {
     const market = this.#market;
     const length = await lengthOf(market, this.names);
@@ -105,7 +105,7 @@ export class AllowanceReader {
     } finally {
       if (block !== undefined && Object.keys(news).length > 0) {
         this.#settled = { version: 1, block, at: { ...known, ...news } };
-        await this.#store?.save(name, storedText(this.#settled)).catch(() => undefined); // a full disk costs only time
+        await this.#store?.save(name, storedText(this.#settled)).catch(() => undefined); // a failed save only slows the next read
       }
     }
     return all as Allowance[];
@@ -150,7 +150,7 @@ export class AllowanceReader {
     const spent = runs.reduce((sum, run) => sum + costSoFarOf(run, now), 0n);
     const paid = runs.reduce((sum, run) => sum + run.paid, 0n);
     return {
-      // Whoever has a former key can overwrite its entries.
+      // Anyone who holds a former key can overwrite its entries, so the name must be validated.
       name: ALLOWANCE_NAME.test(name) ? name : address.slice(0, 10).toLowerCase(),
       address,
       key: allowanceKeyOf(this.root, position),
@@ -174,6 +174,6 @@ function decode(text = ""): Settled | undefined {
     ]);
     return { ...stored, at: Object.fromEntries(at) };
   } catch {
-    return undefined; // it is damaged
+    return undefined; // the cache is corrupt
   }
 }

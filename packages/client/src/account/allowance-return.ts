@@ -8,13 +8,16 @@ import { closerOf } from "./allowance-keys.ts";
 import { append, lengthOf } from "./allowance-lists.ts";
 import { type MovedBalance, moveBalance, sendAllCoin } from "./move-balance.ts";
 
-/** Closes an allowance for ever, unless it is closed. `payer` pays the gas. */
+/** Permanently marks an allowance as closed. Does nothing if it already is. `payer` pays the gas. */
 export async function markClosed(payer: Market, allowance: SpendingKey): Promise<void> {
   const closer = closerOf(allowance);
   if ((await lengthOf(payer, closer)) === 0) await append(payer, "close the allowance", closer, 0, 0n);
 }
 
-/** Returns what to tell a holder who lacks money because the allowance is closed. Undefined for other keys, and without an answer. */
+/**
+ * Returns the error to show when a key has no money because it is a closed allowance. Returns undefined for any other key,
+ * or if the chain cannot be read.
+ */
 export async function closedProblem({ key, market }: Signer): Promise<DekuperError | undefined> {
   if ((await lengthOf(market, closerOf(key)).catch(() => 0)) === 0) return undefined;
   return new DekuperError("NOT_ALLOWED", "This key is an allowance that has been closed.", {
@@ -24,8 +27,9 @@ export async function closedProblem({ key, market }: Signer): Promise<DekuperErr
 }
 
 /**
- * Closes the holder's allowance, and moves its money and its coin to the parent. It stops no run. While one is paid, what
- * it needs stays, and coin to stop it; the parent's `close` fetches that later. Safe to repeat after a failure.
+ * Closes the holder's allowance and returns its tokens and coin to the parent, without stopping any run. If a run is still
+ * being billed, the money it needs and the gas to stop it stay behind, and the parent's `close` collects them later. Safe
+ * to repeat after a failure.
  */
 export async function returnAllowance(
   holder: Pick<Signer, "key" | "market">,
@@ -35,7 +39,7 @@ export async function returnAllowance(
   await markClosed(market, key);
   const moved = await moveBalance(market, parent);
   const { leases } = await readCommitments(market, addressOf(holder));
-  // A lease that was stopped in its first minute runs until that is over.
+  // A lease that was stopped in its first minute counts as running until that minute ends.
   if (leases.some(({ duration }) => duration > MIN_SECONDS)) return moved;
   return { ...moved, coin: moved.coin + (await sendAllCoin(market, parent)) };
 }

@@ -1,3 +1,10 @@
+/**
+ * Allowances are sub-accounts: keys with a balance of their own, for CI or for the controller of a managed run. A holder
+ * can spend only that balance. The parent derives every allowance's key from its own, so it can stop the holder's runs and
+ * take the money back without the holder's help. The names are stored encrypted on the chain, so no local state is needed
+ * to find them.
+ */
+
 import { DekuperError, formatAmount, inParallel } from "@dekuper/protocol";
 import { ADVISED_ORDERS, endedBecause, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex } from "viem";
@@ -11,54 +18,54 @@ import { append, lengthOf, readList, vouchFor } from "./allowance-lists.ts";
 import { ALLOWANCE_NAME, type Allowance, AllowanceReader } from "./allowance-reader.ts";
 import { markClosed, returnAllowance } from "./allowance-return.ts";
 
-/** A holder may order again with the money that a stop frees. Each round can cost the parent coin, so there are only so many. */
+/** A holder can order again with the money that a stop frees. Each round of stops can cost the parent gas, hence the limit. */
 const CLOSING_ROUNDS = 3;
-/** Each allowance that a holder has given costs the parent coin too, so one call closes only so many. */
+/** A holder can create allowances too. Closing each one costs the parent gas, so one call closes at most this many. */
 const GIVEN_ON = 100;
-/** Transactions of one key take each other's nonces, and each tries only ten times. */
+/** Kept low, because concurrent transactions of one key compete for nonces, and each gives up after ten attempts. */
 const STOPS_AT_ONCE = 4;
 
-/** What an account needs to act for its allowances. */
+/** What an account needs to act on behalf of its allowances. */
 export interface AllowanceAccess {
-  /** Makes the market and the links of a key. */
+  /** Creates a market client and peer connections that sign with the given key. */
   signerOf(key: SpendingKey): Signer;
-  /** Keeps what was read of allowances that cannot change any more. */
+  /** Cache for settled allowances, which can no longer change. */
   readonly store?: LogStore | undefined;
 }
 
 interface Parent extends AllowanceAccess {
-  /** The current key first. */
+  /** One signer for each of the account's keys, starting with the current key. */
   readonly signers: readonly [Signer, ...Signer[]];
   check(): Promise<void>;
-  /** Waits until no other process of this machine moves the account's money. Returns the release. */
+  /** Waits until no other local process is moving the account's money. Returns a function that releases the lock. */
   lock(): Promise<() => void>;
 }
 
 export interface GiveOptions {
-  /** True to add only what the allowance lacks of the amount, with what it has spent. So a repeated call pays nothing twice. */
+  /** Treats the amount as a total that includes past spending, and adds only the difference. A repeated call never pays twice. */
   readonly isTotal?: boolean | undefined;
 }
 
 export interface CloseOptions {
-  /** True to stop the pay at once. The last output of its runs is lost. */
+  /** True to end billing immediately. The runs' latest output is lost. */
   readonly now?: boolean | undefined;
-  /** @internal Who stops the runs, for their status. */
+  /** @internal Who stopped the runs, as shown in their status. */
   readonly by?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What closing has done. `amount` and `locked` in token base units, `coin` in wei. */
+/** The result of closing an allowance. `amount` and `locked` are in token base units, `coin` is in wei. */
 export interface ClosedAllowance extends Pick<Allowance, "name" | "address"> {
   /** Number of orders that were stopped. */
   readonly stopped: number;
-  /** What came back. */
+  /** The amount returned to the parent. */
   readonly amount: bigint;
   readonly coin: bigint;
-  /** What providers have not settled yet, or a holder has ordered with meanwhile. Closing it again fetches what they leave. */
+  /** Money that providers have not settled yet, or that is tied up in new orders. Close again later to collect what remains. */
   readonly locked: bigint;
 }
 
-/** An account's allowances. All that it knows of them follows from the account's key and the chain. */
+/** Lists, funds and closes an account's allowances, using only the account's key and the chain. */
 export class Allowances {
   readonly #parent: Parent;
   readonly #readers = new Map<string, AllowanceReader>();
@@ -70,7 +77,7 @@ export class Allowances {
     this.#parent = parent;
   }
 
-  /** Returns all allowances, also closed ones and those of former keys. Each key's oldest comes first. */
+  /** Returns all allowances, including closed ones and those of former keys. Each key's allowances are listed oldest first. */
   async list(): Promise<Allowance[]> {
     await this.#parent.check();
     const read = (roots: readonly Root[]) => Promise.all(roots.map((root) => this.#readerOf(root).read()));
@@ -85,8 +92,8 @@ export class Allowances {
   }
 
   /**
-   * Adds money from the account's balance to the open allowance of this name, and coin for gas. Without one, it makes one with
-   * a new key. Nothing is lost after a failure, and the same call goes on. `amount` in token base units.
+   * Moves `amount` (in token base units) and some coin for gas from the account to the open allowance with this name. If
+   * there is none, creates one with a new key. A failure loses nothing, and repeating the call resumes it.
    *
    * @example
    * const { key } = await dekuper.allowances.give("ci", 200_000_000n);
@@ -122,8 +129,9 @@ export class Allowances {
   }
 
   /**
-   * Closes the allowance of this name or address for ever, stops its runs, and takes its money and its coin back. It does the same to
-   * the allowances that its holder has given, as for managed runs. Safe to repeat: that also fetches what has come back to a closed one.
+   * Permanently closes the allowance with this name or address, stops its runs, and takes back its tokens and coin.
+   * Allowances that its holder created, such as those of managed runs, are closed too. Safe to repeat: another call also
+   * collects any money that has been refunded to the closed allowance since.
    */
   async close(name: string, options: CloseOptions = {}): Promise<ClosedAllowance> {
     const called = (await this.list()).filter(
@@ -158,8 +166,8 @@ export class Allowances {
   }
 
   /**
-   * Notes on the chain, encrypted, what a key needs to find this account's allowances by itself. Call it with the key that
-   * replaces the account's. It sends nothing if there are none, or if it is noted.
+   * Stores the account's root secrets on the chain, encrypted, so that its replacement key `next` can find the existing
+   * allowances on its own. Sends nothing if there are no allowances, or if the secrets are already stored.
    */
   async handOver(next: SpendingKey): Promise<void> {
     const { signers } = this.#parent;
@@ -172,7 +180,7 @@ export class Allowances {
       for (;;) {
         const noted = await this.#rootsOf(own);
         if (without([root], noted).length === 0) break;
-        // A thief may have emptied the old key, and the new one may have nothing yet.
+        // The key with the most coin pays: a thief may have emptied the old key, and the new one may be unfunded.
         const payers = await Promise.all(
           [...signers, this.#signerOf(next)].map(async (one) => ({
             one,
@@ -186,13 +194,13 @@ export class Allowances {
     }
   }
 
-  /** @internal Returns the signer of an allowance that `list` or `give` has found. */
+  /** @internal Returns the signer of an allowance that an earlier `list` or `give` call found. */
   signerAt(address: Address): Signer | undefined {
     const found = this.#found.get(address);
     return found && this.#signerOf(found.key);
   }
 
-  /** @internal Ends the connections of all signers. */
+  /** @internal Closes the connections of all signers. */
   async stop(): Promise<void> {
     const signers = [...this.#signers.values()];
     this.#signers.clear();
@@ -207,7 +215,7 @@ export class Allowances {
     });
   }
 
-  /** Returns the coin to give: the account shares what it has. */
+  /** Throws unless the account can afford the transfer. Returns the coin to send for gas, at most half of the account's. */
   async #requireFunds(amount: bigint, address: Address | undefined): Promise<bigint> {
     const [current] = this.#parent.signers;
     const { market } = current;
@@ -236,7 +244,7 @@ export class Allowances {
     );
   }
 
-  /** Another machine may take the next position first, also with this name. */
+  /** Creates an allowance. Loops because another machine may take the next position first, possibly with the same name. */
   async #create(name: string): Promise<Allowance> {
     const [{ key, market }] = this.#parent.signers;
     const reader = this.#readerOf(this.#rootOf(key));
@@ -281,13 +289,13 @@ export class Allowances {
     return { stopped: stopped.size, amount: amount + moved.amount, coin: moved.coin, locked };
   }
 
-  /** Returns the allowances of an allowance that have money or a run. */
+  /** Returns the allowances that this allowance's holder created, and that still have money or an unfinished run. */
   async #givenOn({ key }: Allowance): Promise<Allowance[]> {
     const given = await this.#readerOf(this.#rootOf(key)).read();
     return given.filter(({ left, runs }) => left > 0n || !runs.every(isOver));
   }
 
-  /** Returns the roots that the account's keys have inherited. */
+  /** Returns the roots that the account's keys inherited from former keys through `handOver`. */
   async #linkedRoots(): Promise<Root[]> {
     const lists = this.#parent.signers.map(({ key }) => this.#rootsOf(this.#rootOf(key)));
     return (await Promise.all(lists)).flat();
@@ -319,7 +327,7 @@ export class Allowances {
   }
 }
 
-/** Returns each root once, unless it is among the others. */
+/** Returns the distinct roots that are not in `others`. */
 function without(roots: readonly Root[], others: readonly Root[]): Root[] {
   const unique = new Map(roots.map((root) => [bytesToHex(root), root]));
   for (const other of others) unique.delete(bytesToHex(other));

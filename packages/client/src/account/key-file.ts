@@ -2,7 +2,7 @@ import { DekuperError, newerThanThis } from "@dekuper/protocol";
 import { bytesToHex, type Hex, isAddressEqual } from "viem";
 import { type SpendingKey, spendingKeyOf } from "../model/keys.ts";
 
-/** Encodes a spending key as a text file, which both the app and the command can read. */
+/** Encodes a spending key as a text file that both the web app and the CLI can read. */
 export function writeKeyFile(key: SpendingKey): string {
   return [
     "# A Dekuper spending key. It can spend the balance of this account: keep it like cash.",
@@ -13,8 +13,8 @@ export function writeKeyFile(key: SpendingKey): string {
 }
 
 /**
- * Reads a spending key from the text of a key file, and ignores other lines.
- * @throws `KEYSTORE_INVALID` if it holds none, or a damaged one; `VERSION_UNSUPPORTED` if it holds it in a newer form
+ * Parses the spending key in a key file. Unknown lines are ignored.
+ * @throws `KEYSTORE_INVALID` if the key is missing or corrupt; `VERSION_UNSUPPORTED` if the file has a newer format
  */
 export function readKeyFile(text: string): SpendingKey {
   const secret = /^key:\s*(0x[0-9a-f]{64})\s*$/im.exec(text)?.[1];

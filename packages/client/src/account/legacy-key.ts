@@ -1,4 +1,4 @@
-/** The key derivation of release 0.1.0. Any site can ask a wallet for this signature, so new accounts use `signIn`. */
+/** The key derivation of release 0.1.0. Any website can ask a wallet for this signature, so new accounts use `signIn`. */
 import { DekuperError, type Deployment, demoDollarAbi, domainOf, paymentEscrowAbi } from "@dekuper/protocol";
 import { type Address, hashTypedData } from "viem";
 import { getBalance, getTransactionCount, readContract } from "viem/actions";
@@ -7,8 +7,8 @@ import type { SpendingKey } from "../model/keys.ts";
 import { checkedKeyOf, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
 
 /**
- * Derives the spending key as release 0.1.0 does, to open its accounts. New accounts use `signIn`.
- * @throws `KEYSTORE_INVALID` for a contract wallet, unless it has an account of its own already
+ * Derives the spending key of an account that was created with release 0.1.0. New accounts use `signIn`.
+ * @throws `KEYSTORE_INVALID` for a contract wallet, unless it already has an account of its own
  */
 export async function deriveSpendingKey(wallet: MarketWallet, deployment: Deployment): Promise<SpendingKey> {
   const { key, isExposed } = await legacyKeyOf(wallet, deployment);
@@ -44,7 +44,7 @@ export async function legacyKeyOf(wallet: MarketWallet, deployment: Deployment):
   return checkedKeyOf(await wallet.signTypedData(typedData), hashTypedData(typedData), owner);
 }
 
-/** Asks through the wallet's own RPC, because `deriveSpendingKey` is given no other. */
+/** Uses the wallet's own RPC, because `deriveSpendingKey` has no other client. */
 async function accountExists(
   wallet: MarketWallet,
   { paymentEscrow, token }: Deployment,

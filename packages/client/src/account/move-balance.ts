@@ -7,17 +7,17 @@ import { chainOf } from "../chain/network-client.ts";
 import { mined, requireWallet } from "../chain/send.ts";
 import { senderOf } from "./allowance-lists.ts";
 
-/** What has moved to another account. `amount` and `kept` in token base units, `coin` in wei. */
+/** The result of moving a balance to another account. `amount` and `kept` are in token base units, `coin` is in wei. */
 export interface MovedBalance {
   readonly amount: bigint;
   readonly coin: bigint;
-  /** What stays, so that running tasks reach their time limits. */
+  /** The amount left behind so that running tasks can reach their time limits. */
   readonly kept: bigint;
 }
 
 /**
- * Moves the money of the market's wallet into another account's balance, with its coin for gas. It keeps what its running
- * tasks need, and coin to stop them and to move the rest later. Safe to repeat after a failure.
+ * Moves the tokens and coin of `market.wallet` into another account. Leaves behind what its running tasks need, and enough
+ * gas to stop them and to move the rest later. Safe to repeat after a failure.
  */
 export async function moveBalance(market: Market, to: Address): Promise<MovedBalance> {
   const { address } = requireWallet(market, "move the balance").account;
@@ -33,7 +33,7 @@ export async function moveBalance(market: Market, to: Address): Promise<MovedBal
   return moved;
 }
 
-/** Sends all coin that the transfer itself does not need. Returns it, in wei. */
+/** Sends all of the wallet's coin, less the transfer's own fee. Returns the amount sent, in wei. */
 export async function sendAllCoin(market: Market, to: Address): Promise<bigint> {
   const what = "return the coin";
   const { publicClient: client, network } = market;
@@ -45,7 +45,7 @@ export async function sendAllCoin(market: Market, to: Address): Promise<bigint> 
     client.getGasPrice(),
     client.estimateGas({ to }),
   ]).catch(failed);
-  // Rollups add a fee for their data, which the price of gas does not show.
+  // Rollups charge a data fee on top of the gas price, so double the reserve until the transfer succeeds.
   for (let fee = 2n * gas * price + 1n; 2n * fee < coin; fee *= 2n) {
     try {
       const request = { to, value: coin - fee, gas, chain: chainOf(network) };

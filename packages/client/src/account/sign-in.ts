@@ -1,3 +1,10 @@
+/**
+ * Derives spending keys from a wallet's signatures, so that users can recover their account without a key file. Key number
+ * n comes from the signature of a fixed message that names the website, the market and n. Rotating a key moves on to the
+ * next number, and signing in finds the last number that has been used on the chain. A contract wallet's signatures are
+ * not secret, so such a wallet gets a random key instead.
+ */
+
 import { DekuperError, type Deployment } from "@dekuper/protocol";
 import { type Address, hashMessage } from "viem";
 import { createSiweMessage } from "viem/siwe";
@@ -7,7 +14,7 @@ import { newSpendingKey, type SpendingKey } from "../model/keys.ts";
 import { legacyKeyOf } from "./legacy-key.ts";
 import { checkedKeyOf, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
 
-/** A wallet at a site. */
+/** The wallet that signs in, and the market and website that it signs in to. */
 export interface SignInPlace {
   readonly market: Pick<Market, "network" | "funds" | "publicClient">;
   readonly wallet: MarketWallet;
@@ -15,29 +22,30 @@ export interface SignInPlace {
   readonly origin: string;
 }
 
-/** The keys that a wallet gives at a site. */
+/** The keys that a wallet has on one website. */
 export interface SignedIn {
   readonly key: SpendingKey;
-  /** The keys that it has replaced, oldest first. */
+  /** The keys that `key` has replaced, oldest first. */
   readonly former: readonly SpendingKey[];
-  /** False if the wallet has not shown that it gives the same key again. Then take no money before the key's file is saved. */
+  /** False if the wallet is not known to reproduce this key. In that case, accept no deposit until the key file is saved. */
   readonly isRecoverable: boolean;
   /**
-   * True if others can compute these keys, because an earlier release derived them from a contract wallet's signatures. Add no
-   * money and order nothing: call `rotateKey`, save the new key's file, and call `moveBalance`.
+   * True if others can compute these keys, because an earlier release derived them from a contract wallet's signatures. Do
+   * not deposit or order with them. Instead call `rotateKey`, save the new key file, and call `moveBalance`.
    */
   readonly isExposed?: boolean;
   /**
-   * Earlier releases gave one key to all wallets that answer every message alike, as with `0x`. This is that key, if its account
-   * was ever used. Anybody can compute it, and its money and runs may be a stranger's, so open it only at the user's request.
+   * The key that earlier releases gave to all wallets that return a constant signature, such as `0x`. Set only if its
+   * account was ever used. Anybody can compute it, and its money and runs may be a stranger's, so open it only at the
+   * user's request.
    */
   readonly sharedKey?: SpendingKey;
 }
 
-/** The message never changes, because its signature is the key's secret. So its time and nonce are fixed. */
+/** The key is derived from the message's signature, so the message must never change. Its time and nonce are fixed. */
 const ISSUED_AT = new Date("2026-01-01T00:00:00Z");
 
-/** Returns the message (ERC-4361) whose signature gives a wallet's key with this number, from 1. */
+/** Returns the sign-in message (ERC-4361) whose signature yields the wallet's key with this number. Numbers start at 1. */
 export function signInMessage(
   deployment: Deployment,
   owner: Address,
@@ -58,11 +66,11 @@ export function signInMessage(
 }
 
 /**
- * Derives a wallet's newest spending key at a site. The wallet signs for each key that was used, and once more. For a new
- * account it signs twice, because some wallets sign differently each time.
+ * Derives a wallet's newest spending key for a website. The wallet is asked for one signature per used key, plus one. For
+ * a new account it signs the same message twice, to detect wallets that sign differently each time.
  *
- * A new key is derived only from a signature that recovers to the wallet's own address. Any other wallet gets a random key.
- * `isLegacy` opens an account of release 0.1.0 instead, and throws `KEYSTORE_INVALID` if the wallet has none.
+ * A new key is derived only from a signature that recovers to the wallet's own address. Any other wallet gets a random
+ * key. `isLegacy` opens an account of release 0.1.0 instead, and throws `KEYSTORE_INVALID` if the wallet has none.
  */
 export async function signIn(
   place: SignInPlace,
@@ -77,12 +85,12 @@ export async function signIn(
 }
 
 /**
- * Makes the key that takes the place of the current one. `moveBalance` then funds it. Later sign-ins find it if it
- * `isRecoverable`, which a contract wallet's key never is.
+ * Creates the key that replaces the current one. Fund it with `moveBalance`. Later sign-ins find the new key if
+ * `isRecoverable` is true, which is never the case for a contract wallet.
  */
 export async function rotateKey(place: SignInPlace, current: SpendingKey): Promise<Omit<SignedIn, "former">> {
   const { used, next } = await keysOf(place);
-  // A sign-in ends at the first key that was never used, so it would not find one after that.
+  // Sign-in stops searching at the first unused key, so it would never find a key derived after that one.
   if (next === undefined || next.account.address === current.account.address) return randomKey();
   return used.length > 0 ? { key: next, isRecoverable: true } : checked(place, next, 1);
 }
@@ -105,7 +113,7 @@ async function legacyAccountOf(place: SignInPlace): Promise<SignedIn> {
 }
 
 interface WalletKeys extends Pick<SignedIn, "sharedKey"> {
-  /** Oldest first. */
+  /** The keys whose accounts have been used, oldest first. */
   readonly used: readonly SignatureKey[];
   /** The first unused key, unless others could compute it. */
   readonly next?: SpendingKey;
@@ -117,7 +125,7 @@ async function keysOf(place: SignInPlace): Promise<WalletKeys> {
     const { key, isExposed } = await derive(place, used.length + 1);
     const { address } = key.account;
     if (!(await isUsed(place, address))) return isExposed ? { used } : { used, next: key };
-    // An answer that does not depend on the message does not identify the wallet either.
+    // A signature that is the same for every message does not identify the wallet either.
     const others = used.filter((one) => one.key.account.address !== address);
     if (isKeyOfEmptySignature(key) || others.length < used.length) return { used: others, sharedKey: key };
     used.push({ key, isExposed });
@@ -130,7 +138,7 @@ export async function isUsed({ market }: Pick<SignInPlace, "market">, address: A
   return free + coin + tokens > 0n || (await market.publicClient.getTransactionCount({ address })) > 0;
 }
 
-/** Asks for the same signature again. If its owner declines, the key may still be the wallet's, but nobody knows. */
+/** Requests the same signature again, to see if it yields the same key. If the user declines, assume that it does not. */
 async function checked(
   place: SignInPlace,
   key: SpendingKey,

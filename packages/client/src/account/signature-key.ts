@@ -10,27 +10,28 @@ import {
 } from "viem";
 import { keyOfSignature, type SpendingKey } from "../model/keys.ts";
 
-/** The key that follows from a wallet's signature. */
+/** A key derived from a wallet's signature. */
 export interface SignatureKey {
   readonly key: SpendingKey;
   /**
-   * True unless the signature recovers to the wallet's own address. A contract wallet's signature is no secret: it is empty, or
-   * co-signers and a public service have it. Such a key may only open an account that exists already.
+   * True unless the signature recovers to the wallet's own address. A contract wallet's signature is not secret: it is
+   * either empty, or known to co-signers and a public service. An exposed key may only be used to open an existing
+   * account.
    */
   readonly isExposed: boolean;
 }
 
-/** `hash` is what `owner` was asked to sign. */
+/** Derives a key from a signature, and checks whether others could derive it too. `hash` is what `owner` was asked to sign. */
 export async function checkedKeyOf(signed: Hex, hash: Hex, owner: Address): Promise<SignatureKey> {
   return { key: keyOfSignature(signed), isExposed: !(await recoversTo(owner, hash, hexToBytes(signed))) };
 }
 
-/** Tells whether a key follows from the empty signature, which anybody can compute. */
+/** Tells whether this is the key derived from the empty signature, which anybody can compute. */
 export function isKeyOfEmptySignature(key: SpendingKey): boolean {
   return key.account.address === keyOfSignature("0x").account.address;
 }
 
-/** Ignores the address's code, because an EIP-7702 account has both code and a private key. */
+/** Does not check whether the address is a contract, because an EIP-7702 account has both code and a private key. */
 async function recoversTo(owner: Address, hash: Hex, signature: Uint8Array): Promise<boolean> {
   if (signature.length !== 64 && signature.length !== 65) return false;
   const r = bytesToHex(signature.subarray(0, 32));

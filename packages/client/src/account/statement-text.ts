@@ -6,9 +6,9 @@ import type { PayLine, Statement, StatementLine } from "../chain/statement.ts";
 export type Token = Pick<TokenInfo, "symbol" | "decimals">;
 
 interface Wording {
-  /** Writes the amounts. Default: exactly. */
+  /** Formats the amounts. By default they are not rounded. */
   readonly format?: typeof formatAmount;
-  /** Names of providers, by the addresses of their nodes. Default: a payment names no provider. */
+  /** Provider names by node address. If omitted, payments do not mention the provider. */
   readonly names?: ReadonlyMap<Address, string>;
 }
 
@@ -29,7 +29,7 @@ export function describeStatementLine(line: StatementLine, token: Token, wording
 export const date = (seconds: number): string => new Date(seconds * 1000).toISOString().replace(".000Z", "Z");
 export const decimal = (amount: bigint, { decimals }: Token): string => formatUnits(amount, decimals);
 
-/** A column that only payments have. */
+/** Defines a column that is empty for every line except payments. */
 const ofPay =
   (cell: (line: PayLine, token: Token) => CsvCell) =>
   (line: StatementLine, token: Token): CsvCell =>
@@ -59,7 +59,7 @@ const columns: Readonly<Record<string, (line: StatementLine, token: Token) => Cs
 
 /**
  * Returns the lines as CSV (RFC 4180). Amounts are decimal numbers of tokens. Missing values are empty.
- * @param names of runs by their task ids, and of providers by their nodes. They add the last columns `run` and `provider`.
+ * @param names Run names by task id, and provider names by node address. Adds `run` and `provider` as the last columns.
  */
 export function statementCsv(
   { lines }: Statement,

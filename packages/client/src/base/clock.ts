@@ -1,8 +1,8 @@
-/** The time, and a way to wait. Tests bring their own. */
+/** A source of time and delays, which tests can replace with a fake. */
 export interface Clock {
-  /** Unix time, milliseconds. */
+  /** Returns the Unix time in milliseconds. */
   now(): number;
-  /** Throws the signal's reason if it fires. */
+  /** Rejects with the signal's reason if it is aborted. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
@@ -11,7 +11,7 @@ export const systemClock: Clock = { now: () => Date.now(), sleep: pause };
 /** Returns a clock's Unix time in whole seconds. */
 export const secondsOf = (clock: Clock): number => Math.floor(clock.now() / 1000);
 
-/** Waits. Throws the signal's reason if it fires. */
+/** Waits for `ms` milliseconds. Rejects with the signal's reason if it is aborted. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
   signal?.throwIfAborted();
   const done = Promise.withResolvers<void>();
@@ -26,13 +26,13 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
   }
 }
 
-/** Returns a signal that fires after a time, or with `signal`. */
+/** Returns a signal that aborts after `ms` milliseconds, or as soon as `signal` does. */
 export function within(ms: number, signal?: AbortSignal): AbortSignal {
   const timeout = AbortSignal.timeout(ms);
   return signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
 }
 
-/** Lets a loop sleep until its next turn, or until somebody has news for it. */
+/** An interruptible sleep: a loop waits for its next iteration, and `ring` wakes it early. */
 export class Alarm {
   readonly #clock: Clock;
   #hasRung = false;
@@ -42,13 +42,13 @@ export class Alarm {
     this.#clock = clock;
   }
 
-  /** Ends the present sleep, or else the next one. */
+  /** Interrupts the current sleep. If nothing is sleeping, the next sleep returns immediately. */
   readonly ring = (): void => {
     this.#hasRung = true;
     this.#sleeping?.abort(null);
   };
 
-  /** Throws the signal's reason if it fires. */
+  /** Rejects with the signal's reason if it is aborted. */
   async sleep(ms: number, signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     if (!this.#hasRung) {

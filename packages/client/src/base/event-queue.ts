@@ -1,6 +1,6 @@
 const MAX_EVENTS = 64;
 
-/** Passes events from several producers to one reader. `push` resolves when the reader has room for more. */
+/** Passes events from several producers to one reader, with backpressure: `push` waits while the queue is full. */
 export class EventQueue<Event> {
   private readonly events: Event[] = [];
   private isEnded = false;

@@ -1,4 +1,4 @@
-/** Relative paths with forward slashes, as tasks and projects use them. The empty string is the root. */
+/** Helpers for the relative, slash-separated paths that tasks and projects use. The empty string is the root. */
 
 export const joined = (...parts: readonly string[]): string => parts.filter((part) => part !== "").join("/");
 
@@ -6,11 +6,11 @@ export const folderOf = (path: string): string => path.slice(0, Math.max(0, path
 
 export const lastNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
-/** Returns a folder and those above it, the root last. */
+/** Returns a folder and all its ancestors, ending with the root. */
 export const upwardsFrom = (folder: string): string[] =>
   folder === "" ? [""] : [folder, ...upwardsFrom(folderOf(folder))];
 
-/** Returns the way from a folder to a path, such as `../data`. */
+/** Returns `path` relative to `folder`, such as `../data`. */
 export function pathFrom(folder: string, path: string): string {
   const above = upwardsFrom(folder);
   const steps = above.findIndex((one) => one === "" || `${path}/`.startsWith(`${one}/`));
@@ -27,7 +27,7 @@ export function parentsOf(path: string): string[] {
 export const below = (folder: string, path: string): string =>
   folder && path ? `${folder}/${path}` : folder || path;
 
-/** Removes `.`, empty names, and `..` after a name from a relative path. */
+/** Normalizes a relative path: drops `.` and empty segments, and resolves `..` where possible. */
 export function normalPath(path: string): string {
   const names: string[] = [];
   for (const name of path.split("/")) {

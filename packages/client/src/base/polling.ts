@@ -1,15 +1,15 @@
 import { type Clock, systemClock } from "./clock.ts";
 
 export interface Pace {
-  /** Time between two tries in milliseconds, or a function of the number of tries so far. */
+  /** Delay between attempts in milliseconds, or a function that computes it from the number of attempts so far. */
   readonly everyMs: number | ((tries: number) => number);
-  /** No try begins after this time. Default: no limit. */
+  /** Gives up when an attempt fails after this many milliseconds have passed. Default: no limit. */
   readonly forMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly clock?: Clock | undefined;
 }
 
-/** Calls `look` until it finds something, which is anything but undefined and false. Returns undefined when the time is up. */
+/** Calls `look` until it returns something other than undefined or false. Returns undefined on timeout. */
 export async function poll<Found>(
   look: () => Promise<Found | undefined | false>,
   { everyMs, forMs = Number.POSITIVE_INFINITY, signal, clock = systemClock }: Pace,
@@ -23,7 +23,7 @@ export async function poll<Found>(
   }
 }
 
-/** Calls `work` until it succeeds. Throws an error that `mayPass` refuses, and the last one when the time is up. */
+/** Calls `work` until it succeeds, retrying errors for which `mayPass` is true. On timeout, throws the last error. */
 export async function retry<Value>(
   work: () => Promise<Value>,
   pace: Pace & { readonly mayPass: (error: unknown) => boolean },
@@ -44,7 +44,7 @@ export async function retry<Value>(
   return done.value;
 }
 
-/** Returns waits that double with each try, from `firstMs` up to `longestMs`. */
+/** Exponential backoff: the delay starts at `firstMs` and doubles with each attempt, up to `longestMs`. */
 export const backoff =
   (firstMs: number, longestMs: number) =>
   (tries: number): number =>

@@ -1,7 +1,7 @@
-/** Number of parallel transfers: enough for a connection with high latency, and few enough for the memory. */
+/** Enough parallel transfers to fill a high-latency connection, but few enough to keep memory use low. */
 export const AT_ONCE = 4;
 
-/** Reads items in order, a few of them ahead. `drop` gets each item that is no longer needed. */
+/** Returns a loader that prefetches the next few items in `names`. `drop` is called for each item that is no longer needed. */
 export function readAhead<Name, Item>(
   names: Iterable<Name>,
   load: (name: Name) => Promise<Item>,

@@ -1,28 +1,28 @@
 /** A word of a shell script. */
 export interface Word {
-  /** Without its quotes. Variables stay as they are written. */
+  /** The word with its quotes removed. Variables are not expanded. */
   text: string;
-  /** With a `"` in place of each character that is quoted or belongs to a variable. */
+  /** Like `text`, but each character that is quoted or part of a variable is masked with `"`. */
   bare: string;
 }
 
 /** A program with its arguments, or a keyword such as `done`. */
 export interface SimpleCommand {
   readonly words: readonly Word[];
-  /** The operator behind it, such as `&&` or a line end. Empty at the end of the script. */
+  /** The operator that follows the command, such as `&&` or a newline. Empty at the end of the script. */
   readonly end: string;
   /** True inside `$(...)` or backticks. */
   readonly isNested: boolean;
 }
 
-/** What a script consists of, apart from comments and here-documents. */
+/** A parsed script, without its comments and here-documents. */
 export interface ShellSyntax {
   readonly commands: readonly SimpleCommand[];
-  /** True if it has an operator or an expansion that POSIX lacks, such as `&>` or `${name:0:3}`. */
+  /** True if the script uses an operator or expansion that POSIX lacks, such as `&>` or `${name:0:3}`. */
   readonly hasBashOperator: boolean;
 }
 
-/** The script itself, or a command substitution in it. */
+/** The scanner's state for one nesting level: the script itself, or a command substitution in it. */
 interface Level {
   readonly closer: "" | ")" | "`";
   words: Word[];
@@ -40,8 +40,8 @@ const BASH_VARIABLE =
 const BASH_OPERATORS: ReadonlySet<string> = new Set(["&>", "&>>", "<<<", "|&", ";&", ";;&"]);
 
 /**
- * Splits a shell script into commands, in one pass. It serves warnings and the choice of a shell, so it accepts
- * every text and never checks the grammar.
+ * Splits a shell script into commands in a single pass. The result is only used for warnings and to choose a shell, so any
+ * text is accepted and the grammar is not checked.
  */
 export function readShell(script: string): ShellSyntax {
   return new Scanner(script).read();
@@ -65,7 +65,7 @@ class Scanner {
   private readonly commands: SimpleCommand[] = [];
   private readonly outer: Level[] = [];
   private level: Level = { closer: "", words: [], parentheses: 0, isQuoted: false };
-  /** End marks of the here-documents that begin on the next line. */
+  /** Delimiters of the here-documents that begin on the next line. */
   private marks: string[] = [];
   private hasBashOperator = false;
   private at = 0;
@@ -81,7 +81,7 @@ class Scanner {
     return { commands: this.commands, hasBashOperator: this.hasBashOperator };
   }
 
-  /** Reads what also works between double quotes. */
+  /** Consumes an escape, a substitution or a variable: the syntax that is also active inside double quotes. */
   private expansion(): boolean {
     if (this.take(/\\\n/y)) return true;
     if (this.take(/\\/y)) this.add(this.next(), true);
@@ -111,7 +111,7 @@ class Scanner {
     return true;
   }
 
-  /** Reads what ends a word. */
+  /** Consumes syntax that ends a word, such as whitespace, a redirection or an operator. */
   private separator(): boolean {
     const { level } = this;
     if (level.word === undefined && this.take(/#[^\n]*/y)) return true;
@@ -143,7 +143,7 @@ class Scanner {
     }
     if (operator === "(") {
       level.parentheses++;
-      this.hasBashOperator ||= /^\w+\+?=$/.test(level.word?.bare ?? ""); // an array
+      this.hasBashOperator ||= /^\w+\+?=$/.test(level.word?.bare ?? ""); // an array assignment
     } else if (operator === ")") level.parentheses--;
     this.endCommand(operator);
     if (operator !== "\n") return;
@@ -195,7 +195,7 @@ class Scanner {
     return this.script.charAt(this.at++);
   }
 
-  /** Moves past a sticky pattern if it matches here. */
+  /** Consumes a match of a sticky regex at the current position, if there is one. */
   private take(pattern: RegExp): RegExpExecArray | undefined {
     pattern.lastIndex = this.at;
     const match = pattern.exec(this.script) ?? undefined;

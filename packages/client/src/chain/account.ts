@@ -9,7 +9,7 @@ export interface TokenInfo {
   readonly decimals: number;
 }
 
-/** An account's money. `free` and `tokens` in token base units, `coin` in wei. */
+/** An account's balances. `free` and `tokens` are in token base units, `coin` is in wei. */
 export interface Funds {
   readonly address: Address;
   /** Balance in the market, which pays for runs and can be withdrawn. */
@@ -21,7 +21,7 @@ export interface Funds {
 }
 
 export interface AccountInfo extends Funds {
-  /** Locked for leases that run, token base units. */
+  /** The amount locked for running leases, in token base units. */
   readonly prepaid: bigint;
 }
 
@@ -32,7 +32,7 @@ export async function readToken(client: PublicClient, network: Network): Promise
     client.readContract({ ...contract, functionName: "symbol" }),
     client.readContract({ ...contract, functionName: "decimals" }),
   ]).catch(failedTo("read the payment token", network));
-  // A stranger's token chooses this text, and terminals print it.
+  // The symbol comes from an untrusted contract and is printed to terminals, so strip control characters.
   return { address: network.deployment.token, symbol: symbol.replace(/\p{C}/gu, "").slice(0, 32), decimals };
 }
 

@@ -1,16 +1,22 @@
+/**
+ * Predicts whether an account's balance will last until a run's time limit. An order locks only its prepaid time, and each
+ * node locks more as its lease continues. All of an account's runs draw on the same balance, so the prediction has to
+ * include the other running leases.
+ */
+
 import { costOf, formatCost, formatSeconds, type LeaseRef, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Market } from "./market.ts";
 
-/** A running lease, as it draws on the balance. Times are seconds from now. */
+/** A running lease's future demand on the balance. Times are in seconds from now. */
 export interface Commitment extends LeaseRef {
   /** Token base units per hour. */
   readonly ratePerHour: bigint;
-  /** Time for which money is locked already. */
+  /** How long the money that is already locked will last. */
   readonly funded: number;
-  /** Time until the lease ends at the latest. */
+  /** Time left until the lease's time limit. */
   readonly duration: number;
-  /** Time that its node keeps paid ahead. */
+  /** How far ahead the node keeps the lease funded. */
   readonly prepaid: number;
 }
 
@@ -20,14 +26,14 @@ export interface Commitments {
   readonly leases: readonly Commitment[];
 }
 
-/** What a run needs: an order's `duration` and `prepaid`, and its price. `funded` is missing before the order. */
+/** A run's price, `duration` and `prepaid` time. `funded` is unset if the run has not been ordered yet. */
 export type Demand = Pick<Commitment, "ratePerHour" | "duration" | "prepaid"> & { readonly funded?: number };
 
-/** The balance ends before a run does. */
+/** Describes a balance that will run out before a run reaches its time limit. */
 export interface Shortfall {
-  /** Time from now for which the run is paid, in seconds. */
+  /** How long the balance can pay for the run, in seconds from now. */
   readonly lastsSeconds: number;
-  /** The deposit with which the run reaches its time limit, in token base units. */
+  /** The deposit needed for the run to reach its time limit, in token base units. */
   readonly missing: bigint;
   /** Hourly price of the account's other runs that draw on the balance, in token base units. */
   readonly othersPerHour: bigint;
@@ -57,7 +63,7 @@ export async function readCommitments(
   return { free, leases: (await Promise.all(read)).flat() };
 }
 
-/** Returns what leases still take from the balance until their time limits, in token base units. */
+/** Returns how much more the leases will draw from the balance if they run to their time limits, in token base units. */
 export function neededBy(leases: readonly Commitment[]): bigint {
   return leases.reduce((sum, lease) => sum + costOf(lease.ratePerHour, lease.duration - lease.funded), 0n);
 }
@@ -71,7 +77,7 @@ export function afterStopping({ free, leases }: Commitments, stopped: readonly L
 }
 
 /**
- * Tells whether the balance ends before a run does, if it and all other runs go on until their time limits. Returns
+ * Predicts whether the balance runs out before a run ends, assuming that all runs continue to their time limits. Returns
  * undefined if the balance is enough.
  *
  * @example
@@ -85,7 +91,7 @@ export function shortfallOf({ free, leases }: Commitments, run: Demand): Shortfa
   const locked = costOf(run.ratePerHour, first);
   if (run.funded === undefined && locked <= free)
     return shortfallOf({ free: free - locked, leases }, { ...run, funded: first });
-  /** What all leases have taken from the balance when the run is paid up to `time`. Each node locks its own time ahead. */
+  /** The total that all leases have drawn once the run is funded up to `time`. Each lease has its own prepaid period. */
   const drawn = (time: number) =>
     [{ ...run, funded }, ...leases].reduce((sum, lease) => {
       const until = Math.min(lease.duration, time - run.prepaid + lease.prepaid);
@@ -104,7 +110,7 @@ export function shortfallOf({ free, leases }: Commitments, run: Demand): Shortfa
   return { lastsSeconds: paid, missing, othersPerHour };
 }
 
-/** `shortfallOf` for a run that has been ordered, by its leases. */
+/** Like `shortfallOf`, for a run that has already been ordered. `own` lists its leases. */
 export function shortfallOfRunning(
   { free, leases }: Commitments,
   own: readonly LeaseRef[],
@@ -122,7 +128,7 @@ export function shortfallOfRunning(
   );
 }
 
-/** Describes a shortfall, and the deposit that ends it. */
+/** Describes a shortfall and the deposit that would cover it. */
 export function describeShortfall({ lastsSeconds, missing, othersPerHour }: Shortfall, token: Token): string {
   const others =
     othersPerHour === 0n ? "" : `, because your other runs cost ${formatCost(othersPerHour, token)} an hour`;

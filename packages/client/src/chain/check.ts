@@ -22,7 +22,7 @@ export async function checkNetwork(client: PublicClient, network: Network): Prom
       }),
     ...contracts.map((name) => client.getCode({ address: deployment[name] })),
   ]);
-  reading.catch(() => undefined); // a wrong chain explains more than this error
+  reading.catch(() => undefined); // report a wrong chain id first, since it would explain this error
   const chainId = await client.getChainId().catch(failed);
   if (chainId !== deployment.chainId) {
     throw new DekuperError(
@@ -32,8 +32,8 @@ export async function checkNetwork(client: PublicClient, network: Network): Prom
     );
   }
   const [block, ...codes] = await reading.catch(failed);
-  // If the chain has another history, that explains the missing contracts. If it lacks the block, the error
-  // names the missing contract.
+  // A different block hash would explain missing contracts, so report that first. If the block is unavailable, report the
+  // missing contract.
   const missing = contracts.find((_, index) => codes[index] === undefined || codes[index] === "0x");
   if (block !== null && block.hash !== deployment.deploymentBlockHash) {
     throw new DekuperError(

@@ -11,18 +11,18 @@ import { mined, requireWallet, type Sender, type SentTransaction, send, sendErro
 export interface DepositOptions {
   /** The account to credit. Default: the wallet's own. */
   readonly to?: Address | undefined;
-  /** Wei that the credited account gets for gas. Default: 0. */
+  /** Coin to send to the credited account for gas, in wei. Default: 0. */
   readonly coin?: bigint | undefined;
   /** True to mint the tokens that the wallet lacks. Only the demo token of a local network allows that. */
   readonly mints?: boolean | undefined;
 }
 
-/** A wallet's codes for calls that it has not sent: its owner declined the upgrade, or it cannot batch after all (EIP-5792). */
+/** EIP-5792 error codes that mean a batch was not sent: the user declined the wallet upgrade, or the wallet cannot batch. */
 const NO_BATCH: readonly unknown[] = [5750, 5760];
 
 /**
- * Pays tokens from the wallet into an account's balance. The wallet asks its owner as rarely as possible:
- * once if it can batch calls (EIP-5792), else twice.
+ * Deposits tokens from the wallet into an account's balance, with as few wallet prompts as possible: one if the wallet can
+ * batch calls (EIP-5792), otherwise two.
  */
 export async function deposit(
   sender: Sender,
@@ -88,7 +88,7 @@ async function canBatch({ network }: Sender, wallet: MarketWallet): Promise<bool
   return status === "supported" || status === "ready";
 }
 
-/** Returns undefined if the wallet sends calls only one by one. */
+/** Sends the calls as one atomic batch. Returns undefined if the wallet turns out not to support that. */
 async function sendTogether(
   sender: Sender,
   wallet: MarketWallet,

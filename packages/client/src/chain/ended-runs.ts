@@ -7,7 +7,7 @@ import type { ChainAccess } from "./logs.ts";
 import { isOver, type RunSummary } from "./runs.ts";
 import { readRuns, readRunsOf } from "./task-book.ts";
 
-/** The beginning of an account's runs, oldest first, as a block had them. Of a run that was not over, it has only the id. */
+/** An account's runs as of one block, oldest first. For a run that had not ended by then, only the id is stored. */
 interface Known<Run = RunSummary> {
   readonly version: 1;
   readonly block: { readonly number: Hex; readonly hash: Hex };
@@ -19,10 +19,10 @@ export type StoredRun = WithText<Omit<RunSummary, "leases">> & {
   leases: WithText<RunSummary["leases"][0]>[];
 };
 
-/** Saving costs a request, so it waits until this many more runs are over. */
+/** Saving the cache costs an RPC request, so it is only saved once this many more runs have ended. */
 const SAVE_EVERY = 16;
 
-/** Reads an account's runs, and asks the RPC only for those that can still change. After a reorg, it reads all again. */
+/** Reads an account's runs and caches those that have ended, which cannot change. A reorg invalidates the cache. */
 export class EndedRuns {
   readonly #access: ChainAccess;
   readonly #store: LogStore | undefined;
@@ -33,7 +33,7 @@ export class EndedRuns {
     this.#store = store;
   }
 
-  /** Returns all runs, oldest first. Throws as `readRunsOf` does. */
+  /** Returns all runs, oldest first. Throws the same errors as `readRunsOf`. */
   async read(consumer: Address): Promise<RunSummary[]> {
     const name = `runs-${consumer.toLowerCase()}`;
     if (!this.#known.has(consumer))
@@ -44,16 +44,16 @@ export class EndedRuns {
     const runs = updated ?? (await readRunsOf(this.#access, consumer));
     const before = (updated && known?.runs.filter((run) => typeof run !== "string").length) ?? 0;
     if (runs.filter(isOver).length < before + SAVE_EVERY) return runs;
-    // This block is read after the runs, so it vouches for them.
+    // This block is read after the runs, so they stay valid for as long as it is on the chain.
     const { number, hash } = await readHead(this.#access);
     const ended = runs.map((run) => (isOver(run) ? run : run.taskId));
     const next: Known = { version: 1, block: { number: toHex(number), hash }, runs: ended };
     this.#known.set(consumer, next);
-    await this.#store?.save(name, storedText(next)).catch(() => undefined); // a full disk costs only the next read's time
+    await this.#store?.save(name, storedText(next)).catch(() => undefined); // a failed save only slows the next read
     return runs;
   }
 
-  /** Returns undefined if the chain no longer has the block. */
+  /** Brings the cached runs up to date. Returns undefined if the cache's block is no longer on the chain. */
   async #update(consumer: Address, { block, runs }: Known): Promise<RunSummary[] | undefined> {
     const access = this.#access;
     const ids = runs.filter((run) => typeof run === "string");
@@ -78,7 +78,7 @@ export async function hasBlock({ client }: ChainAccess, block: Known["block"]): 
 export const storedText = (stored: object): string =>
   JSON.stringify(stored, (_, value) => (typeof value === "bigint" ? `${value}` : value));
 
-/** Reads a run that is over from `storedText`'s JSON. Throws if it is damaged. */
+/** Restores an ended run from the JSON that `storedText` wrote. Throws if it is corrupt. */
 export function runOfStored(run: StoredRun): RunSummary {
   const amountsOf = ({ ratePerHour, paid }: WithText<object>) => ({
     ratePerHour: BigInt(ratePerHour),
@@ -94,6 +94,6 @@ function decode(text = ""): Known | undefined {
   try {
     return { ...stored, runs: stored.runs.map((run) => (typeof run === "string" ? run : runOfStored(run))) };
   } catch {
-    return undefined; // it is damaged
+    return undefined; // the cache is corrupt
   }
 }

@@ -1,3 +1,8 @@
+/**
+ * Translates the errors of viem, RPCs, wallets and contracts into `DekuperError`s, so that callers get a stable code and
+ * users get a readable sentence. Messages name an RPC by its origin, because the rest of its URL may contain an API key.
+ */
+
 import {
   creditsAbi,
   DekuperError,
@@ -35,7 +40,7 @@ const time = (value: unknown) => new Date(Number(value) * 1000).toISOString().re
 const amount = (value: unknown) =>
   formatAmount(BigInt(String(value)), { symbol: "", decimals: TOKEN_DECIMALS }).trim();
 
-/** Explains errors in words. Errors that a client cannot cause are shown by name. */
+/** The code and message for each contract error. Errors that a client cannot cause are not listed, and are shown by name. */
 const sentences: Readonly<Record<string, readonly [ErrorCode, Say]>> = {
   InsufficientBalance: [
     "INSUFFICIENT_FUNDS",
@@ -96,7 +101,7 @@ function decodeRevert(data: Hex): { name: string; values: ErrorDetails } | undef
   }
 }
 
-/** Turns any error that viem throws for a call or a transaction into a `DekuperError`. `what` completes "refuses to ...". */
+/** Converts any error from a viem call or transaction to a `DekuperError`. `what` names the action, such as "stop the run". */
 export function chainError(cause: unknown, what: string, network?: Network): DekuperError {
   if (isDekuperError(cause)) return cause;
   if (!(cause instanceof BaseError)) {
@@ -133,7 +138,7 @@ export function chainError(cause: unknown, what: string, network?: Network): Dek
   });
 }
 
-/** For `catch`: throws the `chainError` of a failed attempt. */
+/** Returns a `catch` handler that converts the error with `chainError` and rethrows it. */
 export function failedTo(what: string, network: Network): (cause: unknown) => never {
   return (cause) => {
     throw chainError(cause, what, network);
@@ -145,7 +150,7 @@ export function rpcOrigin(url: string): string {
   return URL.canParse(url) ? new URL(url).origin : "the RPC";
 }
 
-/** Makes the error for an RPC that gave no valid answer. */
+/** Creates the error for an RPC that gave no valid response. */
 export function rpcFailure(cause: unknown, network?: Network): DekuperError {
   if (isDekuperError(cause)) return cause;
   const rpcs = network?.rpcUrls.map(rpcOrigin) ?? [];

@@ -28,7 +28,7 @@ type EventOf<Abi extends typeof taskRegistryAbi | typeof paymentEscrowAbi, Name 
 }[Name & ContractEventName<Abi>];
 
 export type TaskCreated = EventOf<typeof taskRegistryAbi, "TaskCreated">;
-/** What happened to a lease. */
+/** An event in the life of a lease. */
 export type LeaseEvent = EventOf<
   typeof taskRegistryAbi,
   "LeaseStarted" | "LeasePaid" | "LeaseClaimed" | "LeaseCompleted" | "LeaseStopped"
@@ -39,13 +39,13 @@ export type MarketEvent = TaskCreated | LeaseEvent | MoneyEvent | FeeRecipientCh
 
 const abi = [...taskRegistryAbi, ...paymentEscrowAbi] as const;
 
-/** The first topic of an event. */
+/** Returns an event's selector, which is the first topic of its logs. */
 export function topicOf(name: MarketEvent["name"]): Hex {
   const item = abi.find((each) => each.type === "event" && each.name === name);
   return toEventSelector(item as never);
 }
 
-/** The topic by which a log names an account. */
+/** Encodes an account's address as a log topic. */
 export const topicFor = (account: Address): Hex => pad(account.toLowerCase() as Hex);
 
 /** Decodes the market's logs. Ignores other logs. */

@@ -1,27 +1,27 @@
 import { type Hex, keccak256 } from "viem";
 
-/** Identifies the code of a contract, whatever the deployment. */
+/** Identifies a contract's bytecode, independently of the values that differ between deployments. */
 export interface Fingerprint {
   readonly hash: Hex;
-  /** For each immutable value, the offsets of the 32 bytes at which the code has it. */
+  /** For each immutable variable, the byte offsets at which its 32-byte value appears in the bytecode. */
   readonly immutables: readonly (readonly number[])[];
 }
 
-/** The code of one revision of the contracts. */
+/** The fingerprints of one revision of the contracts. */
 export interface KnownRevision {
   readonly revision: number;
-  /** Fingerprint of the code that deploys all three, without the constructor's arguments. */
+  /** Hash of the creation code that deploys all three contracts, without the constructor's arguments. */
   readonly creation: Hex;
   readonly taskRegistry: Fingerprint;
   readonly nodeRegistry: Fingerprint;
   readonly paymentEscrow: Fingerprint;
 }
 
-/** The compiler's digest of the sources, which changes with every comment and never runs. */
+/** Matches the source hash that the compiler embeds. It is never executed, and changes even when only a comment does. */
 const METADATA = /(?<=a264697066735822)[0-9a-f]{68}(?=64736f6c6343)/g;
 const WORD = 64;
 
-/** Hashes code without its metadata and its immutable values. Returns undefined if an immutable has two values. */
+/** Hashes bytecode with its metadata and immutables zeroed. Returns undefined if the copies of an immutable differ. */
 export function hashOfCode(code: Hex, immutables: Fingerprint["immutables"] = []): Hex | undefined {
   let digits = code.slice(2).toLowerCase();
   for (const offsets of immutables) {

@@ -3,13 +3,13 @@ import type { ScanOptions } from "./log-cache.ts";
 import type { RunSummary } from "./runs.ts";
 import type { Period, Statement } from "./statement.ts";
 
-/** What has happened in a market. Each revision of the contracts has its own way to tell. */
+/** Reads a market's past runs and payments. The implementation depends on the revision of the contracts. */
 export interface History {
   /** Returns the runs that an account has ordered, oldest first. */
   runs(consumer: Address): Promise<RunSummary[]>;
   /** Returns undefined if there is no such task. */
   run(taskId: Hex): Promise<RunSummary | undefined>;
   statement(account: Address, period: Period, options: ScanOptions): Promise<Statement>;
-  /** Returns the newest part of a statement, if that takes only a few requests. */
+  /** Returns the most recent part of an account's statement, or undefined if that would take more than a few requests. */
   recentStatement(account: Address): Promise<Statement | undefined>;
 }

@@ -1,3 +1,9 @@
+/**
+ * Verifies a market before a user trusts it with money. Anyone can write a network file, so the contracts that it names
+ * are compared with the bytecode of known releases. Their creation transaction is checked too, because a different
+ * constructor could deploy the same code with forged balances.
+ */
+
 import {
   creditsAbi,
   DekuperError,
@@ -15,26 +21,26 @@ import { hashOfCode, type KnownRevision } from "./fingerprint.ts";
 import type { ChainAccess } from "./logs.ts";
 import { releasedRevisions } from "./released-revisions.ts";
 
-/** What the chain says about a market. */
+/** A market's properties, as read from the chain. */
 export interface MarketFacts {
   readonly revision: number;
   readonly token: TokenInfo;
-  /** Who can create the token, if it says so as Dekuper's credits do. */
+  /** The account that can mint the token, if the token has an `issuer()` function as Dekuper's credits do. */
   readonly issuer: Address | undefined;
-  /** Share of each payment, in hundredths of a percent. */
+  /** The market's fee on each payment, in hundredths of a percent. */
   readonly feeBps: number;
   readonly feeRecipient: Address;
-  /** False if the RPC does not show the transaction that made the contracts. Another one could have given them balances. */
+  /** False if the RPC cannot show the transaction that created the contracts. A modified one could have preset balances. */
   readonly isCreationChecked: boolean;
 }
 
 const CONTRACTS = ["taskRegistry", "nodeRegistry", "paymentEscrow"] as const;
-/** The three arguments of TaskRegistry's constructor, in hex digits. */
+/** Length of the three arguments of TaskRegistry's constructor, in hex digits. */
 const ARGUMENTS = 3 * 64;
 
 /**
- * Checks that a network file names Dekuper's own contracts, which belong together and hold the named token. It believes the
- * RPC. Throws as `Market.check` does, and `NETWORK_MISMATCH` for other code or links.
+ * Checks that a network file names genuine Dekuper contracts that refer to each other and to the named token. The RPC is
+ * trusted. Throws the errors of `Market.check`, and `NETWORK_MISMATCH` if the code or the references differ.
  */
 export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
   const { client, network } = access;
@@ -84,7 +90,7 @@ async function checkLinks({ client, network: { deployment } }: ChainAccess): Pro
       throw mismatch(`its ${from} has the ${to} ${found[at]}, and the file names ${deployment[to]}`, to);
 }
 
-/** Returns false if the RPC has pruned the deployment's block. */
+/** Checks that Dekuper's creation code deployed the contracts. Returns false if the RPC has pruned that block. */
 async function checkCreation(
   { client, network: { deployment } }: ChainAccess,
   known: KnownRevision,

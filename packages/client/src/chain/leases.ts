@@ -13,10 +13,10 @@ import { type Address, encodeFunctionData, type Hex } from "viem";
 import { failedTo } from "./errors.ts";
 import { draft, requireWallet, type Sender, type SentTransaction, send } from "./send.ts";
 
-/** A lease as the contract holds it. Times are Unix times. */
+/** A lease as stored in the contract. Times are Unix times. */
 export interface LeaseState {
   readonly node: Address;
-  /** Receives the pay. */
+  /** The account that receives the lease's payments. */
   readonly payee: Address;
   /** Token base units per hour. */
   readonly ratePerHour: bigint;
@@ -27,12 +27,12 @@ export interface LeaseState {
   readonly endsAt: number;
 }
 
-/** A task as the contract holds it, for ever. */
+/** A task as stored in the contract, which never deletes it. */
 export interface TaskState {
   readonly consumer: Address;
   /** Unix time of the order. */
   readonly startedAt: number;
-  /** Seconds. */
+  /** How far ahead the task's leases are funded, in seconds. */
   readonly prepaid: number;
 }
 
@@ -49,7 +49,7 @@ export async function readLease(from: Reader, taskId: Hex, index = 0): Promise<L
   return BigInt(lease.node) === 0n ? undefined : lease;
 }
 
-/** Returns undefined if it was never ordered. */
+/** Returns undefined if the task was never ordered. */
 export async function readTask(from: Reader, taskId: Hex): Promise<TaskState | undefined> {
   const task = await from.client
     .readContract({ ...registryOf(from), functionName: "tasks", args: [taskId] })
@@ -66,7 +66,7 @@ export function lockedFor({
   return worth(ratePerHour, paidUntil, fundedUntil);
 }
 
-/** Drafts an order, and returns the function that sends it. */
+/** Starts preparing an order's transaction, and returns a function that sends it. */
 export function draftTask(
   sender: Sender,
   order: Order,
@@ -93,7 +93,7 @@ export async function stopLeases(
   return send(sender, "stop the run", { ...registryOf(sender), functionName: "stop", args });
 }
 
-/** Extends all these leases with one transaction, or none. */
+/** Extends the leases atomically, in one transaction. */
 export function extendLeases(
   sender: Sender,
   leases: readonly (LeaseRef & { readonly extension: Extension })[],
@@ -109,8 +109,8 @@ export function extendLeases(
 }
 
 /**
- * Returns the gas cost of this number of orders with one `stop` each, in wei, at the current fee. Returns the cost of at
- * least three orders, which is what a key must hold to send one: see `coinToSend`.
+ * Estimates the gas cost of placing and stopping this many orders, in wei at current fees. Always counts at least three
+ * orders, because a key must hold that much to send one. See `coinToSend`.
  */
 export async function coinFor({ client, network }: Reader, orders: number): Promise<bigint> {
   const prices = await readGasPrices(client, network.deployment).catch(

@@ -11,8 +11,8 @@ export interface NamedRun extends RunSummary {
 }
 
 /**
- * Returns the runs of a key's account, newest first. If a provider was replaced, `runs` knows which tasks were ordered
- * for the same run: it then has its last providers, and all payments count.
+ * Returns the runs of a key's account, newest first. Replacing a provider creates another order on the chain. If the run
+ * store `runs` is given, such orders are merged into one run, with its latest providers and the sum of all payments.
  */
 export async function listRuns(from: {
   readonly market: Pick<Market, "runs">;
@@ -32,7 +32,7 @@ export async function listRuns(from: {
   });
 }
 
-/** Joins the orders of one run, the oldest first. It has the leases that `record` names, and all payments. */
+/** Merges a run's orders, given oldest first, into one summary with the leases in `record` and the sum of all payments. */
 export function joinedOrders(
   orders: readonly [RunSummary, ...RunSummary[]],
   record: RunRef | undefined,

@@ -1,3 +1,9 @@
+/**
+ * A cache of the contracts' event logs. RPCs serve only a limited range of blocks per request, so scanning a long history
+ * is slow. The cache remembers which ranges it has read, and fetches only the gaps. It never stores the newest blocks,
+ * because a reorg may replace them.
+ */
+
 import { tryParseJson } from "@dekuper/protocol";
 import type { RpcLog } from "viem";
 import {
@@ -11,42 +17,42 @@ import {
   type TopicFilter,
 } from "./logs.ts";
 
-/** Keeps the logs that a client has read of one deployment. It is a cache: what it lacks is read again. */
+/** Storage for the event logs that a client has read from one deployment. It is only a cache: missing data is read again. */
 export interface LogStore {
   load(name: string): Promise<string | undefined>;
   save(name: string, text: string): Promise<void>;
 }
 
-/** Options of a read that may take long. */
+/** Options for a log scan, which can take a long time. */
 export interface ScanOptions {
-  /** Blocks whose logs were read so far, and that are needed in all. */
+  /** Called with the number of blocks scanned so far, and the total number to scan. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Which logs to keep under a name. */
+/** Which logs to fetch, and the name to cache them under. */
 export interface LogQuery {
   readonly name: string;
   readonly filters: readonly TopicFilter[];
-  /** Chooses among the logs of a range. `earlier`: those that were chosen before. Default: all. */
+  /** Selects the logs to keep from a range. `earlier` holds the logs selected so far. By default, all are kept. */
   readonly choose?: (logs: readonly RpcLog[], earlier: readonly DatedLog[]) => readonly RpcLog[];
 }
 
 interface Kept {
   readonly version: 1;
-  /** The ranges that were read, in order and apart from each other. */
+  /** The block ranges that have been read, sorted and disjoint. */
   read: Blocks[];
   logs: DatedLog[];
-  /** The last block before some Unix times. An RPC may prune those blocks later. */
+  /** Maps a Unix time to the last block before it. Cached because the RPC may prune those blocks later. */
   readonly blocksBefore: Record<number, number>;
 }
 
 /** Number of newest blocks that are read again each time, because a reorg may replace them. */
 const UNSETTLED_BLOCKS = 64;
-/** Interval at which a long read saves what it has, in milliseconds. */
+/** How often a long scan saves its progress, in milliseconds. */
 const SAVE_MS = 5_000;
 
-/** Reads logs, and asks the RPC only for blocks that it has not read before. An interrupted read goes on where it ended. */
+/** Reads logs, asking the RPC only for blocks that are not cached. An interrupted scan resumes where it stopped. */
 export class LogCache {
   private readonly access: ChainAccess;
   private readonly store: LogStore | undefined;
@@ -58,14 +64,14 @@ export class LogCache {
     this.store = store;
   }
 
-  /** Returns the logs of some blocks, oldest first. `head`: the chain's newest block. */
+  /** Returns the logs in a block range, oldest first. `head` is the number of the chain's newest block. */
   read(query: LogQuery, blocks: Blocks, head: number, options: ScanOptions = {}): Promise<DatedLog[]> {
     const read = this.turn.then(() => this.readNow(query, blocks, head - UNSETTLED_BLOCKS, options));
     this.turn = read.catch(() => undefined); // only this caller gets the error
     return read;
   }
 
-  /** Finds the last block before a Unix time. The next `read` under this name saves the answer. */
+  /** Finds the last block before a Unix time. The result is saved by the next `read` with the same name. */
   async blockBefore(name: string, time: number, head: number): Promise<number> {
     const { blocksBefore } = await this.open(name);
     const { deploymentBlock } = this.access.network.deployment;
@@ -119,13 +125,13 @@ export class LogCache {
     return isWhole && stored.version === 1 ? stored : { version: 1, read: [], logs: [], blocksBefore: {} };
   }
 
-  /** A full disk costs only the next read's time. */
+  /** Ignores failures such as a full disk, which only slow the next read. */
   private async save(name: string, kept: Kept): Promise<void> {
     await this.store?.save(name, JSON.stringify(kept)).catch(() => undefined);
   }
 }
 
-/** Returns the parts of a range that no other range covers. */
+/** Returns the parts of a block range that `read` does not cover. */
 function gapsIn(read: readonly Blocks[], [first, last]: Blocks): Blocks[] {
   const gaps: Blocks[] = [];
   let next = first;
@@ -136,7 +142,7 @@ function gapsIn(read: readonly Blocks[], [first, last]: Blocks): Blocks[] {
   return [...gaps, [next, last] as const].filter(([from, to]) => from <= to);
 }
 
-/** Adds a range, and merges it with those that it touches. */
+/** Adds a range to the list, merging it with any that overlap or adjoin it. */
 function joined(read: readonly Blocks[], [from, to]: Blocks): Blocks[] {
   const [before, after] = [
     read.filter(([, end]) => end < from - 1),

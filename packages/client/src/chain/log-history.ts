@@ -10,14 +10,17 @@ import type { ChainAccess } from "./logs.ts";
 import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";
 
-/** The history of a deployment of release 0.1.0, whose contracts forget ended leases. It needs all logs since the deployment, once. */
+/**
+ * Rebuilds history from event logs, for the contracts of release 0.1.0, which delete ended leases. The first read has to
+ * scan every block since the deployment.
+ */
 export class LogHistory implements History {
   private readonly access: ChainAccess;
   private readonly logs: LogCache;
   private readonly scan: ScanOptions;
   private recipient: Address | undefined;
 
-  /** `scan` is for reads that have no options of their own. */
+  /** `scan` holds the default options for log scans. */
   constructor(access: ChainAccess, logs: LogCache, scan: ScanOptions) {
     this.access = access;
     this.logs = logs;
@@ -61,7 +64,7 @@ export class LogHistory implements History {
   private async eventsOf(account: Address, options: ScanOptions) {
     const [head, recipient] = await Promise.all([readHead(this.access), this.feeRecipient()]);
     const last = Number(head.number);
-    // One request without a filter costs less than one for each way in which an account can appear.
+    // One unfiltered request is cheaper than a request for each topic in which an account can appear.
     const query = { name: `${account.toLowerCase()}-all`, filters: [[]] };
     const chosen = isAddressEqual(recipient, account) ? query : { ...query, choose: concerning(account) };
     const logs = await this.logs.read(
@@ -86,7 +89,7 @@ export class LogHistory implements History {
   }
 }
 
-/** Chooses the logs that name an account, and all others about the same tasks. A task's id is the first topic after the event's. */
+/** Selects the logs that mention an account, and all other logs of the same tasks. A log's task id is in `topics[1]`. */
 function concerning(account: Address): NonNullable<LogQuery["choose"]> {
   const own = topicFor(account);
   return (logs, earlier) => {
@@ -98,7 +101,7 @@ function concerning(account: Address): NonNullable<LogQuery["choose"]> {
 
 const isLeaseEvent = (event: MarketEvent): event is LeaseEvent => event.name.startsWith("Lease");
 
-/** Sums up a lease. `state`: as the contract has it now. `latest`: its planned end. Times are Unix times. */
+/** Summarizes a lease from its events and its current contract `state`. `latest` is its planned end. Times are Unix times. */
 function leaseSummary(
   events: readonly LeaseEvent[],
   state: LeaseState | undefined,
@@ -122,7 +125,7 @@ function leaseSummary(
   };
   if (end !== undefined)
     return [{ ...summary, ...endOf(Number(payments.at(-1)?.args.until ?? end.time), end.args.result) }];
-  // Without a state, the lease has ended since the logs were read.
+  // If `state` is missing, the lease ended after the logs were read.
   const endsAt = Number(stop?.args.endsAt ?? latest);
   return [
     { ...summary, ...clockOf(state ?? { ratePerHour, paidUntil: now, fundedUntil: now, endsAt }, now) },

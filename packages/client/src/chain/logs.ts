@@ -2,7 +2,7 @@ import { LogRange, type Network } from "@dekuper/protocol";
 import { type Hex, type PublicClient, type RpcLog, toHex } from "viem";
 import { isRefusal, rpcFailure } from "./errors.ts";
 
-/** Topics of `eth_getLogs`: undefined matches anything, and a list matches each of its items. */
+/** A topic filter for `eth_getLogs`. Undefined matches anything, and a list matches any of its items. */
 export type TopicFilter = readonly (Hex | readonly Hex[] | undefined)[];
 
 /** The first and the last block of a range. */
@@ -23,7 +23,7 @@ export interface ChainAccess {
   readonly network: Network;
 }
 
-/** What each client has learnt about its RPC. */
+/** For each client, how many blocks its RPC has been found to serve per request. */
 const ranges = new WeakMap<PublicClient, LogRange>();
 
 /** Reads the logs that match any of the filters, with one request for each filter. Throws viem's errors. */
@@ -43,7 +43,7 @@ export async function getLogs(
   return pages.flat();
 }
 
-/** Reads the logs of any number of blocks, in ranges that the RPC serves. Yields each range's last block and logs. */
+/** Reads the logs of any number of blocks, split into ranges that the RPC accepts. Yields each range's last block and logs. */
 export async function* scanLogs(
   access: ChainAccess,
   filters: readonly TopicFilter[],
@@ -65,7 +65,7 @@ export async function* scanLogs(
   }
 }
 
-/** Adds their times to logs. If the RPC does not include them, it reads each block once. */
+/** Adds block timestamps to logs. If the RPC did not include them, each block is fetched once. */
 export async function dated({ client, network }: ChainAccess, logs: readonly RpcLog[]): Promise<DatedLog[]> {
   const dateOf = (log: RpcLog) => (log as { readonly blockTimestamp?: Hex | null }).blockTimestamp;
   const undated = new Set(logs.filter((log) => !dateOf(log)).map(({ blockNumber }) => blockNumber));
@@ -86,15 +86,16 @@ export async function dated({ client, network }: ChainAccess, logs: readonly Rpc
   }));
 }
 
-/** Sorts logs, oldest first, and leaves out repeated ones. */
+/** Sorts logs oldest first, and removes duplicates. */
 export function inOrder(logs: readonly DatedLog[]): DatedLog[] {
   const unique = new Map(logs.map((log) => [`${log.block}:${log.index}`, log]));
   return [...unique.values()].sort((left, right) => left.block - right.block || left.index - right.index);
 }
 
 /**
- * Finds the last block before a Unix time, or else the first one. It searches back from the last block, so its cost depends on
- * how long ago the time is, and not on the first block. Throws `RPC_UNAVAILABLE` if the RPC has pruned that block.
+ * Finds the last block before a Unix time, or the first block of the range if there is none. The search goes backwards
+ * from the end, so its cost depends on how long ago the time is, not on the size of the range. Throws `RPC_UNAVAILABLE` if
+ * the RPC has pruned the block.
  */
 export async function blockBefore(
   { client, network }: ChainAccess,

@@ -1,3 +1,9 @@
+/**
+ * The SDK's interface to the chain. A `Market` puts the three contracts and the payment token behind one object, so that
+ * callers need not deal with ABIs, nonces or the limits of RPCs. Deployed contracts never change, so it supports every
+ * released revision: it reads runs from contract state where it can, and from event logs for revision 1.
+ */
+
 import {
   creditsAbi,
   DekuperError,
@@ -39,7 +45,7 @@ import { StateHistory } from "./state-history.ts";
 import type { Period, Statement } from "./statement.ts";
 import { nameSuccessor, type Office, takeOver } from "./successors.ts";
 
-/** One deployment of the market: reads its state, and sends the transactions of one account. Every error is a `DekuperError`. */
+/** A client for one deployed market: reads its state, and sends one account's transactions. Every error is a `DekuperError`. */
 export interface Market {
   readonly network: Network;
   readonly publicClient: PublicClient;
@@ -47,64 +53,64 @@ export interface Market {
   readonly directory: NodeDirectory;
   /** Checks that the RPC serves the market of the network file. */
   check(): Promise<void>;
-  /** @internal Begins to read the registry's list for the next `nodes` or `allNodes`. */
+  /** @internal Prefetches the registry's node list for the next call of `nodes` or `allNodes`. */
   expectSearch?(): void;
-  /** Checks also that the contracts are Dekuper's own and belong together. Tells their fee and token. */
+  /** Like `check`, but also verifies that the contracts are genuine and refer to each other. Returns their fee and token. */
   inspect(): Promise<MarketFacts>;
-  /** The revision of the contracts. Those of release 0.1.0 are 1. */
+  /** Returns the revision of the contracts. Release 0.1.0 deploys revision 1. */
   revision(): Promise<number>;
-  /** Throws `VERSION_UNSUPPORTED` if the contracts are older. `what` completes "cannot ...". */
+  /** Throws `VERSION_UNSUPPORTED` if the contracts predate `revision`. `what` completes the message "too old to ...". */
   requireRevision(revision: number, what: string): Promise<void>;
   head(): Promise<Head>;
   token(): Promise<TokenInfo>;
   /**
-   * Returns nodes to show, the highest earners first: of those announced in the last two days,
-   * the 200 that earned most and 20 others. In a closed market, those that its network file lists.
+   * Returns nodes for display, highest earners first: the top 200 and 20 random others, among those that announced
+   * themselves in the last two days. In a closed market, returns the nodes that the network file lists.
    */
   nodes(): Promise<MarketNode[]>;
-  /** Returns the nodes that a search chooses from: the same, but up to 5,000. */
+  /** Like `nodes`, but returns up to 5,000, for an offer search to choose from. */
   allNodes(): Promise<MarketNode[]>;
-  /** Returns all details of one node, even if it is silent or retired. Throws `NOT_FOUND` if there is no such node. */
+  /** Returns all details of one node, even if it is inactive or retired. Throws `NOT_FOUND` if there is no such node. */
   node(address: Address): Promise<MarketNode>;
   /** Returns the money that an account can spend. */
   funds(address: Address): Promise<Funds>;
-  /** Does the same as `funds`, and adds the money locked for runs. */
+  /** Like `funds`, but also returns the money locked for runs. */
   account(address: Address): Promise<AccountInfo>;
-  /** Pays tokens from the wallet into an account's balance, and coin for its gas. */
+  /** Deposits tokens from the wallet into an account's balance, optionally with coin for gas. */
   deposit(amount: bigint, options?: DepositOptions): Promise<SentTransaction>;
-  /** Sends money from the account's free balance to an address. Default: the account's own. Throws `USAGE` for the market's contracts. */
+  /** Withdraws from the free balance to `to`, by default the account itself. Throws `USAGE` if `to` is a market contract. */
   withdraw(amount: bigint, to?: Address): Promise<SentTransaction>;
-  /** Returns the gas cost of this number of orders with one `stop` each, in wei. At least enough for three. */
+  /** Estimates the gas cost of placing and stopping this many orders, in wei. Always counts at least three orders. */
   coinFor(orders: number): Promise<bigint>;
-  /** Hires the nodes that signed the quotes. */
+  /** Orders a task from the nodes that signed the quotes. */
   createTask(order: Order, quotes: readonly Quote[]): Promise<SentTransaction & { readonly taskId: Hex }>;
-  /** @internal Begins to read what `createTask` needs before it can send this very list of quotes. */
+  /** @internal Prefetches what `createTask` needs. It only helps if `createTask` then gets the same `quotes` array. */
   expectOrder?(order: Order, quotes: readonly Quote[]): void;
-  /** Stops the clock of some of a task's leases. Default: the first one. */
+  /** Ends billing for the given leases of a task. Default: the first lease. */
   stopLeases(taskId: Hex, indexes?: readonly number[]): Promise<SentTransaction>;
-  /** Lengthens leases with their nodes' signatures, all or none: see `extendRun`. */
+  /** Extends leases atomically, using extensions that their nodes have signed. See `extendRun`. */
   extendLeases(leases: readonly (LeaseRef & { readonly extension: Extension })[]): Promise<SentTransaction>;
-  /** Takes back what is locked for nodes that have not claimed it within a day. Sends nothing if there are none. */
+  /** Takes back locked money that nodes have not claimed within a day. Sends no transaction if there is none. */
   reclaim(): Promise<Reclaimed | undefined>;
-  /** Returns undefined if it was never ordered. */
+  /** Returns undefined if the task was never ordered. */
   task(taskId: Hex): Promise<TaskState | undefined>;
   /** Returns a current lease, or undefined if it is over or never existed. */
   lease(taskId: Hex, index?: number): Promise<LeaseState | undefined>;
-  /** Retires a node for ever. The wallet must be its owner's. */
+  /** Permanently retires a node. The wallet must be the node's owner. */
   retire(node: Address): Promise<SentTransaction>;
-  /** Names who may take over a node or the fee from the wallet. The zero address takes that back. */
+  /** Names the account that may take over a node or the market's fee from this wallet. The zero address revokes that. */
   nameSuccessor(of: Office, successor: Address): Promise<SentTransaction>;
-  /** Makes the wallet, which was named as successor, a node's owner or the fee's recipient. */
+  /** Makes the wallet a node's owner or the fee's recipient. It must have been named with `nameSuccessor`. */
   takeOver(of: Office): Promise<SentTransaction>;
-  /** Creates tokens in a market with credits. The wallet must be the founder's. */
+  /** Mints tokens in a market that uses credits. The wallet must be the founder's. */
   issue(amount: bigint, to: Address): Promise<SentTransaction>;
   /** Returns the runs that an account has ordered, newest first. */
   runs(consumer: Address): Promise<RunSummary[]>;
-  /** `NOT_FOUND` if there is no such task. */
+  /** Throws `NOT_FOUND` if there is no such task. */
   run(taskId: Hex): Promise<RunSummary>;
-  /** Lists every change of an account's balance. It reads the logs of the period, which may take long. */
+  /** Lists every change to an account's balance. This scans the period's logs, which can be slow. */
   statement(account: Address, period?: Period, options?: ScanOptions): Promise<Statement>;
-  /** Lists the changes in the last million blocks, with a few requests. Undefined if the RPC does not serve so many at once. */
+  /** Like `statement`, for the last million blocks and in a few requests. Undefined if the RPC refuses so large a range. */
   recentStatement(account: Address): Promise<Statement | undefined>;
 }
 
@@ -112,13 +118,13 @@ export interface MarketOptions {
   readonly network: Network;
   readonly publicClient?: PublicClient | undefined;
   readonly wallet?: MarketWallet | undefined;
-  /** Keeps the logs that were read, such as `logFolder`. Default: only this market's memory. */
+  /** A persistent cache for event logs, such as `logFolder`. By default, they are only cached in memory. */
   readonly logStore?: LogStore | undefined;
-  /** For a deployment of release 0.1.0, where runs must be read from logs. */
+  /** Options for the log scans that are needed to read runs from a deployment of release 0.1.0. */
   readonly scan?: ScanOptions | undefined;
 }
 
-/** Opens a deployment. Without a wallet, the market is read-only. */
+/** Creates a client for a deployed market. Without a wallet, it is read-only. */
 export function createMarket(options: MarketOptions): Market {
   const { network, wallet, logStore, scan = {} } = options;
   const { deployment } = network;
@@ -156,7 +162,7 @@ export function createMarket(options: MarketOptions): Market {
     requireRevision,
     runs,
     check: async () => {
-      // The constants share the check's round trip, and count only if it passes: another chain may have other contracts there.
+      // Prefetch the constants in the same round trip. Discard them if the check fails, as they may be from the wrong chain.
       for (const constant of [token, revision]) constant().catch(() => undefined);
       await checkNetwork(client, network).catch((error: unknown) => {
         for (const constant of [token, revision, history]) constant.forget();
@@ -214,7 +220,7 @@ export function createMarket(options: MarketOptions): Market {
   };
 }
 
-/** Remembers what a read gives. After a failure, the next call reads again. */
+/** Memoizes an async read. Failures are not cached, so the next call tries again. */
 function once<Value>(read: () => Promise<Value>): (() => Promise<Value>) & { forget(): void } {
   let value: Promise<Value> | undefined;
   const forget = () => {

@@ -17,7 +17,7 @@ export type MarketWallet = WalletClient<Transport, Chain | undefined, Account>;
 /** Describes a network file's chain for viem. */
 export function chainOf(network: Network): Chain {
   const [symbol, explorer] = [coinSymbol(network), network.chain?.explorer];
-  // Wallets take only a short word.
+  // Wallets only accept a single short word as the currency symbol.
   const ticker = symbol.includes(" ") ? "COIN" : symbol;
   return defineChain({
     id: network.deployment.chainId,
@@ -28,7 +28,7 @@ export function chainOf(network: Network): Chain {
   });
 }
 
-/** Uses the network's RPCs in order, and waits while they are busy. Reads in the same tick share one request. */
+/** Tries the network's RPCs in order, and waits while they are busy. Reads in the same tick are batched into one request. */
 export function transportOf(network: Network): Transport {
   return rpcTransport(network.rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
 }
@@ -37,7 +37,7 @@ export function publicClientOf(network: Network): PublicClient {
   return createPublicClient({
     chain: chainOf(network),
     transport: transportOf(network),
-    // Paid time passes while a client waits for its order to be mined.
+    // Poll often: billing starts when the order is mined, not when the client notices.
     pollingInterval: network.local ? 50 : 500,
     cacheTime: 0,
   });
@@ -47,7 +47,7 @@ export function walletClientOf(network: Network, account: Account): MarketWallet
   return createWalletClient({ account, chain: chainOf(network), transport: transportOf(network) });
 }
 
-/** Checks the content of a network file. Throws `CONFIG_INVALID`, which names the wrong key. */
+/** Validates the content of a network file. Throws `CONFIG_INVALID` with the name of the invalid field. */
 export function parseNetwork(content: unknown, name = "network file"): Network {
   const parsed = networkSchema.safeParse(content);
   if (parsed.success) return parsed.data;

@@ -1,3 +1,9 @@
+/**
+ * Discovers providers in the on-chain node registry. The registry can be too large to read in full, so discovery has two
+ * steps: list a short row for every node, then fetch the offers of a sample. The sample holds the highest earners and a
+ * random selection of the rest, which gives new providers a chance.
+ */
+
 import {
   DekuperError,
   type DirectoryNode,
@@ -10,14 +16,14 @@ import {
 import { type Address, encodeFunctionData, getAddress, type Hex, type PublicClient } from "viem";
 import { failedTo, isRefusal } from "./errors.ts";
 
-/** A node as the registry has it. */
+/** A node's entry in the registry. */
 export interface MarketNode {
   readonly address: Address;
   /** Unix time of its last announcement. */
   readonly seenAt: number;
-  /** What it was paid in all, token base units. */
+  /** The node's total earnings, in token base units. */
   readonly paid: bigint;
-  /** 64 bytes. */
+  /** The node's 64-byte public key. */
   readonly publicKey: Hex;
   readonly owner: Address;
   readonly isRetired: boolean;
@@ -28,15 +34,15 @@ export interface MarketNode {
 /** Keys and addresses of the nodes that were read so far. */
 export interface NodeDirectory extends PeerDirectory {
   /**
-   * Looks up a node, and reads the registry if the known data is older than `maxAgeMs`. Returns undefined if
-   * nobody can hire the node.
+   * Looks up a node, and reads the registry again if the cached entry is older than `maxAgeMs`. Returns undefined if the
+   * node is unregistered or retired.
    */
   lookUp(node: Address, maxAgeMs?: number): Promise<DirectoryNode | undefined>;
 }
 
-/** A node's short row in the registry's list. */
+/** The summary of a node that the registry's `list` returns. */
 export interface NodeRow {
-  /** In lower case. */
+  /** The node's address, in lower case. */
   readonly node: Address;
   readonly seenAt: number;
   readonly paid: bigint;
@@ -44,25 +50,25 @@ export interface NodeRow {
 
 /** Clients ignore nodes without an announcement for this long, in seconds. Nodes announce themselves daily. */
 const ALIVE_SECONDS = 2 * 86_400;
-/** Number of offers to read from the nodes that earned most, and from others, so that new ones get a chance. */
+/** How many offers to read from the highest earners, and how many from random other nodes, so that new ones get a chance. */
 interface Sample {
   readonly bestPaid: number;
   readonly others: number;
 }
 const SHOWN: Sample = { bestPaid: 200, others: 20 };
 const SEARCHED: Sample = { bestPaid: 1_000, others: 4_000 };
-/** Number of nodes to read in full with one call. With the longest offers, they take 36 million gas. */
+/** Number of nodes to read in full per call. With offers of maximum length, such a call uses 36 million gas. */
 const DETAILS = 250;
-/** Number of rows in one call. */
+/** Number of registry rows to request per call. */
 const PAGE = 5_000;
 const SMALLEST_PAGE = 100;
-/** How long a list that was read ahead may wait for its search, in milliseconds. */
+/** How long a prefetched node list stays valid, in milliseconds. */
 const AHEAD_MS = 10_000;
 
 /** The registry's rows, and the chain's time. */
 type NodeList = readonly [NodeRow[], { readonly timestamp: bigint }];
 
-/** Selects the nodes whose offers to read, the highest earners first. `now` in Unix seconds. */
+/** Selects the nodes whose offers should be read, highest earners first. `now` is in Unix seconds. */
 export function worthReading(
   rows: readonly NodeRow[],
   now: number,
@@ -76,7 +82,7 @@ export function worthReading(
   return [...alive.slice(0, bestPaid), ...others.slice(0, most).map(({ row }) => row)];
 }
 
-/** Decodes rows of three words each. Viem's decoder would spend a second on the checksums of 10,000 addresses. */
+/** Decodes rows of three ABI words by hand, because viem would spend a second on checksumming 10,000 addresses. */
 function decodeRows(data: Hex): NodeRow[] {
   const WORD = 64;
   const wordAt = (index: number) => data.slice(2 + index * WORD, 2 + (index + 1) * WORD);
@@ -119,7 +125,7 @@ export class NodeReader implements NodeDirectory {
     return this.find(node);
   }
 
-  /** Begins to read the list for the next search. The nodes' offers are read only then. */
+  /** Prefetches the node list for the next search. Offers are not read until the search itself. */
   readAhead(): void {
     if (this.network.providers !== undefined) return;
     const list = this.list();
@@ -153,7 +159,7 @@ export class NodeReader implements NodeDirectory {
     return (await Promise.all(pages)).flat();
   }
 
-  /** `NOT_FOUND` if there is no such node. */
+  /** Throws `NOT_FOUND` if there is no such node. */
   async node(address: Address): Promise<MarketNode> {
     const [node] = await this.details([address]);
     if (node !== undefined) return node;
@@ -176,7 +182,7 @@ export class NodeReader implements NodeDirectory {
         rows.push(...found);
         if (found.length < page) return rows;
       } catch (cause) {
-        // Some RPCs limit the gas of a call so much that fewer rows fit.
+        // Some RPCs cap a call's gas too low for a full page, so retry with a smaller one.
         if (page <= SMALLEST_PAGE || !isRefusal(cause)) throw cause;
         page = Math.floor(page / 4);
       }

@@ -10,7 +10,7 @@ import {
 import { pause } from "../base/clock.ts";
 import type { MarketWallet } from "./network-client.ts";
 
-/** A transaction with its nonce and fees, as `prepareTransactionRequest` makes it. Fees in wei per gas. */
+/** A transaction with its nonce and fees, as returned by `prepareTransactionRequest`. Fees are in wei per gas. */
 export interface Prepared {
   readonly nonce: number;
   readonly gasPrice?: bigint | undefined;
@@ -22,10 +22,10 @@ export interface Prepared {
 export const MINE_TIMEOUT_MS = 120_000;
 /** Time after which a transaction is signed again with higher fees, in milliseconds. */
 export const REPLACE_MS = 20_000;
-/** Every so many polls, the client looks whether its nonce is taken, in at most so many blocks. */
+/** Number of polls between checks whether another transaction has used the nonce. */
 const NONCE_POLLS = 4;
 const NONCE_BLOCKS = 64n;
-/** RPCs want a tenth more for a replacement. */
+/** Raises a fee by an eighth. RPCs only accept a replacement transaction that pays at least 10% more. */
 const raised = (fee: bigint): bigint => fee + fee / 8n + 1n;
 
 export interface Clients {
@@ -34,8 +34,9 @@ export interface Clients {
 }
 
 /**
- * Waits for the receipt of a transaction that a local key has sent, and replaces it while it is stuck. All versions have one
- * nonce, so at most one is mined. Returns undefined if another transaction has taken that nonce. Throws `TRANSACTION_STUCK`.
+ * Waits for the receipt of a transaction sent with a local key, and resends it with higher fees while it is stuck. All
+ * versions share a nonce, so at most one is mined. Returns undefined if an unrelated transaction used that nonce. Throws
+ * `TRANSACTION_STUCK` on timeout.
  */
 export async function receiptOf(
   clients: Clients,
@@ -64,7 +65,7 @@ export async function receiptOf(
     sent = await withHigherFees(client, sent);
     const serializedTransaction = await wallet.signTransaction(sent as never);
     hashes.push(keccak256(serializedTransaction));
-    // If the RPC refuses it, an earlier version was mined meanwhile or still waits.
+    // A rejection is harmless: an earlier version has been mined in the meantime, or is still pending.
     await wallet.sendRawTransaction({ serializedTransaction }).catch(() => undefined);
     if (replaced > 1) await cancelEarlier(clients, sent).catch(() => undefined);
   }
@@ -77,7 +78,10 @@ async function findReceipt(client: PublicClient, hash: Hex): Promise<Transaction
   });
 }
 
-/** Finds the mined transaction with a nonce of the key. A missing receipt proves nothing, because an RPC's receipts may lag. */
+/**
+ * Searches recent blocks for the key's transaction with this nonce. An RPC's receipts may lag, so a missing one proves
+ * nothing.
+ */
 async function takerOf({ client, wallet }: Clients, nonce: number): Promise<Hex | undefined> {
   const { address } = wallet.account;
   if ((await client.getTransactionCount({ address })) <= nonce) return undefined;
@@ -90,7 +94,7 @@ async function takerOf({ client, wallet }: Clients, nonce: number): Promise<Hex 
   return undefined;
 }
 
-/** Takes the chain's current fees if they are higher still. */
+/** Raises the fees enough for a replacement, or to the chain's current fees if those are higher. */
 async function withHigherFees(client: PublicClient, sent: Prepared): Promise<Prepared> {
   const type = sent.gasPrice === undefined ? "eip1559" : "legacy";
   const current: Omit<Prepared, "nonce"> = await client.estimateFeesPerGas({ type, chain: client.chain });
@@ -102,8 +106,8 @@ async function withHigherFees(client: PublicClient, sent: Prepared): Promise<Pre
 }
 
 /**
- * A command that has ended may have left a stuck transaction, which holds up all later ones of the key, a `stop` too. An empty
- * transaction takes its nonce.
+ * Replaces the key's earlier pending transactions with empty ones. A process that has exited may have left a stuck
+ * transaction behind, which blocks all later ones, including a `stop`.
  */
 async function cancelEarlier({ client, wallet }: Clients, sent: Prepared): Promise<void> {
   const { address } = wallet.account;

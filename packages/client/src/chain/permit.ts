@@ -34,7 +34,7 @@ const types = {
   ],
 } as const;
 
-/** Lets the escrow take `value` of the wallet's tokens. Returns undefined if the token would not accept a permit of this wallet. */
+/** Signs a permit for the escrow to take `value` tokens. Returns undefined if the token would reject this wallet's permits. */
 export async function signPermit(sender: Sender, value: bigint): Promise<Permit | undefined> {
   const wallet = requireWallet(sender, "deposit");
   const { client, network } = sender;
@@ -47,7 +47,7 @@ export async function signPermit(sender: Sender, value: bigint): Promise<Permit 
       client.getCode({ address: owner }),
       client.getBlock(),
     ]);
-    // USDC asks an account with code by ERC-1271, also one that EIP-7702 has upgraded.
+    // USDC uses ERC-1271 to verify the signature of any account with code, including one upgraded by EIP-7702.
     if (domain === undefined || nonce === undefined || code !== undefined) return undefined;
     const deadline = head.timestamp + PERMIT_SECONDS;
     const message = { owner, spender: network.deployment.paymentEscrow, value, nonce, deadline };
@@ -57,7 +57,7 @@ export async function signPermit(sender: Sender, value: bigint): Promise<Permit 
   }
 }
 
-/** Signs a permit with any key. Its nonce alone ends it. Returns undefined if the token has no permits. */
+/** Signs a permit with the given key, valid until its nonce is used. Returns undefined if the token does not support permits. */
 export async function signPermitAs(
   sender: Sender,
   account: LocalAccount,
@@ -74,7 +74,10 @@ function permitOf(signature: Hex, deadline: bigint): Permit {
   return { deadline, r, s, v: yParity + 27 };
 }
 
-/** Finds the domain whose hash the token names. USDC has no `eip712Domain()`, and other tokens have no `version()`. */
+/**
+ * Reconstructs the token's EIP-712 domain, and checks it against `DOMAIN_SEPARATOR`. Several sources are needed, because
+ * USDC has no `eip712Domain()` and other tokens have no `version()`.
+ */
 async function domainOf({ client, network }: Sender): Promise<TypedDataDomain | undefined> {
   const { chainId, token: address } = network.deployment;
   const token = { address, abi: demoDollarAbi } as const;
@@ -93,7 +96,7 @@ async function domainOf({ client, network }: Sender): Promise<TypedDataDomain | 
   return domainSeparator({ domain }) === separator ? domain : undefined;
 }
 
-/** For `catch`: a function that the token lacks gives undefined, but an RPC that fails is an error. */
+/** A `catch` handler that returns undefined if the token lacks the function, and rethrows RPC outages. */
 function unlessMissing(error: unknown): undefined {
   const fault = rpcFaultOf(error);
   if (fault === "busy" || fault === "away") throw error;

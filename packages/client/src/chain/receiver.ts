@@ -1,7 +1,7 @@
 import { DekuperError, type Network } from "@dekuper/protocol";
 import { type Address, zeroAddress } from "viem";
 
-/** Says why money that is sent to an address would be lost for ever. Undefined for any other text. */
+/** Returns a warning if money sent to `to` would be lost for ever, and undefined for any other input. */
 export function receiverProblem({ deployment }: Pick<Network, "deployment">, to: string): string | undefined {
   const deadEnds = [
     [deployment.token, "the token's own contract"],

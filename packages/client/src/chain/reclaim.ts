@@ -4,23 +4,23 @@ import { readHead } from "./head.ts";
 import type { LeaseSummary, RunSummary } from "./runs.ts";
 import { type Sender, type SentTransaction, send } from "./send.ts";
 
-/** Money that came back from providers that never claimed it. */
+/** A refund of locked money that providers never claimed. */
 export interface Reclaimed extends SentTransaction {
   /** Token base units. */
   readonly amount: bigint;
   readonly leases: readonly LeaseSummary[];
 }
 
-/** Maximum number of leases in one transaction. The next one takes the rest. */
+/** Maximum number of leases per transaction. The rest are left for the next call. */
 const MAX_LEASES = 100;
 
-/** Ends the leases whose nodes have let their day to claim pass, with one transaction. Returns undefined if there are none. */
+/** Ends, in one transaction, the leases whose nodes missed the one-day deadline to claim. Returns undefined if there are none. */
 export async function reclaim(
   sender: Sender,
   runs: readonly RunSummary[],
   revision: number,
 ): Promise<Reclaimed | undefined> {
-  // Contracts of revision 1 keep such a lease for ever, so only its money and its clock show that it is done.
+  // Revision 1 never deletes a reclaimed lease, so treat it as done once it is stopped and has nothing locked.
   const open = runs
     .flatMap(({ leases }) => leases)
     .filter(

@@ -4,18 +4,18 @@ import type { LeaseAt, RunRef } from "../model/run.ts";
 import { type LeaseState, lockedFor } from "./leases.ts";
 
 /**
- * - `running`: the clock runs
- * - `stopped`: the clock has stopped, and the node has not handed over yet
+ * - `running`: the lease is being billed
+ * - `stopped`: billing has ended, but the node has not delivered a result yet
  * - `completed`: the node has delivered a result
- * - `left`: the lease is over without a result
+ * - `left`: the lease ended without a result
  */
 export type RunState = "running" | "stopped" | "completed" | "left";
 
-/** One provider's part of a run as the chain shows it. Amounts in token base units, times are Unix times. */
+/** The on-chain view of one provider's share of a run. Amounts are in token base units, and times are Unix times. */
 export interface LeaseSummary extends LeaseAt {
   readonly state: RunState;
   readonly ratePerHour: bigint;
-  /** When the node's clock stopped; undefined while it runs. */
+  /** When billing ended. Undefined while the lease is running. */
   readonly endedAt?: number | undefined;
   /** Paid to the node so far. */
   readonly paid: bigint;
@@ -25,33 +25,33 @@ export interface LeaseSummary extends LeaseAt {
   readonly checkpoint?: Digest | undefined;
   /** Time that extensions have added, in seconds. Missing if there were none. */
   readonly extendedSeconds?: number | undefined;
-  /** The money that is locked for the node, and the time up to which it pays. Missing once the lease is over. */
+  /** The money locked for the node, which pays for the time up to `fundedUntil`. Both are unset once the lease is over. */
   readonly locked?: bigint | undefined;
   readonly fundedUntil?: number | undefined;
 }
 
-/** A run as the chain shows it, with all its providers. */
+/** The on-chain view of a run, with all its providers. */
 export interface RunSummary extends RunRef {
   readonly leases: readonly LeaseSummary[];
   readonly consumer: Address;
-  /** `runName` reads its label. */
+  /** The order's label holds the run's encrypted name. Read it with `runName`. */
   readonly order: Order;
   /** State of the least advanced lease. */
   readonly state: RunState;
-  /** Of all providers together. */
+  /** The combined price of all providers. */
   readonly ratePerHour: bigint;
   readonly orderedAt: number;
-  /** When the last clock stopped; undefined while one runs. */
+  /** When billing ended for the last lease. Undefined while any lease is running. */
   readonly endedAt?: number | undefined;
   /** Paid to all providers so far. */
   readonly paid: bigint;
 }
 
-/** Tells whether all leases of a run are over. Nothing of it changes after that. */
+/** Tells whether all of a run's leases are over. Its summary never changes after that. */
 export const isOver = ({ state }: Pick<RunSummary, "state">): boolean =>
   state === "completed" || state === "left";
 
-/** Adds up the leases of a run. */
+/** Combines a run's leases into its overall state, price, payments and end time. */
 export function totalOf(
   leases: readonly LeaseSummary[],
 ): Pick<RunSummary, "leases" | "state" | "ratePerHour" | "endedAt" | "paid"> {
@@ -66,12 +66,12 @@ export function totalOf(
   };
 }
 
-/** Describes a lease that is over. */
+/** Returns the summary fields of a lease that is over. */
 export function endOf(endedAt: number, result: Digest): Pick<LeaseSummary, "state" | "endedAt" | "result"> {
   return result === zeroHash ? { state: "left", endedAt } : { state: "completed", endedAt, result };
 }
 
-/** Describes a lease that is not over. `now` is the chain's time. */
+/** Returns the summary fields of a lease that is still open. `now` is the chain's time. */
 export function clockOf(
   lease: Omit<LeaseState, "node" | "payee">,
   now: number,
@@ -87,7 +87,7 @@ export function lockedIn(runs: readonly RunSummary[]): bigint {
   return runs.flatMap(({ leases }) => leases).reduce((sum, { locked = 0n }) => sum + locked, 0n);
 }
 
-/** Returns what the providers of an order have got and may still claim, in token base units. */
+/** Returns the most that an order can cost: what its providers were paid plus what they may still claim, in token base units. */
 export function mostCostOf({ leases, orderedAt, order }: RunSummary): bigint {
   const costs = leases.map(({ state, paid, ratePerHour, endedAt, extendedSeconds = 0 }) => {
     const seconds = endedAt === undefined ? order.duration + extendedSeconds : endedAt - orderedAt;
@@ -96,7 +96,7 @@ export function mostCostOf({ leases, orderedAt, order }: RunSummary): bigint {
   return costs.reduce((sum, cost) => sum + cost, 0n);
 }
 
-/** Returns what the providers of an order have got, or could claim if it were stopped `now`, in token base units. */
+/** Returns what an order would cost in total if it were stopped at `now`, in token base units. */
 export function costSoFarOf({ leases, orderedAt }: RunSummary, now: number): bigint {
   const costs = leases.map(({ state, ratePerHour, paid, locked = 0n, fundedUntil = now }) => {
     if (state !== "running") return paid + locked;
@@ -110,7 +110,7 @@ export function costSoFarOf({ leases, orderedAt }: RunSummary, now: number): big
   return costs.reduce((sum, cost) => sum + cost, 0n);
 }
 
-/** Reads the orders of a run. It leaves out those that were never mined, because a run is saved before each order. */
+/** Reads a run's orders, skipping any that were never mined. Those can exist because a run is saved before each order is sent. */
 export async function ordersOf(
   market: { task(taskId: Hex): Promise<unknown>; run(taskId: Hex): Promise<RunSummary> },
   taskIds: readonly Hex[],

@@ -1,3 +1,10 @@
+/**
+ * Sends contract transactions. Each call is simulated first, so that one that would revert costs no gas and gives a
+ * readable error. Several processes may share a local key, so a transaction that loses its nonce to another is sent again.
+ * After it is mined, sending also waits for the RPC to catch up with its block, so that the caller's next read sees the
+ * effect.
+ */
+
 import { DekuperError, gasLimitOf, type Network } from "@dekuper/protocol";
 import { coinToSend, gasOf, lacksCoin, readGasPrices } from "@dekuper/protocol/internal";
 import {
@@ -25,16 +32,16 @@ export interface SentTransaction {
   readonly block: bigint;
 }
 
-/** How often to send a call whose nonce others take. */
+/** Maximum number of attempts to send a call when other transactions keep taking its nonce. */
 const MAX_TRIES = 10;
 const RETRY_DELAY_MS = 100;
-/** Maximum time to wait until an RPC shows the block of a receipt that it has given, in milliseconds. */
+/** How long to wait for an RPC to catch up with the block of a receipt that it returned, in milliseconds. */
 const LAG_MS = 15_000;
 
 const GAS_SPREAD = 4_096;
 let extraGas = Math.floor(Math.random() * GAS_SPREAD);
 
-/** Equal calls of one key must not give equal bytes, or the chain takes them for one transaction. Unused gas costs nothing. */
+/** Varies the gas limit, so that the chain does not take two identical calls for one transaction. Unused gas costs nothing. */
 const uniqueGas = (): bigint => BigInt(extraGas++ % GAS_SPREAD);
 
 /** Clients that simulate and send a market's calls, and wait for them. */
@@ -51,22 +58,22 @@ interface Call<abi extends Abi, name extends Writes<abi>> {
   abi: abi;
   functionName: name;
   args: ContractFunctionArgs<abi, "nonpayable" | "payable", name>;
-  /** Wei. */
+  /** Coin to send with the call, in wei. */
   value?: bigint;
 }
 
-/** Simulates a call, sends it, and waits until it is mined. `what` completes "refuses to ..." in errors. */
+/** Simulates a call, sends it, and waits until it is mined. `what` names the action in errors, such as "stop the run". */
 export function send<const abi extends Abi, name extends Writes<abi>>(
   sender: Sender,
   what: string,
   call: Call<abi, name>,
-  /** An earlier transaction whose effect the call needs. */
+  /** An earlier transaction that this call depends on. */
   after?: SentTransaction,
 ): Promise<SentTransaction> {
   return draft(sender, what, call, after)();
 }
 
-/** Begins to read what `send` needs, in one round trip. The function that it returns does the rest, and throws all errors. */
+/** Prefetches the gas estimate, nonce and fees in one round trip. The returned function sends the call, and throws any errors. */
 export function draft<const abi extends Abi, name extends Writes<abi>>(
   sender: Sender,
   what: string,
@@ -105,7 +112,7 @@ export function draft<const abi extends Abi, name extends Writes<abi>>(
   };
 }
 
-/** Does the same as `chainError` for a transaction, and gives a lack of coin its amount and its address. `value` is in wei. */
+/** Like `chainError`, but if the account is short of coin, the error gives its address and the amount. `value` is in wei. */
 export async function sendError(
   sender: Sender,
   what: string,
@@ -115,7 +122,7 @@ export async function sendError(
   const { client, network } = sender;
   const error = chainError(cause, what, network);
   const isLack = error.code === "INSUFFICIENT_GAS";
-  // A deposit of more coin than the key has fails in its estimate, and each RPC has its own words for that.
+  // Sending more coin than the key holds already fails in gas estimation, with a message that differs between RPCs.
   if (!isLack && (estimated !== undefined || value === 0n)) return error;
   const account = requireWallet(sender, what).account.address;
   const [has = 0n, prices] = await Promise.all([
@@ -127,7 +134,7 @@ export async function sendError(
   return lacksCoin(network, what, { account, has, needs }, cause);
 }
 
-/** Reads at once what viem would read in turn. Where that fails, and on a chain without EIP-1559, it leaves that to viem. */
+/** Reads the nonce and fees in parallel, which viem would do in sequence. Leaves them to viem on failure, or without EIP-1559. */
 async function nonceAndFees(wallet: MarketWallet, network: Network): Promise<object> {
   const { type, address } = wallet.account;
   if (type !== "local") return {};
@@ -138,12 +145,12 @@ async function nonceAndFees(wallet: MarketWallet, network: Network): Promise<obj
     estimateMaxPriorityFeePerGas(wallet, { chain }),
   ]).catch(() => []);
   if (typeof block?.baseFeePerGas !== "bigint") return {};
-  // As in geth: the base fee may double before the transaction is mined.
+  // Like geth, allow for the base fee to double before the transaction is mined.
   const maxFeePerGas = 2n * block.baseFeePerGas + maxPriorityFeePerGas;
   return { type: "eip1559", chainId: chain.id, nonce, maxFeePerGas, maxPriorityFeePerGas };
 }
 
-/** Signs and sends a transaction, and waits for it. Tries again if another command with the same key takes its nonce, or the RPC's nonce lags. */
+/** Signs and sends a transaction, and waits for it. Retries if another process takes its nonce, or the RPC's nonce was stale. */
 async function write(
   clients: Clients,
   what: string,
@@ -176,7 +183,7 @@ function isNonceTaken(error: unknown): boolean {
   return error.walk(isIt) !== null;
 }
 
-/** Waits until a transaction is mined, and checks that it did what it was sent for. */
+/** Waits until a transaction is mined, and throws if it reverted. */
 export async function mined(sender: Sender, what: string, hash: Hex): Promise<SentTransaction> {
   return checked(
     sender,
@@ -185,7 +192,7 @@ export async function mined(sender: Sender, what: string, hash: Hex): Promise<Se
   );
 }
 
-/** Throws if a transaction has reverted. Else waits until reads show its effect: public RPCs give a receipt before that. */
+/** Throws if a transaction reverted. Otherwise waits until reads reflect it, since public RPCs return the receipt earlier. */
 async function checked(
   { client }: Sender,
   what: string,
@@ -199,7 +206,7 @@ async function checked(
       { details: { hash, block, gasUsed }, retryable: true },
     );
   }
-  // The transaction is mined, so a failure of this read is none of the caller's.
+  // The transaction has succeeded, so a failure of this read must not reach the caller.
   const head = () => client.getBlockNumber({ cacheTime: 0 }).catch(() => block);
   for (const until = Date.now() + LAG_MS; (await head()) < block && Date.now() < until; )
     await pause(client.pollingInterval);

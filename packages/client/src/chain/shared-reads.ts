@@ -1,15 +1,16 @@
 import type { Clock } from "../base/clock.ts";
 import type { Market } from "./market.ts";
 
-/** How long an answer is shared after it has arrived, in milliseconds. */
+/** How long a response is reused after it arrives, in milliseconds. */
 export const SHARED_MS = 3_000;
 const READS = ["runs", "head", "funds", "nodes", "allNodes", "node"] as const;
 
 type Read = (...addresses: string[]) => Promise<unknown>;
 
 /**
- * Returns a market for one decision, whose parts need the same things: equal reads of runs, money, nodes and the head share one
- * answer for a moment. So the caller can begin them all at once. It does not see what was sent meanwhile.
+ * Wraps a market so that identical reads of runs, funds, nodes and the head briefly share one response. This lets a caller
+ * prefetch, in parallel, everything that the steps of one decision will read. Shared responses do not reflect transactions
+ * sent in the meantime.
  */
 export function withSharedReads(market: Market, clock: Pick<Clock, "now">): Market {
   const shared = (read: Read): Read => {
@@ -19,7 +20,7 @@ export function withSharedReads(market: Market, clock: Pick<Clock, "now">): Mark
       if (known !== undefined && clock.now() < known.until) return known.value;
       const answer = { value: read.apply(market, args), until: Number.POSITIVE_INFINITY };
       answers.set(args.join(), answer);
-      // A failure is shared too, or each part would wait anew for an RPC that is away.
+      // Failures are shared too. Otherwise every caller would wait again for an RPC that is down.
       const arrived = () => {
         answer.until = clock.now() + SHARED_MS;
       };

@@ -16,7 +16,7 @@ const IDS = 500;
 /** Number of blocks that `recentStatement` asks for at once. */
 const RECENT_BLOCKS = 1_000_000;
 
-/** An account after a block. A statement reckons back from here. */
+/** An account's state at the end of a block. A statement's balances are computed backwards from it. */
 interface Anchor {
   readonly block: number;
   readonly runs: readonly RunSummary[];
@@ -25,7 +25,7 @@ interface Anchor {
   readonly feeRecipient: Address;
 }
 
-/** The history of a deployment whose contracts keep all runs. Only statements read logs, and only those of their period. */
+/** Reads history from contracts that store all runs. Logs are only needed for statements, and only for the requested period. */
 export class StateHistory implements History {
   private readonly access: ChainAccess;
   private readonly logs: LogCache;
@@ -61,7 +61,7 @@ export class StateHistory implements History {
     const anchor = await this.anchorAt(account, last)
       .catch((cause) => {
         if (last === head || !isRefusal(cause)) throw cause;
-        return this.anchorAt(account, head); // the RPC keeps no old state
+        return this.anchorAt(account, head); // the RPC has no historical state
       })
       .catch(failed);
     return this.statementOf(account, period, anchor, (query) =>
@@ -120,7 +120,7 @@ export class StateHistory implements History {
     return { block, runs, balance: free + lockedIn(runs), feeRecipient };
   }
 
-  /** Returns the first second that lies wholly after a block's start, or undefined if the account was opened then or later. */
+  /** Returns the Unix time one second after a block, or undefined if the account was opened after that block. */
   private async timeAfter(account: Address, block: number): Promise<number | undefined> {
     const [{ timestamp }, openedAt] = await Promise.all([
       this.access.client.getBlock({ blockNumber: BigInt(block) }),
@@ -139,7 +139,10 @@ export class StateHistory implements History {
   }
 }
 
-/** Matches what an account has deposited, withdrawn, spent and earned, and when it gave up the fee. */
+/**
+ * Returns log filters for an account's deposits, withdrawals, payments and earnings, and for its handover of the market's
+ * fee.
+ */
 function filtersOf(account: Address, runs: readonly RunSummary[]): TopicFilter[] {
   const own = topicFor(account);
   const kinds = (["Deposited", "Withdrawn", "LeasePaid", "FeeRecipientChanged"] as const).map(topicOf);

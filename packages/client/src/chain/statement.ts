@@ -2,7 +2,7 @@ import { type Address, type Hex, isAddressEqual } from "viem";
 import type { MarketEvent } from "./events.ts";
 import type { RunSummary } from "./runs.ts";
 
-/** Unix times; from `from` on, before `until`. Left out: from the beginning, until now. */
+/** A range of Unix times that includes `from` and excludes `until`. The defaults are the beginning and now. */
 export interface Period {
   readonly from?: number | undefined;
   readonly until?: number | undefined;
@@ -15,7 +15,7 @@ interface LineBase {
   readonly transaction: Hex;
   /** Change of the account's money, in token base units. Negative if money left the account. */
   readonly change: bigint;
-  /** The account's money after it, free and prepaid. */
+  /** The account's balance after this line, including prepaid money. */
   readonly balance: bigint;
 }
 
@@ -28,19 +28,19 @@ export interface PayLine extends LineBase {
   readonly consumer: Address;
   readonly node: Address;
   readonly payee: Address;
-  /** The paid time, Unix times. */
+  /** Start of the period that was paid for. Like `until`, it is a Unix time. */
   readonly from: number;
   readonly until: number;
   readonly seconds: number;
   readonly ratePerHour: bigint;
-  /** What the consumer paid, and the part of it that is the fee. */
+  /** What the consumer paid, including `fee`. */
   readonly amount: bigint;
   readonly fee: bigint;
 }
 
 export interface TransferLine extends LineBase {
   readonly kind: "deposited" | "withdrawn";
-  /** Who paid, or who received the tokens. */
+  /** The sender of a deposit, or the recipient of a withdrawal. */
   readonly party: Address;
 }
 
@@ -50,23 +50,23 @@ export type StatementLine = PayLine | TransferLine;
 export interface Statement {
   readonly account: Address;
   readonly period: Period;
-  /** Free and prepaid money together, before the first line and after the last. */
+  /** The balance before the first line. Like `closing`, the balance after the last line, it includes prepaid money. */
   readonly opening: bigint;
   readonly closing: bigint;
   readonly lines: readonly StatementLine[];
-  /** Sum of the changes of each kind; `spent` and `withdrawn` are not above zero. */
+  /** The sum of the changes of each kind. `spent` and `withdrawn` are negative or zero. */
   readonly totals: Readonly<Record<StatementLine["kind"], bigint>>;
 }
 
 type Entry = Omit<PayLine, "balance"> | Omit<TransferLine, "balance">;
 
-/** Whose statement it is, and what its events do not tell. */
+/** The account that a statement is for, and the information that its events do not contain. */
 export interface StatementFacts {
   readonly account: Address;
   /** Who receives the fee after the last event. */
   readonly feeRecipient: Address;
   readonly period?: Period | undefined;
-  /** The account's money after the last event. Without it, the events must begin with the account. */
+  /** The account's balance after the last event. If omitted, the events must cover the account's entire history. */
   readonly balance?: bigint | undefined;
   /** The runs whose orders are not among the events. */
   readonly runs?: readonly RunSummary[] | undefined;

@@ -2,7 +2,7 @@ import { nodeRegistryAbi, taskRegistryAbi } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type Sender, type SentTransaction, send } from "./send.ts";
 
-/** What can pass to a successor: a node by its address, or the market's fee. */
+/** A role that can be handed to a successor: owning the node with this address, or receiving the market's fee. */
 export type Office = Address | "fee";
 
 export function nameSuccessor(sender: Sender, of: Office, successor: Address): Promise<SentTransaction> {

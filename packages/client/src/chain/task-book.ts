@@ -15,12 +15,12 @@ import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./r
 const abi = taskRegistryAbi;
 type BookRun = ContractFunctionReturnType<typeof abi, "view", "run">[0];
 
-/** TaskBook's `Stage` of a lease that is over. */
+/** The value of the TaskBook contract's `Stage` enum for a lease that is over. */
 const OVER = 0;
-/** Number of runs in one call. A run of one lease takes about 25,000 gas to read. */
+/** Number of runs to read per call. Reading a run with one lease takes about 25,000 gas. */
 const PAGE = 256;
 
-/** Reads a consumer's runs from the contracts' state, oldest first, without the `skipped` oldest. Throws viem's errors. */
+/** Reads a consumer's runs from contract state, oldest first, omitting the first `skipped`. Throws viem's errors. */
 export async function readRunsOf(
   { client, network }: ChainAccess,
   consumer: Address,
@@ -41,7 +41,7 @@ export async function readRunsOf(
       runs.push(...found.map((run) => summaryOf(run, Number(time))));
       if (found.length < page) return runs;
     } catch (cause) {
-      // Runs with many leases may exceed the gas that an RPC spends on a call.
+      // Runs with many leases can exceed the RPC's gas limit for a call, so retry with a smaller page.
       if (page === 1 || !isRefusal(cause)) throw cause;
       page /= 4;
     }
@@ -49,8 +49,8 @@ export async function readRunsOf(
 }
 
 /**
- * Reads the runs of many consumers with one call, oldest first. Gives undefined for a consumer with more than `most`, and for
- * all if the RPC refuses so much. Throws viem's errors.
+ * Reads the runs of several consumers in one call, oldest first. An entry is undefined if that consumer has more than
+ * `most` runs, and all entries are if the RPC refuses the call. Throws viem's errors.
  */
 export async function readRunsOfAll(
   { client, network }: ChainAccess,
@@ -73,7 +73,7 @@ export async function readRunsOfAll(
   });
 }
 
-/** Reads runs by their ids. Leaves out those that nobody has ordered. */
+/** Reads runs by task id, skipping ids that were never ordered. */
 export async function readRuns({ client, network }: ChainAccess, ids: readonly Hex[]): Promise<RunSummary[]> {
   const runs: RunSummary[] = [];
   for (let at = 0; at < ids.length; at += PAGE) {

@@ -1,20 +1,20 @@
 import { type GpuWish, isGpuWanted, type Machine, type Resources } from "@dekuper/protocol";
 
-/** The processors, memory and disk of one worker. */
+/** The CPUs, memory and disk of one worker. */
 export type Size = Pick<Resources, "vCpus" | "memoryMiB" | "storageMiB">;
 export const SIZE_KINDS = ["vCpus", "memoryMiB", "storageMiB"] as const;
-/** Their names in a task file. */
+/** The task file's field for each resource. */
 export const SIZE_FIELDS = { vCpus: "cpu", memoryMiB: "memory", storageMiB: "storage" } as const;
 
 const GIB = 1024;
-/** What a task without GPUs gets if its file names nothing. Releases up to 0.2.0 gave it to every task. */
+/** The default size for a task without GPUs. Releases up to 0.2.0 use it for every task. */
 export const PLAIN_SIZE: Size = { vCpus: 1, memoryMiB: GIB, storageMiB: 2 * GIB };
-/** What a training needs at least, and what it would like for each GPU. */
+/** The smallest size that is adequate for training. */
 export const TRAINING_SIZE: Size = { vCpus: 2, memoryMiB: 8 * GIB, storageMiB: 10 * GIB };
 const FOR_EACH_GPU: Size = { vCpus: 8, memoryMiB: 32 * GIB, storageMiB: 100 * GIB };
-/** Part of a GPU's share of its machine to ask for. The rest is for the provider's own pods. */
+/** How much of a GPU's share of its machine to request. The rest is left for the provider's own pods. */
 const ROOM = 0.8;
-/** The most that a spec can name. */
+/** The largest vCPU count that a task spec allows. */
 const MAX_VCPUS = 4096;
 
 export const sizeWith = (amountOf: (kind: keyof Size) => number): Size => ({
@@ -28,8 +28,9 @@ export const whole = (kind: keyof Size, amount: number): number =>
   kind === "vCpus" ? Math.floor(Math.min(amount, MAX_VCPUS)) : GIB * Math.floor(amount / GIB);
 
 /**
- * Returns what a worker with so many GPUs gets. On a `machine`, that stays within their share of it, because a larger share would
- * cost more. The disk also holds `filledMiB`, the files with which the worker begins.
+ * Returns the default size of a worker with this many GPUs. If `machine` is given, the size stays within those GPUs' share
+ * of it, because a larger share would cost more. `filledMiB`, the size of the worker's initial files, is added to the
+ * disk.
  */
 export function sizeForGpus(gpus: number, machine?: Machine, filledMiB = 0): Size {
   return sizeWith((kind) => {
@@ -38,7 +39,10 @@ export function sizeForGpus(gpus: number, machine?: Machine, filledMiB = 0): Siz
   });
 }
 
-/** Returns resources to write into a new task file: those of its GPUs on a usual machine of the market. `least` has memory and storage in GiB. */
+/**
+ * Suggests resources for a new task file: the median size for its GPUs across the market's machines. `least` sets the
+ * minimums, with memory and storage in GiB.
+ */
 export function resourcesFor(
   { count, model }: GpuWish,
   machines: readonly Machine[],

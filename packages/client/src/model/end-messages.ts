@@ -10,7 +10,7 @@ import {
 import { ENDS, type EndFacts, endKindOf, entryOf, kindOfReason } from "./ends.ts";
 import { leasesAt, type Run } from "./run.ts";
 
-/** Who stopped a run, by `EndReason.by`. */
+/** Phrases that say who stopped a run, keyed by `EndReason.by`. */
 const ACTORS: Readonly<Record<KnownStopper, string>> = {
   command: "by you with the command",
   app: "by you in the app",
@@ -19,7 +19,7 @@ const ACTORS: Readonly<Record<KnownStopper, string>> = {
   node: "by its provider",
 };
 
-/** By `EndReason.reason`. */
+/** Messages that explain why torch found no GPU, keyed by `EndReason.reason`. */
 const NO_GPU: Readonly<Partial<Record<KnownEndReason, string>>> = {
   "no-gpu-cpu-build":
     "The command was ended because its torch is a build for the CPU, which sees no GPU. Install one for CUDA.",
@@ -30,7 +30,7 @@ const NO_GPU: Readonly<Partial<Record<KnownEndReason, string>>> = {
 const MORE_STORAGE = msg`Raise ${setting("storage", "`storage` below `resources` in the task file")}.`;
 const DISK_FULL = msg`The command was stopped because its disk was full. ${MORE_STORAGE}`;
 
-/** Says who stopped a run and why, as far as that is known. Values of a newer release appear as text. */
+/** Describes who stopped a run and why, as far as known. Unknown values from a newer release are shown as text. */
 export function describeStop(ended: EndReason | undefined): string {
   if (ended === undefined) return "The run was stopped.";
   const kind = kindOfReason(ended);
@@ -39,7 +39,7 @@ export function describeStop(ended: EndReason | undefined): string {
   return words ?? `The run was stopped${actor}${cause && `: ${cause}`}.`;
 }
 
-/** Tells a consumer when the provider will end the run, at a Unix time, or that it no longer will. */
+/** Announces that the provider will drain its machines at Unix time `at`. If `at` is undefined, the drain was cancelled. */
 export function describeDrain(at: number | undefined, canMove = false): string {
   if (at === undefined) return "The provider has called off its maintenance. The run continues.";
   const time = new Date(at * 1000).toISOString().slice(0, 16).replace("T", " ");
@@ -69,14 +69,14 @@ export function endMessage(status: EndFacts | undefined): Message {
   return [ended && describeStop(ended), ENDS.silent.words].filter(Boolean).join(" ");
 }
 
-/** Tells whether a lease was ended in the middle of its work, so that another provider can go on with it. */
+/** Tells whether a lease was stopped mid-run so that another provider can resume its work. */
 export const isHandedOn = (status: EndFacts | undefined): boolean =>
   status?.left === undefined && ENDS[kindOfReason(status?.ended) ?? "stopped"].next === "move";
 
 export const errorMessageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
-/** Says where a site has moved, and with what. */
+/** Describes a site's move to another provider, and which saved state it took along. */
 export function describeMove(run: Run, site: number): string {
   const { provider, checkpoint, output } = run.leases[site] ?? {};
   const what = [checkpoint && "checkpoint", output && "files"].filter(Boolean).join(" and ");

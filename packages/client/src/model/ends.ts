@@ -1,17 +1,27 @@
+/**
+ * Classifies how a run ended. A node can report the command's outcome, a reason for a stop, or a reason for aborting
+ * without a result, and `endKindOf` reduces these to one `EndKind`. A single table gives each kind its label, its message
+ * and what happens next, so that the CLI, the app and the supervisor agree. Values from a newer release fall back to a
+ * general kind instead of causing an error.
+ */
+
 import type { EndReason, KnownOutcome, Refusal, ResultStatement } from "@dekuper/protocol";
 import type { KnownEndReason, RefusalReason } from "@dekuper/protocol/internal";
 
-/** What follows from one kind of end. */
+/** How one kind of ending is shown and handled. */
 export interface EndRule {
-  /** True if the work is unfinished, and the user did not ask for that. */
+  /** True if the work is unfinished and the user did not ask to stop it. */
   readonly isFailure: boolean;
-  /** One or two words, for lists. */
+  /** A label of one or two words, for run lists. */
   readonly label: string;
-  /** The whole message, with a place for `{exitCode}`. */
+  /** The full message. It may contain the placeholder `{exitCode}`. */
   readonly words?: string;
-  /** Instead of `words`: why the run was stopped. Empty if there is nothing to add to who stopped it. */
+  /** Used instead of `words`: a clause that says why the run was stopped. Empty if it is enough to say who stopped it. */
   readonly cause?: string;
-  /** `replace` and `move` hire another provider. If none is found, and after `resume`, the user can go on from the saved work. */
+  /**
+   * What happens next. `replace` and `move` order from another provider. With `resume`, or if no provider is found, the
+   * user can resume from the saved work.
+   */
   readonly next: "nothing" | "resume" | "replace" | "move";
 }
 
@@ -88,16 +98,16 @@ const RULES = {
     next: "replace",
     cause: "the command did not start in time",
   },
-  /** The node gave up for a reason that another node would have too. */
+  /** The node aborted the lease for a reason that would affect any other node too. */
   abandoned: { isFailure: true, label: "no result", next: "resume" },
-  /** The lease is over, and its node does not say why. */
+  /** The lease is over, and its node has not reported why. */
   silent: {
     isFailure: true,
     label: "no result",
     next: "resume",
     words: "The node does not answer, and is no longer paid.",
   },
-  /** An outcome of a newer release. */
+  /** An outcome that only a newer release knows. */
   unknown: { isFailure: true, label: "ended", next: "resume" },
   cancelled: {
     isFailure: false,
@@ -110,10 +120,10 @@ const RULES = {
 
 export type EndKind = keyof typeof RULES;
 
-/** Every way in which a run, or one provider's part of it, can end. */
+/** The rules for every way in which a run, or one of its leases, can end. */
 export const ENDS: Readonly<Record<EndKind, EndRule>> = RULES;
 
-/** Returns the rule for a stored kind, which a newer release may have written. */
+/** Returns the rule for a stored kind, or the `unknown` rule for a kind that only a newer release knows. */
 export const ruleOf = (kind: string): EndRule => entryOf(ENDS, kind) ?? ENDS.unknown;
 
 const BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
@@ -126,7 +136,7 @@ const BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
   CutOff: "cut-off",
 };
 
-/** By `EndReason.reason`. */
+/** Keyed by `EndReason.reason`. */
 const BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   requested: "stopped",
   replaced: "replaced",
@@ -142,7 +152,7 @@ const BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   "no-gpu-old-driver": "no-gpu",
 };
 
-/** By `Refusal.reason`: what the task or its consumer has caused. With any other reason, the provider is lost. */
+/** The values of `Refusal.reason` that the task or its consumer causes. With any other reason, the provider counts as lost. */
 const BY_REFUSAL: Readonly<Partial<Record<RefusalReason, EndKind>>> = {
   "data-unusable": "abandoned",
   "lease-over": "abandoned",
@@ -155,23 +165,23 @@ const BY_REFUSAL: Readonly<Partial<Record<RefusalReason, EndKind>>> = {
   "task-disk-full": "disk-full",
 };
 
-/** What a node has said about the end of its lease. */
+/** What a node has reported about how its lease ended. */
 export interface EndFacts {
   readonly result?: { readonly statement: Pick<ResultStatement, "outcome" | "exitCode"> } | undefined;
   readonly left?: Refusal | undefined;
   readonly ended?: EndReason | undefined;
 }
 
-/** Looks a text from a peer up in a table. */
+/** Looks up an untrusted key in a table, ignoring inherited properties such as `constructor`. */
 export function entryOf<Entry>(table: Readonly<Record<string, Entry>>, key = ""): Entry | undefined {
   return Object.hasOwn(table, key) ? table[key] : undefined;
 }
 
-/** Returns the kind of end that a reason for a stop means. Undefined for a reason of another program or release. */
+/** Maps a stop reason to its `EndKind`. Returns undefined for a reason that only another program or release knows. */
 export const kindOfReason = (ended: EndReason | undefined): EndKind | undefined =>
   entryOf(BY_REASON, ended?.reason);
 
-/** Classifies the end of a lease, or of a whole run by the status of the site that decides. */
+/** Classifies how a lease ended. For a whole run, pass the status of the site that determines its outcome. */
 export function endKindOf({ result, left, ended }: EndFacts = {}): EndKind {
   const reason = kindOfReason(ended);
   if (result !== undefined) {
@@ -181,6 +191,6 @@ export function endKindOf({ result, left, ended }: EndFacts = {}): EndKind {
   }
   if (left === undefined) return reason ?? (ended === undefined ? "silent" : "stopped");
   const kind = entryOf(BY_REFUSAL, left.reason) ?? "lost";
-  // Without a result, there is no state to move.
+  // A lease without a result has no saved state, so it cannot count as a move.
   return kind === "stopped" && reason !== undefined && ENDS[reason].next !== "move" ? reason : kind;
 }

@@ -1,12 +1,12 @@
-/** Lists which files are sent to the provider, and which are not. */
+/** A summary of which input files are uploaded to the provider, and which are excluded. */
 export interface InputFacts {
   readonly files: number;
   readonly bytes: number;
   readonly largest: { readonly path: string; readonly size: number } | undefined;
-  /** Paths below /input, as the task would see them. */
+  /** The excluded paths under /input, as the task would see them. */
   readonly leftOut: readonly string[];
-  /** Git repositories at the commits that are sent, such as `git+https://host/org/name@COMMIT`. */
+  /** The Git repositories among the inputs, pinned to the uploaded commit, such as `git+https://host/org/name@COMMIT`. */
   readonly commits: readonly string[];
-  /** What each worker gets of the inputs with `split`, by rank. Missing if all get the same. */
+  /** Each worker's share of the inputs that use `split`, by rank. Unset if all workers get the same files. */
   readonly shares?: readonly { readonly files: number; readonly bytes: number }[] | undefined;
 }

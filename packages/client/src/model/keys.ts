@@ -1,3 +1,9 @@
+/**
+ * The consumer's keys. The spending key signs transactions, and the key that encrypts a task's data is derived from it and
+ * a public salt. So the spending key is the only secret that a user must keep to read their runs. The derivations must
+ * never change, or existing accounts and data would become inaccessible.
+ */
+
 import { DekuperError, type Order, showName, TaskKey } from "@dekuper/protocol";
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -8,12 +14,12 @@ const KEY_BYTES = 32;
 const text = new TextEncoder();
 
 /**
- * The key of an account that pays for runs. Only the person's own clients have it, so it signs without
- * asking. It can lose no more than the money deposited for it.
+ * The key of an account that pays for runs. Only the user's own clients hold it, so it signs without a prompt. The money
+ * at risk is limited to what was deposited for it.
  */
 export interface SpendingKey {
   readonly account: PrivateKeyAccount;
-  /** Returns the secret, 32 bytes. A method, so that neither logs nor JSON show it. */
+  /** Returns the 32-byte secret. It is a method so that the secret never appears in logs or JSON. */
   reveal(): Uint8Array;
 }
 
@@ -29,26 +35,29 @@ export function spendingKeyOf(secret: Hex | Uint8Array): SpendingKey {
   }
 }
 
-/** Makes a random spending key: for the command, and for a wallet whose signatures cannot give one. */
+/** Generates a random spending key, for the CLI and for wallets whose signatures cannot be used to derive one. */
 export function newSpendingKey(): SpendingKey {
   return spendingKeyOf(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
 }
 
-/** Any change to this would lose accounts. A wallet's signature may be public, so it must go through `checkedKeyOf`. */
+/**
+ * Derives a spending key from a wallet's signature. Changing this derivation would lock users out of their accounts. A
+ * signature may be public, so call this through `checkedKeyOf`.
+ */
 export function keyOfSignature(signed: Hex): SpendingKey {
   const signature = hexToBytes(signed);
-  // Wallets write the recovery bit as 0/1 or as 27/28: only r and s are the same in all of them.
+  // Wallets encode the recovery bit as either 0/1 or 27/28, so use only r and s.
   const secret = signature.length === 65 ? signature.subarray(0, 64) : signature;
   return spendingKeyOf(hkdf(sha256, secret, undefined, text.encode("dekuper spending key 1"), KEY_BYTES));
 }
 
-/** Derives the key that encrypts all data of one task. `salt` is that of the spec. Each sealed part begins with it. */
+/** Derives the key that encrypts all of a task's data. `salt` is the spec's salt, which also prefixes every encrypted chunk. */
 export function taskKeyOf(key: SpendingKey, salt: Hex): TaskKey {
   const info = text.encode("dekuper task key");
   return new TaskKey(hkdf(sha256, key.reveal(), hexToBytes(salt), info, KEY_BYTES), salt);
 }
 
-/** The app lists every few seconds, and decrypting hundreds of names would hold up its frames. */
+/** Caches decrypted run names. The app lists runs every few seconds, and decrypting hundreds of names would stall rendering. */
 const names = new WeakMap<SpendingKey, Map<string, string>>();
 
 /** Returns the name that the consumer gave a run. Only the spending key that ordered the run can read it. */

@@ -2,16 +2,19 @@ import type { TaskFile } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 
-/** Which providers may get a task and its data. Nodes never see it. */
+/** Restricts which providers may receive a task and its data. The client applies it, and never sends it to nodes. */
 export interface ProviderChoice {
-  /** No other node is hired. */
+  /** If set, only these nodes may be chosen. */
   readonly only?: readonly Address[] | undefined;
   readonly never?: readonly Address[] | undefined;
-  /** A node must name one of these, as its whole region or as a part between commas. Nothing checks a node's word. */
+  /**
+   * A node's region, or one of its comma-separated components, must be in this list. Regions are self-declared and
+   * unverified.
+   */
   readonly region?: readonly string[] | undefined;
 }
 
-/** Returns the choice of a task file, or undefined if it has none. */
+/** Returns a task file's provider restrictions, or undefined if it has none. */
 export function choiceOf({
   only,
   never,
@@ -21,7 +24,10 @@ export function choiceOf({
   return withChoice(undefined, { only: addresses("only", only), never: addresses("never", never), region });
 }
 
-/** Lets `only` and `region` of a later choice replace those of an earlier one. A node that either excludes stays excluded. */
+/**
+ * Merges two sets of restrictions. The later `only` and `region` override the earlier ones, and the `never` lists are
+ * combined.
+ */
 export function withChoice(
   earlier: ProviderChoice = {},
   later: ProviderChoice = {},

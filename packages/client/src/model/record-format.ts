@@ -1,20 +1,26 @@
+/**
+ * Versioned JSON records for the client's local state. Different releases may use the same records, so none may destroy
+ * what another wrote. Older records are migrated when read, unknown fields survive a rewrite, and a record with a newer
+ * version is never overwritten.
+ */
+
 import { DekuperError, isDekuperError, tryParseJson } from "@dekuper/protocol";
 
 type Fields = Record<string, unknown>;
 type JsonType = "string" | "number" | "boolean" | "object" | "array";
 
 /**
- * A kind of JSON record that a client stores. An added field needs no new version: readers ignore it, and keep it when
- * they rewrite the record. Raise the version only if an older reader would do harm with the new record.
+ * The format of one kind of stored JSON record. Adding a field needs no new version: older readers ignore it, and preserve
+ * it when they rewrite the record. Raise the version only if an older reader would do harm with the new record.
  */
 export interface RecordFormat<Value> {
-  /** For messages, such as `run record`. */
+  /** What error messages call the record, such as `run record`. */
   readonly name: string;
-  /** A record without the field `version` has version 1. */
+  /** The current version. A stored record without a `version` field has version 1. */
   readonly version: number;
-  /** The steps from older versions, each under the version that it reaches. */
+  /** Migrations from older versions, keyed by the version that each one produces. */
   readonly migrations?: Readonly<Record<number, (record: Fields) => Fields>>;
-  /** The type of each known field. `?` marks one that may be missing. */
+  /** The type of each known field. `?` marks an optional field. */
   readonly fields: { readonly [Name in keyof Value]-?: JsonType | `${JsonType}?` };
 }
 
@@ -25,8 +31,8 @@ interface Migrated {
 }
 
 /**
- * Decodes a record of this or an older version, with its unknown fields.
- * @param path where it is stored, for errors
+ * Decodes a record of the current or an older version, preserving unknown fields.
+ * @param path where the record is stored, for error messages
  * @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED`
  */
 export function decodeRecord<Value>(format: RecordFormat<Value>, text: string, path?: string): Value {
@@ -34,8 +40,9 @@ export function decodeRecord<Value>(format: RecordFormat<Value>, text: string, p
 }
 
 /**
- * Encodes a record that replaces `stored`, and keeps the unknown fields of that one.
- * @returns the text, and a name for the backup that `stored` needs first if it is older or damaged: `v1` or `damaged`
+ * Encodes a record to replace `stored`, preserving any unknown fields in `stored`.
+ * @returns the text and, if `stored` is older or damaged, a name under which to back it up first, such as `v1` or
+ * `damaged`
  * @throws `VERSION_UNSUPPORTED` if `stored` must not be replaced
  */
 export function encodeRecord<Value>(
@@ -106,14 +113,14 @@ type Named = Pick<RecordFormat<unknown>, "name">;
 const titleOf = ({ name }: Named, path: string | undefined): string =>
   path === undefined ? name : `${name} ${path}`;
 
-/** `why` is a clause, such as `leases is missing`. */
+/** Creates the error for a corrupt record. `why` is a clause, such as `leases is missing`. */
 export function damagedRecord(format: Named, path: string | undefined, why: string): DekuperError {
   return new DekuperError("STATE_DAMAGED", `The ${titleOf(format, path)} is damaged: ${why}.`, {
     details: { path },
   });
 }
 
-/** `why` is a clause that says what this release does not know. */
+/** Creates the error for a record from a newer release. `why` is a clause that says what this release does not understand. */
 export function newerRecord(format: Named, path: string | undefined, why: string): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",

@@ -1,3 +1,9 @@
+/**
+ * The client's model of a run. A run has one site per provider, and each site is held by one lease at a time. Replacing a
+ * provider takes a new order on the chain, so a run can span several task ids. It is always identified by the first one,
+ * and the client's record ties the others to it.
+ */
+
 import {
   type AttemptTime,
   type Digest,
@@ -15,7 +21,7 @@ import type { ProviderChoice } from "./provider-choice.ts";
 import type { Fit, Sizing } from "./sizing.ts";
 import type { LeaseVolumes } from "./volume-keys.ts";
 
-/** The contents of a run's input files, so that a later run can tell which have changed. */
+/** Digests of a run's input files, so that a later run can tell which files have changed. */
 export interface InputDigests {
   readonly digests: readonly (readonly [path: string, digest: string])[];
   /** False if the run has more files than these. */
@@ -29,25 +35,25 @@ export interface LeaseAt extends LeaseRef {
 
 /** Identifies a run and its leases. Together with the spending key, this is enough to watch, stop or fetch the run. */
 export interface RunRef {
-  /** Of the first order. */
+  /** The task id of the run's first order. */
   readonly taskId: Hex;
-  /** One for each provider, by site. Each has the same number of workers, with consecutive ranks. */
+  /** One lease per provider, indexed by site. Each has the same number of workers, with consecutive ranks. */
   readonly leases: readonly LeaseAt[];
 }
 
-/** What a node last said about a lease's attempts, and when. Unix time. */
+/** A node's latest report of a lease's attempts. `at` is the Unix time of the report. */
 export interface LeaseProgress {
   readonly attempts: readonly AttemptTime[];
   readonly at: number;
-  /** True if the commands were told to save, and had not ended after their grace. */
+  /** True if the commands were told to save, but did not exit within their grace period. */
   readonly wasKilled?: boolean | undefined;
 }
 
-/** A lease whose site another one has taken. */
+/** A lease that has been replaced by another at its site. */
 export interface FormerLease extends LeaseAt {
   readonly site: number;
   readonly provider: string;
-  /** False if it was lost. */
+  /** True if the run moved away from this provider, and false if the provider was lost. */
   readonly isMoved: boolean;
   readonly progress?: LeaseProgress | undefined;
 }
@@ -60,30 +66,30 @@ export interface OrderedLease extends LeaseAt {
   readonly ratePerHour: bigint;
   /** Number of workers at this provider. */
   readonly workers: number;
-  /** The command's time limit, seconds: less than the run's if the lease replaced a lost one. */
+  /** The command's time limit in seconds. It is shorter than the run's if this lease replaced a lost one. */
   readonly duration: number;
-  /** Name of the sealed spec on the node. */
+  /** Digest of the encrypted spec, under which the node stores it. */
   readonly sealedSpec: Digest;
-  /** Name of the checkpoint from which the workers continue. */
+  /** Digest of the checkpoint that the workers resume from. */
   readonly checkpoint?: Digest | undefined;
-  /** Name of the output whose files the workers find again. */
+  /** Digest of the saved output whose files are restored for the workers. */
   readonly output?: Digest | undefined;
-  /** What the workers get instead if they fail with these. */
+  /** The state to restore instead if the workers fail with `checkpoint` and `output`. */
   readonly fallback?: Pick<OrderedLease, "checkpoint" | "output"> | undefined;
-  /** How far the run had come when it saved these. */
+  /** The run's progress when `checkpoint` and `output` were saved. */
   readonly reached?: Reached | undefined;
-  /** Sealed bytes of both, and of its volumes. */
+  /** Encrypted size of the checkpoint, output and volumes to restore, in bytes. */
   readonly restoredBytes?: number | undefined;
   readonly volumes?: LeaseVolumes | undefined;
-  /** Root of the inputs' tree at this node, if the run has a project. */
+  /** Merkle root of the inputs on this node, if the run has a project. */
   readonly inputs?: Digest | undefined;
-  /** What the node could do when it was hired. Missing if it or the client ran release 0.1.0. */
+  /** The features that the node supported at the time of the order. Unset if the node or the client ran release 0.1.0. */
   readonly features?: readonly string[] | undefined;
-  /** What its provider offered each worker of a task with GPUs. */
+  /** The resources that the provider offered each worker. Set only for tasks with GPUs. */
   readonly fit?: Fit | undefined;
-  /** Unix time until which the order can be mined. If the chain has no task by then, the order failed. */
+  /** The deadline for mining the order, as a Unix time. If the task is not on the chain by then, the order has failed. */
   readonly orderBefore: number;
-  /** Set when it has ended, and another provider is to take its site. */
+  /** Set once the lease has ended and is due to be replaced by another provider. */
   readonly progress?: LeaseProgress | undefined;
 }
 
@@ -92,39 +98,42 @@ export interface Run extends RunRef {
   readonly leases: readonly OrderedLease[];
   /** Ids of all tasks that were ordered for the run: the first one, and one for each provider that was replaced. */
   readonly orders: readonly Hex[];
-  /** The oldest first. */
+  /** The leases that have been replaced, oldest first. */
   readonly former?: readonly FormerLease[] | undefined;
   readonly consumer: Address;
-  /** The first order, and its spec. */
+  /** The run's first order, which `spec` belongs to. */
   readonly order: Order;
   readonly spec: TaskSpec;
-  /** What of `spec` has followed the first providers' machines. */
+  /** Which values in `spec` were chosen automatically to fit the first providers' machines. */
   readonly sizing?: Sizing | undefined;
-  /** Root of the inputs' tree, and a digest of their content: the same files give the same digest in every task. */
+  /** The inputs' Merkle root and content digest. The same files have the same content digest in every task. */
   readonly inputs?: (Pick<SealedTree, "root" | "content"> & { readonly files?: InputDigests }) | undefined;
   /** Names of the variables that nodes mask in the log. */
   readonly secrets?: readonly string[] | undefined;
-  /** Which providers the run may have. It holds for replacements too. */
+  /** Which providers the run may use. This also applies to replacements. */
   readonly choice?: ProviderChoice | undefined;
-  /** Set from the second run on a kept machine on: see `rerun`. `spec` and `inputs` are then those of that run. */
+  /** Set if the run reuses a kept machine: see `rerun`. `spec` and `inputs` then describe this run, not the machine's first. */
   readonly round?: number | undefined;
-  /** Set for such a run too, also after it has moved: its lease's task, and that lease's time before it. */
+  /**
+   * Set if the run started on a reused kept machine, even if it has moved since. Holds that lease's task id, the run's
+   * start time, and the extensions that the lease already had.
+   */
   readonly rerun?:
     | { readonly taskId: Hex; readonly at: number; readonly extendedSeconds: number }
     | undefined;
-  /** The digest of `spec` as it was sent, if the secrets in `spec` are concealed. */
+  /** The digest of `spec` as it was sent. Set if the secrets in the stored `spec` are concealed. */
   readonly specDigest?: Digest | undefined;
   /** The task's `budget`, in token base units. */
   readonly budget?: bigint | undefined;
 }
 
-/** A run, with what this machine's record says about it, if there is one. */
+/** A run reference, plus the fields of the local record if this machine has one. */
 export type KnownRun = RunRef & Partial<Omit<Run, keyof RunRef>>;
 
-/** Tells whether this client has ordered a run. */
+/** Tells whether this client ordered the run, and so has its full record. */
 export const isOwn = (run: KnownRun): run is Run => run.orders !== undefined;
 
-/** Names a lease, for maps and comparisons. */
+/** Returns a string that identifies a lease, for map keys and comparisons. */
 export const leaseKey = ({ taskId, index }: LeaseRef): string => `${taskId}/${index}`;
 
 /** Where a client keeps its runs: a folder, or a browser's storage. */
@@ -135,12 +144,12 @@ export interface RunStore {
   all(): Promise<Run[]>;
 }
 
-/** Returns the number of a run's workers at all providers. */
+/** Returns a run's total number of workers, across all providers. */
 export function workersOf({ leases }: Pick<Run, "leases">): number {
   return leases.reduce((sum, { workers }) => sum + workers, 0);
 }
 
-/** Returns the lease of a worker, and its rank there. `workers`: number of the run's workers. */
+/** Maps a worker's global rank to its lease and its rank within that lease. `workers` is the run's total number of workers. */
 export function placeOf(
   { leases }: Pick<RunRef, "leases">,
   rank: number,
@@ -161,7 +170,7 @@ export function leasesAt(
   return [...former.filter((lease) => lease.site === site), ...leases.slice(site, site + 1)];
 }
 
-/** Notes the attempts of a site's lease, because its node may never answer again. `atMs`: when it gave the status. */
+/** Records the attempts of a site's lease, in case its node never responds again. `atMs` is when the node reported `status`. */
 export function withProgress(
   run: Run,
   site: number,
@@ -174,14 +183,14 @@ export function withProgress(
   return { ...run, leases: run.leases.map((lease, at) => (at === site ? { ...lease, progress } : lease)) };
 }
 
-/** Returns the other providers of a run, as the node at `site` must know them. */
+/** Returns the list of peers to send to the node at `site`: all other providers of the run. */
 export function membersFor({ leases }: Pick<RunRef, "leases">, site: number): Member[] {
   return leases
     .map(({ node, taskId, index }, at) => ({ site: at, node, taskId, index }))
     .filter((member) => member.site !== site);
 }
 
-/** Names the providers of a run, such as `gpu.farm and Halle 4`. */
+/** Formats the names of a run's providers, such as `gpu.farm and Halle 4`. */
 export function providersOf({
   leases,
 }: {

@@ -1,4 +1,7 @@
-/** The processors, memory and disk that a task with GPUs leaves out. They stay open until its providers are known. */
+/**
+ * Automatic sizing of GPU tasks. A task file may omit CPU, memory and disk. Such a field is called open: its value is
+ * chosen once the providers are known, to fit their machines. Values that the user wrote are never changed.
+ */
 import { listBytesOf, parseMiB, parseVCpus, type TaskFile, type TaskSpec } from "@dekuper/protocol";
 import {
   PLAIN_SIZE,
@@ -10,32 +13,38 @@ import {
   TRAINING_SIZE,
 } from "./default-resources.ts";
 
-/** What a provider gives each worker. `cuda` is set if only some of its machines have a driver for the image. */
+/** The resources that a provider offers each worker. `cuda` is set if only some of its machines have a driver for the image. */
 export type GivenSize = Size & { readonly cuda?: string | undefined };
 
-/** What is open in a task with GPUs. Its spec has the values for the providers that were found, or else those that it would like. */
+/** Which resources of a GPU task are sized automatically. The spec holds preferred values until providers are found. */
 export interface Sizing {
-  /** The amounts that the file leaves out, as releases up to 0.2.0 set them. No worker gets less. */
+  /** The resources that the task file omits, with the fixed defaults of releases up to 0.2.0. No worker gets less. */
   readonly open: Partial<Size>;
-  /** True if `output.maxSize` follows the storage. */
+  /** True if the task file omits `output.maxSize`, which then equals the storage size. */
   readonly isOutputOpen: boolean;
-  /** The oldest CUDA whose driver runs the image, unless the file has `cuda`. */
+  /** The oldest CUDA version whose driver can run the image. Unset if the task file sets `cuda`. */
   readonly cuda?: string | undefined;
-  /** The saved files and the volumes with which a worker begins, in MiB. */
+  /** Size of the saved files that a worker starts with, in MiB. `volumesMiB` is the same for its volumes. */
   readonly savedMiB?: number | undefined;
   readonly volumesMiB?: number | undefined;
-  /** Set for a run's next provider, which gives no more than the first did. `isOld`: the last one's driver was too old too. */
+  /**
+   * Set when replacing a provider: the first provider's size, which the next one will not exceed. `isOld` is true if the
+   * previous provider's driver was already too old for the image.
+   */
   readonly before?: (Size & { readonly isOld?: boolean }) | undefined;
 }
 
 /** How a task with GPUs fits the machines of a provider. */
 export interface Fit {
   readonly size: GivenSize;
-  /** Set if that is too little for a training, with the cause. `before`: it is less than the run had. */
+  /** Set to the cause if `size` is too small for training. `before` means that it is smaller than the run had before. */
   readonly cramped?: "limit" | "room" | "before" | undefined;
-  /** The newest CUDA that the provider's drivers run, if that is too old for the image. */
+  /** The newest CUDA version that the provider's drivers support. Set only if it is too old for the image. */
   readonly oldCuda?: string | undefined;
-  /** Set if a worker takes more of a machine than its GPUs' share: for how many GPUs it pays, and the amounts that avoid that. */
+  /**
+   * Set if a worker exceeds its GPUs' share of a machine. It is then billed for `gpus` GPUs, unless it is reduced to
+   * `within`.
+   */
   readonly excess?: { readonly gpus: number; readonly within: Partial<Size> } | undefined;
 }
 
@@ -45,10 +54,10 @@ export interface Sized {
 }
 
 const MIB = 2 ** 20;
-/** A generous length of a path, in bytes. */
+/** A generous estimate of a file path's length, in bytes. */
 const PATH_BYTES = 128;
 
-/** Reads a task file's size. `imageCuda`: the CUDA that its image was built for. */
+/** Reads the worker size from a task file. `imageCuda` is the CUDA version that the image was built for. */
 export function sizeOf(
   { resources, output, translated }: Pick<TaskFile, "resources" | "output" | "translated">,
   from: { readonly gpus: number; readonly inputBytes: number; readonly imageCuda?: string | undefined },
@@ -66,7 +75,7 @@ export function sizeOf(
   const sizing = {
     open: Object.fromEntries(SIZE_KINDS.filter(isOpen).map((kind) => [kind, written[kind]])),
     isOutputOpen: output?.maxSize === undefined,
-    // A driver runs all programs of its own major version.
+    // A driver can run any program built for the same major CUDA version.
     ...(resources.cuda === undefined && imageCuda && { cuda: `${Number.parseInt(imageCuda, 10)}.0` }),
   };
   const shmMiB = resources.shm === undefined ? 0 : parseMiB(resources.shm);
@@ -75,13 +84,16 @@ export function sizeOf(
   return { size: sizeWith((kind) => Math.max(least[kind], isOpen(kind) ? wanted[kind] : 0)), sizing };
 }
 
-/** Returns the MiB of the files with which a worker begins. */
+/** Returns the total size of the inputs, saved files and volumes that a worker starts with, in MiB. */
 export const filledMiBOf = (
   { inputBytes }: Pick<TaskSpec, "inputBytes">,
   { savedMiB = 0, volumesMiB = 0 }: Sizing,
 ): number => Math.ceil(inputBytes / MIB) + savedMiB + volumesMiB;
 
-/** Returns the smallest worker that can run a task. It is above the releases' values only for tasks that those could not hold. */
+/**
+ * Returns the smallest worker that can run a task. It exceeds the defaults in `sizing.open` only if the task does not fit
+ * them.
+ */
 export function leastSize(
   spec: Pick<TaskSpec, "inputBytes" | "inputFiles"> & {
     readonly resources: Size & { readonly shmMiB: number };
@@ -93,7 +105,7 @@ export function leastSize(
   const lists = Math.ceil(listBytesOf(inputFiles, inputFiles * PATH_BYTES) / MIB);
   const filled = filledMiBOf(spec, sizing);
   const held = { vCpus: 0, memoryMiB: Math.max(resources.shmMiB, lists), storageMiB: filled };
-  // The next save is written beside the last one.
+  // The disk must hold the previous snapshot while the next one is written.
   const working = { ...held, storageMiB: Math.max(TRAINING_SIZE.storageMiB, savedMiB) };
   return sizeWith((kind) => {
     const released = open[kind];
@@ -103,7 +115,7 @@ export function leastSize(
   });
 }
 
-/** Returns a task's spec with these values in its open fields. */
+/** Returns a task's spec with `size` applied to the fields that are sized automatically. */
 export function withSize({ spec, sizing }: Sized, size: Partial<GivenSize> | undefined): TaskSpec {
   if (sizing === undefined || size === undefined) return spec;
   const { cuda: own, ...others } = spec.resources;
@@ -116,10 +128,13 @@ export function withSize({ spec, sizing }: Sized, size: Partial<GivenSize> | und
   };
 }
 
-/** Returns the spec that releases up to 0.2.0 make of a task's file. It does not depend on the market, so tasks are compared by it. */
+/**
+ * Returns the spec with the fixed defaults of releases up to 0.2.0. It is independent of the market, so it is used to
+ * compare tasks.
+ */
 export const asWritten = (task: Sized): TaskSpec => withSize(task, task.sizing?.open);
 
-/** Returns the size that all these providers give. They share one spec. */
+/** Returns the largest size that all these providers can offer, since they must share one spec. */
 export function commonSize(
   offers: readonly { readonly fit?: { readonly size: GivenSize } | undefined }[],
 ): GivenSize | undefined {
@@ -129,13 +144,13 @@ export function commonSize(
   return { ...sizeWith((kind) => Math.min(...sizes.map((size) => size[kind]))), cuda };
 }
 
-/** Returns the spec that a task has if it hires these providers. */
+/** Returns the task's spec, sized for the chosen providers. */
 export const sizedSpec = (task: Sized, hired: Parameters<typeof commonSize>[0]): TaskSpec =>
   withSize(task, commonSize(hired));
 
 export const isStorageOpen = ({ sizing }: Sized): boolean => sizing?.open.storageMiB !== undefined;
 
-/** Returns a task whose storage, if it is open, also holds so many bytes of saved files or volumes. */
+/** Returns the task with disk space reserved for `bytes` of saved files or volumes, if its storage is sized automatically. */
 export function withRoomFor<Task extends Sized>(
   task: Task,
   bytes: number,

@@ -11,7 +11,7 @@ import { msg, subject } from "@dekuper/protocol/internal";
 
 type Spread = Pick<TaskSpec, "workers" | "minWorkers" | "providers" | "minProviders">;
 
-/** Reads how many workers a task has, and at how many providers. Throws `TASK_FILE_INVALID` if they cannot be spread evenly. */
+/** Reads a task's worker and provider counts. Throws `TASK_FILE_INVALID` if the workers cannot be divided evenly. */
 export function spreadOf({ workers, providers = 1 }: Pick<TaskFile, "workers" | "providers">): Spread {
   const { fewest, most } = parseProviders(providers);
   const count = parseWorkers(workers ?? most ?? 1);
@@ -22,14 +22,14 @@ export function spreadOf({ workers, providers = 1 }: Pick<TaskFile, "workers" | 
       details: { field: "workers", got: `${workers}`, expected },
     });
   if (count.fewest < count.most) throw refuse("one number, such as 4, if there are several providers");
-  // With `any`, the run has all its workers, so it needs every provider that it gets.
+  // With `providers: any` the worker count is fixed, so the run cannot do without any of its providers.
   if (most === undefined) return { workers: count.most, minProviders: MAX_LEASES };
   if (count.most % most !== 0)
     throw refuse(`a multiple of ${most}, the number of providers, such as ${2 * most}`);
   return { workers: count.most, providers: most, ...(fewest < most && { minProviders: fewest }) };
 }
 
-/** One way to spread a run: this number of workers at each of `fewest` to `most` providers. */
+/** One way to distribute a run: `each` workers per provider, on between `fewest` and `most` providers. */
 export interface Shape {
   readonly each: number;
   readonly fewest: number;
@@ -37,8 +37,8 @@ export interface Shape {
 }
 
 /**
- * Returns the ways to spread a task's workers, the preferred one first. With `providers: any`, as few providers as
- * possible share all workers. With a range, each has the same share of them, so fewer providers mean fewer workers.
+ * Returns the ways to distribute a task's workers, best first. With `providers: any`, all workers go to as few providers
+ * as possible. With a range, the number of workers per provider is fixed, so fewer providers mean fewer workers.
  */
 export function shapesOf(spec: Spread & Pick<TaskSpec, "site">): readonly Shape[] {
   const { workers, providers, minProviders, site } = spec;
@@ -51,7 +51,7 @@ export function shapesOf(spec: Spread & Pick<TaskSpec, "site">): readonly Shape[
     .map((count) => ({ each: workers / count, fewest: count, most: count }));
 }
 
-/** Returns a task's numbers for the providers that were found. A replacement of one of them keeps the run's own numbers. */
+/** Sets a spec's worker and provider counts to match the providers found. A replacement's spec keeps the run's counts. */
 export function spreadOver<Spec extends TaskSpec>(spec: Spec, providers: number, each: number): Spec {
   if (spec.site !== undefined) return spec;
   const { providers: _, ...others } = spec;

@@ -1,15 +1,18 @@
-/** How far a run has come over its starts, by the steps that its providers find in its log. */
+/**
+ * Tracks a run's training progress across restarts, using the step numbers that providers find in its log. This reveals a
+ * script that starts from scratch instead of loading its checkpoint.
+ */
 import type { AttemptTime, Reached, RunStatus } from "@dekuper/protocol";
 import { type KnownRun, type LeaseProgress, leasesAt, type OrderedLease } from "./run.ts";
 
-/** A start within this share of the steps that were made before counts as one from the beginning. */
+/** An attempt counts as starting from scratch if its first step is within this fraction of the steps already reached. */
 const BEGINNING = 1 / 10;
 
-/** Returns the newest step that a lease's log names. */
+/** Returns the latest training step in a lease's log. */
 export const lastStepOf = (attempts: readonly AttemptTime[] = []): number | undefined =>
   attempts.findLast(({ steps }) => steps !== undefined)?.steps?.last;
 
-/** Returns how far a lease had come with its last save. `before`: with the save that it was started from. */
+/** Returns a lease's progress at its last save. `before` is the progress of the saved state that it started from. */
 export function reachedBy(progress: LeaseProgress | undefined, before?: Reached): Reached | undefined {
   if (progress === undefined) return before;
   const { attempts, at } = progress;
@@ -19,8 +22,9 @@ export function reachedBy(progress: LeaseProgress | undefined, before?: Reached)
 }
 
 /**
- * Tells whether nobody needs to hear of the save that a site keeps from before its newest start: the steps have gone on from it. If the
- * log names none, that holds for the save that a run was resumed from, which the earlier run has too.
+ * Tells whether the backup that a site retains from before its latest attempt is no longer worth mentioning, because
+ * training resumed from it. If the log has no steps, this is true only for the state that the run was resumed from, since
+ * the earlier run has that too.
  */
 export function isEarlierPassed(
   run: KnownRun,
@@ -33,15 +37,15 @@ export function isEarlierPassed(
   return earlier?.attempt === 0 && run.leases[site]?.taskId === run.taskId;
 }
 
-/** A start that has not loaded what was saved before it. */
+/** An attempt that started over instead of loading the saved state. */
 export interface Setback {
-  /** The first step of that start. */
+  /** The attempt's first step. */
   readonly first: number;
-  /** The highest step before it. */
+  /** The highest step reached before the attempt. */
   readonly reached: number;
 }
 
-/** Tells whether the steps of a site's newest start have begun again, and are still behind. */
+/** Detects that a site's latest attempt started from scratch, and has not yet passed the step reached before. */
 export function setbackOf(
   run: KnownRun,
   site: number,
@@ -53,12 +57,12 @@ export function setbackOf(
   const before = [...former.flatMap(({ progress }) => progress?.attempts ?? []), ...attempts.slice(0, -1)];
   const given = (run.leases[site] as Partial<OrderedLease> | undefined)?.reached;
   const reached = Math.max(
-    // Until the next start, the save that a restart has set aside is the newest start's own.
+    // Until the next attempt starts, the backup made for a restart is from the latest attempt itself, so ignore it.
     (earlier?.attempt !== attempt && earlier?.step) || 0,
     given?.step ?? 0,
     ...before.map(({ steps }) => steps?.last ?? 0),
   );
-  // A script that prints only every hundredth step begins at 100.
+  // A script that logs only every hundredth step appears to start at 100, so also compare with the run's very first step.
   const [oldest] = before;
   const isFresh = run.spec !== undefined && run.spec.after === undefined;
   const isFirst =

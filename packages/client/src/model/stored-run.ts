@@ -8,7 +8,7 @@ import {
 } from "./record-format.ts";
 import type { OrderedLease, Run, RunStore } from "./run.ts";
 
-/** The fields of a run record that are checked. All others pass as they are. */
+/** The fields of a run record that are validated. Any others are passed through unchanged. */
 export interface StoredRun
   extends Pick<
     Run,
@@ -28,7 +28,7 @@ export interface StoredRun
   > {
   readonly leases: readonly (Omit<OrderedLease, "ratePerHour"> & { readonly ratePerHour: string })[];
   readonly budget?: string | undefined;
-  /** The spec's `needs`. Release 0.1.0 would take a record with this field inside `spec` for no run. */
+  /** The spec's `needs`, stored separately because release 0.1.0 rejects a record that has this field inside `spec`. */
   readonly specNeeds?: TaskSpec["needs"];
 }
 
@@ -61,7 +61,7 @@ export function encodeRun(run: Run): string {
 }
 
 /**
- * Decodes the text of `encodeRun`, with the fields that a later release has added. Returns undefined if it is damaged.
+ * Decodes the output of `encodeRun`, preserving fields added by a later release. Returns undefined if it is corrupt.
  * @throws `VERSION_UNSUPPORTED` for a version that this release cannot read
  */
 export function decodeRun(text: string): Run | undefined {
@@ -73,14 +73,14 @@ export function decodeRun(text: string): Run | undefined {
   }
 }
 
-/** A store that can leave out the records that this release cannot read. Its `load` and `all` throw for them. */
+/** A run store whose `readable` skips records that this release cannot read, whereas `load` and `all` throw on them. */
 export interface ListableRuns extends RunStore {
   readable(): Promise<Run[]>;
 }
 
 /**
- * Returns the runs of a store without those of a newer release, so that a user can always list and stop runs. A decision
- * to hire needs `all`.
+ * Returns a store's runs, skipping records from a newer release so that the user can always list and stop runs. Use `all`
+ * instead when deciding whether to place an order.
  */
 export function readableRuns(store: Pick<RunStore, "all"> & Partial<ListableRuns>): Promise<Run[]> {
   return store.readable?.() ?? store.all();
@@ -96,10 +96,13 @@ export function recordOf({ spec: { needs, ...spec }, leases, budget, ...run }: R
   };
 }
 
-/** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
+/**
+ * Validates a stored record and converts it to a run.
+ * @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED`
+ */
 export function runOf({ specNeeds, budget, ...record }: StoredRun, path?: string): Run {
   const spec = specNeeds === undefined ? record.spec : { ...record.spec, needs: specNeeds };
-  // The schemas only check: their output would lack the fields that they do not know.
+  // Use the schemas only to validate, because their output would drop unknown fields.
   for (const [name, { error }] of [
     ["order", orderSchema.safeParse(record.order)],
     ["spec", taskSpecSchema.safeParse(spec)],

@@ -19,13 +19,13 @@ export interface VolumeName {
   readonly name: string;
 }
 
-/** A volume's key, by its id at a node. `owner`: the account's key that it has, if that is another one. */
+/** Identifies a volume's key by the volume's id on a node. `owner` is set if it derives from another of the account's keys. */
 interface KeyName {
   readonly id: Hex;
   readonly owner?: Address;
 }
 
-/** What a named volume begins with: see `VolumeKey`. */
+/** The initial content of a named volume. See `VolumeKey`. */
 export interface VolumeStart {
   readonly from?: KeyName & {
     readonly root: Digest;
@@ -43,14 +43,14 @@ export interface VolumeStart {
 /** The volumes of a project that one lease uses. */
 export interface LeaseVolumes {
   readonly project: string;
-  /** True if the node keeps the inputs and the caches. */
+  /** True if the node retains the inputs and caches after the run. */
   readonly isCached: boolean;
-  /** In the order of the spec's mounts. */
+  /** The named volumes, in the order of the spec's mounts. */
   readonly named: readonly (VolumeStart & {
     readonly name: string;
-    /** @internal Unix time of the last save that it began with. */
+    /** @internal Unix time of the latest snapshot that the volume started from. */
     readonly savedAt?: number;
-    /** @internal The lost provider whose saves it lacks. */
+    /** @internal The lost provider whose snapshots are missing from this volume. */
     readonly missed?: string;
   })[];
 }
@@ -58,7 +58,7 @@ export interface LeaseVolumes {
 const text = new TextEncoder();
 const encoded = ({ project, kind, name }: VolumeName) => text.encode(JSON.stringify({ project, kind, name }));
 
-/** Derives the key that a volume has at one node. Its salt is the volume's id there, and tells other nodes nothing. */
+/** Derives a volume's key for one node. The key's salt is the volume's id on that node, and reveals nothing to other nodes. */
 export function volumeKeyOf(key: SpendingKey, node: Address, volume: VolumeName): TaskKey {
   const info = text.encode(`dekuper volume 1 ${node.toLowerCase()}`);
   return taskKeyOf(key, bytesToHex(hkdf(sha256, key.reveal(), encoded(volume), info, 32)));
@@ -82,7 +82,7 @@ export function foldersOf({
 /** The other keys of an account. */
 export type OtherKeys = readonly { readonly key: SpendingKey }[] | undefined;
 
-/** Returns what a hired node needs to open and save a lease's volumes. */
+/** Returns the keys that a lease's node needs to decrypt and save the lease's volumes. */
 export function volumeKeysOf(
   key: SpendingKey,
   node: Address,
@@ -112,7 +112,7 @@ export function volumeKeysOf(
   );
 }
 
-/** Reads the label of a volume that a node lists. Returns undefined unless this key has made it for that node. */
+/** Decrypts the label of a volume that a node lists. Returns undefined unless this key created the label for that node. */
 export async function volumeNameOf(
   key: SpendingKey,
   node: Address,

@@ -1,6 +1,9 @@
 import { type Outcome, type ResultStatement, type RunStatus, runPhases } from "@dekuper/protocol";
 
-/** Outcomes in order of precedence: the first one that any site has is the run's outcome. An unknown one comes before all. */
+/**
+ * Outcomes in order of precedence: the first that any site reports is the run's outcome. An unknown outcome outranks them
+ * all.
+ */
 const DECISIVE: readonly Outcome[] = [
   "NonZeroExit",
   "OutOfMemory",
@@ -12,9 +15,9 @@ const DECISIVE: readonly Outcome[] = [
 ];
 
 /**
- * Merges the states that the nodes of a run report, by site. The phase is that of the least advanced site.
- * Workers of nodes that have not answered yet are `pending`. The result is that of the site that decides how the
- * run ended: see `decisive`. `isEnded`: all leases are over, also those of nodes that did not say so.
+ * Merges the statuses of a run's sites into one. The phase is that of the least advanced site, and `decisive` picks the
+ * result. Workers on nodes that have not responded yet are `pending`. Set `isEnded` if all leases are over, even if some
+ * nodes have not reported that.
  */
 export function wholeStatus(
   statuses: readonly (RunStatus | undefined)[],

@@ -12,7 +12,7 @@ import { RPC } from "@libp2p/gossipsub/message";
 import { base64 } from "@scure/base";
 import { type Address, concatBytes, numberToBytes, stringToBytes } from "viem";
 
-/** Number of neighbours to ask about a node that was not heard: one may have just started, or may hide a rival. */
+/** How many neighbours to ask for a missing heartbeat. A single one may have just started, or may be hiding a competitor. */
 const SOURCES = 3;
 const ASK_MS = 5_000;
 
@@ -30,10 +30,13 @@ interface BackfillOptions {
   readonly ask: AskHeartbeats;
 }
 
-/** Fetches the heartbeats that were sent before this client listened. In a large market, the next ones are a minute away. */
+/**
+ * Fetches heartbeats that were sent before this client subscribed. In a large market, the next ones can take a minute to
+ * arrive.
+ */
 export class Backfill {
   private readonly options: BackfillOptions;
-  /** For each neighbour, the nodes about which it has answered. */
+  /** For each neighbour, the nodes that it has already been asked about successfully. */
   private readonly answered = new Map<Address, Set<Address>>();
   private isRunning = false;
 
@@ -41,7 +44,7 @@ export class Backfill {
     this.options = options;
   }
 
-  /** Asks neighbours about the nodes that were not heard, each about a node only once. Does nothing while it is at work. */
+  /** Asks neighbours for missing heartbeats, once per neighbour and node. Does nothing if an earlier call is still running. */
   async from(neighbours: readonly Address[]): Promise<void> {
     if (this.isRunning) return;
     this.isRunning = true;
@@ -66,7 +69,7 @@ export class Backfill {
     }
   }
 
-  /** Adds a heartbeat if its node has signed it (libp2p pubsub specification, message signing). */
+  /** Records a heartbeat if its node's signature is valid. See "Message signing" in the libp2p pubsub specification. */
   private async take(signed: AnswerOf<"heartbeats">["heartbeats"][number]): Promise<void> {
     const { book, topic, directory } = this.options;
     const data = base64.decode(signed.data);

@@ -9,10 +9,10 @@ import {
 import type { Connection, Libp2p, Stream } from "@libp2p/interface";
 import { pause } from "../base/clock.ts";
 
-/** Time to wait for a node's list of protocols, in milliseconds. Identify asks for it when a connection opens. */
+/** How long to wait for a node's protocol list, in milliseconds. libp2p's identify service requests it on connecting. */
 const IDENTIFY_MS = 2_000;
 
-/** The version that each connection's node has agreed to, so that asking an older node costs no second round trip. */
+/** The protocol version negotiated on each connection. Proposing it first saves a round trip with older nodes. */
 const versions = new WeakMap<Connection, string>();
 
 /** Opens a stream in the newest version of a channel that both sides know. Throws `VERSION_UNSUPPORTED` if there is none. */

@@ -1,18 +1,16 @@
 import type { AnswerOf, Digest, RequestOf, TaskKey } from "@dekuper/protocol";
 import type { Address } from "viem";
 
-/** A TLS connection to a node's part server, which is faster than libp2p. */
+/** A TLS connection to a node's chunk server, which is faster than libp2p. */
 export interface ChunkConnection {
-  /**
-   * Uploads a part. Calls `read` only if the node lacks it, and `onSent` with the number of bytes sent so far.
-   */
+  /** Uploads a chunk. Calls `read` only if the node lacks the chunk, and `onSent` with the number of bytes sent so far. */
   put(
     request: RequestOf<"put">,
     read: () => Promise<Uint8Array>,
     signal: AbortSignal,
     onSent: (bytes: number) => void,
   ): Promise<void>;
-  /** Downloads a part and checks its bytes. `memory` has room for any part, and may hold the result. */
+  /** Downloads and verifies a chunk. `memory` is a buffer large enough for any chunk, which may be reused for the result. */
   get(name: Digest, signal: AbortSignal, memory?: Uint8Array): Promise<Uint8Array>;
   close(): void;
 }
@@ -24,13 +22,13 @@ export type OpenChunkConnection = (
   signal?: AbortSignal,
 ) => Promise<ChunkConnection>;
 
-/** A node's answer with a way through its part server, and the host of that. */
+/** The host of a node's chunk server, and the access details that the node returned. Undefined if there is no direct route. */
 export type ChunkRoute<Kind extends "parts" | "ssh"> = { host: string; access: AnswerOf<Kind> } | undefined;
 
-/** Time before an unreachable part server is tried again, in milliseconds. */
+/** How long to wait before retrying an unreachable chunk server, in milliseconds. */
 const CLOSED_MS = 10 * 60_000;
 
-/** The connections to all part servers, opened when needed. */
+/** A pool of connections to the nodes' chunk servers, opened on demand. */
 export class ChunkConnections {
   private readonly open: OpenChunkConnection;
   private readonly ask: (node: Address) => Promise<ChunkRoute<"parts">>;
@@ -38,13 +36,16 @@ export class ChunkConnections {
   private readonly closedAt = new Map<Address, number>();
   private readonly closed = new AbortController();
 
-  /** `ask` returns address and key of a node's part server, or undefined if it cannot be reached, for example behind a relay. */
+  /**
+   * `ask` returns the address and key of a node's chunk server, or undefined if it is unreachable, for example behind a
+   * relay.
+   */
   constructor(open: OpenChunkConnection, ask: ChunkConnections["ask"]) {
     this.open = open;
     this.ask = ask;
   }
 
-  /** Returns undefined if the caller must use libp2p. */
+  /** Returns the connection to a node, or undefined if the caller must fall back to libp2p. */
   async to(node: Address): Promise<ChunkConnection | undefined> {
     if (Date.now() - (this.closedAt.get(node) ?? Number.NEGATIVE_INFINITY) < CLOSED_MS) return undefined;
     let line = this.lines.get(node);
@@ -57,13 +58,13 @@ export class ChunkConnections {
     return opened;
   }
 
-  /** Forgets a broken connection: after a restart the node has other keys. */
+  /** Discards a broken connection. The next one asks for the node's keys again, because they change when it restarts. */
   drop(node: Address, line: ChunkConnection): void {
     line.close();
     this.lines.delete(node);
   }
 
-  /** Closes all connections, and gives up those that are being opened. */
+  /** Closes all connections, and cancels those that are still being opened. */
   close(): void {
     this.closed.abort();
     for (const line of this.lines.values()) void line.then((opened) => opened?.close());
@@ -82,5 +83,5 @@ export class ChunkConnections {
   }
 }
 
-/** Decrypts a part. `memory` may hold the result: see `TaskKey.open`. */
+/** Decrypts a chunk. The buffer `memory` may be reused for the result. See `TaskKey.open`. */
 export type DecryptChunk = (key: TaskKey, sealed: Uint8Array, memory?: Uint8Array) => Promise<Uint8Array>;

@@ -1,3 +1,10 @@
+/**
+ * The client's side of the peer-to-peer protocol: requests, file transfers, logs and shells. Callers name a node by its
+ * address on the chain, and this module looks it up in the registry, dials it, and authenticates with the spending key
+ * when a request needs that. Each request gets its own libp2p stream on a shared connection. File chunks use a faster TLS
+ * connection where one is available, and fall back to libp2p.
+ */
+
 import {
   type AnswerOf,
   ask,
@@ -43,12 +50,12 @@ import type { TransportFactory } from "./libp2p.ts";
 import { isCut, Retries, unreachable } from "./retries.ts";
 import type { LoadWebRtc } from "./webrtc.ts";
 
-/** Requests with a single answer and no data after it. */
+/** Requests that get a single response, with no data stream after it. */
 export type AskedKind = Exclude<ChannelKind, "hello" | "logs" | "put" | "get" | SessionKind>;
 /** Requests that open a session with a worker. */
 export type SessionKind = "shell" | "dial";
 
-/** Bytes of a log with their offset. After a gap, the offset is higher than the end of the previous bytes. */
+/** A piece of a log and its byte offset. If the log has a gap, the offset is beyond the end of the previous piece. */
 export interface LogPiece {
   readonly offset: number;
   readonly bytes: Uint8Array;
@@ -58,46 +65,49 @@ export interface ConnectionOptions {
   readonly network: Network;
   /** The spending key that owns the runs. Without it, the client can only ask for offers. */
   readonly key?: SpendingKey | undefined;
-  /** `market.directory`. */
+  /** Resolves nodes to their keys and network addresses. Pass `market.directory`. */
   readonly directory: NodeDirectory;
-  /** Default: WebSockets only, as in browsers. `createNodeConnections` adds those of Node. */
+  /** Default: WebSockets only, as in browsers. `createNodeConnections` adds the Node.js transports. */
   readonly transports?: readonly TransportFactory[] | undefined;
-  /** `() => import("@libp2p/webrtc")`. Pages on https need it for nodes without a certificate; files to nodes behind NAT use it. */
+  /**
+   * Pass `() => import("@libp2p/webrtc")`. HTTPS pages need WebRTC to reach nodes without a certificate. It is also used
+   * to transfer files to nodes behind NAT.
+   */
   readonly webRtc?: LoadWebRtc | undefined;
-  /** Faster connections for parts. Default: parts use libp2p. */
+  /** Opens a faster connection for file chunks. By default, chunks are sent over libp2p. */
   readonly openPartLine?: OpenChunkConnection | undefined;
-  /** Decrypts parts. Default: the thread that calls. */
+  /** Decrypts chunks. By default, they are decrypted on the calling thread. */
   readonly openPart?: DecryptChunk | undefined;
 }
 
-/** Makes a client's links. libp2p is loaded when the first node is dialled. */
+/** Creates a client's connection pool. libp2p is not loaded until the first node is dialled. */
 export function createConnections(options: ConnectionOptions): PeerConnections {
   return new ClientLinks(options);
 }
 
 const DIAL_MS = 10_000;
 const IDLE_MS = 60_000;
-/** A followed log and a shell may be silent for long; libp2p's pings notice a dead connection. */
+/** Idle timeout for followed logs and shells, which can be silent for a long time. libp2p's pings detect dead connections. */
 const QUIET_MS = 24 * 3_600_000;
 /** How long to remember that a node could not be reached. */
 const SILENT_MS = 10 * 60_000;
-/** If a node cannot be reached, its addresses are read again if they are older than this: it may have announced others. */
+/** An unreachable node may have announced new addresses, so they are read again once the cached ones are this old. */
 const STALE_MS = 30_000;
 
 /**
- * A client's connections to nodes, opened when they are needed. Errors are `DekuperError`s: the node's own,
- * or `PEER_UNREACHABLE`. Transfers resume by themselves after the connection broke.
+ * A client's connections to nodes, opened on demand. Every error is a `DekuperError`: either one that the node sent, or
+ * `PEER_UNREACHABLE`. Transfers resume automatically after a connection breaks.
  */
 export type PeerConnections = Pick<ClientLinks, keyof ClientLinks>;
 
 class ClientLinks {
-  /** Decrypts parts in other threads, where there are any. */
+  /** Decrypts chunks on worker threads, where those are available. */
   readonly openPart: DecryptChunk | undefined;
   private readonly options: ConnectionOptions;
   private readonly stopped = new AbortController();
   private readonly failedAt = new Map<Address, number>();
   private readonly greeted = new WeakMap<Connection, Promise<unknown>>();
-  /** Nodes that have said that they run a newer release. */
+  /** Nodes that reported a newer release than this client's. */
   private readonly newer = new Set<Address>();
   private starting: Promise<Dialer> | undefined;
   private heartbeats: Promise<void> | undefined;
@@ -119,7 +129,7 @@ class ClientLinks {
     if (openPartLine !== undefined) this.lines = new ChunkConnections(openPartLine, toParts);
   }
 
-  /** Sends a request once. The caller's signal sets the deadline. */
+  /** Sends a request without retrying. The caller's signal sets the deadline. */
   ask<Kind extends AskedKind>(
     node: Address,
     kind: Kind,
@@ -129,7 +139,7 @@ class ClientLinks {
     return this.withStream(node, kind, signal, (stream, until) => ask(stream, kind, request, until));
   }
 
-  /** Uploads a part of a run's data, unless the node has it. Calls `onSent` with the number of bytes sent so far. */
+  /** Uploads a chunk of a run's data, unless the node already has it. Calls `onSent` with the number of bytes sent so far. */
   async put(
     node: Address,
     lease: LeaseRef,
@@ -149,7 +159,10 @@ class ClientLinks {
     });
   }
 
-  /** Downloads a part of the account's own data, and checks its bytes. `memory` may hold them: see `ReadPart`. */
+  /**
+   * Downloads and verifies a chunk of the account's own data. The buffer `memory` may be reused for the result. See
+   * `ReadPart`.
+   */
   get(node: Address, name: Digest, signal?: AbortSignal, memory?: Uint8Array): Promise<Uint8Array> {
     return this.transfer(node, "get", signal, new Retries(), {
       overLine: (line, until) => line.get(name, until, memory),
@@ -177,7 +190,7 @@ class ClientLinks {
           yield { offset: at, bytes: part };
           at += part.length;
         }
-        // An answer can also end before a gap. The log is complete when the next answer is empty.
+        // A response also ends at a gap in the log, so keep asking until one is empty.
         if (at === asked) return;
       } catch (error) {
         await retries.pause(error, this.until(signal));
@@ -188,9 +201,8 @@ class ClientLinks {
   }
 
   /**
-   * Runs another command in a worker's container. It survives a broken connection: `onCut` is called when the
-   * connection breaks and when it is back. `signal` can cancel the start; afterwards, `close` ends the
-   * command.
+   * Runs a command in a worker's container, like `kubectl exec`. The session survives a broken connection, and `onCut` is
+   * called on each disconnect and reconnect. `signal` only cancels the start. After that, `close` ends the command.
    */
   async shell(
     node: Address,
@@ -230,12 +242,12 @@ class ClientLinks {
     return stream;
   }
 
-  /** Finds out how files would travel to a node. Behind NAT, that takes some seconds. */
+  /** Determines the route that file transfers to a node would take. For a node behind NAT, this takes a few seconds. */
   async fileRoute(node: Address): Promise<FileRoute> {
     return this.files.routeTo(node, await this.connect(node, this.until(AbortSignal.timeout(DIAL_MS))));
   }
 
-  /** @internal Asks for a way through the node's part server, and adds its host. Behind a relay there is none. */
+  /** @internal Requests access to the node's chunk server, and returns it with the host. Undefined for a node behind a relay. */
   async askWay<K extends "parts" | "ssh">(
     node: Address,
     kind: K,
@@ -251,7 +263,7 @@ class ClientLinks {
     return Date.now() - (this.failedAt.get(node) ?? Number.NEGATIVE_INFINITY) < SILENT_MS;
   }
 
-  /** Returns the nodes that are online, by their heartbeats. The first call starts listening. */
+  /** Returns the nodes whose heartbeats show that they are online. The first call starts listening for heartbeats. */
   presence(): ReadonlyMap<Address, Presence> {
     this.heartbeats ??= this.listen().catch(() => {
       this.heartbeats = undefined; // the next call tries again
@@ -259,7 +271,7 @@ class ClientLinks {
     return this.present?.() ?? new Map();
   }
 
-  /** Ends all requests, dials and connections. It waits for no node. */
+  /** Aborts all requests and dials, and closes all connections, without waiting for any node. */
   async stop(): Promise<void> {
     const closed = new DekuperError("PEER_UNREACHABLE", "The client's links are closed.", {
       retryable: false,
@@ -271,7 +283,7 @@ class ClientLinks {
     if (dialer !== undefined) await stopLibp2p(dialer.libp2p);
   }
 
-  /** Transfers a part, and tries again if the connection breaks. */
+  /** Transfers a chunk, and retries if the connection breaks. */
   private async transfer<T>(
     node: Address,
     kind: "put" | "get",
@@ -327,7 +339,7 @@ class ClientLinks {
     } catch (error) {
       this.stopped.signal.throwIfAborted();
       const failure = unreachable(error, `The node ${node} cannot be reached`);
-      // If the caller cancels, that is not the node's fault. If a deadline passes, it is.
+      // A timeout counts against the node, but a cancellation by the caller does not.
       const isGivenUp = signal?.aborted === true && (signal.reason as Error).name !== "TimeoutError";
       if (isGivenUp) throw signal.reason;
       if (failure.code === "PEER_UNREACHABLE") this.failedAt.set(node, Date.now());
@@ -344,7 +356,7 @@ class ClientLinks {
     throw new DekuperError("PEER_UNREACHABLE", `The node ${node} is not registered, or has been retired.`);
   }
 
-  /** Tells the node, once for each connection, which account this client acts for. */
+  /** Proves to the node which account this client acts for, once per connection. */
   private async greet(node: Address, connection: Connection): Promise<void> {
     let greeting = this.greeted.get(connection);
     if (greeting === undefined) {

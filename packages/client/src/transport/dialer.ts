@@ -22,7 +22,7 @@ type LookUp = (node: Address) => Promise<DirectoryNode | undefined>;
 export interface DialerOptions {
   readonly network: Network;
   readonly lookUp: LookUp;
-  /** Default: those of browsers. */
+  /** Default: the transports that work in browsers. */
   readonly transports?: readonly TransportFactory[] | undefined;
   readonly webRtc?: LoadWebRtc | undefined;
 }
@@ -40,14 +40,14 @@ export async function startDialer({ network, lookUp, transports, webRtc }: Diale
 }
 
 /**
- * Opens connections to nodes. Each dialer has a new libp2p key, so several clients of a person can be connected at the same time.
- * A node's registered key is also its libp2p key, so nobody can impersonate it, not even its relay.
+ * Opens connections to nodes. Each dialer generates its own libp2p key, so one user can have several clients connected at
+ * once. A node's registered key is also its libp2p key, so nobody can impersonate the node, not even its relay.
  */
 export class Dialer {
   readonly libp2p: ClientLibp2p;
   private readonly lookUp: LookUp;
   private readonly dialling = new Map<string, Promise<Connection>>();
-  /** Requests keep off these, so that they do not wait behind files. */
+  /** Connections reserved for file transfers. Requests avoid them, so that they do not queue behind files. */
   private readonly forFiles = new WeakSet<Connection>();
 
   constructor(libp2p: ClientLibp2p, lookUp: LookUp) {
@@ -55,7 +55,10 @@ export class Dialer {
     this.lookUp = lookUp;
   }
 
-  /** Returns the open connection to a node, a direct one if there is any, or dials the node and its relays at once. */
+  /**
+   * Returns an open connection to a node, preferring a direct one. If there is none, dials the node and its relays in
+   * parallel.
+   */
   async connect(node: DirectoryNode, signal: AbortSignal): Promise<Connection> {
     const id = peerIdOf(node.publicKey);
     const isOpen = (connection: Connection) =>
@@ -68,7 +71,7 @@ export class Dialer {
       if (best !== undefined) return best;
       const others = this.dialling.get(id);
       if (others === undefined) break;
-      await others.catch(() => undefined); // if the other caller has given up, this one dials
+      await others.catch(() => undefined); // if the other caller's dial fails, start our own
       signal.throwIfAborted();
     }
     const relayed = (node.relays ?? []).map((relay) => this.circuit(node, relay, signal));
@@ -79,14 +82,14 @@ export class Dialer {
     return dialled;
   }
 
-  /** Opens a connection for files through a relay. */
+  /** Opens a dedicated connection for file transfers through a relay. */
   async relayFiles(node: DirectoryNode, relay: Address, signal: AbortSignal): Promise<Connection> {
     const connection = await this.circuit(node, relay, signal);
     this.forFiles.add(connection);
     return connection;
   }
 
-  /** Opens a connection for files by WebRTC. Both sides exchange their addresses over `relayed`. */
+  /** Opens a connection for file transfers by WebRTC hole punching. The peers exchange their addresses over `relayed`. */
   async punch(relayed: Connection, signal: AbortSignal): Promise<Connection> {
     const address = relayed.remoteAddr.decapsulate("/p2p-circuit");
     const connection = await this.libp2p.dial(
@@ -131,8 +134,9 @@ export class Dialer {
 }
 
 /**
- * A registered key as a libp2p id: the compressed key, wrapped as protobuf and as an identity multihash. libp2p would check
- * the point on the curve several times for each address that it dials; the handshake checks it anyway.
+ * Converts a registered public key to a libp2p peer id: the compressed key, wrapped in protobuf and an identity multihash.
+ * This is done by hand because libp2p would validate the curve point several times per dialled address, and the handshake
+ * validates it anyway.
  */
 export function peerIdOf(publicKey: Hex): string {
   const key = hexToBytes(publicKey);
@@ -140,7 +144,10 @@ export function peerIdOf(publicKey: Hex): string {
   return base58.encode(Uint8Array.of(0, 37, 8, 2, 18, 33, 2 + isOdd, ...key.subarray(0, 32)));
 }
 
-/** Only the id of the registered key counts. A relay needs it; elsewhere the handshake shows it. */
+/**
+ * Parses an announced address without trusting the peer id in it. A relayed address gets `id`, that of the registered key.
+ * A direct address needs no id, because the handshake reveals it.
+ */
 function parse(text: string, id: string): Multiaddr | undefined {
   try {
     return multiaddr(

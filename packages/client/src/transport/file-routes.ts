@@ -19,19 +19,22 @@ export interface FileConnection {
 export interface FileRoutesDeps {
   readonly dialer: () => Promise<Dialer>;
   readonly find: (node: Address) => DirectoryNode | undefined;
-  /** Asks a relay for its allowance, in bytes. */
+  /** Asks a relay how many more bytes it will carry for this consumer. */
   readonly allowanceAt: (relay: Address, signal: AbortSignal) => Promise<number>;
   readonly stopped: AbortSignal;
 }
 
-/** Time limit for each step: WebRTC, the relays' answers, a circuit. In milliseconds. */
+/** Timeout for each step, in milliseconds: trying WebRTC, asking the relays for their quotas, and opening a relay circuit. */
 const STEP_MS = 8_000;
-/** Tries of WebRTC if no other way is left. libp2p gives each only 6 s, which a busy machine can miss. */
+/** Number of WebRTC attempts when no other route is left. libp2p allows each only 6 s, which a busy machine can exceed. */
 const WEBRTC_TRIES = 3;
-/** Time before WebRTC is tried again with a node, in milliseconds. */
+/** How long to wait before retrying WebRTC with a node, in milliseconds. */
 const CLOSED_MS = 10 * 60_000;
 
-/** Finds the best connection for files to nodes behind relays: WebRTC if both NATs allow it, else the relay that has most left. */
+/**
+ * Chooses how to transfer files to nodes behind relays: by WebRTC if both NATs allow it, or else by the relay with the
+ * most quota left.
+ */
 export class FileRoutes {
   private readonly deps: FileRoutesDeps;
   private readonly opened = new Map<Address, Promise<FileConnection>>();
@@ -41,7 +44,7 @@ export class FileRoutes {
     this.deps = deps;
   }
 
-  /** `usual`: the connection for requests. Throws `BLOB_QUOTA` if no relay would carry another part. */
+  /** `usual` is the connection used for requests. Throws `BLOB_QUOTA` if no relay has enough quota for another chunk. */
   async open(node: Address, usual: Connection): Promise<FileConnection> {
     for (let tries = 1; ; tries = WEBRTC_TRIES) {
       try {
@@ -52,7 +55,7 @@ export class FileRoutes {
     }
   }
 
-  /** Tries WebRTC only once, because a plan waits for the answer. */
+  /** Returns the route that files would take. Tries WebRTC only once, because the run's plan is waiting for the result. */
   async routeTo(node: Address, usual: Connection): Promise<FileRoute> {
     try {
       return (await this.shared(node, usual, 1)).route;
@@ -62,7 +65,7 @@ export class FileRoutes {
     }
   }
 
-  /** Returns the node's open connection. If there is none, one caller connects for all. */
+  /** Returns the open file connection to a node. If there is none, concurrent callers share one attempt to connect. */
   private async shared(node: Address, usual: Connection, tries: number): Promise<FileConnection> {
     if (usual.direct) return { route: { kind: "direct" }, connection: usual };
     const former = this.opened.get(node);
@@ -120,7 +123,7 @@ export class FileRoutes {
     try {
       return [{ relay, bytesLeft: await this.deps.allowanceAt(relay, this.step()) }];
     } catch (error) {
-      // A relay of release 0.1.0 does not say, and ends each circuit after that many bytes.
+      // A relay of release 0.1.0 does not report a quota, and closes each circuit after `FREE_RELAY_BYTES`.
       return isCut(error) ? [] : [{ relay, bytesLeft: FREE_RELAY_BYTES }];
     }
   }

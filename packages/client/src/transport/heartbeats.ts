@@ -13,16 +13,16 @@ import { pause } from "../base/clock.ts";
 import { type AskHeartbeats, Backfill } from "./backfill.ts";
 import type { ClientLibp2p } from "./libp2p.ts";
 
-/** Number of connections that a listener keeps. Each node forwards the heartbeats of the whole market. */
+/** Number of nodes to stay connected to. A few are enough, because each node forwards the whole market's heartbeats. */
 const CONNECTIONS = 3;
-/** In a market with at most this many nodes, it connects to all, because they may not know each other yet. */
+/** In a market with at most this many nodes, connect to all of them, because they may not have found each other yet. */
 const FEW = 8;
 const POLL_INTERVAL_MS = 5_000;
 /** Time to wait for one node before dialling the next. */
 const PATIENCE_MS = 700;
 const DIAL_MS = 10_000;
 
-/** Receives the heartbeats of a market's nodes. Returns a function that tells which are online. */
+/** Subscribes to a market's heartbeats. Returns a function that reports which nodes are online. */
 export function hearHeartbeats(options: {
   readonly libp2p: ClientLibp2p;
   readonly network: Network;
@@ -55,7 +55,7 @@ export function hearHeartbeats(options: {
   };
   pubsub.addEventListener("subscription-change", catchUp);
 
-  /** Connects to random nodes, to spread the listeners evenly. */
+  /** Connects to random nodes, so that listening clients are spread evenly over the market. */
   const keepConnected = async () => {
     const nodes = directory
       .all()

@@ -8,9 +8,9 @@ import {
 } from "@dekuper/protocol";
 import { pause } from "../base/clock.ts";
 
-/** Number of received bytes after which to send a confirmation. The worker buffers 1 MiB of unconfirmed bytes. */
+/** Send an acknowledgement after receiving this many bytes. The worker buffers up to 1 MiB of unacknowledged data. */
 const CONFIRM_BYTES = 256 * 1024;
-/** Maximum number of sent bytes to keep in case they were lost. */
+/** Maximum number of sent bytes to keep for retransmission. */
 const KEPT_BYTES = 8 * 2 ** 20;
 /** Number of unsent bytes above which writers have to wait. */
 const MAX_UNSENT = 256 * 1024;
@@ -22,8 +22,8 @@ const RETRY_MS = 500;
 type Connection = Pick<FramedStream, "read" | "write" | "abort">;
 
 /**
- * A session's stream that survives broken connections and restarts of the node's daemon. After reconnecting,
- * both sides first tell how many bytes they have received, and continue from there.
+ * A session stream that survives broken connections and restarts of the node's daemon. After reconnecting, each side
+ * reports how many bytes it has received, and the other resends from that offset.
  */
 export class LastingStream implements SessionStream {
   readonly #open: (isAgain: boolean, signal: AbortSignal) => Promise<Connection>;
@@ -32,10 +32,10 @@ export class LastingStream implements SessionStream {
   #connecting: Promise<Connection> | undefined;
   #connection: Connection | undefined;
   #hasBegun = false;
-  /** Number of received bytes, and how many of them were confirmed. */
+  /** Number of bytes received. `#confirmed` counts those that have been acknowledged. */
   #received = 0;
   #confirmed = 0;
-  /** Sent frames, each with the offset of its first byte in the stream. */
+  /** Frames kept for sending and resending, each with the stream offset of its first byte. */
   #kept: { readonly at: number; readonly frame: Uint8Array }[] = [];
   #written = 0;
   /** Offset of the next frame to send. */
@@ -44,8 +44,8 @@ export class LastingStream implements SessionStream {
   #wakeWriter: () => void = () => undefined;
 
   /**
-   * `open` makes a connection; `isAgain` means to an existing session. `onCut` is called when the connection
-   * breaks, and when it is back.
+   * `open` opens a connection, and rejoins the existing session if `isAgain` is true. `onCut` is called on each disconnect
+   * and reconnect.
    */
   constructor(
     open: (isAgain: boolean, signal: AbortSignal) => Promise<Connection>,
@@ -58,7 +58,7 @@ export class LastingStream implements SessionStream {
   /** Connects for the first time. Throws if that is not possible. */
   async begin(): Promise<void> {
     await this.#connected();
-    void this.#send().catch(() => this.#wakeWriter()); // `bytes` throws it too
+    void this.#send().catch(() => this.#wakeWriter()); // the reader gets the same error from `bytes`
   }
 
   async write(frame: Uint8Array): Promise<void> {
@@ -88,7 +88,7 @@ export class LastingStream implements SessionStream {
     }
   }
 
-  /** Ends the session: the worker ends a command that still runs. */
+  /** Ends the session. The worker terminates the command if it is still running. */
   abort(error: Error): void {
     this.#closed.abort(error);
     this.#wakeSender();
@@ -125,7 +125,7 @@ export class LastingStream implements SessionStream {
     }
   }
 
-  /** Forgets the oldest sent frames. */
+  /** Drops the oldest sent frames once they exceed the retransmission buffer. */
   #forget(): void {
     while ((this.#kept[0]?.at ?? this.#next) < this.#next - KEPT_BYTES) this.#kept.shift();
     this.#wakeWriter();

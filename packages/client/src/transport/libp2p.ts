@@ -28,7 +28,7 @@ export async function createClientLibp2p(
     ...livenessOptions(yamux(YAMUX_OPTIONS), PING_MS),
     // In browsers, libp2p refuses ws:// and private addresses by default, but nodes of a local network have no others.
     connectionGater: { denyDialMultiaddr: () => false },
-    // A search may dial hundreds of registrations at which nobody answers.
+    // An offer search may dial hundreds of registered nodes that are offline.
     connectionManager: { reconnectRetries: 0, maxConnections: 64, maxParallelDials: 512 },
     services: {
       identify: identify(),

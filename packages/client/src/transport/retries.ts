@@ -6,7 +6,7 @@ import { backoff } from "../base/polling.ts";
 const TRIES = 6;
 const waitMs = backoff(250, 5_000);
 
-/** The type of a dial's progress event whose `detail` is the error of a proxy. */
+/** The type of the dial progress event that reports a proxy failure. The event's `detail` is the error. */
 export const PROXY_FAILED = "proxy:failed";
 
 /** Counts attempts without progress. */
@@ -17,7 +17,7 @@ export class Retries {
     this.failed = 0;
   }
 
-  /** Waits before the next attempt. Throws `error` if another attempt is pointless or there were too many. */
+  /** Waits before the next attempt. Rethrows `error` if it is not a connection failure, or if the attempts are used up. */
   async pause(error: unknown, signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     if (!isCut(error) || ++this.failed >= TRIES) throw error;
@@ -25,7 +25,7 @@ export class Retries {
   }
 }
 
-/** Tells whether an error is a broken or silent connection, and not a node's decision. */
+/** Tells whether an error comes from a broken or timed-out connection, rather than from a refusal by the node. */
 export function isCut(error: unknown): boolean {
   return isDekuperError(error, "PEER_UNREACHABLE") || isDekuperError(error, "TIMED_OUT");
 }

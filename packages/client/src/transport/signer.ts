@@ -5,7 +5,7 @@ import { requireWallet } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import type { PeerConnections } from "./connections.ts";
 
-/** One key of an account, with the market and the links that act for it. */
+/** One of an account's keys, with a market client and peer connections that sign with it. */
 export interface Signer {
   readonly key: SpendingKey;
   readonly market: Market;
@@ -14,7 +14,7 @@ export interface Signer {
 
 export const addressOf = ({ key }: Pick<Signer, "key">): Address => key.account.address;
 
-/** Pays into a former key's balance what one more demand needs there, as far as the current key has it, and coin for gas. */
+/** Tops up a former key's balance to cover `demand`, and sends it coin for gas, as far as the current key can afford. */
 export async function fundFormer(current: Signer, former: Signer, demand: Demand): Promise<void> {
   const { market } = current;
   const to = addressOf(former);
@@ -31,8 +31,9 @@ export async function fundFormer(current: Signer, former: Signer, demand: Demand
 }
 
 /**
- * Pays from the wallet's balance into another one. Tokens that a failure has left in the wallet go first. More than the amount
- * are the user's own, and serve only where the balance lacks. `coin` in wei.
+ * Transfers `amount` from the wallet's market balance to another account's, along with `coin` wei for gas. Tokens that a
+ * failed transfer left in the wallet are used first. If the wallet holds more than `amount`, they are taken to be the
+ * user's own, and only cover what the balance lacks.
  */
 export async function payInto(market: Market, to: Address, amount: bigint, coin: bigint): Promise<void> {
   if (amount === 0n && coin === 0n) return;

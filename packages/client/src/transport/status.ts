@@ -4,10 +4,10 @@ import { within } from "../base/clock.ts";
 import type { LeaseAt } from "../model/run.ts";
 import type { PeerConnections } from "./connections.ts";
 
-/** Time for a node to answer a request that needs no work, in milliseconds. */
+/** Timeout for requests that a node can answer immediately, in milliseconds. */
 export const REQUEST_TIMEOUT_MS = 10_000;
 
-/** Asks a lease's node for its status, once. */
+/** Requests a lease's status from its node, without retrying. */
 export function askStatus(
   links: Pick<PeerConnections, "ask">,
   { node, taskId, index }: LeaseAt,
@@ -22,7 +22,7 @@ export function isUnreadable(error: unknown): boolean {
   return isAnswer(error) && error.details.from !== "node";
 }
 
-/** Tells whether an error proves that the node is there: it sent the error itself, or an answer that cannot be read. */
+/** Tells whether an error proves that the node is reachable: it sent either the error itself or an unreadable response. */
 export function isAnswer(error: unknown): error is DekuperError {
   if (!isDekuperError(error)) return false;
   const { code, details } = error;

@@ -8,11 +8,14 @@ type Settings = { rtcConfiguration: { iceServers: { urls: string }[] } };
 export type LoadWebRtc = () => Promise<{
   webRTC(settings: Settings): TransportFactory;
   webRTCDirect(settings: Settings): TransportFactory;
-  /** Called when the links have stopped. */
+  /** Called after the client's connections have been stopped. */
   release?(): void;
 }>;
 
-/** WebRTC through two NATs and, with `direct`, WebRTC Direct to an open UDP port. Both load their code at their first dial. */
+/**
+ * Returns a WebRTC transport for NAT traversal and, if `direct` is set, a WebRTC Direct transport for open UDP ports. Each
+ * loads its code on its first dial.
+ */
 export function webRtcTransports(load: LoadWebRtc, settings: Settings, direct: boolean): TransportFactory[] {
   const noStun = { rtcConfiguration: { iceServers: [] } };
   return [
