@@ -3,14 +3,17 @@ import { isPublicAddress } from "@dekuper/protocol/node";
 
 const MAX_ADDRESSES = 4;
 
-/** Returns where others may reach the door: at the configured addresses, or on the hosts of the node's multiaddrs. */
+/**
+ * Returns the addresses at which other nodes can reach the mesh relay: the configured ones, or else the relay's port on
+ * each host in the node's libp2p multiaddrs.
+ */
 export function relayAddresses({
   announce,
   port,
   multiaddrs,
   isLocalNetwork,
 }: {
-  /** As `HOST:PORT`. */
+  /** The configured addresses, each as `HOST:PORT`. */
   readonly announce: readonly string[];
   readonly port: number;
   readonly multiaddrs: readonly string[];
@@ -20,7 +23,7 @@ export function relayAddresses({
   const hosts = multiaddrs.flatMap((address) => {
     const [, kind = "", host = ""] = address.split("/");
     if (!/^(ip[46]|dns[46]?)$/.test(kind) || address.includes("/p2p-circuit")) return [];
-    // Other nodes' doors dial public addresses only.
+    // The relays of other nodes only dial public addresses.
     const isUseful = isLocalNetwork || isIP(host) === 0 || isPublicAddress(host);
     return isUseful ? [kind === "ip6" ? `[${host}]` : host] : [];
   });

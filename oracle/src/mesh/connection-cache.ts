@@ -2,32 +2,32 @@ import type { SiteLink } from "@dekuper/protocol";
 import { printable } from "../service/log.ts";
 import type { RelayConnection } from "./relay-messages.ts";
 
-/** A pause of this length separates two exchanges. The door reports once a second while bytes move. In milliseconds. */
+/** A longer pause in traffic starts a new transfer and resets the peak rate. An active relay reports once a second. */
 const STILL_MS = 3_000;
 
 interface Entry {
   readonly link: RelayConnection;
-  /** Total bytes, also of doors that ended. */
+  /** Total bytes, accumulated across restarts of the relay. */
   readonly sent: number;
   readonly received: number;
   readonly bytesPerSecond: number;
-  /** When bytes last moved, in Unix milliseconds. */
+  /** When data was last sent or received, in Unix milliseconds. */
   readonly movedAt?: number | undefined;
 }
 
-/** Keeps the state of each lease's links, with all bytes since the lease began, whatever happened to the door. */
+/** Tracks each lease's connections to other providers. The byte counts survive restarts of the mesh relay. */
 export class ConnectionCache {
   private readonly leases = new Map<string, Map<number, Entry>>();
   private readonly now: () => number;
   private readonly onBytes: (moved: { readonly sent: number; readonly received: number }) => void;
 
-  /** `now`: Unix milliseconds. `onBytes` is called with what was moved since the last call. */
+  /** `now` returns Unix milliseconds. `onBytes` receives the bytes transferred since its previous call. */
   constructor(now: () => number, onBytes: (moved: { sent: number; received: number }) => void) {
     this.now = now;
     this.onBytes = onBytes;
   }
 
-  /** Takes a report of the door. Links that it does not name are down. Returns whether one went up or down. */
+  /** Records a report from the relay, in which unlisted connections count as down. Returns true if any went up or down. */
   note(lease: string, links: readonly RelayConnection[]): boolean {
     const before = this.upOf(lease);
     this.take(lease, links);
@@ -85,5 +85,5 @@ export class ConnectionCache {
   }
 }
 
-/** A door that was started again counts from 0. */
+/** Returns how much a counter has grown. A lower value means that the relay restarted and is counting from 0 again. */
 const grown = (before = 0, now: number): number => (now >= before ? now - before : now);

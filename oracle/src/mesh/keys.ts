@@ -5,39 +5,39 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, type Hex } from "viem";
 import { leaseName } from "../chain/leases.ts";
 
-/** The prefix of the 32 secret bytes of an Ed25519 key in DER (PKCS #8, RFC 8410). */
+/** The header that precedes the 32-byte seed in a DER-encoded Ed25519 private key (PKCS #8, RFC 8410). */
 const DER_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 
 /**
- * The secrets of this node's links to other providers. All follow from one secret of the daemon, so it stores
- * none, and a restart changes none.
+ * The keys and tokens that protect this node's connections to other providers. They are all derived from one secret, so
+ * they need no storage and stay the same when the daemon restarts.
  */
 export class MeshKeys {
   private readonly secret: Uint8Array;
 
-  /** `secret`: 32 bytes. */
+  /** `secret` is 32 bytes long. */
   constructor(secret: Uint8Array) {
     this.secret = secret;
   }
 
-  /** The Ed25519 key with which a lease's workers prove to others who they are: 32 secret bytes. */
+  /** Returns the 32-byte seed of the Ed25519 key that authenticates a lease's workers to those of other providers. */
   seedOf(lease: LeaseRef): Hex {
     return this.derive("workers", lease);
   }
 
-  /** The public half of that key, 32 bytes. */
+  /** Returns the 32-byte public key that corresponds to `seedOf`. */
   publicKeyOf(lease: LeaseRef): Hex {
     const der = Buffer.concat([DER_HEAD, Buffer.from(this.seedOf(lease).slice(2), "hex")]);
     const key = createPublicKey(createPrivateKey({ key: der, format: "der", type: "pkcs8" }));
     return bytesToHex(Buffer.from(key.export({ format: "jwk" }).x ?? "", "base64url"));
   }
 
-  /** With this token the door of one other lease of the run connects to a lease's workers. */
+  /** Returns the token that the relay of `other`, another lease of the same run, presents to reach the workers of `lease`. */
   doorTokenOf(lease: LeaseRef, other: LeaseRef): Hex {
     return this.derive(`door for ${leaseName(other)}`, lease);
   }
 
-  /** Returns the token with which this node's door connects to the agents in a lease's pods. */
+  /** Returns the token that this node's relay presents to the agents in a lease's pods. */
   podTokenOf(lease: LeaseRef): Hex {
     return this.derive("pods", lease);
   }

@@ -18,15 +18,18 @@ export interface MeasuresDeps {
 /** How long to cache a successful measurement, and a failed one, in milliseconds. */
 const FRESH_MS = 10 * 60_000;
 const FAILED_MS = 30_000;
-/** Measurements that may wait for their turn. Each takes some seconds, one at a time. */
+/** Maximum number of queued measurements. They run one at a time and take a few seconds each. */
 const MAX_WAITING = 8;
-/** Time between two measurements that the node makes by itself, and between tries, in milliseconds. */
+/** The delay before the next background measurement, after a success and after a failure. */
 const OWN_MS = 6 * 3_600_000;
 const TRY_MS = 5 * 60_000;
-/** How long the highest upload rate counts, in milliseconds. */
+/** The reported upload rate is the highest one measured within this window. */
 const UPLOAD_MS = 24 * 3_600_000;
 
-/** Measures the connections to other nodes' doors. It never dials addresses from consumers, only those in the registry. */
+/**
+ * Measures bandwidth and latency to the mesh relays of other nodes. It only dials addresses from the node registry, never
+ * addresses supplied by a consumer.
+ */
 export class Measures {
   private readonly deps: MeasuresDeps;
   private readonly known = new Map<Address, { readonly until: number; readonly answer: Promise<Answer> }>();
@@ -38,14 +41,14 @@ export class Measures {
     this.deps = deps;
   }
 
-  /** The highest rate at which this node has sent to another one within a day, in bytes per second. */
+  /** The highest upload rate to another node measured in the last 24 hours, in bytes per second. */
   get upload(): number | undefined {
     const since = this.deps.clock.now() - UPLOAD_MS;
     const rates = this.uploads.filter(({ at }) => at > since).map(({ bytesPerSecond }) => bytesPerSecond);
     return Math.round(Math.max(0, ...rates)) || undefined;
   }
 
-  /** Measures the connection to a node, or returns what was measured in the last 10 minutes. */
+  /** Measures the connection to a node, or returns a cached result that is at most 10 minutes old. */
   async to(node: Address): Promise<Answer> {
     const { clock, nodes } = this.deps;
     const { links } = (await nodes.lookUp(node)) ?? {};

@@ -1,3 +1,10 @@
+/**
+ * The control plane for runs that span several providers. The consumer gives each node a list of "members": the leases of
+ * the same run at the other providers. The daemon verifies on the chain that the same consumer pays for each member, asks
+ * the member's node for its connection details, and passes them to the agents in the local pods and to the mesh relay. The
+ * workers' traffic flows through that relay, a separate process (see relay.ts).
+ */
+
 import { isDeepStrictEqual } from "node:util";
 import {
   type AnswerOf,
@@ -33,39 +40,39 @@ export interface MeshDeps {
   readonly door: Pick<MeshRelay, "set" | "close">;
   readonly keys: MeshKeys;
   readonly book: ConnectionCache;
-  /** A lease of another node, as the chain has it now. */
+  /** Reads the current state of another node's lease from the chain. */
   readonly readLease: (node: Address, lease: LeaseRef) => Promise<ChainLease>;
-  /** Where others reach this node's door. */
+  /** Returns the addresses at which other nodes can reach this node's mesh relay. */
   readonly addresses: () => readonly string[];
   readonly ask: AskNode;
-  /** For how many seconds a lease's log has been silent, if that is known. */
+  /** Returns the seconds since a lease last wrote to its log, if known. */
   readonly silenceOf?: (record: LeaseRecord) => number | undefined;
-  /** The chain's time, Unix seconds. */
+  /** Returns the chain's time, in Unix seconds. */
   readonly now: () => number;
   /** Called when a lease may be able to start. */
   readonly onChange: () => void;
   readonly log: OracleLog;
 }
 
-/** Interval between checks of a member, whose lease may have ended and whose door may have moved. In seconds. */
+/** How often to recheck another provider of the run, whose lease may have ended or whose relay may have a new address. */
 const ASK_AGAIN_SECONDS = 30;
 const ASK_MS = 15_000;
-/** Pause after a failure, in seconds. */
+/** How long to wait after a failure before trying again. */
 const RETRY_SECONDS = 2;
 /**
- * How long to wait for all members before connecting to some, in seconds. Connections to a member that the
- * agents do not know fail at once, as after a restart of this daemon.
+ * How long to wait for all other providers to answer before connecting to only some, for example after this daemon
+ * restarts. Waiting is better at first, because the agents immediately fail any connection to a provider they do not know.
  */
 const PATIENCE_SECONDS = 15;
 
 interface Neighbour {
   readonly member: Member;
-  /** Missing until its node has answered. */
+  /** The peer's relay addresses, token and public key. Undefined until its node has answered. */
   way?: Omit<AnswerOf<"link">, "hasFinished" | "silentSeconds">;
-  /** The newest that the chain has shown. */
+  /** Whether the peer's lease was being paid for at the last chain read. */
   isPaid?: boolean | undefined;
   hasFinished?: boolean;
-  /** The next look is due at this time, in Unix seconds. */
+  /** When to check this peer next, in Unix seconds. */
   dueAt: number;
 }
 
@@ -73,18 +80,18 @@ interface Entry {
   /** When this daemon first saw the lease, in Unix seconds. */
   readonly since: number;
   readonly neighbours: Map<number, Neighbour>;
-  /** The pods that know the current neighbours. */
+  /** A fingerprint of the pods and peers that were last connected, used to detect changes. */
   connected?: string;
-  /** Since when too few members can be reached, in Unix seconds. */
+  /** When the number of reachable providers fell below the minimum, in Unix seconds. */
   cutOffAt?: number | undefined;
   busy?: Promise<void> | undefined;
-  /** Nothing happens before this time, in Unix seconds. */
+  /** After a failure, nothing is retried before this time, in Unix seconds. */
   pausedUntil: number;
 }
 
 /**
- * Connects the workers of each lease with those of the run's other providers. The nodes tell each other over
- * libp2p, which proves their chain addresses, how to reach their doors, and which keys their workers have.
+ * Connects the workers of each lease to those at the run's other providers. Nodes exchange their relay addresses and their
+ * workers' public keys over libp2p, which authenticates each node's chain address.
  */
 export class MeshService {
   private readonly deps: MeshDeps;
@@ -94,7 +101,7 @@ export class MeshService {
     this.deps = deps;
   }
 
-  /** Does in the background what a hired lease's links need now. Call it regularly. `terms`: the newest that the chain showed. */
+  /** Reconciles an ordered lease's connections in the background. Call it regularly, with the latest `terms` from the chain. */
   consider(
     record: LeaseRecord,
     seen: LeaseObservation | undefined,
@@ -125,7 +132,10 @@ export class MeshService {
       });
   }
 
-  /** Tells whether a lease's commands can start: its workers know all others, and before the first start they reach those that are paid. */
+  /**
+   * Returns true if a lease's commands can start. Its workers must have the current list of peers, and for the first
+   * attempt every peer with a paid lease must also be reachable.
+   */
   isReady(record: LeaseRecord, seen: LeaseObservation | undefined): boolean {
     const { envelope, attempt } = record;
     if (envelope.providers === undefined) return true;
@@ -136,7 +146,7 @@ export class MeshService {
     );
   }
 
-  /** Returns since when a lease reaches too few of the run's other providers to go on, in Unix seconds. */
+  /** If a lease can reach too few of the run's other providers to continue, returns when that began, in Unix seconds. */
   cutOffAt(lease: LeaseRef): number | undefined {
     return this.entries.get(leaseName(lease))?.cutOffAt;
   }
@@ -145,7 +155,7 @@ export class MeshService {
     return this.deps.book.of(leaseName(record));
   }
 
-  /** Answers a node that runs another part of the same run. Throws `NOT_ALLOWED` for others. */
+  /** Gives a lease's connection details to another node of the same run. Throws `NOT_ALLOWED` for any other caller. */
   async link({ from, ...lease }: RequestOf<"link">, { node }: Caller): Promise<AnswerOf<"link">> {
     const { journal, keys, addresses } = this.deps;
     const record = journal.find(lease);
@@ -167,12 +177,12 @@ export class MeshService {
     };
   }
 
-  /** Asks a member for how many seconds its log has been silent. Undefined if it does not know, or is of an older release. */
+  /** Asks another provider how many seconds its log has been silent. Undefined if it does not know or runs an older release. */
   async silenceAt(lease: LeaseRef, member: Member, signal: AbortSignal): Promise<number | undefined> {
     return (await this.ask(lease, member, signal)).silentSeconds;
   }
 
-  /** Forgets a lease that is over. */
+  /** Discards the connection statistics of a lease that has ended. */
   forget(lease: LeaseRef): void {
     this.deps.book.forget(leaseName(lease));
   }
@@ -199,19 +209,19 @@ export class MeshService {
     return result === undefined && left === undefined && this.deps.now() < endsAt;
   }
 
-  /** Tells whether the consumer of this lease pays the member's node now. Undefined if the chain does not say so yet. */
+  /** Checks that this lease's consumer is also paying for the member's lease. Undefined if that is not on the chain yet. */
   private async isPaid({ consumer }: LeaseRecord, member: Member): Promise<boolean | undefined> {
     const lease = await this.deps.readLease(member.node, member);
     if (lease.kind === "unknown" || lease.kind === "absent") return undefined;
     return lease.kind === "hired" && lease.consumer === consumer && this.deps.now() < lease.endsAt;
   }
 
-  /** Notes the members that the consumer has named, and whether enough of them can be reached. */
+  /** Updates the peers from the consumer's member list, and records whether enough of them are reachable. */
   private count(entry: Entry, record: LeaseRecord): void {
     for (const member of record.members ?? []) {
       if (isDeepStrictEqual(entry.neighbours.get(member.site)?.member, member)) continue;
       entry.neighbours.set(member.site, { member, dueAt: 0 });
-      entry.cutOffAt = undefined; // a new member gets the whole time
+      entry.cutOffAt = undefined; // a new member gets the full grace period
     }
     const { providers = 1, minProviders = providers } = record.envelope;
     if (mayGoOn(this.statesOf(entry, record), Math.min(providers, minProviders))) entry.cutOffAt = undefined;
@@ -247,7 +257,7 @@ export class MeshService {
     if (failed !== undefined) throw failed.reason;
   }
 
-  /** Reads whether a member is still paid. If its link is down, asks its node how to reach it, and whether it has finished. */
+  /** Checks that a peer is still being paid. If it is disconnected, asks its node how to connect and whether it has finished. */
   private async meet(record: LeaseRecord, neighbour: Neighbour, signal: AbortSignal): Promise<void> {
     const { now } = this.deps;
     const { site } = neighbour.member;
@@ -262,7 +272,7 @@ export class MeshService {
     if (neighbour.isPaid) neighbour.way = { key, door, token };
   }
 
-  /** Tells the agents and the door about the neighbours that are known. */
+  /** Sends the connection details of the known peers to the agents and the relay. */
   private async connect(
     entry: Entry,
     record: LeaseRecord,
@@ -293,7 +303,7 @@ export class MeshService {
     );
     door.set(leaseName(record), {
       pods: Object.fromEntries([...agents].map(([rank, address]) => [rank, { address, token }])),
-      // The agents keep a member that has ended, so that the task can still read its last bytes.
+      // Only the relay drops a peer that has ended. The agents keep it so that the task can still read its last bytes.
       far: far.flatMap(({ isPaid, site, door, token, own, ranks }) =>
         isPaid ? [{ site, door, token, own, ranks }] : [],
       ),
@@ -303,7 +313,7 @@ export class MeshService {
   }
 }
 
-/** Identifies the pods and neighbours to connect. */
+/** Returns a string that changes whenever the lease's pods or peers change. */
 function podsOf({ workers }: Pick<LeaseObservation, "workers">, { neighbours }: Entry): string {
   const ways = [...neighbours.values()].map(({ member, way, isPaid }) => [member.site, way, isPaid]);
   return JSON.stringify([workers.map(({ podUid, state }) => (isAbsent({ state }) ? "" : podUid)), ways]);

@@ -2,37 +2,37 @@ import { z } from "zod";
 
 const amount = z.number().min(0);
 
-/** A link between two providers, as the door reports it. */
+/** A connection between two providers, as reported by the mesh relay. */
 const doorLinkSchema = z.object({
-  /** The other provider's site. */
+  /** The other provider's index in the run. */
   site: z.int().min(0),
   up: z.boolean(),
-  /** When it went up or down, in Unix milliseconds. */
+  /** When the connection last went up or down, in Unix milliseconds. */
   since: amount,
-  /** Bytes since the door has started. */
+  /** Bytes transferred since the relay started. */
   sent: amount,
   received: amount,
   roundTripMs: amount.optional(),
-  /** Why the other door cannot be dialled. */
+  /** Why dialling the other provider's relay failed. */
   error: z.string().optional(),
 });
 export type RelayConnection = z.output<typeof doorLinkSchema>;
 
 const measuredSchema = z.object({
   id: z.int(),
-  /** Of the slower direction. */
+  /** The bandwidth in the slower direction. */
   bytesPerSecond: amount,
   uploadBytesPerSecond: amount.optional(),
   roundTripMs: amount,
 });
 export type RelayMeasurement = Omit<z.output<typeof measuredSchema>, "id">;
 
-/** What the door of release 0.1.0 can do. It does not say so itself. */
+/** The features assumed for a relay from release 0.1.0, which does not report any. */
 const RELEASED_FEATURES = ["pipe", "control", "measure"] as const;
-/** What this daemon asks of its door. */
+/** The features that this daemon requires of its relay. */
 export const NEEDED_FEATURES: readonly string[] = RELEASED_FEATURES;
 
-/** A line that the door writes: see agent/internal/net/README.md. */
+/** One line of the relay's output. The protocol is described in agent/internal/net/README.md. */
 export const relayMessageSchema = z.union([
   z.object({ port: z.int(), features: z.array(z.string()).default([...RELEASED_FEATURES]) }),
   z.object({ lease: z.string(), links: z.array(doorLinkSchema) }),
@@ -42,13 +42,13 @@ export const relayMessageSchema = z.union([
 
 /** A lease's workers, and the other sites of its run. */
 export interface RelayLease {
-  /** By rank. `address`: IP address and port of the agent. */
+  /** The local pods, keyed by rank. `address` is the IP address and port of the pod's agent. */
   readonly pods: Readonly<Record<number, { readonly address: string; readonly token: string }>>;
   readonly far: readonly {
     readonly site: number;
-    /** Where its door can be dialled. */
+    /** The addresses of that site's relay. */
     readonly door: readonly string[];
-    /** The token that its door asks for, and the one that this door asks of it. */
+    /** `token` is what this relay presents to the remote one, and `own` is what it expects in return. */
     readonly token: string;
     readonly own: string;
     readonly ranks: readonly number[];

@@ -12,15 +12,15 @@ import {
 } from "./relay-messages.ts";
 
 export interface MeshRelayOptions {
-  /** Path of the program `internet`. */
+  /** Path to the `internet` executable, which implements the relay. */
   readonly program: string;
-  /** Default: every address of this machine. */
+  /** The address to listen on. Defaults to all interfaces. */
   readonly host?: string | undefined;
-  /** 0: any free one. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
-  /** Whether it may dial private addresses. Other nodes announce what they like, so this is only for local networks. */
+  /** Allows dialling private addresses. Only safe on local networks, because other nodes can announce any address. */
   readonly isLocalNetwork: boolean;
-  /** Called with the links of a lease after each change, and with none when the process has ended. */
+  /** Called with a lease's connections whenever they change, and with an empty list when the process exits. */
   readonly onLinks: (lease: string, links: readonly RelayConnection[]) => void;
   readonly onProblem: (fields: object) => void;
 }
@@ -28,16 +28,16 @@ export interface MeshRelayOptions {
 const MEASURE_MS = 60_000;
 const FIRST_PAUSE_MS = 250;
 const LAST_PAUSE_MS = 15_000;
-/** Maximum length of the program's last error output, in characters. */
+/** How many characters of the relay's output to keep for error messages. */
 const MAX_WORDS = 500;
 
 /**
- * The process that moves the bytes between this provider's workers and those of others. If it ends, it is
- * started again, and told about all leases. It ends with the daemon, even if that is killed, because its
- * stdin closes.
+ * Manages the child process that carries traffic between this provider's workers and those of other providers. If the
+ * process exits, it is restarted and sent all leases again. It never outlives the daemon, even a killed one, because it
+ * exits when its stdin closes.
  */
 export class MeshRelay {
-  /** The TCP port on which it listens. */
+  /** The TCP port that the relay listens on. */
   port: number;
   private readonly options: MeshRelayOptions;
   private readonly leases = new Map<string, RelayLease>();
@@ -58,7 +58,7 @@ export class MeshRelay {
     return this.process?.pid;
   }
 
-  /** Resolves when the door listens. Throws `PORT_TAKEN` with the program's error message, or `VERSION_UNSUPPORTED`. */
+  /** Resolves once the relay is listening. Throws `PORT_TAKEN` with the relay's error message, or `VERSION_UNSUPPORTED`. */
   async start(): Promise<void> {
     const { promise: listening, resolve, reject } = Promise.withResolvers<readonly string[]>();
     const first = this.run(resolve);
@@ -83,7 +83,7 @@ export class MeshRelay {
     await this.running;
   }
 
-  /** Tells the door about a lease and the sites to connect it with. Does nothing if the door knows that already. */
+  /** Sends the relay a lease and the sites to connect it to. Does nothing if they are unchanged. */
   set(name: string, lease: RelayLease): void {
     if (JSON.stringify(this.leases.get(name)) === JSON.stringify(lease)) return;
     this.leases.set(name, lease);
@@ -95,7 +95,7 @@ export class MeshRelay {
     if (this.leases.delete(name)) this.write({ lease: name, pods: {} });
   }
 
-  /** Measures the connection to another door. Throws `PEER_UNREACHABLE` with the reason, or `TIMED_OUT`. */
+  /** Measures the connection to another relay. Throws `PEER_UNREACHABLE` with the reason, or `TIMED_OUT`. */
   async measure(door: readonly string[]): Promise<RelayMeasurement> {
     const id = ++this.lastId;
     const waiter = Promise.withResolvers<RelayMeasurement>();
@@ -126,7 +126,7 @@ export class MeshRelay {
     }
   }
 
-  /** Runs the process until it ends. Returns its last error output. */
+  /** Runs the process until it exits, and returns the tail of its stderr. */
   private async run(onListening: (features: readonly string[]) => void): Promise<string> {
     const { program, host = "", isLocalNetwork } = this.options;
     const address = host.includes(":") ? `[${host}]` : host;
@@ -137,7 +137,7 @@ export class MeshRelay {
     child.once("error", (error) => {
       lastWords = error.message;
     });
-    child.stdin.on("error", () => undefined); // it has ended
+    child.stdin.on("error", () => undefined); // the process has already exited
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
       lastWords = (lastWords + text).slice(-MAX_WORDS);
     });

@@ -4,7 +4,7 @@ import { errorFields, type OracleLog } from "../service/log.ts";
 
 const EVERY_MS = 60_000;
 
-/** Knows the cluster's former keys, and logs each when it appears or changes. */
+/** Polls for operator keys that this cluster used earlier, and logs a warning when one is found or its status changes. */
 export class FormerKeyWatch {
   found: readonly FormerKey[] = [];
 
@@ -16,7 +16,7 @@ export class FormerKeyWatch {
     while (!signal.aborted) {
       const before = this.found;
       this.found = await find().catch((error: unknown) => {
-        log.debug({ error: errorFields(error) }, "former-keys-not-read"); // the doctor names a missing right
+        log.debug({ error: errorFields(error) }, "former-keys-not-read"); // `node doctor` reports missing permissions
         return before;
       });
       for (const key of this.found)

@@ -15,7 +15,7 @@ export interface GpuTestsDeps {
     wish: { readonly isQuick: boolean; readonly userNamespaces: boolean },
     signal: AbortSignal,
   ) => Promise<GpuFindings | undefined>;
-  /** Those of the driver, which offers only GPUs that have passed. */
+  /** The test results, shared with the cluster driver, which only offers GPUs that have passed. */
   readonly gpuVerdicts: Map<string, GpuVerdict>;
   readonly driver: Pick<ClusterDriver, "capacity">;
   readonly settings: () => { readonly rates: PriceList };
@@ -23,7 +23,7 @@ export interface GpuTestsDeps {
   readonly log: Pick<OracleLog, "info" | "warn">;
 }
 
-/** Time until the next test, in milliseconds. `doubted`: after one that has passed, if a consumer's pod has failed since. */
+/** The delay before the next test, by last result. `doubted` applies if a consumer's pod has failed since a passing test. */
 export const RETEST_MS = { passed: 24 * 3_600_000, doubted: 5 * 60_000, failed: 30_000 } as const;
 const POLL_INTERVAL_MS = 10_000;
 
@@ -34,13 +34,13 @@ interface Known {
   nextAt: number;
 }
 
-/** Tests the GPUs of each machine when they appear or change, and again each day. A slow machine holds up no other. */
+/** Tests each machine's GPUs when they appear or change, and daily after that. A slow machine does not delay the others. */
 export class GpuTests {
   private readonly deps: GpuTestsDeps;
   private readonly onChange: () => void;
-  /** By the id of the GPUs. */
+  /** Keyed by the ID of a machine's set of GPUs. */
   private readonly known = new Map<string, Known>();
-  /** These two are by machine, so that they outlast a change of its GPUs. */
+  /** The next two maps are keyed by host name, so their entries survive a change of the machine's GPUs. */
   private readonly running = new Map<string, Promise<void>>();
   private readonly withoutUsers = new Map<string, DoctorCheck>();
   private price: DoctorCheck | undefined;
@@ -79,7 +79,7 @@ export class GpuTests {
       known.nextAt = Math.min(known.nextAt, known.testedAt + RETEST_MS.doubted);
   }
 
-  /** Reads the machines, and starts the tests that are due. */
+  /** Refreshes the list of machines and starts any tests that are due. */
   async look(userNamespaces: boolean, signal: AbortSignal): Promise<void> {
     const { driver, clock, gpuVerdicts, settings, log } = this.deps;
     if (clock.now() < this.lookAt) return;

@@ -6,7 +6,7 @@ import { errorFields } from "../service/log.ts";
 import { GpuTests, type GpuTestsDeps, RETEST_MS } from "./gpu-tests.ts";
 
 export interface SelfTestDeps extends GpuTestsDeps {
-  /** Returns undefined if no machine has room for the test. */
+  /** Tests the cluster. Returns undefined if no machine has enough free capacity for the test. */
   readonly test: (signal: AbortSignal) => Promise<ClusterTest | undefined>;
   readonly driver: Pick<ClusterDriver, "useUserNamespaces" | "capacity">;
   readonly health: Pick<Health, "testProblem" | "hints" | "gpuWarnings">;
@@ -16,8 +16,9 @@ export interface SelfTestDeps extends GpuTestsDeps {
 const TICK_MS = 5_000;
 
 /**
- * Lets the node sell only while its cluster passes a test with the node's own pods. Consumers' pods decide nothing, because
- * their images could make a sound cluster look broken, or give up its user namespaces.
+ * Lets the node accept orders only while its cluster passes a test that uses the node's own pods. Consumers' pods never
+ * decide the result, because their images could make a healthy cluster look broken or trick it into disabling user
+ * namespaces.
  */
 export class SelfTest {
   private readonly deps: SelfTestDeps;
@@ -37,7 +38,7 @@ export class SelfTest {
     deps.health.testProblem = "untested";
   }
 
-  /** Brings the next tests forward, because a consumer's pod did not start. */
+  /** Schedules the next tests sooner. Call it when a consumer's pod fails to start. */
   doubt(): void {
     this.nextAt = Math.min(this.nextAt, this.testedAt + RETEST_MS.doubted);
     this.gpus.doubt();
@@ -58,7 +59,7 @@ export class SelfTest {
         this.nextAt = this.testedAt + RETEST_MS[hasPassed ? "passed" : "failed"];
         this.apply();
       }
-      await this.lookAtGpus(signal).catch(() => undefined); // the node reports a cluster that does not answer
+      await this.lookAtGpus(signal).catch(() => undefined); // an unreachable cluster is reported elsewhere
       this.apply();
       this.tried.resolve();
       await clock.sleep(TICK_MS, signal);
@@ -71,7 +72,7 @@ export class SelfTest {
     const { found, gpus } = this;
     if (found === undefined || found.failure !== undefined) return;
     await gpus.look(found.withoutUserNamespaces === undefined, signal);
-    // The first tests are quick, and decide which isolation the node offers.
+    // Wait for the first GPU tests: they are quick, and they determine which isolation level the node offers.
     if (!this.hasSeenGpus) await gpus.settled();
     this.hasSeenGpus = true;
   }

@@ -8,22 +8,22 @@ import { modelOf } from "../sales/ledger.ts";
 import type { Drain } from "../service/drain.ts";
 import type { Problem, Warning } from "../service/health.ts";
 
-/** The answer of `/status`. */
+/** The response of the `/status` endpoint. */
 export interface NodeStatus {
   readonly node: Address;
   readonly peerId: string;
   readonly multiaddrs: readonly string[];
-  /** Missing if the daemon is of release 0.1.0. */
+  /** Not reported by release 0.1.0 of the daemon. */
   readonly reachability?: Reachability;
   readonly headBlock: number | undefined;
-  /** The words of the first of `problems`. */
+  /** The message of the first entry in `problems`. */
   readonly problem: string | undefined;
-  /** Why the node takes no orders. */
+  /** The reasons why the node is not accepting orders. */
   readonly problems: readonly Problem[];
-  /** Missing if the daemon is of a release up to 0.2.0. */
+  /** Not reported by release 0.2.0 of the daemon or earlier. */
   readonly gpuWarnings?: readonly Warning[];
   readonly drain: Drain | undefined;
-  /** Missing if the daemon is of release 0.2.0 or older. */
+  /** Not reported by release 0.2.0 of the daemon or earlier. */
   readonly formerKeys?: readonly FormerKey[];
   readonly leases: readonly LeaseStatus[];
   readonly gpus: { readonly sold: number; readonly free: number };
@@ -31,17 +31,17 @@ export interface NodeStatus {
   readonly connected: readonly Address[];
 }
 
-/** A lease that is hired, or whose pods wait for an order. */
+/** A lease that has been ordered, or whose pods are waiting for the order. */
 export interface LeaseStatus extends LeaseRef {
   readonly phase: RunStatus["phase"];
   readonly consumer: Address;
-  /** Of all its workers. */
+  /** The total number of GPUs across the lease's workers. */
   readonly gpus: number;
-  /** Of the GPUs, or `CPU`. */
+  /** The GPU model, or `CPU`. */
   readonly model: string;
-  /** Token base units per hour. Missing before the node has signed a price. */
+  /** The price in token base units per hour. Undefined until the node has signed a quote. */
   readonly ratePerHour: string | undefined;
-  /** Unix time. Missing before the order. */
+  /** When the lease was ordered, as a Unix time. Undefined until then. */
   readonly hiredAt: number | undefined;
 }
 

@@ -1,3 +1,9 @@
+/**
+ * Garbage collection for the daemon's state folder. A chunk stays in the blob store as long as a pin, a named reference,
+ * holds it. Each pass drops the pins that their leases no longer need, and then removes expired volumes, downloads, logs
+ * and lease records.
+ */
+
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import type { Clock } from "../chain/clock.ts";
 import { holdersOf, type LeaseJournal, type LeaseRecord } from "../journal/leases.ts";
@@ -13,19 +19,19 @@ export interface UpkeepDeps {
   readonly blobs: Pick<BlobStore, "pins" | "drop">;
   readonly logs: Pick<LogStore, "sweep">;
   readonly journal: Pick<LeaseJournal, "sweep" | "find">;
-  /** The other holders of parts, which remove what has expired at a Unix time. */
+  /** Other services that store chunks. `tidy` removes whatever has expired by `now`, in Unix seconds. */
   readonly holders: readonly { tidy(now: number): Promise<void> }[];
   readonly clock: Clock;
   readonly log: Pick<OracleLog, "warn">;
 }
 
 const EVERY_MS = 60_000;
-/** How long the data of an abandoned order stays, so that an interrupted upload can go on, in milliseconds. */
+/** How long to keep the data of an abandoned order, so that an interrupted upload can resume. */
 const SPARE_MS = 3 * 3_600_000;
-/** How long a lease that is over can be asked about, milliseconds. */
+/** How long the record of an ended lease remains available for queries. */
 const REMEMBERED_MS = 60 * 86_400_000;
 
-/** Deletes data every minute that no lease needs any more. */
+/** Once a minute, deletes data that no lease needs any more. */
 export async function keepUp(deps: UpkeepDeps, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await tidy(deps).catch((error: unknown) => deps.log.warn({ error: errorFields(error) }, "upkeep-failed"));
@@ -33,7 +39,7 @@ export async function keepUp(deps: UpkeepDeps, signal: AbortSignal): Promise<voi
   }
 }
 
-/** One round. */
+/** Runs one garbage collection pass. */
 export async function tidy({ blobs, logs, journal, holders, clock }: UpkeepDeps): Promise<void> {
   const now = clock.now();
   const seconds = Math.floor(now / 1000);
@@ -54,7 +60,7 @@ export async function tidy({ blobs, logs, journal, holders, clock }: UpkeepDeps)
   journal.sweep(now - REMEMBERED_MS);
 }
 
-/** Tells whether a lease needs one of its pins. While it is live, `Bundles` drops the trees that are superseded. */
+/** Returns true if a lease still needs this pin. While the lease is active, `Bundles` drops superseded trees itself. */
 function isNeeded({ name }: Pin, record: LeaseRecord, now: number): boolean {
   const { closedAt, round, previousCheckpoint } = record;
   if (name.startsWith(givenTo(record))) return closedAt === undefined;

@@ -8,7 +8,7 @@ import { GasWatch } from "../market/gas-watch.ts";
 import { untilReachable } from "../service/start.ts";
 import type { Base, Chain } from "./components.ts";
 
-/** Waits for an RPC that serves the right chain. */
+/** Waits for an RPC server on the expected chain, then creates the services that read from and write to that chain. */
 export async function connectChain(base: Base): Promise<Chain> {
   const { config, network, state, clock, log, life, onStep } = base;
   const { deployment } = network;

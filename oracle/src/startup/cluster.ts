@@ -14,10 +14,10 @@ import { SelfTest } from "../operations/self-test.ts";
 import { untilReachable } from "../service/start.ts";
 import type { Base, Chain, Cluster } from "./components.ts";
 
-/** Time limit for a machine to pull the market's PyTorch image. The next test goes on with the layers that it has. */
+/** Time limit for pulling the market's PyTorch image. After a timeout, the next test reuses the layers already pulled. */
 const PULL_SECONDS = 4 * 3_600;
 
-/** Waits for the cluster, and takes the lock that lets one daemon at a time work with a key. */
+/** Waits for the cluster and acquires the leader lock, which ensures that only one daemon uses an operator key at a time. */
 export async function connectCluster(base: Base, chain: Chain, given?: ClusterDriver): Promise<Cluster> {
   const { node, state, clock, log, life, fail } = base;
   const { signal } = life;

@@ -1,3 +1,8 @@
+/**
+ * The groups of services that the daemon's startup steps pass to each other. Each step in this folder takes the groups
+ * built before it as arguments, and registers its background work and cleanup with the shared `Lifetime`.
+ */
+
 import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Clock } from "../chain/clock.ts";
@@ -17,9 +22,9 @@ import type { OracleLog } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
 import type { State } from "./state.ts";
 
-/** Services for all parts of the daemon. */
+/** Services shared by all components of the daemon. */
 export interface Base {
-  /** The configuration at the start, and with the newest values of `LIVE_SETTINGS`. */
+  /** `config` is fixed at startup. `settings()` also has the latest values of the reloadable `LIVE_SETTINGS`. */
   readonly config: OracleConfig;
   readonly settings: () => OracleConfig;
   readonly ledger: Ledger;
@@ -31,9 +36,9 @@ export interface Base {
   readonly log: OracleLog;
   readonly metrics: Metrics;
   readonly health: Health;
-  /** Ends the daemon because of an error. */
+  /** Shuts the daemon down with an error. */
   readonly fail: (error: unknown) => void;
-  /** Called after each journalled step; tests stop the daemon there. */
+  /** Called after each step is written to the state database. Tests use it to stop the daemon at that point. */
   readonly onStep: ((step: string) => void) | undefined;
 }
 
@@ -50,8 +55,8 @@ export interface Chain {
 export interface Cluster {
   readonly driver: ClusterDriver;
   readonly view: ClusterView;
-  /** Missing if the cluster is not tested. */
+  /** Undefined if the self-test is disabled. */
   readonly selfTest: SelfTest | undefined;
-  /** Missing if the cluster is not Kubernetes. */
+  /** Undefined if the cluster is not Kubernetes. */
   readonly formerKeys: FormerKeyWatch | undefined;
 }

@@ -21,12 +21,12 @@ import type { NodeMesh } from "./mesh.ts";
 
 export type Market = ReturnType<typeof openMarket>;
 
-/** What a provider's tasks may reach on the Internet: names, and sets of them. */
+/** Returns the provider's egress allowlist: host names, and the names of host sets. */
 export function allowedBy({ allow, sets }: OracleConfig["internet"]): readonly string[] {
   return [...allow, ...Object.keys(sets)];
 }
 
-/** Creates the parts that answer requests for offers, prepare pods and sign quotes. */
+/** Creates the components that answer requests for offers, prepare pods and sign quotes. */
 export function openMarket(
   base: Base,
   { reader, gas }: Chain,
@@ -97,7 +97,7 @@ export function openMarket(
     const { ok, detail, hint } = judgePrivateHosts(hosts);
     if (!ok) log.warn({ detail, hint }, "private-host-closed");
   };
-  privateHosts().then(warnOfProblems, () => undefined); // the node reports a cluster that does not answer
+  privateHosts().then(warnOfProblems, () => undefined); // an unreachable cluster is reported elsewhere
   const desk = new Desk({
     hosts: new HostCheck({ clock: systemClock, sets: config.internet.sets, privateHosts }),
     volumes: volumeService,

@@ -11,21 +11,21 @@ import type { PeerNode } from "../peer/peer-node.ts";
 import { PACKED_PROGRAM } from "../service/program.ts";
 import type { Base, Chain, Cluster } from "./components.ts";
 
-/** The links between this provider's workers and those of others. */
+/** The services that connect this provider's workers to those of other providers. */
 export interface NodeMesh {
   readonly links: MeshService;
   readonly measures: Measures;
-  /** What the node says about its links. Undefined while it cannot reach its pods. */
+  /** Returns the relay addresses and upload rate to advertise. Undefined while the daemon cannot reach its pods. */
   readonly offer: () => LinksOffer | undefined;
   /** The libp2p node, which starts later. */
   peer?: Pick<PeerNode, "ask" | "multiaddrs" | "reachability">;
   /** Called when a lease may be able to start. */
   onChange?: () => void;
-  /** For how many seconds a lease's log has been silent. */
+  /** Returns the seconds since a lease last wrote to its log. */
   silenceOf?: (record: LeaseRecord) => number | undefined;
 }
 
-/** Starts the door. Returns undefined if there is no program for it, so that the node takes no runs with several providers. */
+/** Starts the mesh relay. Returns undefined if its executable is missing, and the node then refuses multi-provider runs. */
 export async function openMesh(
   base: Base,
   { reader, directory }: Chain,

@@ -23,7 +23,7 @@ import type { runLeases } from "./leases.ts";
 import { allowedBy, type Market } from "./market.ts";
 import type { NodeMesh } from "./mesh.ts";
 
-/** Opens the node to its peers and to consumers. */
+/** Starts the libp2p node that serves requests from consumers and other nodes. */
 export async function openPeer(
   base: Base,
   { queue, directory }: Chain,
@@ -148,7 +148,7 @@ export async function openPeer(
   return peer;
 }
 
-/** Registers the node if it is new, then keeps it announced. */
+/** Registers the node on the chain if it is new, then keeps announcing it in the background. */
 export async function keepPresent(
   base: Base,
   { reader, revision, queue }: Chain,

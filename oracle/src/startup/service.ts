@@ -61,7 +61,7 @@ async function refreshGpus({ metrics, life }: Base, driver: ClusterDriver): Prom
   }
 }
 
-/** Updates the figures that change without an event. */
+/** Updates the metrics that have to be polled because no event reports their changes. */
 async function refresh(base: Base, { reader, queue }: Chain, market: Market): Promise<void> {
   const { metrics, state, health } = base;
   const reasons: readonly string[] = health.problems.map(({ reason }) => reason);

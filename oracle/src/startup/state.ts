@@ -30,7 +30,7 @@ export interface State {
   readonly instanceId: string;
   readonly key: Secret;
   readonly account: PrivateKeyAccount;
-  /** Derives 32 secret bytes from the operator's key, other ones for each use. */
+  /** Derives a 32-byte secret from the operator key. Each value of `use` gives a different secret. */
   readonly secretFor: (use: string) => Uint8Array;
   readonly leases: LeaseJournal;
   readonly transactions: TransactionJournal;
@@ -41,7 +41,7 @@ export interface State {
   readonly linkKeys: MeshKeys;
 }
 
-/** Takes the state folder and opens the key. Throws `STATE_LOCKED`, `KEYSTORE_INVALID` or `CHAIN_CHANGED`. */
+/** Locks the state folder and decrypts the operator key. Throws `STATE_LOCKED`, `KEYSTORE_INVALID` or `CHAIN_CHANGED`. */
 export async function openState(
   config: OracleConfig,
   deployment: Deployment,

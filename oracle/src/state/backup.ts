@@ -13,20 +13,20 @@ import { volumeTables } from "../volumes/volume-store.ts";
 import { databasesIn } from "./databases.ts";
 import { DRAFT, KEYSTORE, type NodeFiles, PASSWORD, WORK } from "./layout.ts";
 
-/** Not `instance-id`: a restored daemon must notice if the original still runs. */
+/** Copied as they are. `instance-id` is left out so that a restored daemon notices if the original is still running. */
 const PLAIN_FILES = ["webrtc.pem", "drain.json", "buckets"];
 const NAME_BYTES = 32;
 const LINKS_AT_A_TIME = 16;
 
 /**
- * Writes the key and the state of a node as a tar archive, without caches and cached downloads. The daemon may run meanwhile. Returns
- * the bytes of the files. It does not end `to`.
+ * Writes a node's key and state as a tar archive, leaving out caches and cached downloads. It is safe to call while the
+ * daemon is running. Returns the total size of the files in bytes, and leaves the stream `to` open.
  */
 export async function writeBackup(node: NodeFiles, to: Writable, signal: AbortSignal): Promise<number> {
   await mkdir(join(node.stateDir, WORK), { recursive: true, mode: 0o700 });
   const draft = await mkdtemp(join(node.stateDir, WORK, DRAFT));
   const remove = () => rmSync(draft, { recursive: true, force: true });
-  process.once("exit", remove); // a closed pipe ends the command at once
+  process.once("exit", remove); // a broken pipe exits the process without running `finally`
   try {
     await freeze(node.stateDir, draft);
     const found = await readdir(draft, { recursive: true, withFileTypes: true });
@@ -44,11 +44,11 @@ export async function writeBackup(node: NodeFiles, to: Writable, signal: AbortSi
   }
 }
 
-/** Puts the state of one moment into `draft`. A copy of the files themselves could mix two states of a database. */
+/** Writes a point-in-time copy of the state to `draft`. Simply copying the files could catch a database in mid-write. */
 async function freeze(stateDir: string, draft: string): Promise<void> {
   const linked = new Set<string>();
   const linkChunks = () => linkPins(join(stateDir, "blobs"), join(draft, "blobs"), linked);
-  // Once for the chunks that the daemon drops while the databases are copied, and once for those that it adds.
+  // Link the chunks both before and after copying the databases, since the daemon may delete or add chunks meanwhile.
   await linkChunks();
   for (const { folder, tables } of databasesIn(stateDir)) {
     const from = join(folder, tables.file);
@@ -72,7 +72,7 @@ function execute(path: string, sql: string, ...values: string[]): void {
   }
 }
 
-/** Copies the store's pins, and holds their chunks by hard links. agent/internal/store/README.md describes its folder. */
+/** Copies the blob store's pins and hard-links the chunks they refer to. See agent/internal/store/README.md for the layout. */
 async function linkPins(store: string, to: string, linked: Set<string>): Promise<void> {
   for (const folder of ["pins", "parts"]) await mkdir(join(to, folder), { recursive: true });
   for (const pin of (await readdir(join(store, "pins")).catch(unlessGone)) ?? []) {
@@ -94,7 +94,7 @@ async function linkPins(store: string, to: string, linked: Set<string>): Promise
   }
 }
 
-/** `files`: paths by their names in the archive. */
+/** `files` maps each name in the archive to a path on disk. */
 async function archive(
   files: ReadonlyMap<string, string>,
   to: Writable,

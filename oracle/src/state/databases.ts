@@ -6,7 +6,7 @@ import { salesTables } from "../sales/tables.ts";
 import { logTables } from "../store/log-store.ts";
 import { volumeTables } from "../volumes/volume-store.ts";
 
-/** Returns every database of a state folder, and the folder in which it lies. */
+/** Lists every database in a state folder, with the folder that contains it. */
 export function databasesIn(
   stateDir: string,
 ): readonly { readonly folder: string; readonly tables: Tables }[] {

@@ -1,13 +1,16 @@
 import type { OracleConfig } from "../config/schema.ts";
 
-/** Where a node keeps what a backup holds. */
+/** The locations of the files that go into a node's backup. */
 export type NodeFiles = Pick<OracleConfig, "stateDir" | "keystore" | "passwordFile">;
 
-/** A backup is a tar archive of the state folder with these two files. The keystore comes last, and so shows that it is whole. */
+/**
+ * A backup is a tar archive of the state folder plus these two files. The keystore is written last, so its presence shows
+ * that the archive is complete.
+ */
 export const PASSWORD = "key/password";
 export const KEYSTORE = "key/keystore.json";
 
-/** The folder in the state folder in which backups are put together and taken apart. */
+/** The subfolder of the state folder where backups are assembled and unpacked. */
 export const WORK = "backups";
-/** Prefix of its folders that a command is still writing. */
+/** The name prefix of temporary folders that a backup or restore is still writing. */
 export const DRAFT = "draft-";

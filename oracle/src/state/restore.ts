@@ -1,3 +1,9 @@
+/**
+ * Restores a node from a backup in two steps. `stageBackup` unpacks and validates the archive, which is safe while the
+ * daemon is running. At the next start, `settleBackups` swaps the backup in and keeps the replaced state. Progress is
+ * recorded by renaming folders, so a restore that crashes can resume.
+ */
+
 import {
   copyFileSync,
   createWriteStream,
@@ -23,14 +29,14 @@ import { nodeAddressOf } from "../service/start.ts";
 import { databasesIn } from "./databases.ts";
 import { DRAFT, KEYSTORE, type NodeFiles, PASSWORD, WORK } from "./layout.ts";
 
-/** The folder of a whole backup: while it waits for the next start, and once the former state is out of its way. */
+/** An unpacked backup is in `waiting` until the next start, and in `arriving` once the old state has been moved aside. */
 const [WAITING, ARRIVING] = ["waiting", "arriving"];
-/** What of the state folder a backup replaces. */
+/** Matches the entries of the state folder that a restore replaces. */
 const STATE = /^(blobs|logs|buckets|drain\.json|webrtc\.pem|(?!lock\.)\w+\.sqlite[\w.-]*)$/;
 
 /**
- * Unpacks a backup for the daemon's next start, and returns its node. Changes nothing that a daemon uses.
- * @throws `STATE_DAMAGED` unless it is a whole backup; `VERSION_UNSUPPORTED`; `DISK_FULL`
+ * Unpacks a backup for the daemon's next start and returns its node's address. Changes no file that a daemon uses.
+ * @throws `STATE_DAMAGED` if the input is not a complete backup; `VERSION_UNSUPPORTED`; `DISK_FULL`
  */
 export async function stageBackup(
   { stateDir }: NodeFiles,
@@ -77,8 +83,8 @@ async function unpack(from: Readable, folder: string, signal: AbortSignal): Prom
 }
 
 /**
- * Deletes what killed commands have left, and puts a waiting backup into place. The former key and state move to `backups/replaced-*`.
- * The caller holds the state folder's lock. After a crash, the next call goes on.
+ * Deletes the temporary folders of interrupted commands and installs the staged backup, if any. The previous key and state
+ * move to `backups/replaced-*`. The caller must hold the state folder's lock. After a crash, the next call resumes.
  */
 export function settleBackups({ stateDir, keystore, passwordFile }: NodeFiles): void {
   const work = join(stateDir, WORK);
@@ -101,7 +107,7 @@ export function settleBackups({ stateDir, keystore, passwordFile }: NodeFiles): 
   for (const [name, path] of keyFiles) {
     if (!existsSync(join(arriving, name))) continue;
     const content = readFileSync(join(arriving, name));
-    // The same key may lie in a place that cannot be written.
+    // Skip the write if the content is unchanged, because the key file may be read-only.
     if (!existsSync(path) || !content.equals(readFileSync(path)))
       writeFileSync(path, content, { mode: 0o600, flush: true });
   }

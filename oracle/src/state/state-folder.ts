@@ -10,26 +10,27 @@ import { databasesIn } from "./databases.ts";
 
 const SQLITE_BUSY = 5;
 const SWEEP_EVERY_MS = 3_600_000;
-/** The garbage collector would close a lock that nobody refers to. */
+/** Keeps a reference to each held lock, so that the garbage collector does not close it. */
 const locks = new Set<DatabaseSync>();
 
-/** A state folder that this process alone uses. */
+/** A state folder that this process has locked for exclusive use. */
 export interface StateFolder {
-  /** 32 hex digits, made once per folder: a restart from it is the same instance. */
+  /** 32 hex digits, generated once per folder, so a daemon that restarts from the same folder keeps its ID. */
   readonly instanceId: string;
   release(): void;
 }
 
 /**
- * Takes the state folder. Throws `STATE_LOCKED` if another process has it, also in another container: a
- * rolling update starts the new pod before the old one has ended. Throws `VERSION_UNSUPPORTED`, before anything
- * is changed, unless this release can open all its databases. Deletes expired backups until it is released.
- * Calls `onLocked` before it opens a database.
+ * Locks the state folder, and periodically deletes expired database backups until the lock is released. Calls `onLocked`
+ * before opening any database.
+ * @throws `STATE_LOCKED` if another process holds the lock, even in another container: a rolling update starts the new pod
+ * before the old one has exited.
+ * @throws `VERSION_UNSUPPORTED`, before changing any database, if this release cannot open them all.
  */
 export function openStateFolder(dir: string, onLocked?: () => void): StateFolder {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const holder = join(dir, "holder");
-  // SQLite locks the file through the kernel, which frees it when the process ends, however it ends.
+  // SQLite uses a kernel file lock, which is released even if the process crashes.
   const lock = new DatabaseSync(join(dir, "lock.sqlite"));
   try {
     lock.exec("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
@@ -62,11 +63,11 @@ export function openStateFolder(dir: string, onLocked?: () => void): StateFolder
   return { instanceId: instanceIdOf(dir), release };
 }
 
-/** What the journal records of its deployment. */
+/** Returns the string that identifies a deployment of the contracts in the state database. */
 export const markOf = ({ taskRegistry, deploymentBlockHash }: Deployment): string =>
   `${taskRegistry} ${deploymentBlockHash}`;
 
-/** A state folder belongs to one deployment for ever. Throws `CHAIN_CHANGED` unless the `known` mark is this one's. */
+/** A state folder is permanently tied to one deployment. Throws `CHAIN_CHANGED` if the stored ID, `known`, does not match. */
 export function requireDeployment(known: string, deployment: Deployment): void {
   if (known !== markOf(deployment))
     throw new DekuperError("CHAIN_CHANGED", "The state folder belongs to another deployment.", {
@@ -79,7 +80,7 @@ function deleteExpiredBackups(dir: string): void {
     try {
       sweepBackups(join(folder, tables.file), Date.now());
     } catch {
-      // A backup that cannot be deleted is no reason to stop leases. The next round tries again.
+      // Failing to delete a backup is no reason to stop the leases. The next sweep tries again.
     }
   }
 }

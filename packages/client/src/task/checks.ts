@@ -9,7 +9,7 @@ import { msg, subject } from "@dekuper/protocol/internal";
 import { parentsOf } from "../base/paths.ts";
 import { invalid } from "../model/task-problems.ts";
 
-/** The fields' names in the task file. */
+/** Maps fields of the spec to their names in the task file, for error messages. */
 const fieldOfSpec: Readonly<Record<string, string>> = {
   mounts: "volumes",
   "resources.shmMiB": "resources.shm",
@@ -33,7 +33,7 @@ export function checked(unchecked: unknown): TaskSpec {
   throw invalid(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
 }
 
-/** Programs get their arguments and variables as UTF-8 that ends at the first zero byte. */
+/** Rejects zero bytes and lone surrogates, because programs receive arguments and variables as null-terminated UTF-8. */
 function withPassableTexts(spec: TaskSpec): TaskSpec {
   const texts = [
     ["command", spec.command.join(" ")],

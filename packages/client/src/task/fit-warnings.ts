@@ -8,7 +8,7 @@ import { taskWarning } from "../model/task-problems.ts";
 
 const list = new Intl.ListFormat("en");
 
-/** Writes amounts as a task file does, such as `memory: 8Gi`. */
+/** Formats resource amounts in task file syntax, such as `memory: 8Gi`. */
 const settings = (size: Partial<Size>, kinds: readonly (keyof Size)[]): Message =>
   list.formatToParts(kinds).map(({ type, value }) => {
     if (type === "literal") return value;
@@ -17,7 +17,7 @@ const settings = (size: Partial<Size>, kinds: readonly (keyof Size)[]): Message 
     return setting(SIZE_FIELDS[kind], `\`${SIZE_FIELDS[kind]}: ${amount}\``, [amount]);
   });
 
-/** Returns what is odd about the way in which a task fits a provider's machines. */
+/** Warns if a task fits a provider's machines poorly: it pays for extra GPUs, gets few resources, or needs a newer driver. */
 export function fitWarnings(
   { spec, sizing }: { readonly spec: TaskSpec; readonly sizing?: Sizing | undefined },
   { provider, fit }: Pick<FoundOffer, "provider" | "fit">,

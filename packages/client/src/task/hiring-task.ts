@@ -3,19 +3,19 @@ import { DekuperError, LOCAL_MARKET, type Network } from "@dekuper/protocol";
 /** The network file's name for the image with the `dekuper` command. */
 const IMAGE = "dekuper";
 
-/** What a task needs to run the command, and so to hire others. */
+/** The settings a task needs in order to launch other runs with the `dekuper` CLI. */
 export interface HiringTask {
   /** The task file's `image`. */
   readonly image: string;
-  /** Its `network`. Nodes announce any address, so no list of names would do. */
+  /** The task's egress allowlist. It has to be a wildcard, because nodes can announce any address. */
   readonly network: string[];
-  /** Lines for `sh` that tell the command its market. A task's `env` cannot, because names with `DEKUPER_` are reserved. */
+  /** Shell lines that point the CLI at the market. The task's `env` cannot do this, because `DEKUPER_*` names are reserved. */
   readonly prelude: string;
 }
 
 /**
- * Returns what a task needs to hire others on this market, except a key. `stateFolder`: where the command keeps its records in the pod.
- * Throws `CONFIG_INVALID` if the network file names no image with the command.
+ * Returns everything except a key that a task needs to launch other runs on this market. `stateFolder` is where the CLI
+ * keeps its records in the pod. Throws `CONFIG_INVALID` if the network file lists no CLI image.
  */
 export function hiringTask(network: Network, stateFolder: string): HiringTask {
   if (!Object.hasOwn(network.images, IMAGE))

@@ -1,9 +1,9 @@
 import type { Network } from "@dekuper/protocol";
 
-/** As in `2.7.1-cuda12.8-cudnn9`, `nvidia/cuda:12.4.1-base` and `2.5.1-gpu-py311-cu124`. */
+/** Matches the CUDA version in tags like `2.7.1-cuda12.8-cudnn9`, `nvidia/cuda:12.4.1-base` and `2.5.1-gpu-py311-cu124`. */
 const IN_TAG = /(?:[:_.-]cuda-?|\/cuda:)(1\d)(?:\.(\d+))?(?!\d)|[:_.-]cu(?:da)?(1\d)(\d)(?!\d)/;
 
-/** Returns the CUDA version of an image, if the network file or its tag names one. `named` is as in the task file. */
+/** Returns an image's CUDA version from the network file or the image tag, if known. `named` is the task file's `image`. */
 export function cudaOfImage(
   named: string,
   { imageCuda = {} }: Pick<Network, "imageCuda">,
@@ -13,7 +13,7 @@ export function cudaOfImage(
   return found === null ? undefined : `${found[1] ?? found[3]}.${found[2] ?? found[4] ?? 0}`;
 }
 
-/** Returns the CUDA version in an image's configuration: its variable, or else the argument with which it was built. */
+/** Reads `CUDA_VERSION` from an image's configuration: the environment variable, or else the build argument. */
 export function cudaInConfig(config: string): string | undefined {
   return (/"CUDA_VERSION=(\d+\.\d+)/.exec(config) ?? /\bCUDA_VERSION=(\d+\.\d+)/.exec(config))?.[1];
 }

@@ -15,7 +15,10 @@ import { sharesOf, splitAmong } from "./inputs/split.ts";
 
 const counted = (count: number): string => count.toLocaleString("en");
 
-/** Returns what a spec says of inputs that are split or have many files. Throws `TASK_FILE_INVALID` beyond the limits of docs/inputs.md. */
+/**
+ * Returns the spec fields for inputs that are split among workers or have very many files. Throws `TASK_FILE_INVALID` if
+ * the inputs exceed the limits in docs/inputs.md.
+ */
 export function inputSizesOf(
   inputs: FolderTree | undefined,
   file: Pick<TaskFile, "inputs" | "workers" | "providers">,

@@ -10,15 +10,15 @@ import type { Hex } from "viem";
 import { projectOf } from "../data/volumes/project.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 
-/** How a machine seals inputs. */
+/** Platform-specific hooks for encrypting inputs. */
 export interface Sealing {
-  /** Remembers the parts of unchanged files. Default: all are read. */
+  /** Returns a cache of the chunks of unchanged files. Without it, every file is read. */
   readonly memoOf?: ((key: TaskKey) => TreeOptions["memo"]) | undefined;
-  /** Seals the inputs. Default: this thread. */
+  /** Returns the function that encrypts the inputs. By default, encryption runs on the current thread. */
   readonly sealer?: ((key: TaskKey) => SealPieces) | undefined;
 }
 
-/** Makes the trees in which a task's files go to nodes: its own, and those of its project. It reads no file. */
+/** Creates the Merkle trees in which inputs are uploaded, for the task itself and for its project's cache. Reads no files. */
 export function inputsOf(
   from: Sealing & {
     readonly key: SpendingKey;

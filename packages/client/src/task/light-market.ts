@@ -1,10 +1,10 @@
-/** What a plan says on a light local market, whose pods are processes of the user. See docs/local-market.md. */
+/** Checks and warnings for a "light" local market, which runs pods as local processes. See docs/local-market.md. */
 import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import type { TaskWarning } from "../model/task-problems.ts";
 
 const WITH_KUBERNETES = "start the market with --kubernetes, which needs Debian and root";
-/** A line that is not indented, as in a branch, and has no fallback. */
+/** Matches an unconditional `apt install`: not indented, as it would be inside an `if`, and with no `||` fallback. */
 const ALWAYS_CALLS_APT = /^(sudo )?apt(-get)? [^|\n]*\binstall\b[^|\n]*$/m;
 
 /** Throws `IMAGE_INVALID` if a light market would have to pull this image. */
@@ -21,8 +21,8 @@ export function requireAvailableImage(image: string, { light, images }: Network)
 }
 
 /**
- * Throws `TASK_FILE_INVALID` if the task declares a need that this market cannot meet, and warns of those that its code suggests.
- * `sources`: the text of the scripts that it runs.
+ * Throws `TASK_FILE_INVALID` if the task requires something that a light market cannot provide, and returns warnings where
+ * its code only suggests so. `sources` holds the text of the scripts that the task runs.
  */
 export function reviewForLightMarket(
   spec: TaskSpec,

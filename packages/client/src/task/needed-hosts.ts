@@ -2,16 +2,16 @@ import { destinationSets, MAX_DESTINATIONS, type SourceFolder } from "@dekuper/p
 import type { FoundOffer } from "../model/offer.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 
-/** A line that installs only what the image lacks may need nothing. */
+/** Matches a package installation, except after `||`, where it may only run if the image lacks the package. */
 const INSTALLS = /(?<!\|\| (?:python3? -m )?)\b(?:pip3?|uv) (?:install|download|sync|add)\b/;
 const OFFLINE = /--no-index\b|--offline\b|\b(?:PIP_NO_INDEX|UV_OFFLINE)=/;
-/** An option or a variable that names an index. With `extra`, the default index is asked too. */
+/** Matches an option or variable that sets a package index. An `extra` index is used in addition to the default one. */
 const INDEX =
   /(?:(extra[-_])?index[-_]url|default[-_]index|(?<!\S)-i)[= ]\s*["']?https?:\/\/(?:[^@/\s]*@)?([a-z0-9_.-]+)/gi;
 const REQUIREMENTS = /(?:-r|--requirement)[= ]\s*["']?(?:\.\/)?([^\s"';&|]+)/g;
 const HOST = /^([a-z0-9_-]+\.)+[a-z][a-z0-9-]*$/;
 const MAX_HOST_LENGTH = 253;
-/** Bytes to search at the top of a file of requirements, where its options stand. */
+/** How much of a requirements file to search. Index options appear at the top. */
 const HEAD_BYTES = 16 * 1024;
 
 interface Installing {
@@ -22,8 +22,8 @@ interface Installing {
 }
 
 /**
- * Returns the hosts of the indexes from which a task installs Python packages, if its `network` may include them without naming
- * them. `defaultIndex` gives the hosts that pip asks unless it is told others.
+ * Returns the hosts of the Python package indexes that a task uses, if its `network` has wildcards or host sets that might
+ * cover them. `defaultIndex` returns the hosts that pip uses by default.
  */
 export async function usedIndexesOf(
   { script, env, network = [] }: Installing,
@@ -32,7 +32,7 @@ export async function usedIndexesOf(
 ): Promise<string[]> {
   if (network.every((word) => HOST.test(word))) return [];
   const lines = withoutComments(script.replaceAll("\\\n", " ")).split(/\n|&&|;/);
-  // These hold for every installation.
+  // These settings apply to every install command.
   const settings = [
     ...Object.entries(env).map(([name, value]) => `${name}=${value}`),
     ...lines.filter((line) => !INSTALLS.test(line)),
@@ -50,7 +50,10 @@ export async function usedIndexesOf(
   return [...hosts, ...((asksDefault && mayReachDefault && (await defaultIndex?.())) || [])];
 }
 
-/** Returns the hosts to ask providers about. Sets and patterns stand for many that a task never needs. */
+/**
+ * Returns the hosts whose reachability providers should check. Host sets and wildcards are skipped, because they cover
+ * many hosts that the task never contacts.
+ */
 export function neededHosts(task: {
   readonly spec: { readonly network?: readonly string[] | undefined };
   readonly indexHosts?: readonly string[] | undefined;
@@ -61,7 +64,7 @@ export function neededHosts(task: {
     .slice(0, MAX_DESTINATIONS);
 }
 
-/** This is no refusal: the task may not need the host, and the node's resolver may differ from its gateway's. */
+/** Only a warning, because the task may not need the host, and the node's DNS resolver may differ from its gateway's. */
 export function unreachableWarning(
   hired: readonly Pick<FoundOffer, "provider" | "unreachable">[],
 ): TaskWarning[] {

@@ -8,7 +8,7 @@ import { fitWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
 
-/** Shorter values are too common to be hidden. */
+/** Shorter values occur too often in ordinary text to be masked. */
 const MIN_SECRET = 6;
 
 type Previewed = Pick<
@@ -16,20 +16,20 @@ type Previewed = Pick<
   "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing"
 >;
 
-/** Returns the command that a task will run, for people. It holds no secret's value and no control character. */
+/** Formats a task's command for display, with secrets masked and control characters escaped. */
 export function describeCommand(task: Previewed): string {
   const { command } = task.spec;
   const isScript = command.length === 3 && command[0] === "sh" && command[1] === "-c";
   return shown(task, task.commandText ?? (isScript ? (command[2] ?? "") : command.map(quoted).join(" ")));
 }
 
-/** The same for its setup. Undefined if it has none. */
+/** Formats a task's setup like `describeCommand`. Returns undefined if the task has no setup. */
 export function describeSetup(task: Previewed): string | undefined {
   const text = task.setupText ?? task.spec.setup;
   return text === undefined ? undefined : shown(task, text);
 }
 
-/** Returns what to tell the user before a task is ordered from these providers. */
+/** Returns the warnings to show before a task is ordered from these providers. */
 export function warningsOf(
   task: Previewed,
   hired: readonly Pick<FoundOffer, "provider" | "features" | "files" | "unreachable" | "fit">[],
@@ -50,7 +50,7 @@ export function warningsOf(
   return [...own, { kind: "secrets-not-masked", message }];
 }
 
-/** A warning whose text had to be masked loses its typed parts, which would show the secret again. */
+/** Masks secrets in a warning. If there were any, its structured fields are dropped, because they would reveal them. */
 function maskedWarning(task: Previewed, warning: TaskWarning): TaskWarning {
   const message = shown(task, warning.message);
   return message === warning.message ? warning : { kind: warning.kind, message };
@@ -67,7 +67,7 @@ function slowFiles({ provider, files }: Pick<FoundOffer, "provider" | "files">):
   ];
 }
 
-/** No file says how large a task's checkpoints will be, so this is no refusal. */
+/** Only a warning, because the size of a task's checkpoints is not known in advance. */
 function bucketLimit(
   { spec }: Previewed,
   { provider, features }: Pick<FoundOffer, "provider" | "features">,

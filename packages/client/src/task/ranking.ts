@@ -1,18 +1,18 @@
 import { curveNamed, DekuperError, type MetricPoint } from "@dekuper/protocol";
 import type { TrialValues } from "./trials.ts";
 
-/** A metric, and which of its ends is the good one. */
+/** A metric, and whether to minimize or maximize it. */
 export interface Goal {
   readonly metric: string;
-  /** Undefined if neither the user nor the name says it. */
+  /** Undefined if the user gave no direction and none can be inferred from the metric's name. */
   readonly direction: "min" | "max" | undefined;
 }
 
-/** Matches a word of a name, also as in `valloss`, `rouge2` or `mAP50`. */
+/** Builds a pattern that matches any of these words in a metric name, including forms like `valloss`, `rouge2` and `mAP50`. */
 const oneOf = (words: string): RegExp =>
   new RegExp(`(^| )(train|val|eval|test|macro|micro|mean)?(${words.trim().split(/\s+/).join("|")})\\d*( |$)`);
 
-/** The first match decides: `reward_loss` is a loss, and `reward_std` is no reward. */
+/** The first match wins, so `reward_loss` is minimized and `reward_std` has no direction. */
 const DIRECTIONS: readonly (readonly [RegExp, Goal["direction"]])[] = [
   [/(^| )(per ?(s|sec|second)|explained variance|exact ?match|win ?rate|pass( at)? \d+)( |$)/, "max"],
   [oneOf("std stddev var variance scale weight coef len length"), undefined],
@@ -29,7 +29,7 @@ const DIRECTIONS: readonly (readonly [RegExp, Goal["direction"]])[] = [
   ],
 ];
 
-/** The last part of `losses/explained_variance` says more than its group. */
+/** Infers the direction from a metric's name. In a name like `losses/explained_variance`, the last segment takes priority. */
 function directionOf(metric: string): Goal["direction"] {
   for (const part of metric.split("/").reverse()) {
     const spellings = [part, part.replace(/([a-z])([A-Z])/g, "$1 $2")].map((name) =>
@@ -46,7 +46,7 @@ function readGoal(text: string): Goal {
   return { metric, direction: (given?.toLowerCase() as Goal["direction"]) ?? directionOf(metric) };
 }
 
-/** Reads `loss` or `NAME:max`. Throws `USAGE` if that does not say which values are better. */
+/** Parses a goal such as `loss` or `NAME:max`. Throws `USAGE` if the direction is neither given nor clear from the name. */
 export function goalOf(text: string): Goal {
   const goal = readGoal(text);
   const { metric, direction } = goal;
@@ -67,7 +67,7 @@ type Curves = ReadonlyMap<string, readonly MetricPoint[]>;
 interface Measured {
   readonly values: TrialValues;
   readonly figures: Curves;
-  /** The kind of its end. Undefined while it runs. */
+  /** How the trial ended. Undefined while it is running. */
   readonly endKind?: string | undefined;
 }
 
@@ -78,19 +78,20 @@ export type Ranked<Trial> = Trial & {
   readonly isFailed: boolean;
 };
 
-/** Ends that the user has set, and that say nothing against the trial's values. */
+/** Early endings that the user chose, and that do not mean the trial's parameters were bad. */
 const CUT_SHORT = ["time-limit", "stopped"];
 
 /**
- * Ranks trials by the last value of a metric, the best first. Those that were cut short follow those that finished; failed and
- * diverged ones come last, and are never `best`. `wanted`: as for `goalOf`. Default: the first metric with a known direction.
+ * Ranks trials by the last value of a metric, best first. Trials that were stopped early come after those that finished.
+ * Failed and diverged trials come last and are never `best`. `wanted` uses the syntax of `goalOf`, and defaults to the
+ * first metric with a known direction.
  */
 export function rankTrials<Trial extends Measured>(
   trials: readonly Trial[],
   wanted?: string,
 ): Goal & {
   readonly isHigherBetter: boolean;
-  /** All that the trials have measured. */
+  /** The names of all metrics that the trials reported. */
   readonly metrics: readonly string[];
   readonly ranked: Ranked<Trial>[];
   readonly best: Ranked<Trial> | undefined;
@@ -119,7 +120,7 @@ export function rankTrials<Trial extends Measured>(
   return { metric, direction: goal.direction, isHigherBetter, metrics, ranked, best };
 }
 
-/** Tells whether the metric or a loss ends with NaN or infinity. Another loss that never had a value is not in use. */
+/** Returns true if the metric or a loss ends in NaN or infinity. A secondary loss that was never finite is ignored as unused. */
 function hasDiverged(figures: Curves, metric: string): boolean {
   const hasValue = ({ value }: MetricPoint): boolean => Number.isFinite(value);
   return [...figures].some(

@@ -3,21 +3,21 @@ import type { FolderTree, SourceFolder, TaskFile, TaskSpec } from "@dekuper/prot
 /** The default of `output.maxSize` in release 0.1.0, in bytes. */
 const OUTPUT_BYTES = 1024 ** 3;
 
-/** The work that release 0.1.0 makes of a task file. `inputs` is missing if they are the same as today. */
+/** The spec and inputs that release 0.1.0 builds from a task file. `inputs` is omitted if this release builds the same. */
 export interface ReleasedWork {
   readonly spec: TaskSpec;
   readonly inputs?: FolderTree;
 }
 
 /**
- * Applies the defaults of release 0.1.0 to a task, so that a run that it started can be recognized. `spec` and
- * `folder` are what this release makes of `file`. Reads no inputs.
+ * Applies the defaults of release 0.1.0 to a task, so that runs started by that release can be recognized. `spec` and
+ * `folder` are what the current release builds from `file`. Reads no inputs.
  */
 export function releasedWorkOf(from: {
   readonly file: Pick<TaskFile, "command" | "setup" | "output">;
   readonly spec: TaskSpec;
   readonly folder: (SourceFolder & { readonly asReleased?: SourceFolder | undefined }) | undefined;
-  /** True if the task's own tree is packed in another way than `treeOf` does. */
+  /** True if the task's input tree is packed differently from the one that `treeOf` builds. */
   readonly isSteady?: boolean;
   readonly treeOf: (folder: SourceFolder) => FolderTree;
 }): ReleasedWork {

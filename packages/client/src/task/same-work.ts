@@ -1,3 +1,9 @@
+/**
+ * Decides whether a task does the same work as another task or an existing run. Comparing spec digests is not enough,
+ * because each spec has a random salt and is adapted to the providers that run it. Specs are normalized first, and inputs
+ * are compared by content.
+ */
+
 import {
   type Digest,
   encodeSpec,
@@ -11,16 +17,16 @@ import type { Run } from "../model/run.ts";
 import { asWritten, type Sizing } from "../model/sizing.ts";
 import type { ReleasedWork } from "./released-work.ts";
 
-/** The parts of a run or a prepared task that define its work. */
+/** The fields of a run or a prepared task that determine what it computes. */
 export interface Work {
   readonly spec: TaskSpec;
   readonly sizing?: Sizing | undefined;
   readonly inputs?: Run["inputs"] | Pick<FolderTree, "sealed">;
-  /** What release 0.1.0 makes of the same task file. */
+  /** The spec and inputs that release 0.1.0 builds from the same task file. */
   readonly asReleased?: ReleasedWork | undefined;
 }
 
-/** Returns the pairs of forms in which two works may be equal: a run of release 0.1.0 equals the released form of its task. */
+/** Returns the pairs to compare. A run started by release 0.1.0 has to be compared with the 0.1.0 form of the task. */
 function pairsOf(left: Work, right: Work): (readonly [Work, Work])[] {
   const pairs: (readonly [Work, Work])[] = [[left, right]];
   if (left.asReleased !== undefined && right.asReleased !== undefined) return pairs;
@@ -30,13 +36,13 @@ function pairsOf(left: Work, right: Work): (readonly [Work, Work])[] {
   return pairs;
 }
 
-/** `isSameWork` without the inputs' content. */
+/** Like `isSameWork`, but does not compare the contents of the inputs. */
 export function isSameSpec(left: Work, right: Work): boolean {
   return pairsOf(left, right).some((pair) => hasEqualSpec(...pair));
 }
 
 function hasEqualSpec(left: Work, right: Work): boolean {
-  // Logins may be tokens that change each time. The rest differs if a run continues an earlier one.
+  // Ignore the registry login, which may be a short-lived token, and the fields that differ when a run resumes an earlier one.
   const work = ({
     login: _login,
     needs: _needs,
@@ -64,9 +70,9 @@ function hasEqualSpec(left: Work, right: Work): boolean {
 }
 
 /**
- * Tells whether two tasks are the same work. It ignores keys and the names of sealed inputs, which always
- * differ, what follows the providers' machines, and the numbers of workers and providers if those may vary. Reads the inputs of a prepared task only if
- * everything else is the same.
+ * Returns true if two tasks do the same work. It ignores keys and the digests of encrypted inputs, which always differ,
+ * resources sized to the providers' machines, and the numbers of workers and providers if those are ranges. A prepared
+ * task's inputs are read only if everything else matches.
  */
 export async function isSameWork(left: Work, right: Work, signal?: AbortSignal): Promise<boolean> {
   for (const [one, other] of pairsOf(left, right))
@@ -75,7 +81,7 @@ export async function isSameWork(left: Work, right: Work, signal?: AbortSignal):
   return false;
 }
 
-/** Returns a task with its inputs laid out as a run got them. That differs if release 0.1.0 started the run. */
+/** Returns the task with the input layout that the run received, which differs if release 0.1.0 started the run. */
 export async function taskOfRun<Task extends Work>(
   run: Work,
   task: Task,

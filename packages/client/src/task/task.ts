@@ -1,3 +1,9 @@
+/**
+ * Turns a parsed task file into a task that can be ordered. It applies the defaults, validates and encrypts the spec (the
+ * job manifest that providers execute), and collects warnings, all before any money is spent. The spec's `needs` lists the
+ * optional features that the task uses, so that only nodes which support them accept it.
+ */
+
 import {
   DekuperError,
   encodeSpec,
@@ -60,44 +66,44 @@ import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
 import { torchNeeds } from "./torch-needs.ts";
 
-/** A task that is ready to be ordered. Nodes receive only encrypted parts of it. */
+/** A task that is ready to be ordered. Its spec and inputs are uploaded to nodes only in encrypted form. */
 export interface PreparedTask extends ClientSettings {
   readonly spec: TaskSpec;
   readonly order: Order;
   readonly sealedSpec: TreePart;
-  /** Set for a task with GPUs: what its file leaves out follows the machines of each provider. */
+  /** Set for a GPU task. Resources that the task file leaves unspecified are sized to each provider's machines. */
   readonly sizing?: Sizing | undefined;
-  /** The files for /input. They are read and sealed while they are sent. */
+  /** The files for /input. They are read and encrypted during the upload. */
   readonly inputs?: FolderTree | undefined;
-  /** Parts of earlier runs' outputs in /input. */
+  /** The chunks of earlier runs' outputs that this task uses as inputs. */
   readonly borrowed?: readonly TreePart[] | undefined;
-  /** @internal Its inputs in buckets and earlier runs, from which `signInputs` and `borrowed` can be made again. */
+  /** @internal The inputs from buckets and earlier runs, kept so that `signInputs` and `borrowed` can be rebuilt. */
   readonly sources?: readonly { readonly from: string; readonly to?: string | undefined }[] | undefined;
-  /** What it shares with other runs. Missing if it shares nothing. */
+  /** The caches and volumes that the task shares with other runs, if any. */
   readonly project?: Project | undefined;
   /** Summary of the inputs, if they were read from a disk. */
   readonly inputFacts?: InputFacts | undefined;
-  /** Where its `checkpoints` go. */
+  /** The bucket that receives the task's checkpoints. */
   readonly bucket?: CheckpointBucket | undefined;
-  /** Makes links to inputs in buckets, which expire within an hour. Undefined: it has none. */
+  /** Creates presigned URLs, valid for up to an hour, for inputs in buckets. Undefined if there are no such inputs. */
   readonly signInputs?: ((wanted: WantedLinks) => Promise<InputLinks>) | undefined;
   /** Maximum price per hour, in token base units. */
   readonly rateCap?: bigint | undefined;
   /** Maximum price of the whole run, in token base units. */
   readonly budget?: bigint | undefined;
-  /** Time to pay ahead, in seconds. Each order cuts it to its own duration. */
+  /** How much time to pay for in advance, in seconds. Each order caps this at its own duration. */
   readonly prepaid: number;
   /** Network access that the task seems to need but does not have. Undefined if it has all that it needs. */
   readonly missingNetwork?: MissingNetwork | undefined;
   /** @internal Hosts of the package indexes that the task uses without naming them in `network`. */
   readonly indexHosts?: readonly string[] | undefined;
-  /** The work that release 0.1.0 makes of the same task file: see `isSameWork`. */
+  /** The spec and inputs that release 0.1.0 builds from the same task file. See `isSameWork`. */
   readonly asReleased?: ReleasedWork | undefined;
-  /** What to tell the user before the hire. */
+  /** Warnings to show the user before ordering. */
   readonly warnings?: readonly TaskWarning[] | undefined;
-  /** The command as its author wrote it, for people. */
+  /** The command as its author wrote it, for display. */
   readonly commandText?: string | undefined;
-  /** @internal The setup as its author wrote it, for people. */
+  /** @internal The setup as its author wrote it, for display. */
   readonly setupText?: string | undefined;
   /** Package files among the inputs, such as environment.yml, that neither setup nor command uses. */
   readonly unusedPackageFiles?: string[] | undefined;
@@ -108,8 +114,9 @@ export interface PreparedTask extends ClientSettings {
 const DEFAULT_GRACE_SECONDS = 30;
 
 /**
- * Turns a task file into a sealed spec. Reads no inputs: they are sealed while they are sent. Works in browsers:
- * the caller resolves image tags and files on disk before (`loadTask` does both).
+ * Turns a task file into an encrypted spec. Only scripts and package files are read here; the inputs are encrypted later,
+ * during the upload. It works in browsers, so the caller must first resolve image tags and files on disk (`loadTask` does
+ * both).
  */
 export async function prepareTask(
   from: Sealing & {
@@ -119,27 +126,27 @@ export async function prepareTask(
     readonly key: SpendingKey;
     /** Files below /input: see `bytesFile` and `blobFile`. Default: none. */
     readonly inputs?: SourceFolder | undefined;
-    /** @internal Gives the hosts of pip's default index, which providers then check. */
+    /** @internal Returns the hosts of pip's default index, so that providers can check that they are reachable. */
     readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
     /** Inputs that the provider downloads from the Internet: see `fetchedInputsOf`. Default: none. */
     readonly remoteInputs?: readonly RemoteInput[] | undefined;
     /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
     readonly runInputs?: RunInputs | undefined;
-    /** The host of the file's `checkpoints`, which `loadTask` finds. */
+    /** The host of the `checkpoints` bucket, as resolved by `loadTask`. */
     readonly bucketHost?: string | undefined;
-    /** Image with digest. Default: the image of the file or its template, if the network file resolves it. */
+    /** The image, pinned by digest. Default: the task file's or template's image, resolved through the network file. */
     readonly image?: string | undefined;
     /** The CUDA version that the image was built for. Default: what its tag or the network file says. */
     readonly imageCuda?: string | undefined;
-    /** Registry login for a private image. Only the hired node receives it. */
+    /** Registry credentials for a private image. Only the node that gets the order receives them. */
     readonly login?: RegistryLogin | undefined;
-    /** Environment for names in `env` without a value. Default: empty. */
+    /** Supplies the values of variables that the task's `env` lists by name only. Default: empty. */
     readonly env?: Readonly<Record<string, string | undefined>> | undefined;
-    /** What the files under `envFile` contain: `loadTask` reads them. Default: nothing. */
+    /** The contents of the files listed in `envFile`, as read by `loadTask`. Default: none. */
     readonly envFiles?: EnvFiles | undefined;
-    /** Salt of an earlier task whose data this one continues with: see `replaceRun`. Default: a random one. */
+    /** The salt of an earlier task whose data this task resumes from (see `replaceRun`). Default: random. */
     readonly salt?: Hex | undefined;
-    /** Name of the project, unless the file has one. Without any, nodes keep nothing for the next run. */
+    /** The project name to use if the task file has none. Without a project, nodes cache nothing for the next run. */
     readonly project?: string | undefined;
   },
 ): Promise<PreparedTask> {
@@ -218,7 +225,7 @@ export async function prepareTask(
     ...(from.runInputs?.inputs.length ? { runInputs: from.runInputs.inputs } : {}),
     output: { maxBytes: orDefault(file.output?.maxSize, parseBytes, size.storageMiB * 2 ** 20) },
   });
-  // A node whose money runs out keeps at most a quarter of the prepaid time for a long save.
+  // When funds run out, a node reserves at most a quarter of the prepaid time for saving, so prepay four times the save time.
   const prepaid = orDefault(file.prepaid, parseSeconds, Math.max(PREPAID_SECONDS, 4 * savingSeconds(spec)));
   const work = await sealedWork(key, spec, prepaid);
   const { secrets, warnings } = reviewVariables(file, from.env, from.envFiles);
@@ -274,7 +281,7 @@ function limitsOf(
   return { rateCap: amountOf("rate"), budget: amountOf("budget") };
 }
 
-/** Seals a spec and creates its order. `prepaid`: time to pay in advance, in seconds. */
+/** Encrypts a spec and creates its order. `prepaid` is the time to pay for in advance, in seconds. */
 export async function sealedWork(
   key: SpendingKey,
   spec: TaskSpec,
@@ -296,7 +303,7 @@ export async function sealedWork(
   };
 }
 
-/** Returns the same task for the providers that were found, with `each` workers of this `size` at each of them. */
+/** Returns the task spread over this many providers, with `each` workers of the given `size` per provider. */
 export function fitted(
   key: SpendingKey,
   task: PreparedTask,
@@ -316,7 +323,7 @@ async function withSpec(key: SpendingKey, task: PreparedTask, spec: TaskSpec): P
   return { ...task, ...(await sealedWork(key, spec, task.prepaid)) };
 }
 
-/** Returns the image of the file or its template, with digest. Throws `IMAGE_INVALID` if it has only a tag. */
+/** Returns the task file's or template's image, pinned by digest. Throws `IMAGE_INVALID` if only a tag is known. */
 export function imageOf(file: TaskFile, network: Network): string {
   const named = imageNameOf(file);
   const known = Object.hasOwn(network.images, named) ? network.images[named] : undefined;
@@ -361,7 +368,7 @@ function orDefault<Value, Read, Fallback>(
   return value === undefined ? fallback : read(value);
 }
 
-/** What a task asks of its GPUs' machines, and the features with which nodes honour that. */
+/** Returns a task's CUDA and interconnect requirements, and the node features needed to enforce them. */
 function hardwareOf({ cuda, interconnect }: TaskFile["resources"], gpus: number) {
   if (gpus === 0 && (cuda ?? interconnect) !== undefined)
     throw invalid(

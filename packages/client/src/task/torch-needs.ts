@@ -1,19 +1,22 @@
-/** Nodes supply `dekuper.torch` to their pods. That of release 0.2.0 neither syncs with today's nor reads its checkpoints. */
+/**
+ * Nodes supply the `dekuper.torch` library to their pods, and this feature marks the current version. The version in
+ * release 0.2.0 can neither synchronize with it nor read its checkpoints.
+ */
 import type { Feature, TaskSpec } from "@dekuper/protocol";
 import type { LeaseAt, OrderedLease } from "../model/run.ts";
 import { importsDekuperTorch } from "./command/sources.ts";
 
 const TODAYS: Feature = "torch-shards";
-/** What the earlier library refuses or lacks. */
+/** Matches usage that release 0.2.0 of the library does not support. */
 const NEWER_USE = /\bfully_shard\b|\bfsdp\w*\s*=|\bModelParallelStrategy\b|\.epochs\(/;
 
-/** Returns the features that a task's scripts need of `dekuper.torch`. `isSpread`: it may run at several providers. */
+/** Returns the `dekuper.torch` features that a task's scripts need. `isSpread` is true if it may run at several providers. */
 export function torchNeeds(sources: readonly string[], isSpread: boolean): Feature[] {
   if (!sources.some(importsDekuperTorch)) return [];
   return isSpread || sources.some((source) => NEWER_USE.test(source)) ? ["torch", TODAYS] : ["torch"];
 }
 
-/** Returns a spec that only nodes accept which can read what `dekuper.torch` has saved under these leases. */
+/** Restricts a spec to nodes whose `dekuper.torch` can read the checkpoints saved under these leases. */
 export function withTorchOf(
   spec: TaskSpec,
   leases: readonly (LeaseAt & Pick<OrderedLease, "features">)[],

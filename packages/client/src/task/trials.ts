@@ -11,7 +11,7 @@ const SWEEP = /^(\+{0,2}[A-Za-z_]\w*|\+{0,2}[A-Za-z_][\w-]*(?:[./@][\w-]+)+)=(.+
 /** In an override, commas between brackets belong to one value. */
 const OVERRIDE_VALUE = /(?:\[(?:[^[\]]|\[[^[\]]*\])*\]|\{[^{}]*\}|[^,])+/g;
 
-/** Tells whether a swept name, such as `optimizer.lr` or `++seed`, becomes an argument as Hydra takes them, and no variable. */
+/** Returns true if a swept name, such as `optimizer.lr` or `++seed`, is passed as a Hydra override instead of a variable. */
 export const isOverride = (name: string): boolean => /[+./@]/.test(name);
 
 /** Returns every combination of values such as `lr=1e-3,1e-4`, in order. Throws `USAGE`. */
@@ -32,7 +32,7 @@ const wrongSweep = (got: string, expected: string): DekuperError =>
     details: { field: "sweep", got, expected },
   });
 
-/** The task of one trial, from 1. `lr` sets the variable LR if the file has one of that name. Throws `USAGE`. */
+/** Returns the task for one trial, numbered from 1. A swept `lr` sets `LR` if the file has that variable. Throws `USAGE`. */
 export function taskOfTrial(file: TaskFile, number: number, values: TrialValues): TaskFile {
   const nameIn = (item: string) => item.split("=")[0] ?? "";
   const own = Array.isArray(file.env) ? file.env.map(nameIn) : Object.keys(file.env ?? {});
@@ -65,7 +65,7 @@ export function taskOfTrial(file: TaskFile, number: number, values: TrialValues)
   return { ...task, env, swept: [...swept], name: `${file.name.slice(0, 58)}-${number}` };
 }
 
-/** `lr=1e-3 epochs=4` */
+/** Formats a trial's values, as in `lr=1e-3 epochs=4`. */
 export const describeTrial = (values: TrialValues) =>
   Object.entries(values)
     .map(([name, value]) => `${name}=${value}`)

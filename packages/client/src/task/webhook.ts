@@ -3,12 +3,12 @@ import type { Hex } from "viem";
 import { within } from "../base/clock.ts";
 import { poll } from "../base/polling.ts";
 
-/** What a webhook is told. */
+/** The payload sent to a webhook. */
 export interface RunNews {
   readonly event: "ended" | "failed" | "money-short";
   readonly name: string;
   readonly taskId: Hex;
-  /** One sentence for people. */
+  /** A human-readable, one-sentence message. */
   readonly words: string;
 }
 
@@ -16,7 +16,7 @@ const TRIES = 3;
 const CALL_MS = 10_000;
 const WAIT_MS = 1_000;
 
-/** Returns the URL of a task file's `notify`. Throws `ENV_MISSING` if its variable holds none. */
+/** Resolves a task file's `notify` to a URL. Throws `ENV_MISSING` if it names a variable that does not contain a URL. */
 export function webhookOf(notify: string, env: Readonly<Record<string, string | undefined>> = {}): string {
   const url = notify.startsWith("$") ? (env[notify.slice(1)] ?? "") : notify;
   if (/^https?:/.test(url) && URL.canParse(url)) return url;
@@ -28,10 +28,11 @@ export function webhookOf(notify: string, env: Readonly<Record<string, string | 
 }
 
 /**
- * Posts news as JSON, with `text` for Slack and `content` for Discord. Returns why that has failed, without the URL, which is a secret.
+ * Posts a notification as JSON, with `text` for Slack and `content` for Discord. On failure, returns the reason, which
+ * omits the URL because it is a secret.
  */
 export async function callWebhook(url: string, news: RunNews): Promise<string | undefined> {
-  // A provider chooses some of the words. They must not call anybody in a chat.
+  // A provider controls part of the message, so insert zero-width spaces to prevent mentions in the chat.
   const text = `${news.name}: ${news.words}`.replace(/[<@]/g, "$&\u200b");
   const request = {
     method: "POST",

@@ -1,11 +1,17 @@
+/**
+ * Chooses the interpreter for a task's script. Every script starts through `sh`, because the client cannot know which
+ * other programs an image contains. If the script has a `#!` line or uses bash syntax, it is wrapped in a little shell
+ * code that finds the best available interpreter inside the pod.
+ */
+
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import { needsBash } from "./needs-bash.ts";
 
-/** The program that reads a script. */
+/** The program that executes a script. */
 export interface Interpreter {
-  /** As the `#!` line names it, such as `/bin/bash`. */
+  /** The program as written in the `#!` line, such as `/bin/bash`. */
   readonly program: string;
-  /** Without its folder, such as `bash`. */
+  /** The program's base name, such as `bash`. */
   readonly name: string;
   readonly options: readonly string[];
   readonly isShell: boolean;
@@ -29,20 +35,20 @@ export function shebangOf(script: string): Interpreter | undefined {
   return { program, name, isShell, options: options.filter((word) => !isShell || !/^--?$/.test(word)) };
 }
 
-/** Returns the interpreter of a script's `#!` line, else bash if the script needs it. Undefined: plain `sh` runs it. */
+/** Returns the interpreter in a script's `#!` line, or else bash if the script needs it. Undefined means plain `sh`. */
 function interpreterOf(script: string): Interpreter | undefined {
   const named = shebangOf(script);
   if (named === undefined) return needsBash(script) ? BASH : undefined;
   return named.name === "sh" && named.options.length === 0 ? undefined : named;
 }
 
-/** Programs to look for in an image, the best first. */
+/** Returns the programs to look for in the image, in order of preference. */
 function candidatesOf({ program, name, isShell }: Interpreter): string[] {
   const similar = /^[kz]sh$/.test(name) ? ["bash"] : name === "python" ? ["python3"] : [];
   return [...new Set([program, name, ...similar, ...(isShell ? [SH.program] : [])])];
 }
 
-/** Shell text that starts the first of the interpreter's candidates that the image has. */
+/** Returns shell code that starts the first candidate interpreter found in the image. */
 function starterOf(interpreter: Interpreter): string {
   const candidates = candidatesOf(interpreter).map(shellQuoted);
   const last = candidates.pop();
@@ -52,8 +58,9 @@ function starterOf(interpreter: Interpreter): string {
 }
 
 /**
- * Shell text that runs the script in `$1`. The interpreter replaces the shell, so it gets the signals, and its exit
- * code is the task's. For a `setup`, a shell ends at the first failure, and lets the agent record its exports.
+ * Returns shell code that runs the script passed in `$1`. The interpreter is started with `exec`, so it receives signals
+ * and its exit code becomes the task's. A `setup` shell script also stops at the first failure, and lets the agent record
+ * the variables it exports.
  */
 function launcherOf(interpreter: Interpreter, isSetup = false): string {
   const starter = starterOf(interpreter);
@@ -62,7 +69,7 @@ function launcherOf(interpreter: Interpreter, isSetup = false): string {
   return [
     "script=$(mktemp) || exit",
     'printf %s "$1" > "$script" || exit',
-    // Python looks for modules beside the script, but the task's are in the working folder.
+    // Python looks for modules next to the temporary script, but the task's modules are in the working folder.
     ...(interpreter.name.startsWith("python")
       ? [`export PYTHONPATH="$PWD\${PYTHONPATH:+:$PYTHONPATH}"`]
       : []),
@@ -87,7 +94,7 @@ export function scriptSetup(script: string): string {
 }
 
 /**
- * Returns the shell text that goes before the name of a script file with this content: `sh`, or a search for the
+ * Returns the shell code to put before the file name of a script with this content: either `sh`, or a lookup of the
  * interpreter that the script names or needs.
  */
 export function scriptStarter(script: string): string {

@@ -1,11 +1,15 @@
-/** Tells from a command and its scripts whether anything starts a process for each GPU and worker. */
+/**
+ * Detects whether a task will use all the GPUs and workers it pays for. The command and its scripts are searched for a
+ * launcher such as `torchrun`, or for a library that starts its own processes. This is only pattern matching, so there is
+ * no warning if the command runs anything that cannot be inspected.
+ */
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
 import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { namedScripts } from "./missing-network.ts";
 import { importsDekuperTorch, sourcesOf } from "./sources.ts";
 
-/** Returns a script without its comment lines and docstrings, which often show how to start it. */
+/** Strips comment lines and docstrings from a script. They often contain usage examples that would match by mistake. */
 export const codeOf = (script: string): string =>
   script.replace(/^[ \t]*(?:#.*|r?("""|''')[\s\S]*?\1)/gm, "");
 
@@ -21,17 +25,17 @@ const SPAWNS =
 /** Tells whether a script starts its own processes, or spreads one model over all GPUs. */
 export const startsItself = (code: string): boolean =>
   SPAWNS.test(code) || (LIGHTNING.test(code) && /Trainer\b|\bFabric\(|\bLightningCLI\b/.test(code));
-/** Tells whether a script expects that a launcher starts it. */
+/** Returns true if a script joins a process group, and so expects a launcher such as `torchrun`. */
 export const joinsAGroup = (code: string): boolean =>
   /\b(?:init_process_group|init_device_mesh|deepspeed\.initialize)\(/.test(code);
 const hasTrainer = (code: string): boolean => HUGGING_FACE.test(code) && /Trainer\(/.test(code);
-/** Tells whether a script works alone, and in a group if a launcher starts it. */
+/** Returns true if a script can run either as a single process or under a distributed launcher. */
 export const mayJoinAGroup = (code: string): boolean =>
   /\bAccelerator\(/.test(code) || hasTrainer(code) || importsDekuperTorch(code);
 
 const LAUNCHER =
   /\b(?:torchrun|torch\.distributed\.(?:run|launch)|accelerate[ .-](?:commands\.)?launch|mpirun|mpiexec|horovodrun)\b/;
-/** Libraries that find several GPUs or workers by themselves. */
+/** Matches imports of libraries that can use several GPUs or workers without a launcher. */
 const SPREADS = importing(
   "lightning|pytorch_lightning|lightning_fabric|jax|flax|ray|tensorflow|keras|vllm|sglang|ultralytics|detectron2|fastai|composer|ignite|dask|submitit|monarch",
 );
@@ -39,17 +43,17 @@ const SPREADS = importing(
 const PICKS_GPUS =
   /\bdevice_map\b|\bdevice_count\(|\bset_device\(|cuda:(?!0\b)|\.(?:cuda|to)\([1-9]|\.cuda\([a-z]|["']cuda["'], *[1-9a-z]|\bdevice_ids\b|\bdata_parallel\(|\b(?:subprocess\.|os\.system\(|Process\(|Pool\(|PoolExecutor\()/;
 const SHARES_GPUS = /\bDataParallel\(|\bProcess\(/;
-/** Signs that each worker knows its part. */
+/** Signs that the code divides the work among the workers by rank. */
 const KNOWS_RANK = /NODE_RANK|NODE_IPS|NNODES|DEKUPER_PROVIDER|\bgethostname\(/;
 
 const WRAPPER = /^(?:exec|time|env|nice|\w+=.*)$/;
-/** Programs that compute nothing on GPUs. */
+/** Programs that do no GPU computation. */
 const HARMLESS =
   /^(?:cd|set|export|source|\.|echo|printf|mkdir|cp|mv|rm|ln|ls|cat|tee|tar|unzip|wget|curl|git|pip3?|nvidia-smi|date|pwd|true|test|\[|fi|done|\})$/;
 
 /**
- * Warns of a task with several GPUs or workers that would use only one. It says nothing unless it has read all that the command
- * starts. `text` is the command as its author wrote it.
+ * Warns if a task orders several GPUs or workers but would only use one. There is no warning unless every script that the
+ * command starts could be read. `text` is the command as its author wrote it.
  */
 export async function missingLauncher(
   text: string,
@@ -90,7 +94,7 @@ export async function missingLauncher(
   ];
 }
 
-/** Tells whether a shell script starts Python scripts of the project, one after the other, and no other program that could use GPUs. */
+/** Returns true if a shell script runs the project's Python scripts sequentially, and nothing else that could use GPUs. */
 function runsOnlyOwnPython(
   shell: string,
   files: readonly { readonly path: string }[],
@@ -116,7 +120,7 @@ function runsOnlyOwnPython(
   });
 }
 
-/** Returns the program that starts a Python script on so many GPUs. `script` may have the texts of its modules too. */
+/** Chooses the program that starts a Python script on `gpus` GPUs. `script` may include the source of imported modules. */
 export function pythonStarter(script: string, gpus: number): "python3" | "torchrun" {
   const code = codeOf(script);
   const isDistributed = (gpus > 0 && joinsAGroup(code)) || (gpus > 1 && mayJoinAGroup(code));

@@ -2,11 +2,11 @@ import { closedTo, destinationSets, type SourceFolder, type TaskSpec } from "@de
 import { type Message, msg, plainText, setting } from "@dekuper/protocol/internal";
 import { certainCommands, PACKAGES, pythonSigns, type Surroundings, shellSigns } from "./network-signs.ts";
 
-/** A sign that a task needs the Internet although its file does not allow it. */
+/** Evidence that a task needs Internet access that its task file does not allow. */
 export interface MissingNetwork {
-  /** Where the sign was found: `command`, `setup`, or the path of an input. */
+  /** Where the evidence was found: `command`, `setup`, or the path of an input. */
   readonly place: string;
-  /** The sign itself, such as `pip install`. */
+  /** The command or call that needs the Internet, such as `pip install`. */
   readonly sign: string;
   /** What to add to `network` in the task file. */
   readonly add: readonly string[];
@@ -36,8 +36,8 @@ export interface Searched extends Pick<TaskSpec, "command" | "env"> {
 }
 
 /**
- * Searches a task's command, its setup, and the scripts that they run, for a download that is certain to be tried. Returns undefined
- * if the task has the network access for all of these.
+ * Searches a task's command, its setup and the scripts they run for downloads that will certainly be attempted. Returns
+ * undefined if the task's `network` allowlist covers them all.
  */
 export async function missingNetworkOf(
   task: Searched,
@@ -78,13 +78,13 @@ export async function missingNetworkOf(
   return { place, sign: first.sign, add: needed.has("*") ? ["*"] : [...needed] };
 }
 
-/** Programs that run the scripts among their arguments. */
+/** Programs that run a script passed as an argument. */
 const STARTS =
   /(^|\/)(python[\d.]*|(ba)?sh|source|\.|exec|torchrun|accelerate|deepspeed|uv|mpirun)$|\.(py|sh)$|^\$/;
-/** Stands for the code behind `python -c`. */
+/** A placeholder file name for code passed to `python -c`. */
 const INLINE = "-c.py";
 
-/** Returns the scripts that these words name. Of several with one name, only the one with that whole path counts. */
+/** Reads the scripts named in a command's arguments. If several files match a name, only an exact path match counts. */
 async function startedScripts(words: readonly string[], inputs: SourceFolder | undefined) {
   const named = words
     .filter((word) => /\.(py|sh)$/.test(word))
@@ -131,7 +131,7 @@ export async function namedScripts(
   return scripts;
 }
 
-/** Any host or set of the task's own may be the one that has the packages. */
+/** Returns true if the allowlist does not cover `needs`. For packages, any custom entry is assumed to be a mirror. */
 export function isMissing(needs: string, network: readonly string[]): boolean {
   if (needs === PACKAGES) return network.every((word) => Object.hasOwn(destinationSets, word));
   return closedTo([needs], network) !== undefined;

@@ -16,18 +16,18 @@ const ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
   ["local", /^-\w/],
 ]);
 
-/** The same for the first argument alone. */
+/** Arguments that require bash only when they come first. */
 const FIRST_ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
   ["echo", /^-n?en?$/],
   ["printf", /^-v$|%q/],
   ["exec", /^-a$/],
-  ["time", /^[^-]/], // with options, it is the program of that name
+  ["time", /^[^-]/], // with options, `time` means the external program
   ...["conda", "mamba", "micromamba"].map((name) => [name, /^((de)?activate|shell\.bash)$/] as const),
 ]);
 
 const RANGE = /\{(?:-?\d+\.\.-?\d+|[a-z]\.\.[a-z])(?:\.\.-?\d+)?\}/i;
 const ALTERNATIVES = /\{[\w./*-]*,[\w./*,-]*\}/;
-/** Commands that leave braces to the shell. Others may read them: WebDataset takes `shard-{000..999}.tar`. */
+/** Commands that rely on the shell to expand braces. Others may expand them, as WebDataset does in `shard-{000..999}.tar`. */
 const TAKES_NAMES = /^(for|echo|printf|mkdir|touch|cp|mv|rm|ln|ls|cat|chmod|tar|wget|du|wc|head|tail)$/;
 
 /** Tells whether a script uses anything that bash has and a POSIX shell such as dash lacks. */
@@ -40,7 +40,7 @@ function isBashCommand(command: SimpleCommand): boolean {
   const [first, ...rest] = argumentsOf(command);
   if (first === undefined) return false;
   const program = first.bare;
-  // Before `)` stands a pattern of `case`.
+  // A lone word followed by `)` is a `case` pattern, not a command.
   if (BUILTINS.test(program)) return rest.length > 0 || (program === "popd" && command.end !== ")");
   if (/^\w+(\+|\[[^\]]*\]\+?)=/.test(program)) return true;
   if (FIRST_ARGUMENTS.get(program)?.test(rest[0]?.text ?? "")) return true;

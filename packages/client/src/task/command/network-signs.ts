@@ -1,26 +1,29 @@
-/** Finds the commands and calls that are certain to need the Internet. What only may need it is in possible-network.ts. */
+/**
+ * Finds the shell commands and Python calls that will certainly need the Internet. To avoid false alarms, it ignores code
+ * that runs conditionally or is configured to work offline. See possible-network.ts for code that only might need access.
+ */
 import { closedTo, destinationSets } from "@dekuper/protocol";
 import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
 import { statementsOf, withoutStrings } from "./python-statements.ts";
 
 export interface Sign {
-  /** Such as `pip install`. */
+  /** The command or call that was found, such as `pip install`. */
   readonly sign: string;
-  /** A host, a set, or `PACKAGES`. */
+  /** The allowlist entry it requires: a host, the name of a host set, or `PACKAGES`. */
   readonly needs: string;
 }
 
-/** What a task has beside the text that is searched. */
+/** What is known about the task apart from the script being searched. */
 export interface Surroundings {
-  /** Its variables, command, setup, scripts and requirements, any of which may turn a download off. */
+  /** The text of the task's variables, command, setup, scripts and requirements, any of which may disable a download. */
   readonly settings: string;
-  /** The words of the commands that start its scripts. */
+  /** The arguments of the commands that start the task's scripts. */
   readonly words: readonly string[];
-  /** Tells whether a file or folder of this name may be there without a download. */
+  /** Returns true if this file or folder may already exist in the pod, without a download. */
   readonly has: (path: string) => boolean;
 }
 
-/** Packages come from many hosts, or from a provider's own mirror. */
+/** Installing packages needs the wildcard, because they come from many hosts or from a provider's own mirror. */
 export const PACKAGES = "*";
 
 const NO_INDEX =
@@ -36,18 +39,18 @@ const FETCHES = /^(?:curl|wget|git clone)\b.*?https?:\/\/(?:[^\s/]*@)?([a-z0-9.-
 const PYTHON_FETCHES =
   /\b(?:urlopen|urlretrieve|requests\.(?:get|post)|load_state_dict_from_url|download_url_to_file)\(/;
 const LOADS = /\b(from_pretrained|load_dataset|hf_hub_download|snapshot_download)\(/;
-/** With these, `load_dataset` reads files. */
+/** Dataset builders with which `load_dataset` reads local files. */
 const BUILDERS = /^(csv|json|text|parquet|arrow|pandas|sql|webdataset|\w+folder)$/;
 
-/** Returns the set that contains a host, or the host itself. */
+/** Returns the name of the predefined host set that contains a host, or else the host itself. */
 export function setOf(host: string): string {
   return Object.keys(destinationSets).find((set) => closedTo([host], [set]) === undefined) ?? host;
 }
 
-/** Names that lead to no host on the Internet. */
+/** Returns true for host names that do not resolve on the public Internet. */
 export const isInternal = (host: string): boolean => /\.(local|localhost|internal|svc)$/.test(host);
 
-/** Returns the words of each command that always runs, and whose failure the script does not expect. */
+/** Returns the argument list of each command that runs unconditionally and has no `||` fallback. */
 export function certainCommands(script: string): string[][] {
   const certain: string[][] = [];
   let [depth, before] = [0, ""];
@@ -100,7 +103,7 @@ export function pythonSigns(source: string, around: Surroundings): Sign[] {
     const isOnHub = /^\w[\w.-]*(\/[\w.-]+)?$/.test(name) && !BUILDERS.test(name) && !around.has(name);
     const isCached =
       /local_files_only|cache_dir/.test(bare) || /\bHF_(HOME|HUB_CACHE)\b/.test(around.settings);
-    // A script may load what it has saved.
+    // The name may refer to a local model that the script saved earlier.
     if (isOnHub && !isCached && !NO_HUB.test(around.settings) && !isSaved(name, code))
       return [{ sign: `${load?.[1]}("${name}")`, needs: "huggingface" }];
     if (/\bwandb\.init\((?!.*(\bmode\b|\*\*|\bsettings\b))/.test(bare) && !NO_WANDB.test(around.settings))
@@ -120,7 +123,7 @@ function isSaved(name: string, code: string): boolean {
     .some((line) => /save|output_dir/.test(line) && (line.includes(top) || !name.includes("/")));
 }
 
-/** Returns the text that a call's first argument has: a literal, a constant, or an option from the command or its default. */
+/** Resolves a call's first argument if it is a string literal, a constant, or a command-line option (given or default). */
 function valueAt(rest: string, code: string, words: readonly string[]): string | undefined {
   const [, literal, owner, name] =
     /^\s*(?:\w+\s*=\s*)?(?:["']([^"']*)["']|(\w+\.)?(\w+))\s*[,)]/.exec(rest) ?? [];
@@ -132,7 +135,7 @@ function valueAt(rest: string, code: string, words: readonly string[]): string |
   const usual = new RegExp(`add_argument\\(.*["']${flag}["'].*\\bdefault *= *["']([^"']*)["']`).exec(
     code,
   )?.[1];
-  // A variable of the shell may hold the option.
+  // A shell variable in the command could expand to this option, so the default may not apply.
   return values.length > 0
     ? undefined
     : (given ?? (words.some((word) => word.startsWith("$")) ? undefined : usual));

@@ -5,7 +5,7 @@ import { statementsOf } from "./python-statements.ts";
 
 const ALL = "*";
 
-/** Code that may download, with the hosts that it would ask. */
+/** Patterns of code that may download something, each with the hosts it would contact. */
 const SIGNS: readonly (readonly [RegExp, ...string[]])[] = [
   [/\b(?:from_pretrained|load_dataset)\((?!\s*["'][./])/, "huggingface"],
   [/\b(?:huggingface_hub|hf_hub_download|push_to_hub|huggingface-cli|hf download|hf:\/\/)/, "huggingface"],
@@ -26,7 +26,7 @@ const SIGNS: readonly (readonly [RegExp, ...string[]])[] = [
 ];
 const INSTALLS = /\b(?:pip3?|conda|mamba|apt(?:-get)?|npm) install\b(?!.*--(?:no-index|offline))/;
 const DOWNLOADS_DATA = /\bdownload\s*=\s*(?!False|None)\w/;
-/** The hosts of torchvision's data sets. Any other may be anywhere. */
+/** The hosts of well-known torchvision datasets. Other datasets could be hosted anywhere. */
 const DATA_SETS: readonly (readonly [RegExp, ...string[]])[] = [
   [/\bMNIST\b/, "ossci-datasets.s3.amazonaws.com", "yann.lecun.com"],
   [/\bFashionMNIST\b/, "fashion-mnist.s3-website.eu-central-1.amazonaws.com"],
@@ -37,7 +37,10 @@ const FETCHES =
   /\b(?:curl|wget|git clone|urlopen|urlretrieve|requests\.\w+|httpx|read_csv|\w*download\w*(?![\w ]*=)|\w+_from_url)\b/;
 const ADDRESS = /\bhttps?:\/\/(?:[^\s/"']*@)?([a-z0-9.-]+\.[a-z]{2,})(?![\w.-])/gi;
 
-/** Returns the hosts and sets that commands, scripts, modules and notebooks may need, and that `network` lacks. It errs on the side of too many. */
+/**
+ * Returns the hosts and host sets that the given commands, scripts or notebooks might need and `network` does not allow.
+ * It errs on the side of listing too many.
+ */
 export function possibleNetworkIn(texts: readonly string[], network: readonly string[] = []): string[] {
   const hosts = [...new Set(texts.flatMap(hostsIn))].filter((host) => isMissing(host, network));
   return hosts.includes(ALL) || hosts.length + network.length > MAX_DESTINATIONS ? [ALL] : hosts;
@@ -53,7 +56,7 @@ function hostsIn(source: string): string[] {
   const addresses = has(FETCHES) ? code.flatMap((line) => [...line.matchAll(ADDRESS)]) : [];
   return [
     ...hostsOf(SIGNS),
-    // In Python, these words are advice for people.
+    // Ignore quoted text: in a Python string, `pip install` is only advice to the user.
     ...(code.some((line) => INSTALLS.test(line.replace(/["'].*/, ""))) ? [PACKAGES] : []),
     ...(has(DOWNLOADS_DATA) ? (data.length > 0 ? data : [ALL]) : []),
     ...addresses
@@ -63,7 +66,7 @@ function hostsIn(source: string): string[] {
   ];
 }
 
-/** Returns the cells of code if the text is a notebook. One that was cut is searched as it is. */
+/** Returns a notebook's code cells, or any other source unchanged. A truncated notebook is searched as plain text. */
 function codeOf(source: string): string {
   if (!/^\s*\{/.test(source)) return source;
   try {

@@ -1,19 +1,19 @@
 /** One logical line of Python, without comments. */
 export interface Statement {
   readonly text: string;
-  /** True if it runs whenever the script does: no condition, `try`, loop or function other than `main` holds it. */
+  /** True if the statement always runs: it is not inside a condition, `try`, loop, or function other than `main`. */
   readonly isCertain: boolean;
 }
 
-/** A comment, a string, or a character that opens, closes or ends something. */
+/** Matches one token: a comment, a string, a bracket, a line break, or a run of other characters. */
 const TOKEN =
   /#.*|"""[\s\S]*?(?:"""|$)|'''[\s\S]*?(?:'''|$)|"(?:[^"\\\n]|\\[\s\S])*"?|'(?:[^'\\\n]|\\[\s\S])*'?|\\\r?\n|[()[\]{}\n]|[^#"'\\()[\]{}\n]+|\\/g;
 const ALWAYS = /^(with\b|if __name__\b|def main\()/;
 const CONDITION = /\b(if|else|elif|lambda|and|or|for|while|try|except|def)\b/;
-/** The time to search a statement grows with the square of its length. */
+/** Statements are truncated to this length, because searching them takes quadratic time. */
 const MAX_LENGTH = 4_096;
 
-/** Splits a script into statements. Comments, docstrings and other texts in triple quotes are left out. */
+/** Splits a Python script into statements, dropping comments, docstrings and other triple-quoted strings. */
 export function statementsOf(source: string): Statement[] {
   const statements: Statement[] = [];
   const blocks: { readonly indent: number; readonly isCertain: boolean }[] = [];
@@ -38,6 +38,6 @@ export function statementsOf(source: string): Statement[] {
   return statements;
 }
 
-/** Blanks what is between quotes, and keeps all positions. */
+/** Replaces the contents of string literals with spaces, so that character offsets stay the same. */
 export const withoutStrings = (text: string): string =>
   text.replace(/"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/g, (whole) => `"${" ".repeat(whole.length - 2)}"`);

@@ -9,17 +9,17 @@ export interface Source {
 }
 
 export const SCRIPT = /\.(py|sh|ipynb)$/;
-/** The search reads this much of each file, and so many files. */
+/** Limits on how much of each file, and how many files, the search reads. */
 export const MAX_SOURCE_BYTES = 256 * 1024;
 const MAX_SOURCES = 150;
 
-/** In a notebook, a quote begins each line. */
+/** Matches a Python import. The optional quote is for notebooks, where each line is a JSON string. */
 const IMPORT =
   /^[ \t]*"?[ \t]*(?:from +(\.*)([\w.]*) +import +(\([^)]{0,4096}\)|[\w, *]+)|import +([\w., ]+))/gm;
 
 /**
- * Finds the project's code that a command runs: first the scripts and modules that it names, then those that these start or import,
- * the nearest first. `folder`: where the command starts. `known`: paths that count as named.
+ * Finds the project code that a command runs, breadth first: the scripts and modules it names, then those that they start
+ * or import. `folder` is the command's working folder, and `known` lists additional paths to start from.
  */
 export async function sourcesFrom(
   files: ProjectFiles,
@@ -46,7 +46,7 @@ export async function sourcesFrom(
 
 class Search {
   private readonly files: ProjectFiles;
-  /** Where commands may start, and where Python may look for modules. */
+  /** The possible working folders, which also serve as Python's module search path. */
   private readonly folders: Set<string>;
   private readonly listings = new Map<string, Promise<ReadonlySet<string>>>();
 
@@ -55,7 +55,7 @@ class Search {
     this.folders = new Set([folder, "", "src"]);
   }
 
-  /** `own`: the folder of the shell script itself. */
+  /** Returns the scripts and modules that a shell script starts. `own` is the folder that contains the shell script. */
   async startedBy(script: string, own: string): Promise<string[]> {
     const found: string[] = [];
     for (const { words } of readShell(script).commands)
@@ -86,7 +86,7 @@ class Search {
     return found;
   }
 
-  /** Returns the paths that a word may mean. A variable at its beginning, as in `$DIR/train.py`, stands for any folder. */
+  /** Returns the existing paths that an argument may refer to. A leading variable, as in `$DIR/train.py`, matches any folder. */
   private async find(word: string, own: string): Promise<string[]> {
     const rest = word.replace(/^(\/input|\/workspace|\$[^/]*)\//, "");
     const paths = [...this.folders, own].map((folder) => normalPath(joined(folder, rest)));
@@ -94,7 +94,7 @@ class Search {
     return rest.startsWith("/") ? [] : paths.filter((_, at) => there[at]);
   }
 
-  /** Returns the files that importing `name`, and `members` from it, runs. */
+  /** Returns the files that Python executes for `from name import members`. */
   private async modules(
     bases: readonly string[],
     name: string,

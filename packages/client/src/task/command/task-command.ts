@@ -1,3 +1,9 @@
+/**
+ * Turns the `command` of a task file (a script, a list of lines or a list of arguments) into the argument list that a pod
+ * executes. Restarts and sweeps add arguments, either at a placeholder (`$ON_RESTART`, `$SWEEP_ARGS`) or at the end. Where
+ * appended arguments would miss the user's program, such as after a pipe, the placeholder is required.
+ */
+
 import { DekuperError, isListOfLines, type TaskFile, templates } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import { argumentsOf, readShell, shellQuoted } from "../../base/shell-syntax.ts";
@@ -5,9 +11,9 @@ import { scriptCommand, shebangOf } from "./interpreter.ts";
 
 /** A task's command in its three forms. */
 export interface TaskCommand {
-  /** For the spec. */
+  /** The argument list that goes into the spec. */
   readonly words: readonly string[];
-  /** As its author wrote it. */
+  /** The command as its author wrote it. */
   readonly text: string;
   /** The script that `words` runs. Undefined for a list of arguments. */
   readonly script?: string;
@@ -17,10 +23,10 @@ type WithCommand = Pick<TaskFile, "command" | "template" | "onRestart">;
 
 const PLACE = /"\$ON_RESTART"|\$ON_RESTART\b|\$\{ON_RESTART\}/g;
 const SWEEP_PLACE = /(["'])\$SWEEP_ARGS\1|\$SWEEP_ARGS\b|\$\{SWEEP_ARGS\}/g;
-/** Programs that end a script after its training, and would swallow the overrides. */
+/** Utilities that often follow the training step in a script, and would receive appended arguments by mistake. */
 const TOOLS =
   /^(echo|printf|cp|mv|rm|ls|cat|tar|zip|touch|mkdir|rsync|sleep|true|exit|date|du|aws|nvidia-smi)$/;
-/** After a pipe, a comment, a block or a document, added words would not reach the program. */
+/** Matches a last line to which arguments cannot be appended: it has a pipe or a comment, or closes a block or heredoc. */
 const CLOSED_END = /(?:^|\s)#|(?<!\|)\|(?!\|)|(?:[;&)}]|\b(?:done|fi|esac|EOF|wait))$/;
 
 /** Returns the command of a task file or its template, or undefined if neither has one. */
@@ -32,7 +38,7 @@ export function commandOf(file: WithCommand): TaskCommand | undefined {
     : { ...formsOf(placed(command, [], "")), text: formsOf(command).text };
 }
 
-/** Returns the words of the command with the arguments of `onRestart`. Throws `TASK_FILE_INVALID` if they have no place. */
+/** Returns the command with the `onRestart` arguments added. Throws `TASK_FILE_INVALID` if there is nowhere to put them. */
 export function restartCommandOf(file: WithCommand): readonly string[] | undefined {
   const { onRestart, command = templates[file.template ?? "container"].command } = file;
   if (onRestart === undefined || command === undefined) return undefined;
@@ -51,8 +57,8 @@ export function restartCommandOf(file: WithCommand): readonly string[] | undefin
 }
 
 /**
- * Gives a task's program more arguments, such as `optimizer.lr=0.1`: in place of `$SWEEP_ARGS`, else at the end of its command.
- * Throws `USAGE` if they would not reach it there.
+ * Adds arguments such as `optimizer.lr=0.1` to a task's command, in place of `$SWEEP_ARGS` or else at the end. Throws
+ * `USAGE` if arguments at the end would not reach the user's program.
  */
 export function withOverrides(file: TaskFile, words: readonly string[]): TaskFile {
   if (words.length === 0) return file;
@@ -82,7 +88,7 @@ export function withOverrides(file: TaskFile, words: readonly string[]): TaskFil
   };
 }
 
-/** Tells whether words at the end of a command reach a program of the user. */
+/** Returns true if arguments appended to the command would reach the user's program. */
 function takesArguments(script: string | undefined, words: readonly string[]): boolean {
   if (script !== undefined && !hasOpenEnd(script)) return false;
   const commands = readShell(script ?? "").commands.filter(({ isNested, words }) => !isNested && words[0]);
@@ -100,7 +106,7 @@ function hasOpenEnd(script: string): boolean {
 const hasPlace = (command: string | readonly string[], place: RegExp): boolean =>
   [command].flat().some((part) => part.search(place) >= 0);
 
-/** Replaces `$ON_RESTART` or another place: by words in a list of arguments, and by text in a script. */
+/** Replaces a placeholder, `$ON_RESTART` by default, with `words` in an argument list or with `text` in a script. */
 function placed(
   command: string | readonly string[],
   words: readonly string[],

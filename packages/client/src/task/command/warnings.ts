@@ -6,7 +6,7 @@ import { namedScripts } from "./missing-network.ts";
 import { importsDekuperTorch, sourcesOf } from "./sources.ts";
 import type { TaskCommand } from "./task-command.ts";
 
-/** Returns what a command will do that its author probably does not expect. */
+/** Returns warnings about behaviour of a command that its author probably does not expect. */
 export async function commandWarnings(
   command: TaskCommand,
   spec: Pick<TaskSpec, "workers" | "providers" | "minProviders">,
@@ -23,7 +23,7 @@ export async function commandWarnings(
 const isErrexit = (option: string): boolean =>
   /^-[a-zA-Z]+$/.test(option) ? option.includes("e") : option === "errexit";
 
-/** The shell script that a command runs, also as `[bash, -c, SCRIPT]`, and the options of its shell. */
+/** Returns the shell script that a command runs and the shell's options. Also recognizes `[bash, -c, SCRIPT]`. */
 function shellScriptOf({
   script,
   words,
@@ -39,7 +39,7 @@ function shellScriptOf({
 
 const CLOSES = /^(fi|done|esac|\})$/;
 
-/** Tells whether a command only prints, sets variables or asks a question. */
+/** Returns true if a command only prints, sets variables or tests a condition. */
 function isHarmless(command: SimpleCommand): boolean {
   const [program] = argumentsOf(command);
   const isCondition = /^(if|elif|while|until|for)$/.test(command.words[0]?.bare ?? "");
@@ -66,7 +66,7 @@ function hiddenFailure(command: TaskCommand): TaskWarning | undefined {
   };
 }
 
-/** Groups commands into lines. A line goes on after `&&`, `||` and `|`. */
+/** Groups commands into logical lines. A line continues after `&&`, `||` and `|`. */
 function linesOf(commands: readonly SimpleCommand[]): SimpleCommand[][] {
   const lines: SimpleCommand[][] = [];
   let line: SimpleCommand[] = [];
@@ -81,7 +81,7 @@ function linesOf(commands: readonly SimpleCommand[]): SimpleCommand[][] {
   return line.length > 0 ? [...lines, line] : lines;
 }
 
-/** A list such as `[echo, sh train.sh]`, which is one command but may be meant as two. */
+/** Warns about a list such as `[echo, sh train.sh]`, which runs as one command but may be meant as two. */
 function hiddenLines({ script, words }: TaskCommand): TaskWarning | undefined {
   if (script !== undefined || words.some((word) => word.startsWith("-"))) return undefined;
   if (!/\s/.test(words[1] ?? "") || /^(python[\d.]*|(ba)?sh|torchrun)$/.test(words[0] ?? ""))
@@ -92,7 +92,7 @@ function hiddenLines({ script, words }: TaskCommand): TaskWarning | undefined {
   };
 }
 
-/** Signs that a script connects the providers' groups itself. */
+/** Signs that a script itself synchronizes training across providers. */
 const JOINS_PROVIDERS = /\bDEKUPER_PROVIDERS?\b|\btorchft/;
 
 async function separateModels(
@@ -127,6 +127,6 @@ function isPlainTorchrun(command: SimpleCommand): boolean {
   const rest = words.slice(at + 1);
   const script = rest.findIndex((word) => word.endsWith(".py"));
   const options = rest.slice(0, script < 0 ? undefined : script).join(" ");
-  // A variable in place of an option may hold any.
+  // A shell variable in place of an option could expand to `--nnodes`.
   return !/--nnodes[= ](?!1( |$))|(?<!--[\w-]{1,32})(^| )\$/.test(options);
 }

@@ -3,12 +3,12 @@ export type Statement =
   | {
       readonly line: number;
       readonly name: string;
-      /** Without quotes and escapes, but with `${NAME}`. Undefined if there is no `=`. */
+      /** The value, unquoted and unescaped, with `${NAME}` not yet expanded. Undefined if the line has no `=`. */
       readonly value: string | undefined;
     }
   | { readonly line: number; readonly name?: undefined };
 
-/** What Python counts as white space, apart from line ends. */
+/** The characters that Python treats as whitespace, excluding line breaks. */
 const BLANK = "\\t\\v\\f\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000";
 const sticky = (source: string): RegExp => new RegExp(source, "y");
 
@@ -81,12 +81,12 @@ export function readDotenv(file: string): Statement[] {
   return statements;
 }
 
-/** Replaces each `${NAME}` and `${NAME:-default}` in a value. A `$` without braces stays. */
+/** Expands each `${NAME}` and `${NAME:-default}` in a value. A `$` without braces is left alone. */
 export function expand(
   value: string,
   valueFor: (name: string, fallback: string | undefined) => string,
 ): string {
-  // The last brace is optional so that the search passes an unclosed reference only once.
+  // The closing brace is optional so that the regex scans an unclosed reference only once.
   return value.replace(/\$\{([^}:]*)(?::-([^}]*))?(\})?/g, (all, name, fallback, brace) =>
     brace === undefined ? all : valueFor(name, fallback),
   );

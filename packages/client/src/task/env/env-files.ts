@@ -12,7 +12,7 @@ import { isSecret } from "./is-secret.ts";
 import type { EnvFiles } from "./task-variables.ts";
 
 const MAX_ENV_FILES = 64;
-/** Maximum number of characters that `${NAME}` adds to all values. Thirty lines that double a value would fill the memory. */
+/** Limits the characters added by all `${NAME}` expansions. Thirty lines that each double a value would exhaust memory. */
 const MAX_EXPANDED = MAX_TASK_FILE_BYTES;
 /** Maximum number of warnings of one kind. */
 const SHOWN = 5;
@@ -24,8 +24,8 @@ interface Variable {
 }
 
 /**
- * Reads the files under `envFile` as python-dotenv's `dotenv_values` does. Later files take precedence. `${NAME}` is
- * a variable from above or from an earlier file, or else from `shell`.
+ * Parses the files listed in `envFile` like python-dotenv's `dotenv_values`. Later files take precedence. `${NAME}` is
+ * looked up in earlier lines, then in earlier files, then in `shell`.
  */
 export async function parseEnvFiles(
   { envFile = [] }: Pick<TaskFile, "envFile">,
@@ -43,7 +43,7 @@ export async function parseEnvFiles(
     const own = new Map<string, Variable>();
     for (const statement of readDotenv(await textOf(file))) {
       const place = `${file}:${statement.line}`;
-      // No message shows a line, because it may hold a secret.
+      // Messages never quote the line, because it may contain a secret.
       if (statement.name === undefined) {
         warn("env-line-skipped", `${place}: this line is skipped. Write NAME=value, and close its quotes.`);
         continue;

@@ -1,14 +1,20 @@
-/** Shorter values would match too much of a log. */
+/**
+ * Heuristics for deciding which environment variables to mask in logs. Both kinds of mistake matter: a missed secret is
+ * exposed, while an ordinary value treated as a secret is hidden wherever it appears. The checks therefore look at both
+ * the name and the value.
+ */
+
+/** Masking shorter values would hide too much unrelated text in the log. */
 const MIN_PASSWORD_LENGTH = 6;
 const MIN_SECRET_LENGTH = 8;
 
 const SECRET_NAME =
   /(TOKEN|SECRETS?|PASSWORD|PASSWD|PASSPHRASE|CREDENTIALS?|APIKEY|MNEMONIC)\d*(_|$)|(^|_)(KEYS?|PASS|PW|AUTH|AUTHORIZATION|BEARER|COOKIE|DSN|WEBHOOK|PAT|JWT|CREDS)\d*(_|$)|_PWD$/;
-/** Names of settings, also if they contain a word of `SECRET_NAME`, as `TOKEN_FILE` and `EOS_TOKEN` do. */
+/** Names of ordinary settings, including those that also match `SECRET_NAME`, such as `TOKEN_FILE` and `EOS_TOKEN`. */
 const SETTING_NAME =
   /(^|_)(FILE|PATH|DIR|FOLDER|ROOT|HOME|NAME|MODEL|DATASET|PROJECT|ENTITY|REPO|BUCKET|REGION|HOST|PORT|ENDPOINT|USER|USERNAME|MODE|TYPE|METHOD|LIMIT|LENGTH|SIZE|COUNT|VERSION|REVISION|COMMIT|SHA|BRANCH|TAGS?|SEED|(RUN|JOB|MODEL|TOKEN)_ID|(EOS|BOS|PAD|UNK|SEP|CLS|MASK|STOP)_TOKEN|(SORT|TEXT|LABEL|METRIC|CACHE)_KEY)$/;
 
-/** Forms that only credentials have: the prefixes of well-known tokens, private keys, and `password=...`. */
+/** Patterns that only occur in credentials: well-known token prefixes, private keys, and `password=...`. */
 const CREDENTIAL =
   /(?<![\w-])(hf_[A-Za-z0-9]{20}|sk-[\w-]{20}|[sr]k_(live|test)_\w{8}|gh[pousr]_\w{20}|github_pat_|glpat-|xox[a-z]-|A[KS]IA[A-Z0-9]{16}|AIza[\w-]{20}|eyJ[\w-]{10})|PRIVATE KEY-----|^(Bearer|Basic) \S{8,}$/;
 const NAMED_CREDENTIAL =
@@ -20,8 +26,8 @@ const PATH = /^(~|\.{1,2})?\/|^[A-Za-z]:\\/;
 const URL = /^[a-z][a-z0-9+.:-]{0,30}:\/\/([^/]*)(.*)$/is;
 
 /**
- * Judges by its name and its value whether a variable is a password, a token or a URL with credentials. Short
- * values and plain settings, such as numbers, paths and names of models, are not.
+ * Guesses from its name and value whether a variable holds a password, a token or a URL with credentials. Short values and
+ * ordinary settings, such as numbers, paths and model names, do not count as secrets.
  */
 export function isSecret(name: string, value: string): boolean {
   const text = value.trim();
@@ -47,26 +53,26 @@ export function hasSecretName(name: string): boolean {
   return SECRET_NAME.test(words) && !SETTING_NAME.test(words);
 }
 
-/** `user:password@host` and `https://TOKEN@host`, but not `ssh://git@host`. */
+/** Matches `user:password@host` and `https://TOKEN@host`, but not `ssh://git@host`. */
 function hasLogin(text: string): boolean {
   return /:\/\/[^\s/:@]*:(?!\d+\/)[^\s@]{1,256}@|https?:\/\/[^\s/:@]{16,}@|^[\w.-]+:[^\s/@]+@[\w.-]/.test(
     text,
   );
 }
 
-/** Webhooks have their secret in the path. A commit's hash is none. */
+/** Detects URLs with a secret in their path, such as webhooks. A commit hash does not count as a secret. */
 function isSecretUrl(name: string, url: string, path: string): boolean {
   if (name.includes("WEBHOOK")) return true;
   const isToken = (part: string) => part.length >= 20 && isRandom(part) && !/^[0-9a-f]{40}$/.test(part);
   return /^(http|ws)/i.test(url) && partsOf(path).some(isToken);
 }
 
-/** `apiKey` -> `API_KEY`. */
+/** Converts `apiKey` to `API_KEY`. */
 const inCapitals = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
 
 const partsOf = (text: string): string[] => text.split(/[^A-Za-z0-9]+/);
 
-/** Names such as `resnet50` and `TinyLlama` change between letters, digits and cases far less often than tokens do. */
+/** Random tokens switch between letters, digits and cases far more often than names like `resnet50` or `TinyLlama`. */
 function isRandom(part: string): boolean {
   if (part.length < MIN_SECRET_LENGTH) return false;
   const digitChanges = part.match(/[A-Za-z](?=\d)|\d(?=[A-Za-z])/g)?.length ?? 0;
@@ -78,7 +84,7 @@ function isRandom(part: string): boolean {
   );
 }
 
-/** One word with letters, digits and signs that names lack, or a text that calls itself a secret. */
+/** Matches a single word that mixes letters, digits and special characters, or contains a term such as "secret". */
 function isLikePassword(text: string): boolean {
   if (/[\s{[]/.test(text)) return false;
   const hasSigns = /[!#$%^&]/.test(text) && /\d/.test(text) && /[A-Za-z]/.test(text);

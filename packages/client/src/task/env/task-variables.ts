@@ -4,10 +4,10 @@ import { hasSecretName, isSecret } from "./is-secret.ts";
 
 type Shell = Readonly<Record<string, string | undefined>>;
 
-/** What the files under `envFile` contain. */
+/** The parsed contents of the files listed in `envFile`. */
 export interface EnvFiles {
   readonly values: Readonly<Record<string, string>>;
-  /** Variables into whose values `${NAME}` has put a secret. */
+  /** Variables whose values contain a secret as a result of `${NAME}` expansion. */
   readonly derivedSecrets: ReadonlySet<string>;
   readonly warnings: readonly TaskWarning[];
 }
@@ -17,7 +17,7 @@ export const NO_ENV_FILES: EnvFiles = { values: {}, derivedSecrets: new Set(), w
 /** Maximum number of names in one warning. */
 const SHOWN = 3;
 
-/** Returns all variables of a task: those of its `envFile`, and its own, which override them. */
+/** Returns all environment variables of a task. Those in `env` override those from `envFile`. */
 export function variablesOf(
   file: Pick<TaskFile, "env">,
   shell: Shell = {},
@@ -50,7 +50,7 @@ export function reviewVariables(
   return { secrets: names.slice(0, MAX_SECRETS), warnings };
 }
 
-/** The values under `env`. Undefined for a name without one. */
+/** Returns the values as written in `env`. A name listed without a value maps to undefined. */
 function writtenValues({ env = {} }: Pick<TaskFile, "env">): Map<string, string | undefined> {
   if (!Array.isArray(env))
     return new Map(Object.entries(env).map(([name, value]) => [name, value?.toString()]));
@@ -62,7 +62,7 @@ function writtenValues({ env = {} }: Pick<TaskFile, "env">): Map<string, string 
   );
 }
 
-/** Keeps one name for each value, because the agent masks values. */
+/** Puts variables with secret-looking names first, and drops duplicate values, because the agent masks by value. */
 function mostSecretFirst(variables: readonly (readonly [string, string])[]): (readonly [string, string])[] {
   const seen = new Set<string>();
   return [
@@ -71,7 +71,7 @@ function mostSecretFirst(variables: readonly (readonly [string, string])[]): (re
   ].filter(([, value]) => !seen.has(value) && seen.add(value));
 }
 
-/** `${name}` anywhere, `$NAME` in capitals, or `$name` as a word. A password such as `pa$sword` has none. */
+/** Matches `${name}` anywhere, upper-case `$NAME`, or `$name` as a whole word, but not a password such as `pa$sword`. */
 const REFERENCE =
   /\$\{([A-Za-z_]\w{0,127})[}:-]|\$([A-Z_][A-Z0-9_]{0,127})\b|(?<![^\s/:=])\$([a-z]\w{0,127})(?![^\s/:])/;
 

@@ -1,4 +1,4 @@
-/** Folders that git ignores exist in the task, empty, because scripts save into them. */
+/** Recreates git-ignored folders as empty folders in the pod, because scripts expect to be able to save files there. */
 
 import { pathProblem } from "@dekuper/protocol";
 import { below, parentsOf } from "../../base/paths.ts";
@@ -7,27 +7,33 @@ import { isKeyPath } from "./key-files.ts";
 import type { Layout } from "./layout.ts";
 import type { LeftOut } from "./walk.ts";
 
-/** Levels of an ignored folder that exist, with itself. */
+/** How many levels of an ignored folder to recreate, counting the folder itself. */
 const EMPTY_LEVELS = 3;
-/** A folder with more subfolders holds a data set or many runs. It gets none of them. */
+/** A folder with more subfolders than this probably holds a dataset or many runs, so none of them are recreated. */
 const MAX_SUBFOLDERS = 32;
 /** Maximum number of empty folders in a task. */
 export const MAX_EMPTY = 1_000;
 const MODE = 0o755;
 
-/** A tool would take the empty shell of its own folder for the whole, and Python would import `wandb` from it. */
+/**
+ * Folders owned by tools are skipped: a tool would mistake an empty one for a valid one, and `wandb` would shadow the
+ * package.
+ */
 const OF_A_TOOL =
   /^(\.?venv|\.env|node_modules|__pycache__|site-packages|build|dist|wandb|.+\.(egg|dist)-info|\.(git|dekuper|eggs|tox|nox|idea|vscode|pixi|conda|ipynb_checkpoints|\w+_cache))$/;
-/** Entries of an environment, a repository, a Python package, or a result. */
+/** Entries that identify a folder as a virtual environment, a repository, a Python package or a run's result. */
 const MARKS = ["pyvenv.cfg", "conda-meta", ".git", "__init__.py", ".dekuper"];
-/** A script would resume from an empty `checkpoint-500`. And each run at home would change the inputs. */
+/**
+ * Folders created by a single run are skipped. A script would try to resume from an empty `checkpoint-500`, and every
+ * local run would change the task's inputs.
+ */
 const OF_ONE_RUN = /^\d+$|\d{6}|\d\d-\d\d-\d\d|(checkpoint|ckpt|step|epoch|iter|version)[-_=]?\d+$/i;
 
-/** How many entries to read of one folder, which may have millions, and of all folders below an ignored one. */
+/** Limits on the entries read from one folder, which may have millions, and from the whole tree under an ignored folder. */
 const MAX_ENTRIES = 1_024;
 const MAX_ENTRIES_BELOW = 16_384;
 
-/** Returns the paths of the empty folders that replace what git ignores. It does not look behind symlinks. */
+/** Returns the paths of the empty folders to create in place of git-ignored ones. Does not descend into symlinks. */
 export async function placeholdersFor(
   fs: ProjectFileSystem,
   excluded: readonly LeftOut[],
@@ -49,7 +55,7 @@ export async function placeholdersFor(
   return paths;
 }
 
-/** Returns the paths that stand for an ignored folder: its own and those below it. `list` gives undefined for what it cannot read. */
+/** Returns an ignored folder's path and the subfolders to recreate. `list` returns undefined for an unreadable folder. */
 async function emptyFoldersOf(
   path: string,
   list: (path: string) => Promise<FolderListing | undefined>,
@@ -66,7 +72,10 @@ async function emptyFoldersOf(
   return paths;
 }
 
-/** Adds empty folders where no input is, the highest ones first. `remote`: places of the inputs that the provider fetches. */
+/**
+ * Adds the empty folders that do not collide with an input, preferring shallow ones. `remote` lists the destination paths
+ * of the inputs that the provider downloads.
+ */
 export function withEmptyFolders(
   layout: Layout,
   paths: readonly string[],
@@ -85,7 +94,7 @@ export function withEmptyFolders(
   const free = [...wanted].filter((path) => ![...parentsOf(path), path].some((one) => taken.has(one)));
   return {
     ...layout,
-    // Each folder comes after those in it.
+    // Each folder is listed after its subfolders.
     folders: [...free.reverse().map((path) => ({ path, mode: MODE })), ...folders],
     asReleased: layout.asReleased ?? { files, links, folders },
   };

@@ -1,7 +1,10 @@
-/** The little that the project reader needs of a file system. The local disk and a browser's picked folder both provide it. */
+/**
+ * The minimal file system interface needed to read a project. It is implemented for the local disk and for a folder picked
+ * in a browser, so both use the same code to decide which files to upload.
+ */
 import type { SourceFile } from "@dekuper/protocol";
 
-/** Node's `Stats` has this shape. */
+/** A subset of Node's `fs.Stats`. */
 export interface FileInfo {
   readonly size: number;
   readonly mode: number;
@@ -10,7 +13,7 @@ export interface FileInfo {
   isSymbolicLink(): boolean;
 }
 
-/** `node:path` has this shape. */
+/** A subset of `node:path`. */
 interface PathSyntax {
   readonly sep: string;
   join(folder: string, name: string): string;
@@ -27,19 +30,19 @@ export interface ProjectFileSystem {
   list(folder: string): Promise<string[]>;
   /** Returns the first entries of a folder that may be too large to list. */
   peek(folder: string, limit: number): Promise<FolderListing>;
-  /** Describes an entry. It does not follow a symlink. */
+  /** Returns an entry's metadata without following symlinks. */
   stat(path: string): Promise<FileInfo>;
   /** Reads a small file, or returns undefined if there is none. A known `size` saves a system call. */
   read(path: string, size?: number): Promise<Uint8Array | undefined>;
   /** Prepares a file for upload under the path `as`. `isInCommand` is true if the task's command names it. */
   open(path: string, as: string, info: FileInfo, isInCommand: boolean): Promise<SourceFile>;
-  /** Returns a symlink's target as written, and its real path unless it dangles. Browsers show no symlinks. */
+  /** Returns a symlink's target as written, and its real path unless it is broken. Browsers do not expose symlinks. */
   readLink?(path: string): Promise<{ readonly target: string; readonly realPath: string | undefined }>;
-  /** A quick test that spares the reader from listing the folders of earlier results. */
+  /** An optional fast check, which avoids listing folders that hold the results of earlier runs. */
   exists?(path: string): boolean;
 }
 
-/** Tells whether a path is the folder itself or lies below it. */
+/** Returns true if a path is the folder itself or is inside it. */
 export const contains = ({ path: { sep } }: ProjectFileSystem, folder: string, path: string): boolean =>
   path === folder || path.startsWith(folder.endsWith(sep) ? folder : folder + sep);
 

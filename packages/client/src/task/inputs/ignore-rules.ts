@@ -1,25 +1,25 @@
-/** Ignore rules in the syntax of .gitignore, which decide what the project reader excludes. */
+/** Ignore rules in .gitignore syntax, which decide which project files are excluded from the upload. */
 
 import { DekuperError } from "@dekuper/protocol";
 import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import ignore, { type Ignore } from "ignore";
 import { contains, type ProjectFileSystem, slashPath } from "./file-system.ts";
 
-/** The rules of one file. They hold below `base`. */
+/** The rules from one ignore file, which apply to everything under `base`. */
 interface Layer {
   readonly base: string;
   readonly lines: readonly string[];
   readonly rules: Ignore;
 }
 
-/** The rules of files in the syntax of .gitignore that hold in one folder. A deeper file takes precedence. */
+/** The stack of ignore files that apply in one folder. Files in deeper folders take precedence. */
 export class RuleFiles {
-  /** Name of such files, such as `.gitignore`. */
+  /** The name of the ignore files, such as `.gitignore`. */
   readonly name: string;
   private readonly fs: ProjectFileSystem;
   private readonly ignoresCase: boolean;
   private readonly layers: readonly Layer[];
-  /** Splits such a file into rules. */
+  /** Splits the text of an ignore file into rules. */
   private readonly linesOf: (text: string) => string[];
 
   constructor(
@@ -59,7 +59,7 @@ export class RuleFiles {
     return this.of(layers).withFile(this.fs.path.join(folder, this.name), folder);
   }
 
-  /** Drops each rule that leaves out this path or one of its folders. */
+  /** Returns a copy without the rules that exclude this path or one of its parent folders. */
   without(absolute: string, isFolder: boolean): RuleFiles {
     return this.of(
       this.layers.map(({ base, lines }) => {
@@ -70,7 +70,7 @@ export class RuleFiles {
     );
   }
 
-  /** True if the rules leave an entry out, false if one with `!` takes it in, and undefined if none matches. */
+  /** Returns true if an entry is excluded, false if a `!` rule re-includes it, and undefined if no rule matches. */
   ignores(absolute: string, isFolder: boolean): boolean | undefined {
     for (const { base, rules } of this.layers.toReversed()) {
       if (!contains(this.fs, base, this.fs.path.dirname(absolute))) continue;
@@ -80,7 +80,7 @@ export class RuleFiles {
     return undefined;
   }
 
-  /** Writes a path as `ignore` expects it: relative, with a trailing slash for a folder, and with composed accents. */
+  /** Formats a path for the `ignore` package: relative, NFC-normalized, and with a trailing slash for a folder. */
   private asRule(base: string, absolute: string, isFolder: boolean): string {
     return slashPath(this.fs, base, absolute).normalize() + (isFolder ? "/" : "");
   }
@@ -99,7 +99,10 @@ export class RuleFiles {
 export interface GitRules {
   /** Returns the names of the ignored entries. */
   ignored(entries: readonly { readonly name: string; readonly isFolder: boolean }[]): Promise<Set<string>>;
-  /** Returns the rules of a subfolder. `isTakenIn`: .dekuperignore sends it, so a rule that names it must not hide its files. */
+  /**
+   * Returns a subfolder's rules. `isTakenIn` means that .dekuperignore re-includes the subfolder, so a git rule that
+   * matches it must not hide its files.
+   */
   enter(folder: string, isTakenIn: boolean): Promise<GitRules>;
 }
 
@@ -115,8 +118,8 @@ export const both = (first: OwnRules, second: OwnRules): OwnRules => ({
 });
 
 /**
- * Rewrites the lines of a .skyignore in the syntax of .gitignore. There, spaces around a line do not count, `data/raw` holds at
- * every depth, and `!` takes nothing back in.
+ * Translates a .skyignore to .gitignore syntax. In a .skyignore, surrounding spaces are ignored, `data/raw` matches at any
+ * depth, and `!` does not re-include files.
  */
 function skyRulesOf(text: string): string[] {
   return text

@@ -1,4 +1,9 @@
-/** Folders with keys, and places of key files whose own names say too little. */
+/**
+ * Recognizes files that contain credentials, by path or by content, so that they are not uploaded to a provider by
+ * accident along with a project folder.
+ */
+
+/** Folders that hold credentials, and credential files that are only recognizable together with their folder. */
 const KEY_PLACES = [
   ...[".ssh", ".aws", ".gnupg", ".kube", ".azure", ".oci", ".password-store"],
   ...[".config/dekuper", ".config/gcloud", ".config/gh/hosts.yml", ".config/git/credentials"],
@@ -10,36 +15,36 @@ const KEY_NAMES = new Set([
   ...[".s3cfg", ".boto", ".passwd-s3fs", "rclone.conf", ".vault-token", ".modal.toml", ".databrickscfg"],
   ...["kaggle.json", "application_default_credentials.json", "spending-key"],
 ]);
-/** Private keys of SSH, such as `id_rsa` and `id_ed25519_work`, and containers of private keys. */
+/** SSH private keys, such as `id_rsa` and `id_ed25519_work`, and key container formats. */
 const PRIVATE_KEY_NAME = /^id_(rsa|dsa|ecdsa|ed25519)([_-][\w-]*)?$|\.(p12|pfx|ppk|jks)$/;
 /** `.env`, `.env.local`, `.env-prod`, `.envrc.local` and `prod.env`. */
 const ENV_NAME = /^\.env(rc)?([._-]|$)|\.env(\.local)?$/;
 const TEMPLATE = /(^|[._-])(example|sample|template|tmpl|tpl|dist)([._-]|$)/;
 
-/** Maximum size of a file that is searched for a key, in bytes. A PEM file may have a chain of certificates before it. */
+/** Larger files are not searched for keys. The limit allows for a certificate chain before the key in a PEM file. */
 const MAX_KEY_BYTES = 64 * 1024;
-/** Extensions of PEM files, in which a key may stand anywhere. Other files may quote one, and count only if they begin with it. */
+/** Extensions of PEM files, where a key counts at any position. Other files may merely quote one, so it must come first. */
 const PEM_NAME = /\.(pem|key|priv|private|rsa|p8|pk8|asc|crt|cer)$/i;
-/** Other files that may be keys: those with such an extension, with none, or with the name of an SSH key. */
+/** Other files worth searching: those with one of these extensions, with no extension, or named like an SSH key. */
 const SEARCHED = /\.(json|txt|bak|old)$|^\.?[^.]+$|^id_/i;
 const PRIVATE_KEY = /^-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----/m;
 
-/** Tells whether a path is a usual place of keys, or lies in one. */
+/** Returns true if a path is a well-known location of credentials, or is inside one. */
 export function isKeyPath(path: string, isFolder: boolean): boolean {
   const names = path.toLowerCase().split(/[\\/]/);
   const whole = `/${names.join("/")}/`;
   if (KEY_PLACES.some((place) => whole.includes(`/${place}/`))) return true;
   const name = names.at(-1) ?? "";
-  // A package may be called `gym.env`.
+  // A folder such as `gym.env` may be a package.
   const isEnv = ENV_NAME.test(name) && !TEMPLATE.test(name) && (!isFolder || name.startsWith("."));
   return isEnv || (!isFolder && (KEY_NAMES.has(name) || PRIVATE_KEY_NAME.test(name)));
 }
 
-/** Tells whether `holdsKey` needs to see a file. */
+/** Returns true if a file's name and size make it worth reading for `holdsKey`. */
 export const mayHoldKey = (name: string, size: number): boolean =>
   size > 0 && size <= MAX_KEY_BYTES && (PEM_NAME.test(name) || SEARCHED.test(name));
 
-/** Tells whether a file is a private key in PEM, a Google service account, or a key file or keystore of Dekuper. */
+/** Returns true if a file is a PEM private key, a Google service account key, or a Dekuper key file or keystore. */
 export function holdsKey(name: string, text: string): boolean {
   const has = (...patterns: RegExp[]): boolean => patterns.every((pattern) => pattern.test(text));
   const isPem = PEM_NAME.test(name) ? has(PRIVATE_KEY) : text.trimStart().search(PRIVATE_KEY) === 0;

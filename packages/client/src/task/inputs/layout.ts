@@ -1,8 +1,14 @@
+/**
+ * Decides where each input appears under /input in the pod. An input such as `data/text` is available at two paths: its
+ * "own" path in the project (`data/text`) and a "short" path, which is its base name (`text`). The files are stored once,
+ * at the path that the task appears to use, and the other path gets symlinks.
+ */
+
 import { MANY_ENTRIES, type SourceFile, type SourceFolder } from "@dekuper/protocol";
 import { below, normalPath, parentsOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 
-/** A part of an input. `path` is relative to the input. Two entries with the same `source` are the same on this machine. */
+/** One item in an input. `path` is relative to the input. Entries with the same `source` refer to the same local file. */
 export type Entry = { readonly path: string; readonly source: string } & (
   | { readonly kind: "file"; readonly file: SourceFile }
   | { readonly kind: "link"; readonly target: string }
@@ -10,36 +16,42 @@ export type Entry = { readonly path: string; readonly source: string } & (
   | { readonly kind: "remote" }
 );
 
-/** An input with its two places below /input: `data/text` is its own path, and `text` its short one. */
+/** An input and its two paths under /input: `own` is its project path (`data/text`) and `place` its short path (`text`). */
 export interface Input {
-  /** The short path, or the one that `to` gives. */
+  /** The input's base name, or the destination given by `to`. */
   readonly place: string;
   readonly own?: string | undefined;
   readonly entries: readonly Entry[];
-  /** The entry of the task file that splits it among the workers. The matches of a pattern have the same one. */
+  /** The task file entry that splits this input among the workers. All matches of one glob share the same entry. */
   readonly split?: { readonly from: string } | undefined;
 }
 
-/** Which place of an input the task uses. `moves`: it puts the short one at the own path itself. */
+/**
+ * Which of an input's two paths the task uses. `moves` means that the task itself moves or copies the input from the short
+ * path to the project path.
+ */
 export type Use = "own" | "short" | "moves";
 
 export interface Layout extends Required<SourceFolder> {
   readonly warnings: readonly TaskWarning[];
-  /** The files without own paths, as release 0.1.0 sends them. Missing if there are no own paths, or if that release cannot run them. */
+  /**
+   * The layout that release 0.1.0 would upload, with short paths only. Undefined if it is no different, or if that release
+   * could not run these inputs.
+   */
   readonly asReleased?: SourceFolder;
 }
 
-/** A folder with more entries is one link at its second place: each link takes a block of the worker's disk. */
+/** A larger folder is aliased by one symlink instead of one per file, because each symlink uses a block of the worker's disk. */
 export const MAX_LINKED_ENTRIES = 10_000;
-/** Maximum number of links that a path may lead through, as in Linux. */
+/** Maximum number of symlinks to follow when resolving a path, as in Linux. */
 const MAX_LINKS = 40;
 
 /**
- * Puts each input at its own path and its short one, as far as no other input is in the way. The files lie at the place that the
- * task uses. The other place has real folders with a link for each file, so new files stay where a script writes them.
- * Inputs that collide and have no other place remain in the result, and `prepareTask` refuses them.
- * @param remote places of the inputs that the provider fetches
- * @param ranks the only workers that get some files, and the links to them, by `source`
+ * Places each input at both its project path and its short path, unless another input is already there. The files are
+ * stored at the path that the task uses. The other path gets real folders with one symlink per file, so new files stay
+ * where a script writes them. Collisions that cannot be resolved remain in the result, and `prepareTask` rejects them.
+ * @param remote the destination paths of the inputs that the provider downloads
+ * @param ranks for each file of a split input, by `source`, the one worker that gets the file and its symlinks
  */
 export function layOut(
   local: readonly Input[],
@@ -69,7 +81,7 @@ export function layOut(
     const rivals: Input[] = [];
     for (const input of some) {
       const rival = claims.rivalOf(input, input[key]);
-      // A short path that two inputs want means neither.
+      // If two inputs have the same short path, neither gets it.
       if (rival !== undefined && placed.has(rival) && key === "place") rivals.push(rival);
       if (rival !== undefined) continue;
       claims.add(input, input[key]);
@@ -78,7 +90,7 @@ export function layOut(
     for (const rival of rivals) placed.delete(rival);
     return placed;
   };
-  // A task file whose short paths all fit together may rely on them, so they come first.
+  // If no short paths collide, the task file may rely on them, so they take priority.
   const first = short.hasCollisions ? undefined : claim(movable, "place");
   const atOwn = claim(
     movable.filter((input) => first === undefined || uses.get(input) !== "moves"),
@@ -127,7 +139,7 @@ function targetOf(link: string, path: string): string {
   return [...from.slice(shared).fill(".."), ...to.slice(shared)].join("/");
 }
 
-/** Where an input's own path leads through a link that another input sends, the input belongs behind that link. */
+/** If an input's project path passes through a symlink uploaded by another input, moves the input to the symlink's target. */
 function throughLinks(inputs: readonly Input[]): Input[] {
   const links = new Map<string, string>();
   for (const { own, place, entries } of inputs)
@@ -151,10 +163,10 @@ interface Placed {
   readonly input: Input;
 }
 
-/** The entries below /input, by their paths. */
+/** The entries under /input, keyed by path. */
 class Tree {
   private readonly placed = new Map<string, Placed>();
-  /** Entries whose paths were taken. */
+  /** Entries whose path was already taken. */
   private readonly colliding: [string, Placed][] = [];
 
   get hasCollisions(): boolean {
@@ -169,7 +181,7 @@ class Tree {
     return this.placed.has(path);
   }
 
-  /** Returns an input that is in the way of another one at a place. */
+  /** Returns an existing input that `input` would collide with at the path `place`. */
   rivalOf(input: Input, place: string): Input | undefined {
     for (const [path, entry] of entriesAt(input, place)) {
       const other = this.placed.get(path);
@@ -200,12 +212,12 @@ class Tree {
         else if (entry.kind === "link") links.push({ path, target: entry.target, ...only });
         else if (entry.kind === "folder" && entry.isListed) folders.push({ path, mode: entry.mode });
       }
-    // Each folder comes after those in it.
+    // Each folder is listed after its subfolders.
     return { files, links, folders: folders.reverse() };
   }
 }
 
-/** Yields the folders above a place, and the input's entries there. */
+/** Yields the parent folders of `place`, then the input's entries under that path. */
 function* entriesAt({ entries }: Input, place: string): Generator<readonly [string, Entry]> {
   if (entries.length === 0) return;
   for (const path of parentsOf(place))
@@ -213,10 +225,10 @@ function* entriesAt({ entries }: Input, place: string): Generator<readonly [stri
   for (const entry of entries) yield [below(place, entry.path), entry];
 }
 
-/** Folders merge, and an entry of two inputs is sent once. */
+/** Two entries at one path do not collide if both are folders, which merge, or if both are the same local file. */
 const collide = (one: Entry, other: Entry): boolean =>
   one.source !== other.source && !(one.kind === "folder" && other.kind === "folder");
 
-/** Of two entries for the same path, the content replaces a link to it, and a folder with a mode one without. */
+/** Ranks entries that share a path: content beats a symlink to it, and a folder with a mode beats one without. */
 const weightOf = (entry: Entry): number =>
   entry.kind === "link" ? 0 : entry.kind === "folder" && entry.isListed ? 2 : 1;

@@ -1,20 +1,20 @@
 import { DekuperError } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 
-/** A pointer of Git LFS is smaller than this, in bytes. Its three lines alone make it larger than `MIN_POINTER_BYTES`. */
+/** The size range of a Git LFS pointer file. Its three required lines alone exceed `MIN_POINTER_BYTES`. */
 const MAX_POINTER_BYTES = 1024;
 const MIN_POINTER_BYTES = 100;
 const POINTER =
   /^version https?:\/\/(git-lfs\.github\.com\/spec\/v1|hawser\.github\.com\/spec\/v1|git-media\.io\/v\/2)\r?\n(ext-.*\r?\n)*oid sha256:[0-9a-f]{64}\r?\nsize \d+\s*$/;
 
-/** Tells whether a file is the short text that git keeps in place of a file of Git LFS. */
+/** Returns true if the text is a pointer: the stub that git stores in place of a file tracked by Git LFS. */
 export const isLfsPointer = (text: string): boolean => POINTER.test(text);
 
-/** Tells whether `isLfsPointer` needs to see a file. */
+/** Returns true if a file of this size is worth reading for `isLfsPointer`. */
 export const mayBeLfsPointer = (size: number): boolean =>
   size >= MIN_POINTER_BYTES && size < MAX_POINTER_BYTES;
 
-/** The error for pointers that would travel in place of their files. */
+/** Creates the error for pointer files that would be uploaded instead of the real content. */
 export function lfsPointersError(paths: readonly string[], hint: string): DekuperError {
   const [first] = paths;
   const what =

@@ -1,4 +1,4 @@
-/** Reads a folder that was picked in a browser, with the same reader and the same rules as the command uses on disk. */
+/** Reads a folder picked in a browser, using the same walker and ignore rules that the CLI uses on disk. */
 
 import { cached } from "../../base/cached.ts";
 import { below, folderOf, lastNameOf } from "../../base/paths.ts";
@@ -23,7 +23,7 @@ export interface PickedFile {
   /** Relative to the task file's folder. A trailing slash marks an empty folder. */
   readonly path: string;
   readonly blob: Blob;
-  /** @internal Git ignores it, so it is uploaded only if an input names it. */
+  /** @internal Set if git ignores the file. It is then uploaded only if it is listed as an input. */
   readonly isIgnored?: true | undefined;
 }
 
@@ -36,7 +36,7 @@ export type PickedEntry = readonly [name: string, content: PickedFolder | (() =>
 export interface PickedSelection {
   /** The files to upload. */
   readonly kept: readonly PickedFile[];
-  /** The excluded paths. Those of folders that a rule excludes end with a slash. */
+  /** The excluded paths. A folder excluded by an ignore rule has a trailing slash. */
   readonly leftOut: readonly string[];
   /** Empty placeholders for the folders that git ignores. Upload them together with `kept`. */
   readonly folders: readonly PickedFile[];
@@ -50,10 +50,11 @@ const TOOL_PATH = /(^|\/)(\.git|node_modules|\.dekuper|__pycache__)(\/|$)/;
 const LOCK_FILE = /(^|\/)(uv|poetry)\.lock$/;
 
 /**
- * Selects the files of a picked folder to upload. It excludes what `.dekuperignore`, `.skyignore` or `.dstackignore` names, files with
- * keys, version control data and virtual environments. If `isProject`, it also excludes what git ignores.
+ * Selects the files of a picked folder to upload. It excludes files matched by `.dekuperignore`, `.skyignore` or
+ * `.dstackignore`, credential files, version control data and virtual environments. If `isProject` is true, it also
+ * excludes git-ignored files.
  *
- * @throws `INPUT_MISSING` if the folder has Git LFS pointers
+ * @throws `INPUT_MISSING` if the folder contains Git LFS pointers
  * @example
  * const { kept, folders, leftOut } = await choosePicked(picked, true);
  * await dekuper.run(yaml, { files: [...kept, ...folders] });
@@ -100,7 +101,7 @@ export async function selectFiles(root: PickedFolder, isProject: boolean): Promi
   };
 }
 
-/** Returns a test for the paths that the ignore files among `files` exclude. A folder's path ends with a slash. */
+/** Returns a predicate for the paths excluded by the ignore files among `files`. Pass folders with a trailing slash. */
 export async function exclusionsIn(
   files: readonly PickedFile[],
   isProject: boolean,

@@ -12,7 +12,7 @@ import { type Location, listedFiles, type ProjectFiles } from "./project-files.t
 import { ranksOf } from "./split.ts";
 import { commandNames, usesOf } from "./uses.ts";
 
-/** Opens picked files for `inferTask`. */
+/** Wraps files picked in a browser as the `ProjectFiles` that `inferTask` takes. */
 export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
   const listed = listedFiles(
     files.filter(({ path }) => !path.endsWith("/")),
@@ -31,14 +31,14 @@ export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
 
 const matcher = (): Ignore => ignore({ ignorecase: false, allowRelativePaths: true });
 
-/** Puts the picked files that a task file names at their places. `remote`: the places of its other inputs. */
+/** Lays out the picked files that a task file lists as inputs. `remote` holds the destination paths of its other inputs. */
 export async function layOutPicked(
   file: TaskFile,
   picked: readonly PickedFile[],
   remote: readonly string[],
 ): Promise<Layout> {
   const files = picked.filter(({ path }) => !path.endsWith("/"));
-  // Browsers do not tell a file's mode.
+  // Browsers do not expose file modes, so shell scripts and files named in the command are made executable.
   const started = commandNames({ command: [file.setup ?? [], file.command ?? []].flat() });
   const sourceOf = ({ path, blob }: PickedFile) => ({
     ...blobFile(path, blob),

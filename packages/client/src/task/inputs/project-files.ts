@@ -6,15 +6,15 @@ export interface ProjectFiles {
   list(folder: string): Promise<readonly string[]>;
   /** Returns at most the first `maxBytes` of a file. Undefined if there is no such file. */
   read(path: string, maxBytes: number): Promise<Uint8Array | undefined>;
-  /** @internal Says what a path means that was typed in one of the project's folders. Missing if all files are in the project. */
+  /** @internal Resolves a path that the user typed while in `folder`. Omitted if all files are inside the project. */
   locate?(typed: string, folder: string): Promise<Location>;
   /** @internal Returns the hosts of the user's package index. */
   indexHosts?(): Promise<readonly string[] | undefined>;
 }
 
-/** Where a typed path leads. */
+/** The result of resolving a path that the user typed. */
 export interface Location {
-  /** Undefined if it leads out of the project. */
+  /** The path relative to the project root, or undefined if it is outside the project. */
   readonly path: string | undefined;
   /** False if nothing is there, or only an empty folder. */
   readonly exists: boolean;
@@ -22,7 +22,7 @@ export interface Location {
   readonly isIgnored: boolean;
 }
 
-/** Makes a project of files that are known by their paths. */
+/** Builds a `ProjectFiles` from a flat list of files. */
 export function listedFiles<File extends { readonly path: string }>(
   files: readonly File[],
   read: (file: File, maxBytes: number) => Promise<Uint8Array>,

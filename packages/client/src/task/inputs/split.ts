@@ -18,8 +18,9 @@ export function splitAmong(file: Pick<TaskFile, "workers" | "providers">): numbe
 }
 
 /**
- * Returns the only worker that gets each file of the inputs with `split`, by the file's `source`. What another input names by itself
- * within such a folder goes to all. The same paths and sizes give the same shares on each machine.
+ * Assigns each file of the `split` inputs to one worker, and returns the ranks keyed by the file's `source`. A file that
+ * is also listed as a separate input goes to all workers. The assignment depends only on paths and sizes, so it is the
+ * same on every machine.
  */
 export function ranksOf(file: TaskFile, inputs: readonly Input[]): Map<string, number> {
   const ranks = new Map<string, number>();
@@ -36,7 +37,8 @@ export function ranksOf(file: TaskFile, inputs: readonly Input[]): Map<string, n
       const got = `${files.size} ${files.size === 1 ? "file" : "files"} to split in ${written?.from}`;
       throw invalid("inputs", got, `at least one for each of the ${workers} workers`);
     }
-    // The largest file goes first, each to the worker that has least. Of those, the one that has waited longest is last in the queue.
+    // Assign the largest files first, each to the worker with the fewest bytes, which is last in the queue. Ties go to the
+    // worker that has waited longest.
     const queue = Array.from({ length: workers }, (_, rank) => ({ rank, bytes: 0 })).reverse();
     for (const { source, size } of byPath([...files.values()]).sort((one, other) => other.size - one.size)) {
       const worker = queue.pop() as (typeof queue)[number];
@@ -55,7 +57,7 @@ const filesOf = ({ place, entries }: Input) =>
       : [],
   );
 
-/** Adds up what only one worker gets, by rank. */
+/** Returns the file count and total size of each worker's share of the split inputs, indexed by rank. */
 export function sharesOf(files: readonly SourceFile[]): NonNullable<InputFacts["shares"]> {
   const shares: { files: number; bytes: number }[] = [];
   for (const { rank, size } of files) {

@@ -2,16 +2,16 @@ import { MAX_PATH_BYTES, type TaskFile } from "@dekuper/protocol";
 import type { Input, Use } from "./layout.ts";
 
 const NOT_IN_PATHS = /[^\p{L}\p{N}_./+@-]+/u;
-/** Ways to write the working folder before a path. */
+/** Path prefixes that refer to the working folder. */
 const WORKING_FOLDER = /^(\.|\/input|\/workspace|PWD|DEKUPER_INPUT_DIR)?\//;
-/** A shell command that puts files at another path, with its arguments. */
+/** Matches a shell command that moves, copies or links files, including its arguments. */
 const PUTS = /(?<![\w./-])(?:mv|cp|ln|rsync)[ \t][^\n;&|]*/g;
-/** Scripts are searched for the paths of inputs up to this size, in bytes, and up to this number. */
+/** Limits on the size and number of the scripts that are searched for input paths. */
 const MAX_SCRIPT_BYTES = 256 * 1024;
 const MAX_SCRIPTS = 16;
 const SCRIPT = /\.(py|sh|bash|r|jl|js|ya?ml|toml)$|^[^.]+$/i;
 
-/** Returns the words of a task's command that may be names of files. */
+/** Returns the words in a task's command that could be file names. */
 export const commandNames = ({ command = "" }: Pick<TaskFile, "command">): Set<string> =>
   new Set(
     [command]
@@ -20,7 +20,7 @@ export const commandNames = ({ command = "" }: Pick<TaskFile, "command">): Set<s
       .split(/[\s/"'=;&|()]+/),
   );
 
-/** `usesIn` for a task and its scripts. */
+/** Applies `usesIn` to a task's setup, command, variables and scripts. */
 export async function usesOf(file: TaskFile, inputs: readonly Input[]): Promise<ReturnType<typeof usesIn>> {
   const lines = [file.setup ?? [], file.command ?? [], Object.values(file.env ?? {})].flat().join("\n");
   return usesIn([lines, await scriptsOf(inputs, commandNames(file))]);
@@ -41,9 +41,9 @@ async function scriptsOf(inputs: readonly Input[], command: ReadonlySet<string>)
 }
 
 /**
- * Returns a function that tells which of an input's two paths a task uses. The first text that names one decides, and the own
- * path is the default.
- * @param texts the command, and then the scripts that it names
+ * Returns a function that tells whether a task refers to an input by its project path or its short path. The first text
+ * that mentions either one decides, and the default is the project path.
+ * @param texts the command, followed by the scripts that it names
  */
 function usesIn(texts: readonly string[]): (own: string, short: string) => Use {
   const found = texts.map((text) => ({ names: namesIn(text), puts: text.match(PUTS)?.map(namesIn) ?? [] }));
@@ -55,7 +55,7 @@ function usesIn(texts: readonly string[]): (own: string, short: string) => Use {
   };
 }
 
-/** Returns a function that tells whether a text names a path or something below it, also as a module of Python. */
+/** Returns a predicate for whether the text mentions a path or anything under it, including as a Python module name. */
 function namesIn(text: string): (path: string) => boolean {
   const paths = new Set<string>();
   for (const word of new Set(text.split(NOT_IN_PATHS))) {

@@ -1,8 +1,9 @@
 /**
- * The project reader: it walks one input, and decides for each entry whether it is uploaded.
+ * Walks one input and decides which of its entries to upload.
  *
- * The command and the app both use it, over a `ProjectFileSystem`, so a file that stays private in one stays private in the other.
- * Whatever it excludes is reported in `leftOut`. Entries come in sorted order, because the same files must give the same digest.
+ * The CLI and the web app both use this walker through a `ProjectFileSystem`, so a file that stays private in one stays
+ * private in the other. Everything it excludes is reported in `leftOut`. Entries are sorted, because the same files must
+ * always produce the same digest.
  */
 
 import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
@@ -15,18 +16,18 @@ import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
 import type { Entry } from "./layout.ts";
 import { isLfsPointer, mayBeLfsPointer } from "./lfs.ts";
 
-/** Mode of folders that the tree does not list, because they are not empty. */
+/** The default folder mode. A non-empty folder with this mode needs no entry of its own in the uploaded tree. */
 const FOLDER_MODE = 0o755;
-/** Version control data and installed packages, which are sent only if the task file names them. */
+/** Version control data and installed packages, which are uploaded only if the task file lists them explicitly. */
 const TOOLS = [".git", "node_modules", OWN_FOLDER];
 /** Files that identify a virtual environment or the result of an earlier run. */
 const MADE_HERE = ["pyvenv.cfg", "conda-meta", OWN_FOLDER];
 const BATCH = 4_096;
 const RENAME = "Rename it, or name it in .dekuperignore.";
 
-/** An entry that is not sent. */
+/** An entry that is excluded from the upload. */
 export interface LeftOut {
-  /** Its path below /input, as the task would see it. */
+  /** The path under /input at which the task would have seen the entry. */
   readonly path: string;
   readonly absolute: string;
   readonly isLink?: boolean;
@@ -35,12 +36,12 @@ export interface LeftOut {
   readonly isIgnored?: boolean | undefined;
 }
 
-/** What was found in one input. */
+/** The result of walking one input. */
 export interface Walked extends Named {
   /** Each folder comes before its entries. */
   readonly entries: readonly Entry[];
   readonly leftOut: readonly LeftOut[];
-  /** Paths below /input of files that are pointers of Git LFS. */
+  /** The paths under /input of any Git LFS pointer files. */
   readonly pointers: readonly string[];
 }
 
@@ -52,22 +53,22 @@ export interface WalkContext {
   readonly taskFile?: string | undefined;
   /** The words of the task's command. */
   readonly command: ReadonlySet<string>;
-  /** Returns the rules at the top of an input, or of a folder that one of its symlinks leads to. */
+  /** Returns the ignore rules for the root of an input, or for a folder reached through one of its symlinks. */
   rulesAt(folder: string, kind: Named["kind"], isLinked: boolean): Promise<FolderRules>;
-  /** Called with the path of a symlink that is replaced by the folder behind it. */
+  /** Called with the path of each symlink that is replaced by the folder it points to. */
   onLinkedFolder?(path: string): void;
-  /** Called now and then with the number of entries so far. It may throw to end the walk. */
+  /** Called periodically with the number of entries found so far. It may throw to abort the walk. */
   onProgress?(entries: number): void;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Where the walk is. */
+/** The state of the walk in the current folder. */
 interface Position extends FolderRules {
   /** The folders whose symlinks were followed on the way here, to detect loops. */
   readonly above: readonly string[];
 }
 
-/** Finds the files, links and folders of an input. Throws `PATH_INVALID`. */
+/** Lists the files, symlinks and folders of an input. Throws `PATH_INVALID`. */
 export function walk(input: Named, context: WalkContext): Promise<Walked> {
   return new Walk(input, context).run();
 }
@@ -79,7 +80,7 @@ class Walk {
   private readonly entries: Entry[] = [];
   private readonly leftOut: LeftOut[] = [];
   private readonly pointers: string[] = [];
-  /** Virtual environments, results of earlier runs and links that are left out. */
+  /** The absolute paths of excluded virtual environments, earlier results and symlinks. */
   private readonly madeHere = new Set<string>();
 
   constructor(input: Named, context: WalkContext) {
@@ -105,7 +106,7 @@ class Walk {
     return { above, ...(await this.context.rulesAt(folder, this.input.kind, above.length > 0)) };
   }
 
-  /** Adds an entry that no rule leaves out. `inside` gives the position in it, if it is a folder. */
+  /** Adds an entry that no rule excludes. For a folder, `inside` returns the state with which to walk its contents. */
   private async entry(
     absolute: string,
     path: string,
@@ -169,7 +170,7 @@ class Walk {
     }
     for (const name of results) this.leave(`${absolute}${sep}${name}`, below(path, name));
     folder.isListed = this.entries.length === entries || folder.mode !== FOLDER_MODE;
-    // Leaves out folders that contain only results of earlier runs, so that these do not change the inputs.
+    // Exclude folders that contain only results of earlier runs, so that downloading a result does not change the inputs.
     if (mayStay && names.length > 0 && names.every((name) => this.madeHere.has(join(absolute, name)))) {
       this.entries.length = entries - 1;
       this.leftOut.length = leftOut;
@@ -178,8 +179,9 @@ class Walk {
   }
 
   /**
-   * Adds a link that stays within its input. Otherwise adds the content behind the link, for example from the
-   * blobs of a model cache. Leaves out links to keys, and those out of a repository, whose author may be a stranger.
+   * Keeps a symlink that points inside its input. Any other symlink is replaced by its target's content, such as a blob in
+   * a model cache. Symlinks to credentials are excluded, as are those that leave a cloned repository, which may be
+   * untrusted.
    */
   private async link(absolute: string, path: string, { above }: Position): Promise<void> {
     const { root, kind } = this.input;
@@ -203,12 +205,12 @@ class Walk {
     await this.entry(source, path, info, () => this.start(source, holders));
   }
 
-  /** Tells whether an entry is sent only if the task file names it. */
+  /** Returns true if an entry is uploaded only when the task file lists it explicitly. */
   private isOnlyByName(absolute: string): boolean {
     const { kind } = this.input;
     if (kind === "repository") return false;
     const name = this.fs.path.basename(absolute);
-    // Each local run rewrites Python's cache, and git's rules do not keep it out of a named folder.
+    // Every local run rewrites `__pycache__`, and .gitignore does not apply to a folder that is listed explicitly.
     return (
       absolute === this.context.taskFile ||
       TOOLS.includes(name) ||
@@ -220,7 +222,7 @@ class Walk {
   private async hasKeys(absolute: string, info: FileInfo, linkName?: string): Promise<boolean> {
     const { relative, basename } = this.fs.path;
     const { root, kind } = this.input;
-    // In a folder of keys that the task file names, or that holds the project, only the names below it count.
+    // If the listed input or the project is itself inside a credentials folder, check only the path below it.
     const base = kind === "pattern" ? this.context.project : root;
     const path = isKeyPath(base, true) ? relative(base, absolute) : absolute;
     if (isKeyPath(path, info.isDirectory())) return true;
@@ -247,7 +249,7 @@ class Walk {
   }
 }
 
-/** Finds the results that have their default names, with one look at each: a project collects one for every run. */
+/** Finds result folders by their default names without listing them, because a project accumulates one for every run. */
 function resultsAmong(fs: ProjectFileSystem, folder: string, names: readonly string[]): Set<string> {
   const named = names.filter((name) => /-[0-9a-f]{8}(-\d+)?$/.test(name));
   return new Set(named.filter((name) => fs.exists?.(`${folder}/${name}/${OWN_FOLDER}`)).sort());
@@ -289,17 +291,17 @@ function refused(path: string, why: string, hint: string, cause?: unknown): Deku
   });
 }
 
-/** A file or folder of this machine that the task file names. */
+/** A local file or folder that the task file lists as an input. */
 export interface Named {
-  /** Absolute path without links. */
+  /** The absolute path, with symlinks resolved. */
   readonly root: string;
-  /** Its path below /input: `to`, or its last name. If empty, the folder's entries go directly into /input. */
+  /** The destination under /input: `to`, or else the base name. If empty, the folder's entries go directly into /input. */
   readonly place: string;
-  /** Its path from the task file's folder. Undefined if it lies outside, or if `to` gives its place. */
+  /** The path relative to the task file's folder. Undefined if the input is outside that folder or has a `to`. */
   readonly own?: string | undefined;
   /**
-   * How it is named. `project`: it is the task file's folder or holds it. `path`: by itself. `pattern`: with `*` or the like.
-   * `repository`: it is the checkout of a git address.
+   * How the input was specified: `project` for the task file's folder or a parent of it, `path` for a literal path,
+   * `pattern` for a glob match, and `repository` for the checkout of a git URL.
    */
   readonly kind: "project" | "path" | "pattern" | "repository";
 }

@@ -1,4 +1,4 @@
-/** Writes typed words as shell text, and changes the arguments of a script in such a text. */
+/** Converts command-line arguments to shell text, and locates a script's arguments within such text. */
 
 import { lastNameOf } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
@@ -7,10 +7,10 @@ const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\[^\n]|\$\([^)]*\)|[^\s'"\
 /** The words up to an operator, a redirection, a comment or the end of the line. */
 const ARGUMENTS = new RegExp(String.raw`^(?:(?:[ \t]|\\\n)+(?!\d*[<>]|#)${WORD})*`);
 
-/** papermill saves the notebook with its outputs after each cell. Its parameters, such as `-p lr 0.1`, follow these. */
+/** papermill saves the notebook with its outputs after each cell. Parameters such as `-p lr 0.1` go after these options. */
 export const PAPERMILL_OPTIONS = "--log-output --no-progress-bar -k python3";
 
-/** Quotes an argument for the shell, except for `$lr` and `${lr}` if `lr` is one of the variables. */
+/** Quotes an argument for the shell, but lets `$lr` and `${lr}` expand if `lr` is in `variables`. */
 export function quotedArgument(argument: string, variables: readonly string[] = []): string {
   const [whole, ...pieces] = argument.split(/(\$\w+|\$\{\w+\})/);
   const isVariable = (piece: string, at: number): boolean =>
@@ -22,7 +22,10 @@ export function quotedArgument(argument: string, variables: readonly string[] = 
   return [whole && shellQuoted(whole), ...rest].join("");
 }
 
-/** One word with blanks is a shell script, as for ssh. `NAME=VALUE` before the program sets a variable. */
+/**
+ * Joins arguments into shell text. As with ssh, a single argument that contains spaces is treated as a shell script.
+ * `NAME=VALUE` before the program sets a variable.
+ */
 export function commandTextOf(words: readonly string[], variables: readonly string[]): string {
   const [first = ""] = words;
   if (words.length === 1 && /\s/.test(first)) return first;
@@ -35,7 +38,7 @@ export function commandTextOf(words: readonly string[], variables: readonly stri
     .join(" ");
 }
 
-/** Splits a command at the arguments of the last start of a script. Undefined if it does not name the script. */
+/** Splits a command around the arguments of its last invocation of `script`. Returns undefined if there is none. */
 export function splitAtArguments(
   command: string,
   script: string,

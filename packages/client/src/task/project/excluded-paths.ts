@@ -7,17 +7,17 @@ import { sourcesOf } from "../command/sources.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
 import { WRITES } from "./typed-paths.ts";
 
-/** Hidden folders, those of tools, and those that runs write. */
+/** Paths that are unlikely to be inputs: hidden folders, tool folders and typical output folders. */
 const NO_INPUT =
   /(^|\/)(\.[^/]*|__pycache__|v?env|node_modules|build|dist|wandb|mlruns|multirun|(\w+_)?(out(put)?s?|logs?|runs?|results?|saved?|te?mp|cache|checkpoints?|ckpts?))(\/|$)|\.(log|pyc|task\.yaml|egg-info)$/i;
-/** A text in quotes, a value of YAML, or an argument. */
+/** Matches a quoted string, a YAML value, or the value after an `=`. */
 const VALUES = /["']([^"'\s]{2,200})["']|(?:^[\w -]+: +|=)([\w./-]{2,200})(?=\s|$)/g;
 const SETTINGS = /\.(ya?ml|json|toml|cfg|ini|gin|data)$/;
 const MAX_LINE_LENGTH = 1_000;
 
 /**
- * Warns of paths that are not uploaded although a task's code or its settings name them, or a file in them. The user
- * decides: what git ignores may be private. `inTerminal` returns a path of the project as the user would type it in a terminal.
+ * Warns if a task's code or configuration refers to a path that is excluded from the upload. The path is not added
+ * automatically, because git-ignored files may be private. `inTerminal` formats a project path as the user would type it.
  */
 export async function excludedPathWarnings(
   command: string,
@@ -42,7 +42,7 @@ export async function excludedPathWarnings(
   for (const line of lines)
     for (const { 1: quoted, 2: bare, index } of line.matchAll(VALUES)) {
       const value = quoted ?? bare ?? "";
-      // `batch["data"]` is no path.
+      // Skip dictionary keys such as `batch["data"]`, and paths that the code writes to.
       if (
         line[index - 1] === "[" ||
         WRITES.test(line.slice(0, index + 1).replace(/\W+$/, "")) ||
@@ -52,7 +52,7 @@ export async function excludedPathWarnings(
       const path = normalPath(value).replace(/^(\.\.\/)+/, "");
       for (const one of /\//.test(value) ? upwardsFrom(path) : [path]) named.add(one);
     }
-  // A plain word such as `data` means no folder of another part of the repository.
+  // A bare word such as `data` should not match a folder of that name elsewhere in the repository.
   const isNamed = (path: string): boolean =>
     path.split("/").some((_, at, names) => {
       const end = names.slice(at).join("/");

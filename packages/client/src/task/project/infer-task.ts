@@ -1,3 +1,9 @@
+/**
+ * Lets a user run a project without writing a task file. Starting from the command they would type locally, it follows the
+ * scripts and imports to work out which files to upload, which packages to install, which hosts to allow, and whether to
+ * use `torchrun`. Files are only read through `ProjectFiles`, so it also works in a browser.
+ */
+
 import { DekuperError, parseGpu, parseTaskFile, parseWorkers, type TaskFile } from "@dekuper/protocol";
 import { folderOf, joined, lastNameOf, normalPath, pathFrom, upwardsFrom } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
@@ -12,43 +18,45 @@ import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text
 import { installationOf } from "./packages/installation.ts";
 import { ignoredWarnings, type TypedPaths, typedPathsOf } from "./typed-paths.ts";
 
-/** What the user has, and what they would type at home. */
+/** A project, and the command that the user would type to run it locally. */
 export interface TaskRequest {
-  /** See `projectFiles` of `@dekuper/client/node`. */
+  /** The project's files. In Node.js, use `projectFiles` from `@dekuper/client/node`. */
   readonly files: ProjectFiles;
   /** Any command, such as `["torchrun", "-m", "pkg.train"]`, or a script or notebook with its arguments. */
   readonly command: readonly string[];
-  /** The folder of the project in which the command starts. Default: the root. */
+  /** The command's working folder within the project. Default: the root. */
   readonly folder?: string | undefined;
-  /** Such as `H100` or `8x H100`. Default: none. */
+  /** The GPUs to request, such as `H100` or `8x H100`. Default: none. */
   readonly gpu?: string | undefined;
-  /** Such as `4` or `2-8`. It decides how a script starts, and is not part of the task. */
+  /** The number of workers, such as `4` or `2-8`. Only used to choose the launcher; it is not written to the task. */
   readonly workers?: string | undefined;
-  /** @internal The names of the market's images. Without one for PyTorch, a shell script gets the small one, and no packages. */
+  /** @internal The market's image names. If none is for PyTorch, a shell script gets the `batch` template and no packages. */
   readonly images?: readonly string[] | undefined;
-  /** @internal Default: that of the script, the module or the program. */
+  /** @internal The task's name. Default: the name of the script, module or program. */
   readonly name?: string | undefined;
-  /** @internal The folder of the task file, from which its inputs are named. Default: the root. */
+  /** @internal The task file's folder, which input paths are relative to. Default: the root. */
   readonly taskFolder?: string | undefined;
-  /** @internal Uploads only what the command names and imports, because the root is no project. */
+  /** @internal Set if the root is not a project folder. Only the files that the command names or imports are then uploaded. */
   readonly isLoose?: boolean | undefined;
-  /** @internal Packages to install beside the project's. */
+  /** @internal Packages to install in addition to the project's. */
   readonly extra?: readonly string[] | undefined;
-  /** @internal Variables that the arguments may name, as in a sweep. */
+  /** @internal Variables that the arguments may refer to, such as those of a sweep. */
   readonly variables?: readonly string[] | undefined;
 }
 
-/** A task for a project. The plan of `file` shows the warnings too. */
+/** The result of `inferTask`. The same warnings also appear in the plan for `file`. */
 export interface InferredTask {
-  /** As a task file in the project's root would have it. */
+  /** The task, as if parsed from a task file in the project's root. */
   readonly file: TaskFile;
-  /** What will not be as at home. */
+  /** Ways in which the run will differ from running the command locally. */
   readonly warnings: readonly TaskWarning[];
 }
 
 /**
- * Turns a project and a command into a task: its uploads, packages, hosts and launcher. It orders nothing. Throws `INPUT_MISSING`
- * for a script that is not there.
+ * Builds a task from a project and a command, by inferring the files to upload, the packages to install, the hosts to
+ * allow and the launcher. It does not order anything.
+ *
+ * @throws `INPUT_MISSING` if the command starts with a script that does not exist; `USAGE` if it is empty
  *
  * @example
  * const { file } = await inferTask({ files: projectFiles("."), command: ["train.py", "--lr", "3e-4"], gpu: "H100" });
@@ -143,7 +151,7 @@ function startOf(
   }
   const pods = parseWorkers(workers).most;
   const processes = pods > 1 ? pods * Math.max(1, gpus) : gpus;
-  // With one process, only a script that joins a group itself needs a launcher.
+  // With a single process, a launcher is needed only if the main script itself joins a process group.
   return start(pythonStarter(processes > 1 ? sources.map(({ text }) => text).join("\n") : text, processes));
 }
 
@@ -159,7 +167,7 @@ function inputsOf(
   { named }: TypedPaths,
   sources: readonly Source[],
 ): unknown[] | undefined {
-  // A package beside a loose script is uploaded whole, with its data files.
+  // A package next to a standalone script is uploaded in full, including its data files.
   const own = folderOf(sources[0]?.path ?? "");
   const code = sources.map(({ path }) => {
     const [top = ""] = pathFrom(own, path).split("/");
@@ -177,7 +185,7 @@ function inputsOf(
   return inputs.length > 0 ? inputs : undefined;
 }
 
-/** Words that come before the program. */
+/** Words to skip when looking for the program's name: variable assignments, options and wrappers. */
 const NO_NAME = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
 
 function nameOf(main: string | undefined, words: readonly string[]): string {

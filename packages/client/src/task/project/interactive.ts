@@ -1,20 +1,20 @@
-/** Tasks that wait for their user: a machine for a shell, and JupyterLab. */
+/** Interactive tasks: an idle pod to open a shell in, and a JupyterLab server. */
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, stringToBytes } from "viem";
 import type { SpendingKey } from "../../model/keys.ts";
 
-/** The task's command writes its variables here, once the setup is over. */
+/** The file to which the task's command writes its environment once the setup has finished. */
 const VARIABLES = "/tmp/.dekuper-shell";
 const PORT = 8888;
 
 export const SHELL_TASK = {
   command: `export -p >${VARIABLES}.new && mv ${VARIABLES}.new ${VARIABLES}; while :; do sleep 3600; done`,
-  /** Shell text for a session: it waits until the setup is over. */
+  /** Shell code that makes a session wait until the setup has finished. */
   awaitSetup: `until [ -e ${VARIABLES} ]; do sleep 0.2; done`,
-  /** Shell text for a session: it takes the variables that the setup has exported. */
+  /** Shell code that loads the variables exported by the setup into a session. */
   takeVariables: `. ${VARIABLES}`,
-  /** Shell text that becomes the image's best shell. */
+  /** Shell code that starts bash, or sh if the image has no bash. */
   shell: 'exec "$(command -v bash || echo sh)"',
   duration: "2h",
 } as const;
@@ -32,12 +32,15 @@ export function notebookPortOf(command: string | readonly string[]): number | un
   return options === undefined ? undefined : Number(/--port[ =](\d{1,5})\b/.exec(options)?.[1] ?? PORT);
 }
 
-/** Tells from a task's command whether it waits for its user. */
+/** Returns the kind of interactive task that a command starts, or undefined if it is not interactive. */
 export function interactiveKindOf(command: string | readonly string[]): "shell" | "notebook" | undefined {
   if (notebookPortOf(command) !== undefined) return "notebook";
   return [command].flat().join(" ").includes(SHELL_TASK.command) ? "shell" : undefined;
 }
 
-/** Other users of a machine can reach a forwarded port. The token is the same each time, so that its owner can connect again. */
+/**
+ * Derives JupyterLab's access token, which is needed because other local users can reach a forwarded port. The token is
+ * deterministic so that its owner can reconnect.
+ */
 export const notebookTokenOf = (key: SpendingKey, project: string): string =>
   bytesToHex(hmac(sha256, key.reveal(), stringToBytes(`dekuper notebook ${project}`))).slice(2);

@@ -1,4 +1,7 @@
-/** Finds slips that would make a paid run fail at once, or repeat the same work. It compares a task with the files that it uploads. */
+/**
+ * Compares a task with the files it uploads to find mistakes that would make a paid run fail immediately, or make every
+ * trial of a sweep do the same work.
+ */
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import { msg, setting } from "@dekuper/protocol/internal";
 import { lastNameOf } from "../../base/paths.ts";
@@ -10,7 +13,7 @@ import { sourcesOf } from "../command/sources.ts";
 import { commandOf, type TaskCommand } from "../command/task-command.ts";
 import { isWellKnown } from "./packages/import-names.ts";
 
-/** `isBeside` tells whether the user has a file at a path, uploaded or not. */
+/** Returns a warning for each likely mistake. `isBeside` tells whether a file exists locally, uploaded or not. */
 export async function slipsIn(
   file: TaskFile,
   inputs: SourceFolder,
@@ -47,10 +50,10 @@ export async function slipsIn(
 
 const SCRIPT_PATH = /^[\w.][\w./-]*\.(py|sh|ipynb)$/;
 const STARTER = /(^|\/)(python[\d.]*|torchrun|accelerate|deepspeed|papermill|(ba)?sh)$/;
-/** Programs that bring no script into the working folder. */
+/** Programs that are not expected to create a script in the working folder. */
 const BRINGS_NOTHING = /^(set|export|echo|mkdir|nvidia-smi|pip3?|apt(-get)?)$/;
 
-/** Returns the script with which a task's work begins, unless anything but its uploads may bring that. */
+/** Returns the first script that a task runs, or undefined if it could come from anywhere but the uploaded files. */
 function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): string | undefined {
   if (file.volumes !== undefined || file.inputs?.some(({ from }) => isRemote(from))) return undefined;
   const lines = [file.inferred && setup.startsWith("# Installs ") ? "" : setup, command.text];
@@ -63,7 +66,7 @@ function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): str
     const script = (isStarted ? words : [program])
       .map((word) => word.replace(/^\/input\//, ""))
       .find((word) => /\.(py|sh|ipynb)$/.test(word));
-    // Without a slash, a program is looked up in the image.
+    // A program name without a slash is looked up on the image's PATH.
     const isOwn = script !== undefined && SCRIPT_PATH.test(script) && (isStarted || program.includes("/"));
     const isMade = isOwn && lines.join("\n").split(lastNameOf(script)).length > 2;
     return isOwn && !isMade ? script : undefined;
@@ -73,12 +76,12 @@ function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): str
 
 const REQUIREMENT = /^([A-Za-z][\w.-]*)(\[[\w,-]+\])?([=>~<]=[\w.*]+)?,?$/;
 
-/** A `setup` that begins with what belongs behind `pip install`. */
+/** Warns if `setup` begins with package names or a requirements file, without `pip install`. */
 function packageAsProgram(setup: string): TaskWarning[] {
   const line = setup.trim().split("\n")[0]?.trim() ?? "";
   const found = line.split(/\s+/).map((word) => REQUIREMENT.exec(word));
   const isList = /^\S*requirements\S*\.txt$/.test(line);
-  // `wandb login` is a command of a package.
+  // Every word must look like a package, because a line such as `wandb login` is a real command.
   const isPackages = found.every(
     (one) => one !== null && (one[3] !== undefined || isWellKnown(one[1] ?? "")),
   );
@@ -101,7 +104,7 @@ async function unreadVariables(
 ): Promise<TaskWarning[]> {
   const isReadIn = (name: string, text: string): boolean =>
     new RegExp(
-      // `"LR"` may stand in a list of names, but `"lr"` is also a key of every optimizer.
+      // A quoted `"LR"` counts, since it may be in a list of variable names. `"lr"` does not: every optimizer has that key.
       String.raw`(\$[{(]?|(environ|[Ee]nv)(\.get)?\W{1,4}${name === name.toUpperCase() ? `|["']` : ""})${name}\b`,
     ).test(text);
   const unreadIn = (names: readonly string[], texts: readonly string[]): string[] =>

@@ -4,7 +4,7 @@ import type { TaskWarning } from "../../model/task-problems.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
-/** A command's words as they hold in a pod, and what they say about its files. */
+/** A command's arguments with project paths rewritten for the pod, and the files they refer to. */
 export interface TypedPaths {
   readonly words: readonly string[];
   /** The project's files and folders that the command reads. */
@@ -12,28 +12,32 @@ export interface TypedPaths {
   readonly warnings: readonly TaskWarning[];
 }
 
-/** Options whose path a program writes to. */
+/** Matches the names of options that specify an output path. */
 export const WRITES =
   /out(?:put|dir|_dir|-dir|$)|save|(?:log|logging|work|run|exp|result|ckpt|checkpoint)s?[-_.]?(?:dir|root)/i;
-/** Options whose value only looks like a path that the program reads. */
+/** Matches the names of options whose value may look like an input path but is not one. */
 const NO_INPUT = /cache|report|logger|log[-_]with|track|name$|project/i;
-/** Folders that a pod has too. */
+/** Absolute paths that also exist in every pod. */
 const IN_EVERY_POD =
   /^\/(?:$|(?:dev|proc|sys|usr|bin|etc|input|workspace|output|checkpoint|dekuper)(?:\/|$))/;
-/** A program of a Python environment, whose place the pod has its own of. */
+/** Matches the `bin/` prefix of a program in a local Python environment. The pod has the program at a different path. */
 const OF_AN_ENVIRONMENT = /^(?!\w+=).*(?:env|conda|forge|mamba).*\/bin\/(?=[^/]+$)/;
-/** Starts at the root or in the home folder. Any other `~` is the program's own syntax, such as Hydra's `~key` or YAML's null. */
+/**
+ * Matches paths that start with `/` or `~/`. Any other `~` is the program's own syntax, such as Hydra's `~key` or YAML's
+ * null.
+ */
 const ABSOLUTE = /^~?\//;
 const EXPLICITLY_RELATIVE = /^\.\.?\//;
-/** Starts with a folder's name, and not with syntax that the program expands, as in `$ROOT/x` or `[a/b,c]`. */
+/** Matches paths that start with a plain folder name, unlike `$ROOT/x` or `[a/b,c]`, which the program expands. */
 const IN_A_FOLDER = /^[\p{L}\p{N}_. -]+\//u;
-/** A script, or a settings file with its folder. Without a folder, a program such as Hydra may look elsewhere. */
+/** Matches a script, or a config file with a folder. Given a bare config name, a program such as Hydra may look elsewhere. */
 const MUST_EXIST = /^(?:[\w./-]+\.(?:py|sh|ipynb)|[\w.-]*\/[\w./-]+\.(?:ya?ml|toml|gin|cfg))$/;
 const MAX_PATH_LENGTH = 1024;
 
 /**
- * Finds the paths among a command's words, also in `--data=PATH` and `data.root=PATH`. `folder`: where it was typed.
- * `startsElsewhere`: the command will start in another folder, so relative paths are rewritten too.
+ * Finds the paths in a command's arguments, including `--data=PATH` and `data.root=PATH`, and rewrites absolute ones for
+ * the pod. `folder` is where the command was typed. Set `startsElsewhere` if it will run in a different folder, so that
+ * relative paths are rewritten too.
  */
 export async function typedPathsOf(
   files: ProjectFiles,
@@ -77,7 +81,10 @@ export async function typedPathsOf(
   return { words, named, warnings };
 }
 
-/** Names the program without its environment's folder. A single word can be a whole shell script, which starts with its program. */
+/**
+ * Strips a local Python environment's path from the program name. A single argument may be a whole shell script, in which
+ * case the program is its first word.
+ */
 function withoutEnvironment(typed: readonly string[]): string[] {
   const program = typed.length === 1 ? /^\S+/ : /^.+/s;
   return typed.map((word, at) =>
@@ -85,7 +92,7 @@ function withoutEnvironment(typed: readonly string[]): string[] {
   );
 }
 
-/** Says which paths are uploaded although git ignores them. */
+/** Warns about paths that are uploaded even though git ignores them. */
 export function ignoredWarnings({ named }: Pick<TypedPaths, "named">): TaskWarning[] {
   const paths = new Set(named.flatMap(({ path, isIgnored }) => (isIgnored ? path : [])));
   if (paths.size === 0) return [];

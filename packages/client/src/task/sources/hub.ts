@@ -3,10 +3,10 @@ import { inTaskFile, msg, subject } from "@dekuper/protocol/internal";
 import { type FetchedSource, lastNameOf, type PinnedInput } from "./source.ts";
 import { refusalOf } from "./web.ts";
 
-/** `hf://[TYPE/]ID[@REVISION][/PATH]`, as Hugging Face writes it. */
+/** Matches Hugging Face's URL syntax, `hf://[TYPE/]ID[@REVISION][/PATH]`. */
 const HUB =
   /^hf:\/\/(?:models\/|(datasets\/))?([\w.-]+(?:\/[\w.-]+|(?=@|\/*$)))(?:@(refs\/(?:convert|pr)\/[\w.-]+|[\w.%~+-]+))?(?:\/(.*?)\/*)?$/;
-/** From the first name with a wildcard on. */
+/** Matches the rest of a path, starting at the first segment that contains a wildcard. */
 const PATTERN = /(^|\/)[^/]*[*?].*/;
 const COMMIT = /^[0-9a-f]{40}$/;
 const ASK_MS = 20_000;
@@ -14,8 +14,8 @@ const MAX_LISTED = 50_000;
 const TOKEN_HINT = msg`A private or gated one needs \`env: [HF_TOKEN]\` ${inTaskFile("in the task file")}. The run's provider gets that token.`;
 
 /**
- * A repository of Hugging Face. A branch becomes its newest commit. Throws `INPUT_MISSING` if the repository does not exist, or
- * needs a `HF_TOKEN` that the task lacks.
+ * Inputs from a Hugging Face repository. A branch is pinned to its latest commit. Throws `INPUT_MISSING` if the repository
+ * does not exist, or needs an `HF_TOKEN` that the task does not have.
  */
 export const hubSource: FetchedSource = {
   pattern: HUB,
@@ -45,7 +45,7 @@ export const hubSource: FetchedSource = {
         remote: { from: `hf://${repository}@${commit}`, to: place, ...(select && { select }), ...size },
       };
     };
-    // The name of a branch may have slashes too.
+    // A branch name can contain slashes, so what looks like a path may be part of the revision.
     const mayBeBranch = from.includes("@") && /^[\w./-]+$/.test(rest) && (include ?? exclude) === undefined;
     if (!mayBeBranch || COMMIT.test(revision)) return pinned(revision, select);
     return pinned(`${revision}/${rest}`).catch(() => pinned(revision, select));
@@ -88,7 +88,7 @@ async function versionOf(
   const files = siblings.filter(
     ({ rfilename = "" }) => select === undefined || selectedPath(rfilename, select) !== undefined,
   );
-  // The list of a very large repository is cut off.
+  // The Hub truncates the file list of a very large repository.
   if (select !== undefined && files.length === 0 && siblings.length < MAX_LISTED)
     throw refuse(
       `it has no file at ${[select.path, select.include?.join(" or ")].filter(Boolean).join("/") || "all"}${select.exclude ? " beside those of exclude" : ""}`,
@@ -97,7 +97,7 @@ async function versionOf(
     );
   if (!access.private && !access.gated) return { commit };
   if (!token) throw refuse("it is gated");
-  // The hub describes a gated repository to everybody.
+  // Anyone can read a gated repository's metadata, so access needs a separate check.
   const check = access.gated
     ? await request(`https://huggingface.co/api/${kind}${repository}/auth-check`, {
         headers,

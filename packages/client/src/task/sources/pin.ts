@@ -3,17 +3,17 @@ import type { RunInputs } from "./run-inputs.ts";
 import type { InputSource, PinnedInput, SignLinks, SourceContext, WrittenInput } from "./source.ts";
 import { refusalOf } from "./web.ts";
 
-/** The inputs of a task that the provider gets by itself. */
+/** The inputs of a task that the provider downloads itself. */
 export interface FetchedInputs {
   readonly remoteInputs: readonly RemoteInput[];
   readonly runInputs: RunInputs;
-  /** Undefined if no input needs links. */
+  /** Creates presigned URLs. Undefined if no input needs them. */
   readonly signInputs: SignLinks | undefined;
 }
 
 /**
- * Pins the inputs that the provider gets by itself to fixed versions.
- * Throws `TASK_FILE_INVALID` for an address that no source knows, and the errors of the sources.
+ * Pins each input that the provider downloads to a fixed version. Throws `TASK_FILE_INVALID` for a URL that no source
+ * recognizes, and passes on errors from the sources.
  */
 export async function pinInputs(
   sources: readonly InputSource[],
@@ -32,7 +32,7 @@ export async function pinInputs(
     );
   };
   return {
-    // Those with links come last: the order is part of the spec, by which earlier runs are recognised.
+    // Inputs that need presigned URLs come last. The order is part of the spec, which is used to recognize earlier runs.
     remoteInputs: remote
       .map((input) => input.remote)
       .sort((one, other) => Number(needsLinks(one)) - Number(needsLinks(other))),

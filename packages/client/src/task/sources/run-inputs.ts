@@ -27,44 +27,44 @@ import type { RunStore } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 
-/** Where earlier runs are found. */
+/** The services and keys needed to look up earlier runs. */
 export interface EarlierRuns {
   readonly market: Pick<Market, "network" | "lease" | "run" | "runs">;
   readonly links: Pick<PeerConnections, "ask" | "get">;
   readonly key: SpendingKey;
-  /** Records of the runs, which a run needs if one of its providers was replaced. */
+  /** The stored run records, which are needed if one of a run's providers was replaced. */
   readonly runs?: Pick<RunStore, "all"> | undefined;
-  /** @internal The account's other keys, whose volumes count too. */
+  /** @internal The account's other keys, whose volumes are included too. */
   readonly otherKeys?: readonly Signer[] | undefined;
-  /** @internal Returns the key that has ordered a run of `list`. */
+  /** @internal Returns the signer that ordered a run returned by `list`. */
   readonly signerOf?: ((consumer: Address) => Signer) | undefined;
-  /** @internal All runs of the account, the newest first: also those that wait, and each one of a kept machine. */
+  /** @internal Lists all of the account's runs, newest first, including waiting runs and each run on a kept machine. */
   readonly list?: (() => Promise<readonly EarlierRun[]>) | undefined;
 }
 
-/** Outputs of earlier runs that a task gets. */
+/** Outputs of earlier runs that a task uses as inputs. */
 export interface RunInputs {
   readonly inputs: readonly RunInput[];
-  /** Bytes of their files. */
+  /** The total size of the files, in bytes. */
   readonly size: number;
-  /** Their parts. Most lie at the earlier runs' nodes. */
+  /** The chunks of the files. Most are stored on the nodes that hosted the earlier runs. */
   readonly parts: readonly TreePart[];
-  /** @internal The same inputs, with each run's id in the place of its name. */
+  /** @internal The same inputs, with each run's name replaced by its ID. */
   readonly pinned?: readonly { readonly from: string; readonly to: string }[] | undefined;
 }
 
 interface EarlierRun extends Pick<NamedRun, "taskId" | "name" | "leases" | "consumer"> {
   readonly id?: string;
   readonly state: string;
-  /** True if its machine has gone on to another run. */
+  /** True if a later run has reused this run's kept machine. */
   readonly isSuperseded?: boolean;
 }
 
 const ADDRESS = /^run:\/\/([^/]+)\/?(.*?)\/*$/;
 
 /**
- * Finds the inputs such as `run://train-base/model`: a run's name or id, and a path below its `output/`. Reads only the lists of
- * files: the contents go from node to node. Throws `INPUT_MISSING`.
+ * Resolves inputs such as `run://train-base/model`: a run's name or ID, followed by a path under its `output/`. Only the
+ * file lists are downloaded, because the contents are copied directly between nodes. Throws `INPUT_MISSING`.
  */
 export async function runInputsOf(
   file: Pick<TaskFile, "inputs"> & Partial<Pick<TaskFile, "name">>,
@@ -106,7 +106,7 @@ const BY_ID =
   "To take an older run's output, write its id in the place of the name: `dekuper list` shows it.";
 const idOf = ({ taskId, id = taskId }: EarlierRun): string => id.slice(0, 10) + id.slice(66);
 
-/** Returns the newest run that has this name, or whose id begins so. A task that goes on from its own name means the run before. */
+/** Returns the newest run with this name or ID prefix. If a task refers to its own name, the last completed run is preferred. */
 async function findRun(from: string, name: string, earlier: EarlierRuns, own?: string): Promise<EarlierRun> {
   const [, digits, round] = /^(0x[0-9a-f]{4,64})(-\d+)?$/.exec(name) ?? [];
   const runs: readonly EarlierRun[] = await (earlier.list?.() ?? listRuns(earlier));
@@ -147,7 +147,7 @@ async function outputOf(
   let taskKey: TaskKey | undefined;
   for (const { site, lease, result, status } of results) {
     const read = (name: Digest) => links.get(lease.node, name, signal);
-    // After a save that was cut short, the last good snapshot has the files that load.
+    // If the final save was interrupted, use the last good snapshot, whose files are complete.
     const good = status.newer?.isAtEnd && status.newer.kind === "cut" ? status.output?.digest : undefined;
     const bundle = await read(good ?? result.statement.delivery);
     taskKey = taskKeyOf(key, saltOf(bundle));
@@ -178,7 +178,7 @@ async function outputOf(
   };
 }
 
-/** The index of the files that have a new place, and the names of their parts. */
+/** Builds the index of the files that `placed` maps to a new path, and lists the digests of their chunks. */
 function indexOf(
   { files, links, folders }: ReturnType<typeof layoutOf>,
   placed: (path: string) => string | undefined,

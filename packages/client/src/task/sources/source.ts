@@ -1,3 +1,9 @@
+/**
+ * The interface for inputs that are given as URLs. With a `FetchedSource`, the client only pins the input to a fixed
+ * version and the provider downloads it. With a `SentSource`, the client downloads the files and uploads them like a local
+ * folder.
+ */
+
 import type { InputLinks, RemoteInput, TaskFile, WantedLinks } from "@dekuper/protocol";
 import type { EarlierRuns, RunInputs } from "./run-inputs.ts";
 
@@ -10,10 +16,10 @@ export interface WrittenInput {
   readonly split?: boolean | undefined;
 }
 
-/** What a source may use. */
+/** The context available to a source when it pins an input. */
 export interface SourceContext {
   readonly file: TaskFile;
-  /** The user's environment. Default: that of the process for logins, and none for the task's variables. */
+  /** The user's environment. By default, credentials come from the process's environment, and task variables get none. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   readonly runs?: EarlierRuns | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -21,47 +27,47 @@ export interface SourceContext {
   readonly request?: typeof fetch | undefined;
 }
 
-/** Makes links to as many files as fit into one request. They expire within an hour. */
+/** Creates presigned URLs for as many files as fit into one request. They expire within an hour. */
 export type SignLinks = (wanted: WantedLinks) => Promise<InputLinks>;
 
-/** An input at a fixed version, in a form that providers know. */
+/** An input pinned to a fixed version, in a form that providers understand. */
 export type PinnedInput =
-  /** The provider downloads it. A private one needs `sign`. */
+  /** An input that the provider downloads. A private one needs `sign` to create presigned URLs. */
   | { readonly remote: RemoteInput; readonly sign?: SignLinks }
-  /** It travels from node to node. */
+  /** The output of an earlier run, which is copied between nodes. */
   | { readonly earlier: RunInputs };
 
-/** The files of one version of an input, on this machine. */
+/** A local copy of one version of an input. */
 export interface Checkout {
   readonly folder: string;
-  /** Its path below /input, unless the task file gives one. */
+  /** The default destination under /input. */
   readonly name: string;
-  /** The input without its version, and without a password or token. */
+  /** The input's URL, without the version and any password or token. */
   readonly address: string;
   readonly commit: string;
 }
 
 interface Addressed {
-  /** Matches the addresses of this kind. */
+  /** Matches the URLs that this source handles. */
   readonly pattern: RegExp;
-  /** How to write one, for errors. */
+  /** An example of the URL syntax, for error messages. */
   readonly usage: string;
 }
 
-/** A source from which the provider gets the files. */
+/** A source whose files the provider downloads. */
 export interface FetchedSource extends Addressed {
-  /** Matches what follows the input's name in an address, such as a version. */
+  /** Matches the part of a URL that follows the input's name, such as a version. */
   readonly suffix?: RegExp;
   pin(input: WrittenInput, context: SourceContext): Promise<PinnedInput>;
 }
 
-/** A source from which the client gets the files, and sends them like a folder. */
+/** A source whose files the client downloads and then uploads like a local folder. */
 export interface SentSource extends Addressed {
   checkOut(from: string, signal?: AbortSignal): Promise<Checkout>;
 }
 
-/** A kind of input that has an address, such as `s3://`. */
+/** A handler for one kind of input URL, such as `s3://`. */
 export type InputSource = FetchedSource | SentSource;
 
-/** Returns the last name in a path, or `download` if it has none. */
+/** Returns the last segment of a path, or `download` if there is none. */
 export const lastNameOf = (path: string): string => path.split("/").findLast(Boolean) ?? "download";

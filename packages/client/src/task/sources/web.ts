@@ -2,7 +2,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { msg, setting, subject } from "@dekuper/protocol/internal";
 import { type FetchedSource, lastNameOf } from "./source.ts";
 
-/** Returns the error for an address that cannot be an input. It does not quote an address with a password. */
+/** Creates the error for a URL that cannot be an input. A URL with credentials is never quoted in the message. */
 export function refusalOf(from: string, expected: string): DekuperError {
   const url = URL.parse(from);
   if (url?.username || url?.password)
@@ -21,7 +21,7 @@ export function refusalOf(from: string, expected: string): DekuperError {
 
 const WITH_DIGEST = /^https?:\/\/[^\s#]+#sha256=[0-9a-f]{64}$/;
 
-/** A public file with its digest. */
+/** A public file on the web, pinned by its SHA-256 digest. */
 export const webSource: FetchedSource = {
   pattern: /^https?:\/\//,
   usage: "https://... with #sha256=<64 hex>",

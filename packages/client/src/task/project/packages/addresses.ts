@@ -1,15 +1,15 @@
 import { closedTo, MAX_DESTINATIONS } from "@dekuper/protocol";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 
-/** An index, a repository or an archive that a package file names. */
+/** The URL of a package index, repository or archive, and the file that mentions it. */
 export interface Address {
   readonly url: string;
   readonly file: string;
 }
 
-/** An index sends on to hosts that are not known before. */
+/** An unknown index needs the wildcard, because it can refer to hosts that are not known in advance. */
 const ANY_HOST = "*";
-/** Sets that have all hosts of their packages. PyTorch's index has links to NVIDIA's. */
+/** Host sets that cover all downloads from a package source. PyTorch's index also links to NVIDIA's. */
 const SETS = [["github"], ["pytorch", "nvidia"], ["nvidia"], ["conda"]];
 const URL = /(?:[a-z]+\+)?(?:https?|ssh|git):\/\/[^\s"',;]+|(?:git\+)?git@[\w.-]+:[^\s"',;]+/gi;
 
@@ -21,7 +21,7 @@ const hostOf = (url: string): string =>
 
 export const isGit = ({ url }: Address): boolean => /^(git[+@:]|ssh:)/i.test(url);
 
-/** Returns a task's `network`. `isComplete`: the addresses name every file, as those of a lock file do. */
+/** Returns the `network` allowlist for an installation. `isComplete` means the URLs cover every download, as in a lock file. */
 export function networkOf(
   hosts: readonly string[] | undefined,
   addresses: readonly Address[],
@@ -36,7 +36,7 @@ export function networkOf(
   return network.includes(ANY_HOST) || network.length > MAX_DESTINATIONS ? [ANY_HOST] : network;
 }
 
-/** Warns of addresses that need the user's login. No message repeats a password. */
+/** Warns about URLs that need the user's credentials. The messages never include a password. */
 export function loginWarnings(addresses: readonly Address[]): TaskWarning[] {
   const messages = addresses.flatMap(({ url, file }) => {
     const host = hostOf(url);
@@ -52,7 +52,7 @@ export function loginWarnings(addresses: readonly Address[]): TaskWarning[] {
   return [...new Set(messages)].map((message) => ({ kind: "package-login", message }));
 }
 
-/** Returns the hosts whose repositories a project names by SSH. */
+/** Returns the hosts of the repositories that have SSH URLs. */
 export const sshHostsOf = (addresses: readonly Address[]): string[] => [
   ...new Set(addresses.flatMap(({ url }) => (/^(git\+)?(ssh:|git@)/i.test(url) ? hostOf(url) : []))),
 ];

@@ -12,8 +12,9 @@ import { readText, valueAt } from "./text.ts";
 import { cudaOf, isTorch } from "./torch.ts";
 
 /**
- * Chooses among a project's package files. A script's own metadata comes first. Then the nearest folder with any decides: the tool
- * that the command names, or else uv.lock, poetry.lock, requirements, environment.yml and the project's own list, in this order.
+ * Chooses how to install a project's dependencies. A script's inline metadata takes priority. Otherwise the nearest folder
+ * with package files decides. Within that folder, the tool that the command calls wins, followed by uv.lock, poetry.lock,
+ * requirements files, environment.yml, and finally the dependencies in the project's metadata.
  */
 export async function recipeFor(
   wishes: PackageRequests,
@@ -27,7 +28,7 @@ export async function recipeFor(
       .callsOf("uv")
       .some((words) => words.includes("run") && !words.some((word) => /^(python|torchrun)/.test(word)));
     if (!isByUv) return pipRecipe(wishes, [], { script });
-    // uv makes an environment for the script when the command starts, and may download a Python from GitHub.
+    // uv creates the script's environment when the command starts, and may download a Python build from GitHub.
     const { requirements, addresses } = script;
     const pin = requirements.find(isTorch);
     const torch = pin && { pin, isCertain: true };
@@ -67,7 +68,7 @@ export async function recipeFor(
       if (environment && (!group || environment.includesRequirements))
         return condaRecipe(wishes, environment, project);
     }
-    // The farthest is installed first, so that the nearest pins win.
+    // Install the outermost folder's requirements first, so that the pins nearest to the script win.
     if (group) groups.unshift(group);
     if (projects[at]) break;
   }
@@ -89,7 +90,7 @@ async function lockRecipe(
     if (lock && (member === "" || hasUvMember(lock, member))) return uvRecipe(wishes, project, folder, lock);
   }
   if (poetry) return poetryRecipe(wishes, project, poetry);
-  // pip would take a package with a source of its own from the index, where its name may be a stranger's.
+  // pip would ignore `tool.uv.sources` and use the index, where the same name may belong to someone else's package.
   const hasSources = valueAt(project.pyproject, "tool.uv.sources") !== undefined && !hasRequirements;
   const isSynced = wishes.callsOf("uv").some(([verb]) => verb === "sync");
   return hasSources || isSynced ? uvRecipe(wishes, project, project.folder, undefined) : undefined;

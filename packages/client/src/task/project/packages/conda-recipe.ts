@@ -23,15 +23,15 @@ import { readText, stringsOf, type Table, tableOf, tablesOf } from "./text.ts";
 import { cudaOf, isTorch, torchPinOf } from "./torch.ts";
 import { normalName, type Requirement } from "./versions.ts";
 
-/** An environment of conda, as a file describes it. */
+/** A parsed conda environment file. */
 export interface CondaFile {
   readonly file: string;
   readonly name: string | undefined;
   readonly channels: readonly string[];
-  /** Such as `numpy=1.26`. */
+  /** Conda package specs, such as `numpy=1.26`. */
   readonly specs: readonly string[];
   readonly pip: RequirementList;
-  /** True if it includes a file of requirements, and so is more than that. */
+  /** True if the environment includes a requirements file, and therefore supersedes it. */
   readonly includesRequirements: boolean;
   /** True for the output of `conda list --export`. */
   readonly isExport: boolean;
@@ -41,12 +41,12 @@ export interface CondaFile {
 export const CONDA_FILE = /^(environment|conda([-_]env)?)\.ya?ml$/;
 /** A line of `conda list --export`. */
 const EXPORTED = /^[\w.-]+=[^=\s]+=\S+$/gm;
-/** Packages that only a Mac or Windows has. */
+/** Packages that exist only on macOS or Windows. */
 const OF_OTHER_SYSTEMS =
   /^(vc|vc14-runtime|vs2015-runtime|ucrt|pywin32|wincertstore|win-inet-pton|m2w64-.*|appnope|libcxx)$/;
 const ROOT = "/tmp/conda";
 
-/** Undefined if the file lists no packages of conda. */
+/** Parses a conda environment file or export. Returns undefined if it is invalid or lists no packages. */
 export async function condaFileAt(
   { files }: PackageRequests,
   file: string,
@@ -89,7 +89,10 @@ export async function condaFileAt(
   };
 }
 
-/** Creates the environment with micromamba. It sees the image's packages if it has the same Python, and no torch of its own. */
+/**
+ * Creates the environment with micromamba. The image's packages remain importable if the environment has the same Python
+ * version and does not install its own torch.
+ */
 export async function condaRecipe(
   wishes: PackageRequests,
   conda: CondaFile,
@@ -168,7 +171,7 @@ export async function condaRecipe(
   };
 }
 
-/** `foreign`: the packages to leave out of a file that another system has exported. */
+/** Returns the shell lines that create the environment. `foreign` lists packages to drop from a macOS or Windows export. */
 function createLines(
   { file, encoding, isExport }: CondaFile,
   name: string,
@@ -196,7 +199,7 @@ function createLines(
       create("/tmp/conda.txt", channels),
     ];
   }
-  // Paths in the file count from its folder.
+  // Keep the copy next to the original, because paths in the file are relative to its folder.
   const copy = shellQuoted(`${file}.linux.yml`);
   return [`${print} >${copy}`, create(copy), `rm ${copy}`];
 }

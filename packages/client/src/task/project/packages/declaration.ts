@@ -8,17 +8,20 @@ import { PIP, pathWord, say, within } from "./setup-script.ts";
 import { parseToml, readText, stringsOf, type Table, tableOf, tablesOf, valueAt } from "./text.ts";
 import { boundsOf, normalName, type Requirement, requirementsIn } from "./versions.ts";
 
-/** A file that describes a project or a script, with its dependencies. */
+/** The dependencies declared in the metadata of a project or a script. */
 export interface Declaration {
   readonly file: string;
-  /** Versions of Python. */
+  /** The Python version constraint, such as `>=3.10`. */
   readonly python: string;
   readonly requirements: readonly Requirement[];
   readonly addresses: readonly Address[];
   readonly extras: readonly string[];
-  /** Lines that write the dependencies into `DEPENDENCIES`. They read the file in the pod, so a saved task follows its edits. */
+  /**
+   * Shell lines that write the dependencies to `DEPENDENCIES`. They parse the file inside the pod, so a saved task picks
+   * up later edits to it.
+   */
   readonly lines: readonly string[];
-  /** True if only a build tells the dependencies. */
+  /** True if the dependencies are only known after running the build backend. */
   readonly isDynamic?: boolean;
 }
 
@@ -26,19 +29,22 @@ export interface Declaration {
 export interface Project extends Declaration {
   readonly folder: string;
   readonly pyproject: Table;
-  /** False if it only lists dependencies. */
+  /** False if the project only lists dependencies and is not itself installable. */
   readonly isPackage: boolean;
-  /** What stands before a command that builds it, and whether its setup.py imports packages of the image. */
+  /** `prefix` sets variables for the build command. `needsImage` is true if setup.py imports packages from the image. */
   readonly build: { readonly prefix: string; readonly needsImage: boolean };
 }
 
 export const DEPENDENCIES = "/tmp/dependencies.txt";
 
-/** Returns pip's options for a project. Without the first, an older pip makes an installation that needs its `.egg-info`. */
+/**
+ * Returns pip's options for building a project. Without `--use-pep517`, older pip versions create an installation that
+ * depends on the `.egg-info` folder.
+ */
 export const buildOptions = (needsImage: boolean): string =>
   `--use-pep517${needsImage ? " --no-build-isolation" : ""}`;
 
-/** The block of PEP 723. */
+/** Matches a PEP 723 inline metadata block. */
 const INLINE = /^# \/\/\/ script[ \t]*\n((?:#(?: .*)?\n)*?)# \/\/\/[ \t]*$/m;
 
 /** Reads the inline metadata of a script. */
@@ -59,7 +65,7 @@ export async function scriptDeclaration(
   };
 }
 
-/** Reads pyproject.toml, setup.py and setup.cfg. Undefined if they only have the settings of tools. */
+/** Reads pyproject.toml, setup.py and setup.cfg. Returns undefined if they are absent or only configure tools. */
 export async function projectIn(
   wishes: PackageRequests,
   folder: string,
@@ -77,7 +83,7 @@ export async function projectIn(
   const [project, poetry] = [pyproject.project, valueAt(pyproject, "tool.poetry")];
   if (!project && !poetry && !hasScript && !hasConfig) return undefined;
   const isPackage = ![valueAt(poetry, "package-mode"), valueAt(pyproject, "tool.uv.package")].includes(false);
-  // No .git is uploaded, from which these take the version.
+  // These tools read the version from .git, which is not uploaded.
   const isByGit = /setuptools.scm|hatch.vcs|use_scm_version/.test(`${toml} ${script}`);
   const needsImage = /^\s*(import|from) +(torch|numpy|pkg_resources)\b/m.test(script ?? "");
   const build = {
@@ -109,7 +115,7 @@ export async function projectIn(
   };
 }
 
-/** Returns what setup.py and setup.cfg require in a plain list. A computed one shows only in the pod. */
+/** Returns the literal `install_requires` of setup.py and setup.cfg. A computed list is only known inside the pod. */
 function plainRequirements(script: string, config: string): string[] {
   const list = /install_requires\s*=\s*\[((?:"[^"]*"|'[^']*'|[^\]"'])*)\]/.exec(
     script.replace(/\s#.*/g, ""),
@@ -151,7 +157,7 @@ function byStandard(wishes: PackageRequests, project: Table, file: string): Decl
   const base = stringsOf(project.dependencies);
   const byNames = new Map([...optional].map(([name, lines]) => [name, namesOf(lines)]));
   const extras = new Set(chooseExtras(wishes, byNames, namesOf(base)));
-  // An extra may include others, as `project[a,b]`. The index must not be asked for that name.
+  // An extra can include other extras as `project[a,b]`. Expand those here, so pip does not look the project up on the index.
   const name = normalName(stringsOf(project.name).join());
   const isOwn = (line: string) => namesOf([line])[0] === name;
   const own: string[] = [];
@@ -215,7 +221,7 @@ function byPoetry(wishes: PackageRequests, poetry: Table, file: string, folder: 
     lines: [
       `[ -d /tmp/poetry-core ] || ${PIP} --quiet --target /tmp/poetry-core 'poetry-core>=2,<3'`,
       `${within(folder, `PYTHONPATH=/tmp/poetry-core python3 -c '${print.join("; ")}'`)} >${DEPENDENCIES}`,
-      // An address with a password stays out of the task file.
+      // Keep URLs with credentials out of the task file.
       ...indexes
         .filter((url) => !url.includes("@"))
         .map((url) => `echo ${shellQuoted(`--extra-index-url ${url}`)} >>${DEPENDENCIES}`),

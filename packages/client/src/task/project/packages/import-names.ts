@@ -1,4 +1,4 @@
-/** Which package a module of Python comes from. */
+/** Maps Python import names to the packages that provide them. */
 import { normalName } from "./versions.ts";
 
 /** `sys.stdlib_module_names` of Python 3.11 to 3.14. */
@@ -23,7 +23,7 @@ wave weakref webbrowser winreg winsound wsgiref xdrlib xml xmlrpc zipapp zipfile
   ),
 );
 
-/** Well-known packages that have the name of their module. */
+/** Well-known packages whose import name is the same as their package name. */
 const OF_SAME_NAME =
   `accelerate aiohttp albumentations boto3 click datasets diffusers easydict einops evaluate fire ftfy
 gymnasium h5py huggingface_hub imageio jax jinja2 joblib kornia librosa lightning lmdb loguru matplotlib
@@ -53,5 +53,5 @@ export const isStandard = (module: string): boolean => module.startsWith("_") ||
 export const isWellKnown = (name: string): boolean =>
   /^(torch(vision)?|numpy)$/.test(name) || [...DISTRIBUTIONS].flat().includes(name);
 
-/** Undefined unless the module is well known. */
+/** Returns the package that provides a module, or undefined if the module is not a well-known one. */
 export const distributionOf = (module: string): string | undefined => DISTRIBUTIONS.get(module);

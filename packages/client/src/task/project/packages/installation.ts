@@ -1,3 +1,9 @@
+/**
+ * Generates the `setup` script that installs a project's Python dependencies in the pod. choice.ts picks a recipe for pip,
+ * uv, Poetry or conda. This module adds the steps they all share, and reports the hosts and files that the script needs.
+ * Recipes keep the image's torch where they can, because the user pays for the time it takes to download another.
+ */
+
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
@@ -9,18 +15,18 @@ import { readText } from "./text.ts";
 import { linesForOldTorch, torchWarnings } from "./torch.ts";
 import { unlistedImports } from "./unlisted-imports.ts";
 
-/** What decides which packages a new task installs. */
+/** The information used to decide which packages a task installs. */
 export interface PackageSearch {
   readonly files: ProjectFiles;
-  /** Where package files may lie, the nearest first: from the script's folder and the working folder up to the root. */
+  /** The folders to search for package files, nearest first: from the script's folder and the working folder up to the root. */
   readonly folders: readonly string[];
   /** Path of the Python script that the command starts, which may have inline metadata. */
   readonly script?: string | undefined;
-  /** The code that the command runs. Its imports choose extras, and its shell scripts may need tools. Default: the script. */
+  /** The code that the command runs, searched for imports (to choose extras) and for tools to install. Default: the script. */
   readonly sources?: readonly { readonly path: string; readonly text: string }[] | undefined;
   /** The command, which may need a tool such as `uv` or `poetry`. */
   readonly command: string;
-  /** Packages that the command needs beside the project's, such as `jupyterlab`. */
+  /** Packages that the command needs in addition to the project's, such as `jupyterlab`. */
   readonly extra: readonly string[];
   readonly gpus: number;
   /** The hosts of the user's package index. Undefined if they are not known, as in a browser. */
@@ -29,18 +35,18 @@ export interface PackageSearch {
 
 /** How a new task installs a project's packages. */
 export interface Installation {
-  /** Starts in the project's root. */
+  /** The setup script, which must run from the project's root. */
   readonly setup?: string | undefined;
   /** The hosts that `setup` needs. */
   readonly network: readonly string[];
-  /** The files and folders that `setup` reads. They must be uploaded even if git ignores them, as it often does a lock file. */
+  /** The files and folders that `setup` reads. They must be uploaded even if git-ignored, as lock files often are. */
   readonly paths?: readonly string[] | undefined;
   /** The CUDA version that the installed torch needs. */
   readonly cuda?: string | undefined;
   readonly warnings: readonly TaskWarning[];
 }
 
-/** Decides how a task installs what its project lists. `setup` is for any POSIX shell, and its first line says what it installs. */
+/** Plans the installation of a project's dependencies. `setup` runs in any POSIX shell, and begins with a summary comment. */
 export async function installationOf(search: PackageSearch): Promise<Installation> {
   const { files, script, extra, gpus } = search;
   const own = script === undefined ? undefined : await readText(files, script);
@@ -85,7 +91,7 @@ export async function installationOf(search: PackageSearch): Promise<Installatio
   };
 }
 
-/** Images of PyTorch have no git, and a pod has no key for SSH. */
+/** PyTorch images have no git and pods have no SSH key, so these lines install git and rewrite SSH URLs to HTTPS. */
 function gitLines(addresses: readonly Address[]): string[] {
   if (!addresses.some(isGit)) return [];
   return [

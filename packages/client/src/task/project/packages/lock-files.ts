@@ -4,11 +4,11 @@ import { isForLinux, normalName, type Requirement } from "./versions.ts";
 
 /** What a lock file installs on Linux. */
 export interface Locked {
-  /** Versions of Python. */
+  /** The Python version constraint, such as `>=3.10`. */
   readonly python: string;
   readonly requirements: readonly Requirement[];
   readonly addresses: readonly Address[];
-  /** Packages that come from folders, by the path from the lock file. */
+  /** Packages installed from local paths, which are relative to the lock file. */
   readonly locals: readonly { readonly name: string; readonly path: string }[];
 }
 
@@ -21,7 +21,7 @@ const folderIn = ({ source }: Table): string | undefined =>
 export const hasUvMember = (lock: Table, path: string): boolean =>
   tablesOf(lock.package).some((one) => folderIn(one) === path);
 
-/** Follows the dependencies of the project at `member`, with these extras and groups. */
+/** Collects from uv.lock the transitive dependencies of the workspace member at `member`, with the given extras and groups. */
 export function uvLocked(
   lock: Table,
   file: string,
@@ -31,7 +31,7 @@ export function uvLocked(
   const byName = Map.groupBy(all, ({ name }) => name);
   const reached = new Set<Table>();
   const seen = new Set<unknown>();
-  // Where extras conflict, a marker such as `extra == 'extra-3-toy-gpu'` says which one a release is for.
+  // When extras conflict, a marker such as `extra == 'extra-3-toy-gpu'` says which extra a package version belongs to.
   const fitsExtras = (marker: string) =>
     [...marker.matchAll(/extra ([=!])= '([^']*)'/g)].every(
       ([, sign, name = ""]) =>
@@ -68,7 +68,7 @@ export function uvLocked(
   };
 }
 
-/** `optional`: the optional packages that the chosen extras name. */
+/** Collects the packages in poetry.lock. `optional` lists the optional packages that the chosen extras enable. */
 export function poetryLocked(lock: Table, file: string, optional: readonly string[]): Locked {
   const packages = tablesOf(lock.package).filter(
     (one) =>
@@ -93,7 +93,7 @@ export function poetryLocked(lock: Table, file: string, optional: readonly strin
   };
 }
 
-/** Of several releases of a package, the one for CUDA counts, and else the newest. */
+/** Returns one pin per package. If several versions are locked, prefers a CUDA build, then the newest version. */
 function pinsOf(packages: readonly Table[], file: string): Requirement[] {
   const rank = (one: Table) =>
     Number(/\+cu/.test(textOf(one.version))) - Number(/\+cpu/.test(textOf(one.version)));

@@ -36,7 +36,7 @@ interface Sync extends Locked {
   readonly last: readonly string[];
 }
 
-/** `lock`: that of the project's workspace, in `folder`. Without one, uv resolves the project's sources in the pod. */
+/** Installs with uv. `lock` is the workspace's lock file in `folder`. Without one, uv resolves dependencies in the pod. */
 export async function uvRecipe(
   wishes: PackageRequests,
   project: Project,
@@ -99,7 +99,10 @@ export function poetryRecipe(wishes: PackageRequests, project: Project, lock: Ta
   });
 }
 
-/** Installs into `.venv` as at home, which never comes back. It sees the image's packages, unless it has a torch of its own. */
+/**
+ * Installs into `.venv`, as the tool does locally. That folder is never downloaded with the result. The environment can
+ * import the image's packages unless it has its own torch.
+ */
 async function syncRecipe(
   { files, imports }: PackageRequests,
   project: Project,

@@ -25,22 +25,22 @@ import {
 import { cudaOf, torchPinOf } from "./torch.ts";
 import { boundsOf, compareVersions, type Requirement } from "./versions.ts";
 
-/** Files of requirements that one call of pip installs. */
+/** Requirements files that are installed by a single pip command. */
 export interface RequirementGroup {
   readonly paths: readonly string[];
   readonly list: RequirementList;
-  /** Lines to run first. */
+  /** Shell lines to run before pip. */
   readonly lines: readonly string[];
   readonly folder: string;
   readonly words: readonly string[];
 }
 
-/** Their setup.py imports torch, and compiles CUDA code. */
+/** Packages whose setup.py imports torch and compiles CUDA code. */
 const BUILT_WITH_TORCH = /^(flash-attn|mamba-ssm|causal-conv1d|torch-(scatter|sparse|cluster))$/;
 const VENV = "/tmp/venv";
 const LOG = "/tmp/pip.log";
 
-/** Undefined if the files name no package. */
+/** Reads a folder's requirements files. Returns undefined if they list no packages. */
 export async function requirementGroupOf(
   { files }: PackageRequests,
   folder: string,
@@ -57,8 +57,8 @@ export async function requirementGroupOf(
 }
 
 /**
- * Installs with pip beside the image's packages, and holds on to the image's torch. If that fails, the packages get an environment
- * of their own: the image's torchvision and CUDA libraries would break another torch.
+ * Installs with pip on top of the image's packages, with torch constrained to the image's version. If that fails, it falls
+ * back to a separate environment, because the image's torchvision and CUDA libraries would break a different torch.
  */
 export async function pipRecipe(
   wishes: PackageRequests,
@@ -70,7 +70,7 @@ export async function pipRecipe(
   const isOffline = lists.some(({ options }) => options.has("--no-index"));
   const own = project !== undefined && locals.includes(project.folder) ? undefined : project;
   const declared = script ?? own;
-  // Beside files of requirements, the project's own list may be stale. It then must not fail the run.
+  // If there are requirements files, the dependencies in the project's metadata may be stale, so they must not fail the run.
   const main = groups.length === 0 ? declared : undefined;
   const included = own === undefined ? project : undefined;
   const requirements = [...lists, main, included].flatMap((one) => one?.requirements ?? []);
@@ -83,7 +83,7 @@ export async function pipRecipe(
   const needsImage = locals.length > 0 && (isOffline || included?.build.needsImage === true);
   const withoutWheels = new Set(python?.old.map(({ name }) => name.replace("transformers", "tokenizers")));
   const options = [
-    // Or pip would compile for minutes before it fails.
+    // Otherwise pip would compile for minutes before failing.
     ...(withoutWheels.size > 0 ? [`--only-binary ${[...withoutWheels].join(",")}`] : []),
     ...(locals.length > 0 ? ["--use-pep517"] : []),
     ...(compiled.length > 0 || needsImage ? ["--no-build-isolation"] : []),
@@ -97,7 +97,7 @@ export async function pipRecipe(
     ),
     ...(main?.lines.length ? [[...install, "-r", DEPENDENCIES, ...more].join(" ")] : []),
   ];
-  // With hashes, pip takes no package beside those of the file.
+  // In hash-checking mode, pip rejects any package that is not in the file.
   const isClosed = isOffline || lists.some(({ options }) => options.has("--hash"));
   const unlisted = isClosed ? [] : unlistedTorch(wishes.imports, requirements);
   const lines = [
@@ -135,14 +135,17 @@ export async function pipRecipe(
 interface Attempted {
   readonly python: PythonRequest | undefined;
   readonly pin: Requirement | undefined;
-  /** Parts of torch that only the image has. */
+  /** Torch packages that the code imports but the project does not list. */
   readonly unlisted: readonly string[];
   readonly isOffline: boolean;
   /** True if a package needs torch to be built. */
   readonly compiles: boolean;
 }
 
-/** Makes the calls of pip beside the image's packages, and again without them if the image's torch or Python may be the cause. */
+/**
+ * Returns shell lines that run pip on top of the image's packages, and retry without them if the image's torch or Python
+ * may have caused a failure.
+ */
 function attempts(calls: (...more: string[]) => string[], attempted: Attempted): string[] {
   const { python, pin, unlisted, isOffline, compiles } = attempted;
   if (calls().length === 0) return [];
@@ -164,7 +167,7 @@ function attempts(calls: (...more: string[]) => string[], attempted: Attempted):
   ];
 }
 
-/** pip does not know which Python the project's code needs. */
+/** Checks the Python version explicitly, because pip does not know which one the project's own code needs. */
 function pythonCheck(python: PythonRequest | undefined): string[] {
   const least = boundsOf(python?.versions ?? "").find(
     ({ sign, version }) => sign !== "<" && sign !== "<=" && compareVersions(version, "3.12") >= 0,
@@ -194,7 +197,7 @@ function ownEnvironment(python: PythonRequest | undefined, pin: Requirement | un
   ];
 }
 
-/** Installs the project itself. `withDependencies`: they are not installed yet. */
+/** Returns shell lines that install the project itself, and its dependencies too if `withDependencies` is set. */
 async function ownLines(
   { files }: PackageRequests,
   project: Project,
@@ -221,7 +224,7 @@ async function ownLines(
   return [...lines, ...(await projectLines(files, folder, words.join(" ")))];
 }
 
-/** Makes `uv run` and `poetry run` use the installed packages. They insist on a virtual environment. */
+/** Makes `uv run` and `poetry run` use the installed packages. Both require a virtual environment. */
 function runnerLines({ callsOf }: PackageRequests): string[] {
   const [hasUv, hasPoetry] = ["uv", "poetry"].map((program) => callsOf(program).length > 0);
   const tools = [...(hasUv || hasPoetry ? [GET_UV] : []), ...(hasPoetry ? [GET_POETRY] : [])];

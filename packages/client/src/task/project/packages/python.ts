@@ -1,8 +1,8 @@
 import { allows, boundsOf, isBelow, type Requirement } from "./versions.ts";
 
-/** The Pythons that images of PyTorch have, by their second number. */
+/** The Python 3 minor versions found in PyTorch images. */
 const OF_IMAGES = [11, 12, 13];
-/** The Pythons to install, the best first: most packages have wheels for these. */
+/** Python 3 minor versions in order of preference. Most packages have wheels for the first ones. */
 const PREFERRED = [12, 11, 10, 9, 8, 7, 6, 13, 14, 15, 16];
 
 /** The first release of a compiled package that has wheels for Python 3.7, 3.8, and so on up to 3.13. */
@@ -17,24 +17,24 @@ const FIRST_WHEELS: ReadonlyMap<string, string> = new Map([
   ["tokenizers", "0 0 0.9.4 0.11.0 0.13.2 0.14.0 0.20.2"],
   ["torch", "0.4.1 1.4.0 1.7.1 1.11.0 2.0.0 2.2.0 2.6.0"],
   ["torchvision", "0 0.5.0 0.8.2 0.12.0 0.15.0 0.17.0 0.21.0"],
-  // It pins tokenizers.
+  // transformers is listed because it pins tokenizers.
   ["transformers", "0 0 4.0.0 4.16.0 4.23.0 4.34.0 4.45.0"],
 ]);
 const FIRST_PYTHON = 7;
 
-/** A Python that an image may lack. */
+/** A required Python version that the image may not have. */
 export interface PythonRequest {
-  /** Such as `>=3.9,<3.11`, for uv and conda. */
+  /** The version constraint for uv and conda, such as `>=3.9,<3.11`. */
   readonly versions: string;
-  /** The one to install, such as `3.10`. */
+  /** The version to install, such as `3.10`. */
   readonly best: string;
-  /** The pins that have no wheels for the Python of some images, the oldest first. */
+  /** Pinned packages that are too old to have wheels for the Python in some images, oldest first. */
   readonly old: readonly Requirement[];
-  /** True if no image of PyTorch has it. */
+  /** True if no PyTorch image has a matching Python. */
   readonly isRare: boolean;
 }
 
-/** Returns the Python that a project's own words and its pins ask for. Undefined if that of any image will do. */
+/** Derives the Python version from a project's declared constraint and its pins. Undefined if any image's Python will do. */
 export function pythonFor(declared: string, requirements: readonly Requirement[]): PythonRequest | undefined {
   const limits = requirements
     .map((one) => {
@@ -47,7 +47,7 @@ export function pythonFor(declared: string, requirements: readonly Requirement[]
     .sort((a, b) => a.below - b.below);
   const own = [...new Set(boundsOf(declared).map(({ sign, version }) => sign + version))];
   const limited = [...own, ...limits.slice(0, 1).map(({ below }) => `<3.${below}`)];
-  // A lock file may hold a release for each Python, so the project's own words win.
+  // A lock file may pin a different release for each Python version, so the declared constraint wins in a conflict.
   const versions = [limited, own].map((bounds) => bounds.join(",")).find((one) => fitting(one).length > 0);
   if (versions === undefined) return undefined;
   const [best, ...others] = fitting(versions);

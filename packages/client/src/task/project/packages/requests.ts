@@ -3,7 +3,7 @@ import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { distributionOf } from "./import-names.ts";
 import { normalName } from "./versions.ts";
 
-/** What a command and its code say about packages. */
+/** The packages and tools that a command and its code appear to use. */
 export interface PackageRequests {
   readonly files: ProjectFiles;
   readonly gpus: number;
@@ -15,10 +15,10 @@ export interface PackageRequests {
   callsOf(program: string): readonly (readonly string[])[];
 }
 
-/** An indented import may be optional. In a notebook, a quote begins each line. */
+/** Matches top-level imports only, since an indented one may be optional. In a notebook, each line begins with a quote. */
 const IMPORT = /^(?:[ \t]*")?(?:from +(\w+)[\w.]* +import\b|import +([\w., ]+))/gm;
 const OPTIONAL = /^([ \t]*)(?:try|except\b.*|if (?:typing\.)?TYPE_CHECKING):.*(?:\n\1[ \t].*|\n\r?(?=\n))*/gm;
-/** Programs that start the program among their arguments. */
+/** Wrappers that run another program given in their arguments. */
 const STARTS_ANOTHER = /^(env|exec|nohup|time|uv|poetry|conda|mamba|micromamba)$/;
 
 const importsIn = (text: string): string[] =>
@@ -40,7 +40,7 @@ export function packageRequestsOf(
       return at === 0 || (at > 0 && STARTS_ANOTHER.test(words[0] ?? "")) ? [words.slice(at + 1)] : [];
     });
   const main = sources.find(({ path }) => !path.endsWith(".sh"))?.text ?? "";
-  // The arguments may take any branch of the script itself, so its well-known packages count too.
+  // Any branch of the main script may run, so its indented imports of well-known packages count too.
   const inBranches = importsIn(main.replace(OPTIONAL, "").replace(/^[ \t]+/gm, ""));
   const modules = [
     ...sources.flatMap(({ text }) => importsIn(text)),
@@ -66,8 +66,9 @@ export const valuesOf = (calls: readonly (readonly string[])[], ...options: stri
   );
 
 /**
- * Chooses among a project's extras, given by the names of their packages: those that the command names. Otherwise one for
- * training, and the smallest that has each package which the code imports and `base` lacks. torch comes from the image.
+ * Chooses which of a project's extras to install. `extras` maps each extra to its packages. Extras named in the command
+ * win. Otherwise it picks the training extra, plus the smallest extra that provides each imported package missing from
+ * `base`. torch is ignored, because the image provides it.
  */
 export function chooseExtras(
   { imports, callsOf }: PackageRequests,

@@ -1,3 +1,9 @@
+/**
+ * Finds and parses pip requirements files. Files from a user's machine often have lines that would fail in a pod, such as
+ * Windows-only packages or local `file:///` paths. The reader collects `sed` edits for those lines, and the setup script
+ * applies them to a temporary copy, so the user's files are never changed.
+ */
+
 import { folderOf, joined } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
@@ -6,41 +12,41 @@ import { type Address, addressesIn } from "./addresses.ts";
 import { pathIn, readText, type Text } from "./text.ts";
 import { type Requirement, requirementsIn } from "./versions.ts";
 
-/** What files of requirements ask for, with those that they include. */
+/** The combined contents of some requirements files and the files they include. */
 export interface RequirementList {
   readonly requirements: Requirement[];
   readonly addresses: Address[];
-  /** Folders of the project that it installs. */
+  /** The project folders that are installed as packages. */
   readonly locals: string[];
-  /** All files and folders of the project that pip reads for it. */
+  /** All project files and folders that pip reads during the installation. */
   readonly paths: string[];
   readonly warnings: TaskWarning[];
-  /** pip's options in it, such as `--no-index`. */
+  /** The pip options found in the files, such as `--no-index`. */
   readonly options: Set<string>;
-  /** False if it names nothing to install. */
+  /** False if the files list nothing to install. */
   hasPackages: boolean;
-  /** True if it names a path that counts from the folder in which pip starts. */
+  /** True if the files contain a path relative to pip's working folder. */
   hasPaths: boolean;
 }
 
-/** A file as pip reads it, and what pip would stumble over. */
+/** A requirements file, and the edits it needs before pip can install it. */
 interface ReadFile extends Text {
   readonly path: string;
   readonly isConstraint: boolean;
-  /** Commands of `sed -E`. */
+  /** Commands for `sed -E`. */
   readonly edits: ReadonlySet<string>;
 }
 
-/** What `pip freeze` lists on Windows, on a Mac, on Ubuntu and under conda, and no index has for a pod. */
+/** Packages that `pip freeze` lists on Windows, macOS, Ubuntu or conda, but that pip cannot install in a pod. */
 const OF_ONE_MACHINE =
   /^(pywin32|pypiwin32|pywinpty|windows-curses|pyobjc.*|tensorflow-(macos|metal|intel)|pkg-resources|python-apt|mkl-(fft|random|service)|(ana)?conda(-.*)?|libmambapy|menuinst|navigator-updater)$/;
-/** Modules of Python itself, which people list by mistake. */
+/** Standard library modules that people list by mistake. */
 const OF_PYTHON = /^(python|os|sys|re|json|math|time|random|pickle|collections|itertools|glob|copy|csv)$/;
 const INCLUDE = /^(?:-([rc])|--(r)equirement|--(c)onstraint)[\s=]*(.+)/;
 const NO_INCLUDES = "/^\\s*(-[rc]|--requirement|--constraint)/d";
-/** What comes along when people copy from a page or a terminal. */
+/** Invisible characters and colour codes that get copied from web pages and terminals. */
 const INVISIBLE = /[\u00a0\u200b\ufeff]|\p{Cc}\[[0-9;]*m/gu;
-/** As conda and `pip list` write a version. */
+/** Matches a version in the style of conda (`name=1.0`) or `pip list` (`name 1.0`). */
 const LOOSE_PIN = /^([\w.-]+)(?: *= *| +)(\d[\w.+]*)$/;
 
 const MAIN = /^(requirements?|base|main|common|core|default|runtime|prod(uction)?)$/;
@@ -48,11 +54,11 @@ const FOR_TRAINING = /^train(ing)?$/;
 const NOT_TO_RUN =
   /dev|test|doc|lint|style|format|typing|build|^ci$|optional|extra|demo|mac|osx|win|rocm|amd|tpu|xpu|npu|constraint/;
 
-/** Tells whether a path names a file of requirements, such as `requirements-dev.txt` or `requirements/base.txt`. */
+/** Returns true for the path of a requirements file, such as `requirements-dev.txt` or `requirements/base.txt`. */
 export const isRequirementsFile = (path: string): boolean =>
   /(^|\/)(([^/]*[-_.])?requirements?([-_.][^/]*)?|requirements\/[^/]+)\.txt$/i.test(path);
 
-/** Chooses the files of a folder that a run needs: the main one, and one for training. Without a main one, the only other. */
+/** Chooses a folder's main requirements file and its training file. If there is no main file, a sole candidate is used. */
 export async function requirementFilesIn(
   files: ProjectFiles,
   folder: string,
@@ -76,7 +82,7 @@ export async function requirementFilesIn(
   return [...new Set([main ?? [], named(FOR_TRAINING)].flat())].map((path) => joined(folder, path));
 }
 
-/** Reads files of requirements as pip does when it starts in `folder`. */
+/** Reads requirements files the way pip does when run from `folder`. */
 export class RequirementReader {
   readonly list: RequirementList = {
     requirements: [],
@@ -129,7 +135,7 @@ export class RequirementReader {
     return true;
   }
 
-  /** Returns how to repair the line, if pip would fail at it. */
+  /** Parses one line. If pip would fail on it, returns the edit that repairs it. */
   async addLine(line: string, file: string, isConstraint = false): Promise<Repair | undefined> {
     const { list } = this;
     const [, short, r, c, included] = INCLUDE.exec(line) ?? [];
@@ -145,7 +151,7 @@ export class RequirementReader {
     const links = /^(?:-f|--find-links)[\s=]*(.+)/.exec(line)?.[1];
     if (links !== undefined && addresses.length === 0) {
       list.hasPaths = true;
-      // pip looks beside the file first.
+      // pip first looks relative to the requirements file.
       const paths = [folderOf(file), this.folder].flatMap((folder) => pathIn(folder, links) ?? []);
       return (await this.addPath(paths)) === undefined ? skipping(line, links) : undefined;
     }
@@ -186,7 +192,7 @@ export class RequirementReader {
     return { edit: "s/^sklearn([^-_.[:alnum:]].*|$)/scikit-learn/" };
   }
 
-  /** Returns the first of these paths that the project has. */
+  /** Records and returns the first of these paths that exists in the project. */
   private async addPath(paths: readonly string[]): Promise<string | undefined> {
     for (const path of paths) {
       if ((await this.files.list(path)).length === 0 && !(await this.files.read(path, 0))) continue;
@@ -196,7 +202,10 @@ export class RequirementReader {
     return undefined;
   }
 
-  /** Returns the shell lines that write a repaired copy with this name, and pip's arguments for it. Undefined if pip can read the files. */
+  /**
+   * Returns shell lines that write repaired files under the path prefix `copy`, and the pip arguments that install them.
+   * Returns undefined if no repair is needed.
+   */
   repaired(copy: string): { readonly lines: string[]; readonly words: string[] } | undefined {
     const all = [...this.read.values()];
     if (all.every(({ isForPip, edits }) => isForPip && edits.size === 0)) return undefined;
@@ -220,7 +229,7 @@ export class RequirementReader {
 
 interface Repair {
   readonly edit: string;
-  /** What is then not installed. */
+  /** The package or path that the edit leaves out. */
   readonly skipped?: string;
 }
 

@@ -1,3 +1,8 @@
+/**
+ * The shell fragments from which recipes build a task's `setup` script. Nothing is installed on the client: these
+ * functions only return text, which later runs in the pod.
+ */
+
 import { joined } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
@@ -6,37 +11,41 @@ import type { Address } from "./addresses.ts";
 import type { PythonRequest } from "./python.ts";
 import type { Requirement } from "./versions.ts";
 
-/** How one installer installs a project's packages. */
+/** The steps for installing a project's packages with one tool, such as pip, uv or conda. */
 export interface Recipe {
-  /** What it installs, such as `requirements.txt` and `the project`. */
+  /** Display names for what is installed, such as `requirements.txt` and `the project`. */
   readonly names: readonly string[];
-  /** They may use what `preamble` defines. */
+  /** The shell lines to run. They may use the variables and functions that `preamble` defines. */
   readonly lines: readonly string[];
-  /** The files and folders of the project that they read. */
+  /** The project files and folders that the shell lines read. */
   readonly paths: readonly string[];
   readonly addresses: readonly Address[];
-  /** True if the addresses name every file to download. */
+  /** True if `addresses` covers every download, as it does for a lock file. */
   readonly isLocked?: boolean;
-  /** True if it asks no index. */
+  /** True if the installation uses no package index. */
   readonly isOffline?: boolean;
-  /** Sets of hosts beside those of the addresses. */
+  /** Host sets to allow in addition to the hosts in `addresses`. */
   readonly sets?: readonly string[];
-  /** The project's own torch, and whether it replaces that of any image. */
+  /** The project's torch requirement. `isCertain` means that it replaces the image's torch, whatever that version is. */
   readonly torch?: { readonly pin: Requirement; readonly isCertain: boolean } | undefined;
   readonly cuda?: string | undefined;
   readonly warnings: readonly TaskWarning[];
 }
 
 export const PIP = "python3 -m pip install";
-/** A file of constraints with the version of the image's torch. */
+/** A pip constraints file that pins torch to the image's version. */
 export const IMAGE_TORCH = "/tmp/image-torch.txt";
 export const OWN_PYTHON = "/tmp/python";
 export const GET_UV = `command -v uv >/dev/null || ${PIP} --quiet $user uv`;
 export const GET_POETRY = "command -v poetry >/dev/null || uv tool install --quiet 'poetry>=2,<3'";
-/** For another Python, which cannot load the image's torch: the same release, or the newest before it. */
+/** Relaxes the constraint to the image's torch version or older, for a Python that cannot load the image's build. */
 export const NO_NEWER_TORCH = `sed -i 's/==/<=/; s/+.*//' ${IMAGE_TORCH}`;
 
-/** Images of PyTorch may have no conda, curl or bzip2, but all have pip. py-rattler is conda's own library, whose threads can crash Python's shutdown. */
+/**
+ * Defines a shell function that installs conda packages using only pip, because PyTorch images may lack conda, curl and
+ * bzip2. It uses conda's py-rattler library, and ends with `os._exit` because rattler's threads can crash Python's
+ * shutdown.
+ */
 const CONDA_INSTALL = [
   "conda_install() { # FOLDER PACKAGE...",
   `  [ -d /tmp/rattler ] || ${PIP} --quiet --target /tmp/rattler py-rattler==0.30.0`,
@@ -46,25 +55,26 @@ const CONDA_INSTALL = [
   "}",
 ];
 
-/** Many packages bring OpenCV, whose usual build needs the libraries of a desktop. */
+/** Switches to headless OpenCV if needed. Many packages depend on the regular build, which requires desktop libraries. */
 export const HEADLESS_OPENCV = [
   `if opencv=$(python3 -c 'from importlib.metadata import version; print(version("opencv-python"))' 2>/dev/null); then`,
   `  python3 -c 'import cv2' 2>/dev/null || ${PIP} --quiet $user --no-deps --force-reinstall "opencv-python-headless==$opencv" || true`,
   "fi",
 ];
 
-/** pip takes the index that the task gives to uv, also without TLS. */
+/** Makes pip use the index that the task configures for uv, even over plain HTTP. */
 const INDEX_OF_UV = `case \${PIP_INDEX_URL:+-}\${UV_DEFAULT_INDEX-} in http*) export PIP_INDEX_URL="$UV_DEFAULT_INDEX"; PIP_TRUSTED_HOST=$(echo "$PIP_INDEX_URL" | sed -n 's|^http://\\([^/]*@\\)*\\([^/]*\\).*|\\2|p'); export PIP_TRUSTED_HOST; esac`;
 
-/** NVIDIA's images pin all their packages in this file. Setup holds on to torch alone. */
+/** Disables the constraints file in which NVIDIA's images pin every package. The setup only needs to pin torch. */
 const WITHOUT_NVIDIAS_PINS = `[ "\${PIP_CONSTRAINT-}" != /etc/pip/constraint.txt ] || export PIP_CONSTRAINT=`;
 
 export const usesCondaForge = (lines: readonly string[]): boolean =>
   lines.some((line) => line.includes("conda_install "));
 
 /**
- * Defines what the lines use. Packages go into the user's own site: every program of the image's Python sees them there, `torchrun`
- * too, and neither root nor `ensurepip` is needed. `$user` is empty in an image whose Python is a virtual environment.
+ * Returns the definitions that `lines` depend on. Packages are installed with `--user`, which needs neither root nor
+ * `ensurepip` and makes them visible to every program that uses the image's Python, including `torchrun`. `$user` is empty
+ * if the image's Python is a virtual environment.
  */
 export function preamble(lines: readonly string[]): string[] {
   const uses = (word: string) => lines.some((line) => line.includes(word));
@@ -82,7 +92,7 @@ export function preamble(lines: readonly string[]): string[] {
 export const say = (text: string): string =>
   `echo ${text.includes("'") && !/["$`\\]/.test(text) ? `"${text}"` : shellQuoted(text)} >&2`;
 
-/** Returns lines that run if a command fails. */
+/** Returns shell code that runs `command`, and then `lines` if it fails. */
 export const orElse = (command: string, lines: readonly string[]): string[] => [
   `${command} || {`,
   ...lines.map((line) => `  ${line}`),
@@ -97,7 +107,7 @@ export const within = (folder: string, command: string): string =>
 export const getPython = ({ versions, best }: PythonRequest): string =>
   `conda_install ${OWN_PYTHON} 'python ${versions},${best}.*' pip`;
 
-/** The image's programs name the image's Python in their first line. These start the environment's instead. */
+/** Writes wrappers for pip, torchrun and accelerate that use the environment's Python. The originals hard-code the image's. */
 export function programsFor(environment: string): string[] {
   return [
     "for pair in pip=pip pip3=pip torchrun=torch.distributed.run accelerate=accelerate.commands.accelerate_cli; do",
@@ -107,13 +117,13 @@ export function programsFor(environment: string): string[] {
   ];
 }
 
-/** Returns the parts of torch that the code imports and the project does not list: people install those by hand. */
+/** Returns the torch packages that the code imports but the project does not list, since people install them by hand. */
 export const unlistedTorch = (imports: ReadonlySet<string>, listed: readonly Requirement[]): string[] =>
   ["torch", "torchvision", "torchaudio"].filter(
     (name) => imports.has(name) && !listed.some((one) => one.name === name),
   );
 
-/** Installs these parts of torch if the environment has another Python than the image. */
+/** Returns shell lines that install these torch packages if the environment's Python cannot see the image's torch. */
 export function torchUnlessSeen(parts: readonly string[]): string[] {
   if (parts.length === 0) return [];
   return orElse("python3 -m pip show --quiet torch 2>/dev/null", [
@@ -122,7 +132,7 @@ export function torchUnlessSeen(parts: readonly string[]): string[] {
   ]);
 }
 
-/** Runs the command that installs the project itself. Code that cannot be built is imported from where it lies. */
+/** Wraps the command that installs the project itself. If it fails, the source folder is added to `PYTHONPATH` instead. */
 export async function projectLines(files: ProjectFiles, folder: string, command: string): Promise<string[]> {
   const hasSource = (await files.list(folder)).includes("src");
   const folders = [...(hasSource ? [joined(folder, "src")] : []), folder];
@@ -134,8 +144,8 @@ export async function projectLines(files: ProjectFiles, folder: string, command:
 }
 
 /**
- * Removes what setuptools leaves, which would come back with the result: in the folder of the project's editable installation, and in
- * `others`, which may get a `build` too.
+ * Returns shell lines that delete setuptools artifacts, which would otherwise be downloaded with the result. `own` is the
+ * folder of the project's editable install. `others` are other local packages, which may also gain a `build` folder.
  */
 export async function cleanUp(
   files: ProjectFiles,

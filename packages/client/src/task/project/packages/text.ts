@@ -3,21 +3,21 @@ import { parse } from "smol-toml";
 import { joined, normalPath } from "../../../base/paths.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 
-/** Lock files of large projects have a few MB. */
+/** Lock files of large projects reach a few MB. */
 const MAX_BYTES = 16 * 2 ** 20;
 
-/** A file's text, with plain line ends. */
+/** A file's decoded text, with line endings normalized to LF. */
 export interface Text {
   readonly text: string;
-  /** Its encoding as `iconv` names it. */
+  /** The file's encoding, by its `iconv` name. */
   readonly encoding: string;
-  /** False if pip misreads that encoding. */
+  /** False if pip cannot read the file's encoding correctly. */
   readonly isForPip: boolean;
-  /** True if lines end with CR alone, which pip knows and `sed` does not. */
+  /** True if any line ends with a bare CR, which pip understands but `sed` does not. */
   readonly hasBareReturns: boolean;
 }
 
-/** Decodes a package file, and notes what the pod must convert before pip reads it. Invalid UTF-8 is taken for Latin-1. */
+/** Decodes a package file, and records what the pod must convert for pip. Invalid UTF-8 is treated as Latin-1. */
 export function decodePackageFile(bytes: Uint8Array): Text {
   const { encoding, hasWideMark } = detectEncoding(bytes);
   const decoded = decodeText(bytes);
@@ -36,14 +36,14 @@ export async function readText(files: ProjectFiles, path: string): Promise<Text 
   return bytes && decodePackageFile(bytes);
 }
 
-/** Returns the path in the project that a file in `folder` means. Undefined if it leads out of the project. */
+/** Resolves a path relative to `folder`. Returns undefined if the result is outside the project. */
 export function pathIn(folder: string, path: string): string | undefined {
   if (/^([/~\\]|[a-z]:[/\\])/i.test(path)) return undefined;
   const normal = normalPath(joined(folder, path));
   return /^\.\.(\/|$)/.test(normal) ? undefined : normal;
 }
 
-/** A table of TOML or YAML. People write these files, so any value may have any type. */
+/** A TOML table or YAML mapping. These files are written by hand, so any value may have any type. */
 export type Table = Readonly<Record<string, unknown>>;
 
 const isTable = (value: unknown): value is Table =>
@@ -60,7 +60,7 @@ export const tablesOf = (value: unknown): Table[] => [value].flat().filter(isTab
 export const stringsOf = (value: unknown): string[] =>
   [value].flat().filter((one) => typeof one === "string");
 
-/** Returns the file's table, or the reason why it has none. */
+/** Returns the parsed table, or an error message if the text is not valid TOML. */
 export function parseToml(text: string): Table | string {
   try {
     return parse(text, { integersAsBigInt: "asNeeded" });

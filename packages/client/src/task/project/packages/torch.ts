@@ -1,12 +1,12 @@
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { allows, boundsOf, compareVersions, isBelow, type Requirement } from "./versions.ts";
 
-/** The torch of the template's image in markets up to 0.2.0, and in a new one, which has a preview of 2.14. */
+/** The torch versions in the template's image: in markets up to release 0.2.0, and in newer ones (a preview of 2.14). */
 const USUAL = ["2.7.1", "2.13.99"];
-/** Versions that allow all of these fit the template's image in any market. */
+/** A constraint that allows all of these versions is satisfied by the template's image in any market. */
 const OF_IMAGES = ["2.6.0", ...USUAL, "2.99"];
 
-/** The CUDA of the default index's torch and torchvision, from these releases on. */
+/** The CUDA version of the builds on the default index. Each row is [first torch release, first torchvision release, CUDA]. */
 const DEFAULT_CUDA = [
   ["2.11", "0.26", "13.0"],
   ["2.8", "0.23", "12.8"],
@@ -18,12 +18,12 @@ const DEFAULT_CUDA = [
 ] as const;
 const FIRST_FOR_HOPPER = "11.8";
 
-/** Each release of these works with one release of torch. */
+/** Packages whose releases each work with only one torch release. */
 const TIED = ["torchvision", "torchaudio", "xformers", "vllm", "sglang"];
 
 export const isTorch = ({ name }: Pick<Requirement, "name">): boolean => /^(py)?torch$/.test(name);
 
-/** Returns the requirement that may rule out the image's torch. */
+/** Returns the requirement, if any, that may conflict with the image's torch version. */
 export function torchPinOf(requirements: readonly Requirement[]): Requirement | undefined {
   const isExact = ({ versions }: Requirement) => isBelow(versions, "0.99") || versions.includes("==");
   return (
@@ -33,11 +33,11 @@ export function torchPinOf(requirements: readonly Requirement[]): Requirement | 
   );
 }
 
-/** The libraries of torch 1 ask for an executable stack, which glibc refuses from 2.41 on. */
+/** The libraries of torch 1.x need an executable stack, which glibc 2.41 and later refuses by default. */
 export const linesForOldTorch = (pin: Requirement | undefined): string[] =>
   pin && isTorch(pin) && isBelow(pin.versions, "2") ? ["export GLIBC_TUNABLES=glibc.rtld.execstack=2"] : [];
 
-/** Returns the CUDA that a project's own torch or JAX needs, or `cpu`. `indexes`: addresses from which packages come. */
+/** Returns the CUDA version that a project's pinned torch or JAX needs, or `cpu`. `indexes` are the package source URLs. */
 export function cudaOf(requirements: readonly Requirement[], indexes: readonly string[]): string | undefined {
   const pin = torchPinOf(requirements);
   const runtime = requirements.find(({ name }) => /^nvidia-cuda-runtime(-cu\d+)?$/.test(name));
@@ -51,13 +51,13 @@ export function cudaOf(requirements: readonly Requirement[], indexes: readonly s
   return DEFAULT_CUDA.find((row) => !isBelow(pin.versions, row[column]))?.[2];
 }
 
-/** Reads the `cu124` of a version or of an index's address. */
+/** Extracts the build from a version or an index URL: `12.4` for `cu124`, or `cpu`. */
 export function buildIn(text: string): string | undefined {
   const [, cpu, major, minor] = /[+/](?:(cpu)|cu(\d{1,2})(\d))(?=[/.,]|$)/.exec(text) ?? [];
   return cpu ?? (major === undefined ? undefined : `${major}.${minor}`);
 }
 
-/** `isCertain`: the project gets an environment of its own, whatever torch the image has. */
+/** Warns that the project may replace the image's torch. `isCertain` means that it does so whatever version the image has. */
 export function torchWarnings(
   { name, versions, file }: Requirement,
   { cuda, gpus, isCertain }: { cuda: string | undefined; gpus: number; isCertain: boolean },

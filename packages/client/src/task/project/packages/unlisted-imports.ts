@@ -1,4 +1,4 @@
-/** Packages that a project's code imports and its files do not list: at home, somebody has installed them by hand. */
+/** Handles packages that a project imports but does not list, usually because the user installed them by hand. */
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { distributionOf, isStandard } from "./import-names.ts";
 import type { PackageRequests } from "./requests.ts";
@@ -6,7 +6,7 @@ import { IMAGE_TORCH, PIP, type Recipe } from "./setup-script.ts";
 import { readText } from "./text.ts";
 import { normalName } from "./versions.ts";
 
-/** Every image of PyTorch has these, and every pod the last. */
+/** Modules that every PyTorch image has, plus `dekuper`, which every pod has. */
 const OF_THE_IMAGE = /^(torch|torchvision|triton|numpy|setuptools|pip|typing_extensions|dekuper)$/;
 
 interface Unlisted extends Pick<Recipe, "names" | "lines"> {
@@ -14,8 +14,8 @@ interface Unlisted extends Pick<Recipe, "names" | "lines"> {
 }
 
 /**
- * Installs well-known packages if the environment lacks them. Any other name may be a stranger's at the index, so it only gets a
- * warning. `own`: the names of the project's modules.
+ * Returns shell lines that install well-known imported packages if they are missing. Other imports only cause a warning,
+ * because their name on the index may belong to an unrelated package. `own` holds the names of the project's modules.
  */
 export async function unlistedImports(
   { files, modules }: PackageRequests,
@@ -39,7 +39,7 @@ export async function unlistedImports(
       !listed.has(distributionOf(name) ?? normalName(name)),
   );
   const known = missing.filter((name) => distributionOf(name) !== undefined);
-  // Listed packages bring others with them.
+  // If the project lists any packages, unknown imports may be their transitive dependencies.
   const unknown = recipe.names.length > 0 ? [] : missing.filter((name) => !known.includes(name));
   const pairs = known.map((name) => `${name}=${distributionOf(name)}`).join(" ");
   const lines = [

@@ -7,14 +7,14 @@ import { decodePackageFile, pathIn } from "./text.ts";
 
 const OTHERS =
   /(^|\/)(pyproject\.toml|setup\.(py|cfg)|(uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|pixi\.toml|(environment|conda)([-_.][^/]*)?\.ya?ml)$/;
-/** Enough to tell what a file is, and which others it names. */
+/** Reading this much is enough to identify a file and find the files it refers to. */
 const SEARCHED_BYTES = 256 * 1024;
 
-/** Tells whether a file, by its name, lists packages to install. */
+/** Returns true if a file's name shows that it lists packages to install. */
 export const isPackageFile = (path: string): boolean => OTHERS.test(path) || isRequirementsFile(path);
 
 const PROJECT = ["pyproject.toml", "setup.py", "setup.cfg"];
-/** Commands that read files without being told their names. */
+/** Commands that read package files implicitly, each with the files it reads. */
 const READERS: readonly (readonly [RegExp, readonly string[]])[] = [
   [/\buv (sync|export)\b/, ["uv.lock", ...PROJECT]],
   [/\bpoetry (install|sync|export)\b/, ["poetry.lock", ...PROJECT]],
@@ -29,8 +29,9 @@ const READERS: readonly (readonly [RegExp, readonly string[]])[] = [
 ];
 
 /**
- * Returns the package files among the inputs that a task's shell text neither names nor reads. Only the top folder counts, and
- * those on the way to what the text names: the examples and docs of a large repository have package files of their own.
+ * Returns the uploaded package files that a task's shell code never uses. It only considers the root folder and the
+ * folders leading to paths that the code mentions, because the examples and docs of a large repository have their own
+ * package files.
  */
 export async function unusedPackageFilesOf(
   script: string,
@@ -69,7 +70,7 @@ const withoutComments = (text: string): string => text.replace(/(^|\s)#.*/g, "$1
 const beginningOf = async (file: SourceFile): Promise<string> =>
   decodePackageFile(await file.read(0, Math.min(file.size, SEARCHED_BYTES))).text;
 
-/** Returns all that the words of a text may mean as paths from these folders. */
+/** Treats every word in a text as a path, and resolves it against each of the folders. */
 function pathsIn(text: string, folders: readonly string[]): string[] {
   const words = new Set(text.match(/[^\s"'`=,;:()[\]<>|&]+/g));
   return [...words].flatMap((word) => {
@@ -83,7 +84,7 @@ const readBy = (text: string, folders: readonly string[]): string[] =>
     folders.map((folder) => joined(folder, name)),
   );
 
-/** False for an empty file, and for one with only the settings of tools. */
+/** Returns false for a file that is empty or only configures tools. */
 function listsPackages(path: string, text: string): boolean {
   if (path.endsWith("pyproject.toml")) return /^\s*\[(project|tool\.poetry)[\].]/m.test(text);
   if (path.endsWith("setup.cfg")) return /^install_requires/m.test(text);

@@ -1,10 +1,10 @@
-/** What a project asks of one package. */
+/** A project's dependency on one package. */
 export interface Requirement {
-  /** In lower case, with hyphens. */
+  /** The normalized package name: lower case, with hyphens. */
   readonly name: string;
-  /** Such as `>=2.1,<3`. Empty: any version. */
+  /** The version constraint, such as `>=2.1,<3`. Empty means any version. */
   readonly versions: string;
-  /** The file that asks for it. */
+  /** The file that declares the dependency. */
   readonly file: string;
 }
 
@@ -13,7 +13,7 @@ export const normalName = (name: string): string => name.toLowerCase().replace(/
 const REQUIREMENT =
   /^([a-z0-9][\w.-]*)\s*(?:\[[^\]]*\])?\s*(?:@\s*(\S+)|\(?([<>=!~][^;()]*)\)?)?\s*(?:;(.*))?$/i;
 
-/** Reads a line such as `torch[extra]>=2.1; sys_platform == "linux"`. Returns none for other lines, and for other systems. */
+/** Parses a line such as `torch[extra]>=2.1; sys_platform == "linux"`. Returns `[]` unless it is a requirement for Linux. */
 export function requirementsIn(line: string, file: string): Requirement[] {
   const [, name, url, versions = "", marker] = REQUIREMENT.exec(line.replace(/\s--\w.*/, "").trim()) ?? [];
   if (name === undefined || !isForLinux(marker)) return [];
@@ -24,7 +24,7 @@ export function requirementsIn(line: string, file: string): Requirement[] {
 const OTHER_SYSTEM =
   /(sys_platform|platform_system|os_name)\s*(==\s*["'](?!linux|posix)|!=\s*["'](linux|posix))/i;
 
-/** Tells whether an environment marker may hold on Linux. */
+/** Returns true if an environment marker can be satisfied on Linux. */
 export const isForLinux = (marker = ""): boolean =>
   marker.split(/\bor\b/).some((one) => !OTHER_SYSTEM.test(one));
 
@@ -38,13 +38,13 @@ export function compareVersions(one: string, other: string): number {
   return 0;
 }
 
-/** Returns the first version that differs in one of the first `length` numbers. */
+/** Truncates a version to `length` components and increments the last one: `1.2.3` with length 2 gives `1.3`. */
 function after(version: string, length: number): string {
   const numbers = numbersOf(version).slice(0, Math.max(1, length));
   return numbers.map((number, at) => (at === numbers.length - 1 ? number + 1 : number)).join(".");
 }
 
-/** Turns versions as pip, Poetry or conda write them into plain comparisons. Of alternatives, the last counts. */
+/** Converts a pip, Poetry or conda version constraint to simple comparisons. Only the last `|` alternative is used. */
 export function boundsOf(versions: string): { readonly sign: string; readonly version: string }[] {
   const last = versions.split("|").at(-1) ?? "";
   return [...last.matchAll(/([<>=!~^]*)\s*(\d[\w.+!]*\*?)/g)].flatMap(([, sign = "", version = ""]) => {
@@ -71,7 +71,7 @@ export const allows = (versions: string, version: string): boolean =>
     return order === 0 ? sign.includes("=") : sign.includes(order < 0 ? "<" : ">");
   });
 
-/** Tells whether all allowed versions are older than this one. */
+/** Returns true if the constraint `versions` only allows versions older than `version`. */
 export const isBelow = (versions: string, version: string): boolean =>
   boundsOf(versions).some(({ sign, version: bound }) => {
     const order = compareVersions(bound, version);
