@@ -64,7 +64,7 @@ export const preparations: readonly Suite[] = [
   ...marketPreparations,
 ];
 
-const BROWSER_TESTS = "closed-page|pages|storage|*.slow";
+const BROWSER_TESTS = "closed-page|pages|sdk|storage|*.slow";
 
 /** Suites that spend much of their time waiting for a chain, a peer or a browser. */
 const waiting: readonly Suite[] = [

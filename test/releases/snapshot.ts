@@ -3,7 +3,7 @@ import { MixedMarket } from "./mixed-market.ts";
 import { moveTour } from "./move-tour.ts";
 import { firstRelease, releases } from "./releases.ts";
 import { writeSnapshot } from "./snapshots.ts";
-import { surfaces } from "./surface.ts";
+import { exportsOf, surfaces } from "./surface.ts";
 import { accountTour, retireTour, runTour, twoProvidersTour } from "./tours.ts";
 import { versionOf } from "./version.ts";
 
@@ -18,7 +18,8 @@ if (release === undefined) {
   process.exit(2);
 }
 const version = await versionOf(release);
-for (const [name, factsOf] of Object.entries(surfaces)) writeSnapshot(release, name, await factsOf(version));
+const promised = { ...surfaces, exports: (of: typeof version) => exportsOf(of, { isPromisedOnly: true }) };
+for (const [name, factsOf] of Object.entries(promised)) writeSnapshot(release, name, await factsOf(version));
 
 await using market = await MixedMarket.open(version);
 const tours = {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { releases } from "./releases.ts";
 import { assertOffers, keysOf, missingFacts } from "./snapshots.ts";
-import { surfaces } from "./surface.ts";
+import { exportsOf, surfaces } from "./surface.ts";
 import { checkout } from "./version.ts";
 
 describe("the checkout", () => {
@@ -11,6 +11,15 @@ describe("the checkout", () => {
       const facts = await factsOf(checkout);
       for (const release of releases) assertOffers(release, name, facts);
     });
+});
+
+it("the next snapshot promises neither the internal entries nor internal members", async () => {
+  const facts = await exportsOf(checkout, { isPromisedOnly: true });
+  assert.ok(facts.includes("@dekuper/client: type RunHandle.logs"));
+  assert.deepEqual(
+    facts.filter((fact) => /\/internal:|Dekuper\.read$/.test(fact)),
+    [],
+  );
 });
 
 describe("a snapshot of JSON keys", () => {

@@ -45,8 +45,8 @@ function compile(
   return { checker, exportsIn };
 }
 
-/** The programs of the packages, and each entry point's values, types and members of types. */
-async function exportsOf(version: Version): Promise<string[]> {
+/** The programs of the packages, and each entry point's values, types and members of types. A new snapshot takes only what is promised. */
+export async function exportsOf(version: Version, { isPromisedOnly = false } = {}): Promise<string[]> {
   type Manifest = { name: string; bin?: object; exports?: Record<string, string> };
   const manifests = PACKAGES.map((at) => ({ at, ...readJson<Manifest>(version, `${at}/package.json`) }));
   const entries = manifests.flatMap(({ at, name, exports = {} }) =>
@@ -63,19 +63,24 @@ async function exportsOf(version: Version): Promise<string[]> {
     Object.keys(bin).map((each) => `${name}: program ${each}`),
   );
   for (const { name, path } of entries) {
+    if (isPromisedOnly && name.endsWith("/internal")) continue;
     for (const value of Object.keys(await load<object>(version, path))) facts.push(`${name}: value ${value}`);
     for (const symbol of exportsIn(path))
-      facts.push(...typeFacts(checker, symbol).map((fact) => `${name}: type ${fact}`));
+      facts.push(...typeFacts(checker, symbol, isPromisedOnly).map((fact) => `${name}: type ${fact}`));
   }
   return facts;
 }
 
 /** An exported type with the public members that Dekuper's own sources declare. Empty for a mere value. */
-function typeFacts(checker: ts.TypeChecker, exported: ts.Symbol): string[] {
+function typeFacts(checker: ts.TypeChecker, exported: ts.Symbol, isPromisedOnly: boolean): string[] {
   const symbol = exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
   if (!(symbol.flags & ts.SymbolFlags.Type)) return [];
   const isPublic = (declaration: ts.Declaration): boolean =>
     !declaration.getSourceFile().isDeclarationFile &&
+    !(
+      isPromisedOnly &&
+      declaration.getFullText().slice(0, declaration.getLeadingTriviaWidth()).includes("@internal")
+    ) &&
     !(ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.NonPublicAccessibilityModifier);
   const type = checker.getDeclaredTypeOfSymbol(symbol);
   const members = (type.isUnion() ? type.types : [type]).flatMap((each) =>

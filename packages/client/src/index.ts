@@ -1,3 +1,5 @@
+/** `@dekuper/client`: the public names, for browsers and Node. Each is promised for ever, and has an example in the README. */
+
 export { DekuperError, isDekuperError } from "@dekuper/protocol";
 export type { Allowances } from "./account/allowances.ts";
 // biome-ignore lint/performance/noReExportAll: legacy.ts lists each name

@@ -6,8 +6,8 @@ import { topOf } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";
 
-/** The rules match only a result's own files, so git still shows anything that the user adds to the folder. */
-const RULES = `# The result of a run of Dekuper. To commit it, delete this file.
+/** What release 0.3.0 wrote. */
+const RELEASED_RULES = `# The result of a run of Dekuper. To commit it, delete this file.
 /${GIT_IGNORE}
 /${OWN_FOLDER}/
 /output/
@@ -15,6 +15,8 @@ const RULES = `# The result of a run of Dekuper. To commit it, delete this file.
 /logs/
 /earlier-*/
 `;
+/** The rules match only a result's own files, so git still shows anything that the user adds to the folder. */
+const RULES = `${RELEASED_RULES}/snapshot/\n`;
 
 /** Writes a .gitignore into a result folder, unless the folder is outside a repository or already has one. */
 export async function hideFromGit(folder: string): Promise<void> {
@@ -23,7 +25,7 @@ export async function hideFromGit(folder: string): Promise<void> {
 }
 
 export const isHiddenFromGit = async (folder: string): Promise<boolean> =>
-  (await readFile(join(folder, GIT_IGNORE), "utf8").catch(() => "")) === RULES;
+  [RULES, RELEASED_RULES].includes(await readFile(join(folder, GIT_IGNORE), "utf8").catch(() => ""));
 
 export async function showToGit(folder: string): Promise<void> {
   if (await isHiddenFromGit(folder)) await rm(join(folder, GIT_IGNORE), { force: true });

@@ -16,7 +16,7 @@ import { agreeToExtend, type ExtensionProposal } from "./extension.ts";
 import type { Delivery } from "./host.ts";
 import { isControlled } from "./managed/control.ts";
 import { inheritCopies } from "./managed/held.ts";
-import { placeResult } from "./observer.ts";
+import { POLL_INTERVAL_MS, placeResult } from "./observer.ts";
 import type { RunOverview } from "./overview.ts";
 import { foreignRecord } from "./phase.ts";
 import type { Proposal } from "./proposal.ts";
@@ -169,7 +169,8 @@ export class RunHandle {
   }
 
   /**
-   * Yields the workers' logs from their beginning. Unlike `events`, it does not supervise the run. A run without a provider has none yet.
+   * Yields the workers' logs from their beginning. With `follow`, it waits for a provider and continues until the run has ended.
+   * If this handle launched the run, following also supervises it, because no other process can while this one holds it.
    *
    * @example
    * for await (const event of run.logs({ ranks: [0], follow: true })) if (event.kind === "log") write(event.bytes);
@@ -177,14 +178,19 @@ export class RunHandle {
   async *logs(options: LogOptions = {}): AsyncGenerator<LogEvent, void, undefined> {
     const queue = new EventQueue<LogEvent>();
     const closed = new AbortController();
-    const reader = await this.#reader(AbortSignal.any([this.#signal, closed.signal]));
-    requireAtProvider(reader.run);
-    reader
-      .logs(options, (event) => queue.push(event))
-      .then(
-        () => queue.end(),
-        (error: unknown) => queue.end({ error }),
-      );
+    const signal = AbortSignal.any([this.#signal, closed.signal]);
+    const fail = (error: unknown): void => queue.end({ error });
+    if (options.follow && this.admission.isNew) this.#follow().catch(fail);
+    const read = async (): Promise<void> => {
+      let reader = await this.#reader(signal);
+      while (options.follow && reader.run.isActive && reader.run.leases.length === 0) {
+        await this.#account.host.clock.sleep(POLL_INTERVAL_MS, signal);
+        reader = await this.#reader(signal);
+      }
+      requireAtProvider(reader.run);
+      await reader.logs(options, (event) => queue.push(event));
+    };
+    read().then(() => queue.end(), fail);
     try {
       yield* queue.read();
     } finally {

@@ -22,6 +22,7 @@ export interface Submission {
     | undefined;
 }
 
+/** How to launch or attach a run, and the callbacks through which a program answers questions and hears of events. */
 export interface RunOptions extends Questions {
   /** Resumes from the newest work saved by a run of the same name and project. A string selects the run by name or id. */
   readonly resume?: boolean | string | undefined;

@@ -17,7 +17,22 @@ import { canBeMined } from "../order/mining.ts";
 import { endClock, isClockStopped, stopRun } from "../order/stop.ts";
 import { BucketWatch } from "./bucket-watch.ts";
 import type { Copies } from "./copies.ts";
-import * as rules from "./lease-health.ts";
+import {
+  isDenied,
+  isUnclear,
+  judgeSilence,
+  type LeaseHealth,
+  LOST_SECONDS,
+  mayBeGone,
+  POLL_MS,
+  pollMsOf,
+  stallOf,
+  statusOfRound,
+  unseen,
+  withProblem,
+  withSilence,
+  withStatus,
+} from "./lease-health.ts";
 import { Logs } from "./logs.ts";
 import { PeerProbes } from "./peer-probes.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
@@ -58,7 +73,7 @@ export interface Sites {
 /** Watches one lease until it ends. It collects observations for the rules in `lease-health.ts`, and acts on their decisions. */
 export class LeaseWatch {
   readonly lease: LeaseAt & Partial<OrderedLease>;
-  health: rules.LeaseHealth;
+  health: LeaseHealth;
   /** Set when the lease is over and no longer costs anything. */
   end: LeaseEnd | undefined;
   /** The reason why this watch stopped the lease, or is trying to. */
@@ -81,7 +96,7 @@ export class LeaseWatch {
     this.#sites = sites;
     this.#site = site;
     this.lease = lease;
-    this.health = rules.unseen(clock.now());
+    this.health = unseen(clock.now());
     this.#logs = new Logs({ links, lease, site, signal, onEvent: (event) => sites.emit(event) });
     this.#bucket = new BucketWatch({ ...options, run: sites.run }, (words) =>
       this.#notify("not-copied", words),
@@ -98,12 +113,12 @@ export class LeaseWatch {
     const { clock } = options;
     const alarm = new Alarm(clock);
     // When the logs end, the run has usually ended too.
-    this.#logs.onEnded = () => void clock.sleep(rules.POLL_MS / 5, signal).then(alarm.ring, alarm.ring);
+    this.#logs.onEnded = () => void clock.sleep(POLL_MS / 5, signal).then(alarm.ring, alarm.ring);
     if (this.#site === 0) this.#logs.follow(1); // the other logs are added once the worker count is known
     while (!(await this.#ask())) {
       if (options.mayStop) await this.#requireMotion();
-      const pollMs = this.isStopping ? rules.POLL_MS : rules.pollMsOf(this.health, clock.now());
-      await alarm.sleep(this.#logs.hasEnded ? rules.POLL_MS / 5 : pollMs, signal);
+      const pollMs = this.isStopping ? POLL_MS : pollMsOf(this.health, clock.now());
+      await alarm.sleep(this.#logs.hasEnded ? POLL_MS / 5 : pollMs, signal);
     }
     this.#logs.end();
     const { status, problem, isAway } = this.health;
@@ -168,14 +183,14 @@ export class LeaseWatch {
     const { options, signal } = this.#sites;
     const before = this.health;
     const answer = await this.#statusUnlessMissed().then(
-      (status) => ({ status: rules.statusOfRound(status, this.#sites.run.round) }),
+      (status) => ({ status: statusOfRound(status, this.#sites.run.round) }),
       (error: unknown) => ({ error }),
     );
     signal.throwIfAborted();
     const now = options.clock.now();
-    if ("status" in answer) this.health = rules.withStatus(before, answer.status, now);
-    else if (isAnswer(answer.error)) this.health = rules.withProblem(before, answer.error, now);
-    else this.health = rules.withSilence(before, now);
+    if ("status" in answer) this.health = withStatus(before, answer.status, now);
+    else if (isAnswer(answer.error)) this.health = withProblem(before, answer.error, now);
+    else this.health = withSilence(before, now);
     const { isAway, unanswered } = this.health;
     if (unanswered === 0) this.#witnesses.reset();
     if (isAway && !before.isAway)
@@ -196,14 +211,14 @@ export class LeaseWatch {
     const over = new AbortController();
     const until = AbortSignal.any([signal, over.signal]);
     const missed = async (): Promise<never> => {
-      do await clock.sleep(rules.POLL_MS, until);
+      do await clock.sleep(POLL_MS, until);
       while (!(await this.#isMissed()));
       throw new DOMException("Its witnesses miss the node.", "TimeoutError");
     };
     return Promise.race([askStatus(links, this.lease, until), missed()]).finally(() => over.abort());
   }
 
-  async #onStatus(status: RunStatus, { status: last, isAway, problem }: rules.LeaseHealth): Promise<boolean> {
+  async #onStatus(status: RunStatus, { status: last, isAway, problem }: LeaseHealth): Promise<boolean> {
     const { options, copies, run } = this.#sites;
     const { lease } = this;
     if (isAway || last === undefined || problem !== undefined) this.#sites.onPresent(this.#site, status);
@@ -259,8 +274,8 @@ export class LeaseWatch {
    * Without a readable status, only the chain can show that the lease has ended, unless the node keeps denying that it has
    * the lease.
    */
-  async #onProblem(error: DekuperError, before: rules.LeaseHealth): Promise<boolean> {
-    const { clock, lostAfter = rules.LOST_SECONDS } = this.#sites.options;
+  async #onProblem(error: DekuperError, before: LeaseHealth): Promise<boolean> {
+    const { clock, lostAfter = LOST_SECONDS } = this.#sites.options;
     if ((before.problem ?? before.status) === undefined) this.#sites.onPresent(this.#site, undefined);
     if (await this.#isOverOnChain()) return true;
     if (!this.#toldProblems.has(error.code))
@@ -270,7 +285,7 @@ export class LeaseWatch {
       );
     this.#toldProblems.add(error.code);
     const words = `The provider has not known the run for ${formatSeconds(lostAfter)}`;
-    return rules.isDenied(this.health, clock.now(), lostAfter) && this.#giveUp(words);
+    return isDenied(this.health, clock.now(), lostAfter) && this.#giveUp(words);
   }
 
   async #onSilence(): Promise<boolean> {
@@ -285,12 +300,12 @@ export class LeaseWatch {
     const heard = links.presence();
     const heartbeatAt = heard.has(node) ? (heard.get(node)?.receivedAt ?? 0) : undefined;
     const evidence = { paidUntil: terms?.paidUntil, heartbeatAt, isAnyoneHeard: heard.size > 0, isMissed };
-    const { health, isAlive, isLost } = rules.judgeSilence(this.health, evidence, clock.now(), lostAfter);
+    const { health, isAlive, isLost } = judgeSilence(this.health, evidence, clock.now(), lostAfter);
     this.health = health;
     if (isAlive) this.#witnesses.reset();
     const words = isMissed
       ? "The provider answers neither this machine nor other nodes"
-      : `The provider has not answered for ${formatSeconds(lostAfter ?? rules.LOST_SECONDS)}`;
+      : `The provider has not answered for ${formatSeconds(lostAfter ?? LOST_SECONDS)}`;
     return isLost && this.#giveUp(words);
   }
 
@@ -300,7 +315,7 @@ export class LeaseWatch {
     if (!canReplace || lostAfter !== undefined) return false;
     const partners = () => this.#sites.partnersOf(this.#site);
     const isGone = await this.#witnesses.isGone(this.health.status?.witnesses ?? [], partners() ?? []);
-    if (!isGone || partners() === undefined || !rules.mayBeGone(this.health, clock.now())) return false;
+    if (!isGone || partners() === undefined || !mayBeGone(this.health, clock.now())) return false;
     // A lease that the consumer has stopped is still billed until the end of its first minute.
     return !(await isClockStopped(market, this.lease, MIN_SECONDS).catch(() => true));
   }
@@ -352,11 +367,11 @@ export class LeaseWatch {
   async #requireMotion(): Promise<void> {
     const { options, run } = this.#sites;
     if (this.#sites.isHeldUp(this.#site)) this.health = { ...this.health, ranAt: options.clock.now() };
-    if (rules.isUnclear(this.health) || this.#stopping !== undefined) return;
+    if (isUnclear(this.health) || this.#stopping !== undefined) return;
     // If the node never answered, its command may have started before this watch.
     if (this.health.status === undefined && !(await this.#wasJustOrdered())) return;
     const load = { restoredBytes: this.lease.restoredBytes, lastLogAt: this.#sites.lastLogAt() };
-    const stall = rules.stallOf(this.health, run, load, options.clock.now());
+    const stall = stallOf(this.health, run, load, options.clock.now());
     if (stall === undefined) return;
     const isLate = stall === "never-started";
     this.stop(isLate ? stall : "idle", isLate);

@@ -246,6 +246,16 @@ export class RunReader {
     const account = this.#account;
     const known = this.run.record;
     if (known?.run === undefined) return undefined;
+    // A supervisor that holds the run without following it would never record this end.
+    const status = isInterrupted
+      ? undefined
+      : await askStatus(this.access.links, old, this.#signal).catch(() => undefined);
+    if (
+      ["succeeded", "failed"].includes(endKindOf(status)) &&
+      status?.ended === undefined &&
+      known.run.leases.length === 1
+    )
+      return undefined;
     const check = async (): Promise<{ readonly next?: LeaseAt } | undefined> => {
       const record = await account.current(known.id);
       const next = record.pending ? old : record.run?.leases[site];
