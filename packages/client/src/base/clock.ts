@@ -9,7 +9,7 @@ export interface Clock {
 export const systemClock: Clock = { now: () => Date.now(), sleep: pause };
 
 /** Returns a clock's Unix time in whole seconds. */
-export const secondsOf = (clock: Clock): number => Math.floor(clock.now() / 1000);
+export const unixSecondsOf = (clock: Clock): number => Math.floor(clock.now() / 1000);
 
 /** Waits for `ms` milliseconds. Rejects with the signal's reason if it is aborted. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
@@ -27,7 +27,7 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
 }
 
 /** Returns a signal that aborts after `ms` milliseconds, or as soon as `signal` does. */
-export function within(ms: number, signal?: AbortSignal): AbortSignal {
+export function timeoutSignal(ms: number, signal?: AbortSignal): AbortSignal {
   const timeout = AbortSignal.timeout(ms);
   return signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
 }

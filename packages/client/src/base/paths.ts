@@ -1,21 +1,22 @@
 /** Helpers for the relative, slash-separated paths that tasks and projects use. The empty string is the root. */
 
-export const joined = (...parts: readonly string[]): string => parts.filter((part) => part !== "").join("/");
+export const joinPaths = (...parts: readonly string[]): string =>
+  parts.filter((part) => part !== "").join("/");
 
 export const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf("/")));
 
-export const lastNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+export const baseNameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
 /** Returns a folder and all its ancestors, ending with the root. */
-export const upwardsFrom = (folder: string): string[] =>
-  folder === "" ? [""] : [folder, ...upwardsFrom(folderOf(folder))];
+export const folderAndAncestors = (folder: string): string[] =>
+  folder === "" ? [""] : [folder, ...folderAndAncestors(folderOf(folder))];
 
 /** Returns `path` relative to `folder`, such as `../data`. */
-export function pathFrom(folder: string, path: string): string {
-  const above = upwardsFrom(folder);
+export function relativePathFrom(folder: string, path: string): string {
+  const above = folderAndAncestors(folder);
   const steps = above.findIndex((one) => one === "" || `${path}/`.startsWith(`${one}/`));
   const rest = path.slice(above[steps]?.length).replace(/^\//, "");
-  return joined(...Array<string>(steps).fill(".."), rest) || ".";
+  return joinPaths(...Array<string>(steps).fill(".."), rest) || ".";
 }
 
 /** Returns the parent folders of a path: `a` and `a/b` for `a/b/c`. */
@@ -28,7 +29,7 @@ export const below = (folder: string, path: string): string =>
   folder && path ? `${folder}/${path}` : folder || path;
 
 /** Normalizes a relative path: drops `.` and empty segments, and resolves `..` where possible. */
-export function normalPath(path: string): string {
+export function normalizePath(path: string): string {
   const names: string[] = [];
   for (const name of path.split("/")) {
     if (name === ".." && (names.at(-1) ?? "..") !== "..") names.pop();

@@ -1,6 +1,6 @@
 import { type Clock, systemClock } from "./clock.ts";
 
-export interface Pace {
+export interface PollOptions {
   /** Delay between attempts in milliseconds, or a function that computes it from the number of attempts so far. */
   readonly everyMs: number | ((tries: number) => number);
   /** Gives up when an attempt fails after this many milliseconds have passed. Default: no limit. */
@@ -12,7 +12,7 @@ export interface Pace {
 /** Calls `look` until it returns something other than undefined or false. Returns undefined on timeout. */
 export async function poll<Found>(
   look: () => Promise<Found | undefined | false>,
-  { everyMs, forMs = Number.POSITIVE_INFINITY, signal, clock = systemClock }: Pace,
+  { everyMs, forMs = Number.POSITIVE_INFINITY, signal, clock = systemClock }: PollOptions,
 ): Promise<Found | undefined> {
   const until = clock.now() + forMs;
   for (let tries = 1; ; tries++) {
@@ -26,7 +26,7 @@ export async function poll<Found>(
 /** Calls `work` until it succeeds, retrying errors for which `mayPass` is true. On timeout, throws the last error. */
 export async function retry<Value>(
   work: () => Promise<Value>,
-  pace: Pace & { readonly mayPass: (error: unknown) => boolean },
+  pace: PollOptions & { readonly mayPass: (error: unknown) => boolean },
 ): Promise<Value> {
   let last: unknown;
   const attempt = () =>

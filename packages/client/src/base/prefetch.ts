@@ -1,5 +1,5 @@
 /** Enough parallel transfers to fill a high-latency connection, but few enough to keep memory use low. */
-export const AT_ONCE = 4;
+export const PARALLEL_TRANSFERS = 4;
 
 /** Returns a loader that prefetches the next few items in `names`. `drop` is called for each item that is no longer needed. */
 export function readAhead<Name, Item>(
@@ -24,7 +24,7 @@ export function readAhead<Name, Item>(
       old.then(drop, () => undefined);
     }
     const item = begin(name);
-    for (const next of order.slice(place + 1, place + AT_ONCE)) begin(next);
+    for (const next of order.slice(place + 1, place + PARALLEL_TRANSFERS)) begin(next);
     return item;
   };
 }

@@ -23,7 +23,7 @@ export interface ShellSyntax {
 }
 
 /** The scanner's state for one nesting level: the script itself, or a command substitution in it. */
-interface Level {
+interface NestingLevel {
   readonly closer: "" | ")" | "`";
   words: Word[];
   word?: Word | undefined;
@@ -43,7 +43,7 @@ const BASH_OPERATORS: ReadonlySet<string> = new Set(["&>", "&>>", "<<<", "|&", "
  * Splits a shell script into commands in a single pass. The result is only used for warnings and to choose a shell, so any
  * text is accepted and the grammar is not checked.
  */
-export function readShell(script: string): ShellSyntax {
+export function parseShell(script: string): ShellSyntax {
   return new Scanner(script).read();
 }
 
@@ -63,8 +63,8 @@ export function shellQuoted(word: string): string {
 class Scanner {
   private readonly script: string;
   private readonly commands: SimpleCommand[] = [];
-  private readonly outer: Level[] = [];
-  private level: Level = { closer: "", words: [], parentheses: 0, isQuoted: false };
+  private readonly outer: NestingLevel[] = [];
+  private level: NestingLevel = { closer: "", words: [], parentheses: 0, isQuoted: false };
   /** Delimiters of the here-documents that begin on the next line. */
   private marks: string[] = [];
   private hasBashOperator = false;
@@ -164,7 +164,7 @@ class Scanner {
     this.add(`$((${text}`, true);
   }
 
-  private enter(closer: Level["closer"]): void {
+  private enter(closer: NestingLevel["closer"]): void {
     this.add("$()", true);
     this.outer.push(this.level);
     this.level = { closer, words: [], parentheses: 0, isQuoted: false };

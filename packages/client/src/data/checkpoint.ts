@@ -10,7 +10,7 @@ import {
   sealedSalt,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { AT_ONCE } from "../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
@@ -80,7 +80,7 @@ export async function stageCheckpoint(from: {
   await store.retain(names); // delete chunks left over from an interrupted copy
   await store.expect?.(names, checkpoint.size);
   const memory = store.isCopying && checkpoint.size > MAX_SEALED_BYTES ? new PartMemory() : undefined;
-  await inParallel(names, AT_ONCE, async (name) => {
+  await inParallel(names, PARALLEL_TRANSFERS, async (name) => {
     if ((await store.size(name)) !== undefined) return;
     await (memory === undefined ? read(name) : memory.lend((room) => read(name, room)));
   });

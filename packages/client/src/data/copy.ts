@@ -1,6 +1,6 @@
 import { type AnswerOf, type Digest, inParallel, type LeaseRef, type TreePart } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { AT_ONCE } from "../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /** A chunk that is stored on another node. */
@@ -45,7 +45,7 @@ export class NodeCopy {
       if (tree.next < tree.all.length) trees.push(tree);
       return group;
     };
-    await inParallel(Array.from({ length: AT_ONCE }), AT_ONCE, async () => {
+    await inParallel(Array.from({ length: PARALLEL_TRANSFERS }), PARALLEL_TRANSFERS, async () => {
       for (let group = take(); group !== undefined; group = take())
         if (await this.#request(group, signal)) onCopied(group);
     });

@@ -19,7 +19,7 @@ import {
   type TreeIndex,
   workersOfSite,
 } from "@dekuper/protocol";
-import { AT_ONCE, readAhead } from "../base/prefetch.ts";
+import { PARALLEL_TRANSFERS, readAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
@@ -76,7 +76,7 @@ export async function download(from: {
   const readers = new Map<Digest, ReadPart>();
   const trees = new Set<Digest>();
   const data: WorkerData[] = [];
-  await inParallel(sealed, AT_ONCE, async ({ site, read, list }) => {
+  await inParallel(sealed, PARALLEL_TRANSFERS, async ({ site, read, list }) => {
     const { workers } = await openBundle(taskKey, list);
     const each = spec === undefined ? workers.length : workersOfSite(spec);
     if (workers.length > each)
@@ -86,7 +86,7 @@ export async function download(from: {
       );
     await inParallel(
       workers.entries(),
-      AT_ONCE,
+      PARALLEL_TRANSFERS,
       async ([place, { tree, log = hasLogs ? [] : undefined }]) => {
         const rank = site * each + place;
         for (const name of log ?? []) readers.set(name, read);

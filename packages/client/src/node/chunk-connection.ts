@@ -1,7 +1,7 @@
 import { extname } from "node:path";
 import { type AnswerOf, DekuperError, decodeAnswer, requireName } from "@dekuper/protocol";
 import { Threads } from "@dekuper/protocol/node";
-import { AT_ONCE } from "../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import type { ChunkConnection } from "../transport/chunk-connections.ts";
 import { ChunkServerAgent } from "./chunk-server-agent.ts";
 import type { GetWork, Got } from "./get-thread.ts";
@@ -30,7 +30,7 @@ export async function openChunkConnection(
     throw error;
   }
   const script = new URL(`./get-thread${extname(import.meta.url)}`, import.meta.url);
-  const threads = new Threads<GetWork, Got>(script, way, AT_ONCE);
+  const threads = new Threads<GetWork, Got>(script, way, PARALLEL_TRANSFERS);
   return {
     async put({ digest, taskId, index, size, rank }, read, signal, onSent) {
       const path = `/parts/${digest}?${new URLSearchParams({ taskId, index: `${index}`, size: `${size}`, ...(rank !== undefined && { rank: `${rank}` }) })}`;

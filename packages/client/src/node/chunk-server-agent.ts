@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
 import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
-import { AT_ONCE } from "../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import { unreachable } from "../transport/retries.ts";
 import { type Target, tunnelTo } from "./tunnel.ts";
 
@@ -49,7 +49,7 @@ export class ChunkServerAgent {
     this.agent = new TunnellingAgent({
       ...tlsOf(way),
       keepAlive: true,
-      maxSockets: AT_ONCE,
+      maxSockets: PARALLEL_TRANSFERS,
       maxCachedSessions: 0, // a resumed session does not identify the client
     });
   }

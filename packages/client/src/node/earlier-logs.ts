@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { ranksOfSite } from "@dekuper/protocol";
-import { within } from "../base/clock.ts";
+import { timeoutSignal } from "../base/clock.ts";
 import { type Run, workersOf } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { replaceFile } from "./record-file.ts";
@@ -38,7 +38,7 @@ export async function earlierLogs(
       for (const [place, rank] of ranksOfSite(shape, site).entries()) {
         const path = join(folder, FOLDER, `${taskId}-${index}`, `worker-${rank}`);
         if (!existsSync(path)) {
-          const until = within(READ_MS, signal);
+          const until = timeoutSignal(READ_MS, signal);
           const pieces: Uint8Array[] = [];
           const request = { taskId, index, rank: place, offset: 0, follow: false };
           for await (const { bytes } of links.logs(node, request, until)) pieces.push(bytes);

@@ -9,7 +9,7 @@ import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../account/allowance-reader.ts";
 import { type AllowanceAccess, Allowances } from "../account/allowances.ts";
-import { secondsOf } from "../base/clock.ts";
+import { unixSecondsOf } from "../base/clock.ts";
 import type { Demand } from "../chain/balance.ts";
 import { isOver, ordersOf } from "../chain/runs.ts";
 import { runName } from "../model/keys.ts";
@@ -76,7 +76,7 @@ export class Account {
 
   /** Returns the Unix time in seconds. */
   now(): number {
-    return secondsOf(this.host.clock);
+    return unixSecondsOf(this.host.clock);
   }
 
   /** Checks once that the RPC serves the network's market. */

@@ -1,6 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { within } from "../base/clock.ts";
+import { timeoutSignal } from "../base/clock.ts";
 import { poll } from "../base/polling.ts";
 
 /** The payload sent to a webhook. */
@@ -42,7 +42,7 @@ export async function callWebhook(url: string, news: RunNews): Promise<string | 
   let tries = 0;
   const call = async () => {
     let ofProxy: string | undefined;
-    const answer = await fetch(url, { ...request, signal: within(CALL_MS) }).catch((error) => {
+    const answer = await fetch(url, { ...request, signal: timeoutSignal(CALL_MS) }).catch((error) => {
       if (error?.cause?.proxy) ofProxy = error.message.replace(/^The/, "the");
       return undefined;
     });

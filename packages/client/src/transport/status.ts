@@ -1,6 +1,6 @@
 import type { RunStatus } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
-import { within } from "../base/clock.ts";
+import { timeoutSignal } from "../base/clock.ts";
 import type { LeaseAt } from "../model/run.ts";
 import type { PeerConnections } from "./connections.ts";
 
@@ -14,7 +14,7 @@ export function askStatus(
   signal?: AbortSignal,
   answerMs = REQUEST_TIMEOUT_MS,
 ): Promise<RunStatus> {
-  return links.ask(node, "status", { taskId, index }, within(answerMs, signal));
+  return links.ask(node, "status", { taskId, index }, timeoutSignal(answerMs, signal));
 }
 
 /** Tells whether a node has sent something that this client cannot read. */

@@ -1,6 +1,6 @@
 import { isDekuperError, type KeptSave, type KeptVolume } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { type VolumeName, volumeKeyOf, volumeNameOf } from "../../model/volume-keys.ts";
@@ -158,7 +158,7 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
   let after: Hex | undefined;
   for (let page = 0; page < MAX_PAGES; page++) {
     const request = { ...(ids && { ids }), ...(after && { after }) };
-    const { volumes, hasMore } = await links.ask(at.node, "volumes", request, within(PAGE_MS, signal));
+    const { volumes, hasMore } = await links.ask(at.node, "volumes", request, timeoutSignal(PAGE_MS, signal));
     for (const { label, replica, ...kept } of volumes) {
       const name = await volumeNameOf(key, at.node, { ...kept, label });
       if (name === undefined) continue;
@@ -188,7 +188,7 @@ async function savesAt(
   let lines: number | undefined;
   for (let page = 0; page < MAX_PAGES; page++) {
     const request = { id: place.id, after: saves.at(-1)?.line ?? 0 };
-    const answer = await links.ask(place.node, "saves", request, within(PAGE_MS, signal));
+    const answer = await links.ask(place.node, "saves", request, timeoutSignal(PAGE_MS, signal));
     saves.push(...answer.saves);
     lines ??= answer.lines;
     if (!answer.hasMore) return { ...place, lines, saves };

@@ -10,7 +10,7 @@ import {
 } from "@dekuper/protocol";
 import { endedBecause, inTaskFile, msg, restartOutputOf } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Restore } from "../../data/restore.ts";
 import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
@@ -185,7 +185,7 @@ async function tellPartners(
   { market, links, key, otherKeys, site = 0 }: MoveOptions,
   run: Run,
 ): Promise<void> {
-  const telling = { market, links, key, otherKeys, run, signal: within(20_000) };
+  const telling = { market, links, key, otherKeys, run, signal: timeoutSignal(20_000) };
   await Promise.allSettled(run.leases.map((_, other) => other !== site && giveKey(telling, other)));
 }
 

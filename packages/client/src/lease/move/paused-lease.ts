@@ -1,5 +1,5 @@
 import { DekuperError, MAX_PAUSE_SECONDS, type RunStatus } from "@dekuper/protocol";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { poll, retry } from "../../base/polling.ts";
 import { describeEnd, isHandedOn } from "../../model/end-messages.ts";
 import type { LeaseAt } from "../../model/run.ts";
@@ -99,7 +99,9 @@ export class PausedLease {
   private ask(seconds: number): Promise<RunStatus> {
     const { node, taskId, index } = this.lease;
     const request = { taskId, index, seconds, isFinal: this.isFinal };
-    const asked = this.asking.then(() => this.links.ask(node, "pause", request, within(REQUEST_TIMEOUT_MS)));
+    const asked = this.asking.then(() =>
+      this.links.ask(node, "pause", request, timeoutSignal(REQUEST_TIMEOUT_MS)),
+    );
     this.asking = asked.catch(() => undefined);
     return asked;
   }

@@ -14,7 +14,7 @@ import {
 } from "@dekuper/protocol";
 import { refusalMessage } from "@dekuper/protocol/internal";
 import { type Address, isAddressEqual } from "viem";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { Run } from "../../model/run.ts";
 import { commonSize } from "../../model/sizing.ts";
@@ -172,7 +172,7 @@ async function quoteOf(
   lease: LeaseRef,
   signal: AbortSignal,
 ): Promise<Quote> {
-  const answer = await links.ask(offer.node, "quote", lease, within(REQUEST_TIMEOUT_MS, signal));
+  const answer = await links.ask(offer.node, "quote", lease, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
   if ("refused" in answer) throw unready(offer, refusalMessage(answer.refused));
   const { quote } = answer;
   const signer = await quoteSigner(market.network.deployment, lease, quote);

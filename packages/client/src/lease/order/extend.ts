@@ -1,5 +1,5 @@
 import { costOf, DekuperError, type LeaseRef, refusalWords } from "@dekuper/protocol";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import { type LeaseSummary, mostCostOf, ordersOf } from "../../chain/runs.ts";
@@ -88,7 +88,7 @@ async function signedBy(options: ExtendOptions, { node, taskId, index }: LeaseAt
     node,
     "extend",
     { taskId, index, endsAt },
-    within(SIGN_TIMEOUT_MS, options.signal),
+    timeoutSignal(SIGN_TIMEOUT_MS, options.signal),
   );
   if ("refused" in answer) {
     throw new DekuperError("WRONG_STATE", `The provider declines: ${refusalWords(answer.refused)}.`, {

@@ -6,7 +6,7 @@
 
 import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { backoff, retry } from "../../base/polling.ts";
 import { grantBucket } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
@@ -103,7 +103,7 @@ export async function giveKey(options: HandOverOptions, site: number): Promise<v
   };
   const give = async (): Promise<void> => {
     try {
-      await links.ask(node, "start", request, within(REQUEST_TIMEOUT_MS, signal));
+      await links.ask(node, "start", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
     } catch (error) {
       signal?.throwIfAborted();
       // An unreadable response means that the node probably has the key. If it is still waiting, `watchRun` resends the key.

@@ -1,7 +1,7 @@
 import { DekuperError, type TaskFile } from "@dekuper/protocol";
 import { decodeBlob } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
-import { normalPath } from "../../base/paths.ts";
+import { normalizePath } from "../../base/paths.ts";
 import type { Market } from "../../chain/market.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";
@@ -57,7 +57,7 @@ export async function loadPickedTask(from: {
       hint: "Order it with `dekuper run`.",
     });
   const textOf = async (name: string): Promise<string> => {
-    const picked = files.find(({ path }) => path === normalPath(name));
+    const picked = files.find(({ path }) => path === normalizePath(name));
     if (picked === undefined) throw notPicked("envFile", name);
     return decodeBlob(picked.blob);
   };
@@ -91,7 +91,7 @@ export async function loadPickedTask(from: {
     warnings: [
       ...(task.warnings ?? []),
       ...warnings,
-      ...(await slipsIn(file, inputs, (script) => files.some(({ path }) => path === normalPath(script)))),
+      ...(await slipsIn(file, inputs, (script) => files.some(({ path }) => path === normalizePath(script)))),
       ...(file.inferred ? await excludedPathWarnings(String(file.command), { ...inputs, leftOut }) : []),
     ],
   };

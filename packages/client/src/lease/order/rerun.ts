@@ -10,7 +10,7 @@ import {
   specDigest,
 } from "@dekuper/protocol";
 import { msg, setting } from "@dekuper/protocol/internal";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { mostCostOf } from "../../chain/runs.ts";
 import { lacksSaves } from "../../data/volumes/project.ts";
@@ -125,7 +125,7 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   const end = Date.now() + PATIENCE_MS;
   const isTaken = async (): Promise<boolean> => {
     const answer = await links
-      .ask(node, "rerun", request, within(REQUEST_TIMEOUT_MS, signal))
+      .ask(node, "rerun", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal))
       .catch(async (error: unknown) => {
         if (isCut(error) && Date.now() < end) return undefined;
         if (!isCut(error) && signal?.aborted !== true) await store.save(run);

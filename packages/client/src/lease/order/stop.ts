@@ -5,7 +5,7 @@
  */
 
 import { type EndReason, handOverSeconds, type TaskSpec } from "@dekuper/protocol";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import type { LeaseAt, RunRef } from "../../model/run.ts";
@@ -59,7 +59,7 @@ const askLease = (
   kind: "stop" | "status",
 ) => {
   const request = { taskId, index, ...(kind === "stop" && why && { why }) };
-  return links.ask(node, kind, request, within(REQUEST_TIMEOUT_MS, signal));
+  return links.ask(node, kind, request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
 };
 
 async function stopLease(options: StopOptions, lease: LeaseAt, spec: Patience): Promise<void> {

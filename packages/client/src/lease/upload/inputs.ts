@@ -16,7 +16,7 @@ import {
   type UnnamedPart,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { AT_ONCE } from "../../base/prefetch.ts";
+import { PARALLEL_TRANSFERS } from "../../base/prefetch.ts";
 import { NodeCopy, type RemoteChunk } from "../../data/copy.ts";
 import { leaseDataOf, type Restoring } from "../../data/restore.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -144,7 +144,7 @@ export async function uploadChunks(
     const named = parts.filter((part): part is TreePart => !("named" in part));
     await inParallel(
       named.filter(({ link }) => link),
-      AT_ONCE,
+      PARALLEL_TRANSFERS,
       async (part) => {
         if (await pull(asking, node, lease, part, signal)) note([part]);
       },
@@ -155,7 +155,7 @@ export async function uploadChunks(
     await new NodeCopy(asking, node, lease).copy(far, note, signal);
   }
   const rest = parts.filter((part) => "named" in part || !sent.has(part.name));
-  await inParallel(rest, AT_ONCE, (part) =>
+  await inParallel(rest, PARALLEL_TRANSFERS, (part) =>
     memory.lend(async (room) => {
       signal?.throwIfAborted();
       let before = 0;

@@ -1,5 +1,5 @@
 import type { Address } from "viem";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
 const PROBE_MS = 8_000;
@@ -42,7 +42,9 @@ export class PeerProbes {
     const { links, node } = this;
     const verdicts = await Promise.all(
       [...new Set([...neighbours, ...partners])].map(async (witness) => {
-        const answer = await links.ask(witness, "probe", { node }, within(PROBE_MS)).catch(() => undefined);
+        const answer = await links
+          .ask(witness, "probe", { node }, timeoutSignal(PROBE_MS))
+          .catch(() => undefined);
         return { witness, isGone: answer?.isGone };
       }),
     );

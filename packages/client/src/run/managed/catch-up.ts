@@ -6,7 +6,7 @@
  */
 import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, zeroHash } from "viem";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { type LeaseSummary, ordersOf, type RunSummary } from "../../chain/runs.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import { withSuccessor } from "../../lease/order/successor.ts";
@@ -99,7 +99,7 @@ async function describe(signer: Signer, order: RunSummary): Promise<Unknown> {
     const [{ offer }, status, specs] = await Promise.all([
       market.node(node),
       unlessSilent(askStatus(links, lease)),
-      unlessSilent(links.ask(node, "spec", { taskId, index }, within(REQUEST_TIMEOUT_MS))),
+      unlessSilent(links.ask(node, "spec", { taskId, index }, timeoutSignal(REQUEST_TIMEOUT_MS))),
     ]);
     const isWaiting = status?.phase === "waiting" || (status?.phase === "over" && status.attempt === 0);
     const sealedSpec = (isWaiting ? undefined : specs?.digests[0]) ?? zeroHash;
@@ -107,7 +107,7 @@ async function describe(signer: Signer, order: RunSummary): Promise<Unknown> {
   });
   const lease = order.leases[0] as LeaseSummary;
   const spec = unlessSilent(
-    fetchSpec({ ...signer, lease, order: order.order, signal: within(REQUEST_TIMEOUT_MS) }),
+    fetchSpec({ ...signer, lease, order: order.order, signal: timeoutSignal(REQUEST_TIMEOUT_MS) }),
   );
   return { order, spec: await spec, leases: await Promise.all(leases) };
 }

@@ -9,7 +9,7 @@
 import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance-reader.ts";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { ordersOf, type RunSummary } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { ENDS } from "../../model/ends.ts";
@@ -144,8 +144,10 @@ export class Controllers {
     if (lease === undefined) return this.#abandon(post);
     const records = await this.#recordsOf(post);
     const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
-    const copied = () => copiedReport(parent, lease, within(REQUEST_TIMEOUT_MS)).catch(unlessOurs);
-    const told = await askController(parent, lease, wishes, within(REQUEST_TIMEOUT_MS)).catch(unlessOurs);
+    const copied = () => copiedReport(parent, lease, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(unlessOurs);
+    const told = await askController(parent, lease, wishes, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(
+      unlessOurs,
+    );
     if (told !== undefined) {
       this.#deafSince.delete(lease.taskId);
       const isStopping = records.some(({ wishes }) => wishes.some(isOpenStop));

@@ -1,6 +1,6 @@
 import { MAX_WITNESSES } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { type Clock, secondsOf } from "../../base/clock.ts";
+import { type Clock, unixSecondsOf } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
 import { PeerProbes } from "../../lease/watch/peer-probes.ts";
@@ -29,7 +29,7 @@ export async function isControllerLost(
   const look = async (): Promise<"lost" | "there" | undefined> => {
     try {
       const { phase } = await askStatus(links, lease, undefined, ASK_MS);
-      const isStuck = phase === "waiting" && secondsOf(clock) > orderedAt + KEY_SECONDS;
+      const isStuck = phase === "waiting" && unixSecondsOf(clock) > orderedAt + KEY_SECONDS;
       return phase === "over" || isStuck ? "lost" : "there";
     } catch (error) {
       if (isAnswer(error)) return error.code === "NOT_FOUND" ? "lost" : "there";

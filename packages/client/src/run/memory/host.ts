@@ -1,6 +1,6 @@
 /** An in-memory `Host`, which needs neither a disk nor a database. Its contents are lost when the page closes. */
 import { DekuperError, type Hex, type SourceFolder } from "@dekuper/protocol";
-import { cached } from "../../base/cached.ts";
+import { getOrCreate } from "../../base/cached.ts";
 import { systemClock } from "../../base/clock.ts";
 import { runInputsOf } from "../../task/sources/run-inputs.ts";
 import type { Files, Holder, Host, Locks, Release } from "../host.ts";
@@ -43,7 +43,7 @@ export function memoryHost(): Host {
       all: async () => [...records.values()],
     },
     files: {
-      ...filesInMemory((id) => cached(copies, id, () => new RunCopies())),
+      ...filesInMemory((id) => getOrCreate(copies, id, () => new RunCopies())),
       saveInputs: async (id, folder) => void inputs.set(id, folder),
       loadInputs: async ({ task }) => task?.inputs && inputs.get(task.inputs),
       dropInputs: async (id) => void inputs.delete(id),

@@ -8,7 +8,7 @@
 
 import { DekuperError, isDekuperError, type RunStatus } from "@dekuper/protocol";
 import type { RunNote } from "@dekuper/protocol/internal";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Delivered } from "../../data/download.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
@@ -187,7 +187,12 @@ export class RunReader {
     const requests = (await this.current()).leases.map(async ({ node, taskId, index }, site) => {
       const checkpoint = sites[site]?.result?.statement.delivery;
       if (checkpoint)
-        await this.access.links.ask(node, "kept", { taskId, index, checkpoint }, within(CONFIRM_TIMEOUT_MS));
+        await this.access.links.ask(
+          node,
+          "kept",
+          { taskId, index, checkpoint },
+          timeoutSignal(CONFIRM_TIMEOUT_MS),
+        );
     });
     await Promise.allSettled(requests); // A provider that misses this only keeps the result longer.
     await this.markDelivered();

@@ -1,5 +1,5 @@
 import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
-import { within } from "../../base/clock.ts";
+import { timeoutSignal } from "../../base/clock.ts";
 import { ordersOf } from "../../chain/runs.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
 import { isOwnDiskFull } from "../../data/sink.ts";
@@ -193,7 +193,7 @@ async function tellConflicts(context: StepContext): Promise<void> {
   const { access, record, signal } = context;
   const [lease] = record.run?.leases ?? [];
   if (!record.run || !lease?.volumes?.named.length) return;
-  const search = { ...access, signal: within(CONFLICTS_MS, signal) };
+  const search = { ...access, signal: timeoutSignal(CONFLICTS_MS, signal) };
   for (const words of await conflictsAfter(search, lease, record.run.spec).catch(() => []))
     say(context, words, true);
 }

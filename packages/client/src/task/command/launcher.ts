@@ -4,7 +4,7 @@
  * no warning if the command runs anything that cannot be inspected.
  */
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
-import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
+import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { namedScripts } from "./missing-network.ts";
 import { importsDekuperTorch, sourcesOf } from "./sources.ts";
@@ -104,7 +104,7 @@ function runsOnlyOwnPython(
     const end = `/${name.replace(/^(?:\/input\/|(?:\.\.?\/)+)/, "")}`;
     return some.some(({ path }) => `/${path}`.endsWith(end));
   };
-  return readShell(shell).commands.every((command) => {
+  return parseShell(shell).commands.every((command) => {
     const all = argumentsOf(command).map(({ text }) => text);
     const start = /^(?:uv|poetry)$/.test(all[0] ?? "") && all[1] === "run" ? all.slice(2) : all;
     const [program, ...rest] = start.filter((_, at) => !start.slice(0, at + 1).every((w) => WRAPPER.test(w)));

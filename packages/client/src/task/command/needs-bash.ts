@@ -1,4 +1,4 @@
-import { argumentsOf, readShell, type SimpleCommand } from "../../base/shell-syntax.ts";
+import { argumentsOf, parseShell, type SimpleCommand } from "../../base/shell-syntax.ts";
 
 /** Builtins and keywords that POSIX lacks. */
 const BUILTINS =
@@ -32,7 +32,7 @@ const TAKES_NAMES = /^(for|echo|printf|mkdir|touch|cp|mv|rm|ln|ls|cat|chmod|tar|
 
 /** Tells whether a script uses anything that bash has and a POSIX shell such as dash lacks. */
 export function needsBash(script: string): boolean {
-  const { commands, hasBashOperator } = readShell(script);
+  const { commands, hasBashOperator } = parseShell(script);
   return hasBashOperator || commands.some(isBashCommand);
 }
 

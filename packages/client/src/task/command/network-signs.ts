@@ -3,7 +3,7 @@
  * that runs conditionally or is configured to work offline. See possible-network.ts for code that only might need access.
  */
 import { closedTo, destinationSets } from "@dekuper/protocol";
-import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
+import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import { statementsOf, withoutStrings } from "./python-statements.ts";
 
 export interface Sign {
@@ -54,7 +54,7 @@ export const isInternal = (host: string): boolean => /\.(local|localhost|interna
 export function certainCommands(script: string): string[][] {
   const certain: string[][] = [];
   let [depth, before] = [0, ""];
-  for (const command of readShell(script).commands) {
+  for (const command of parseShell(script).commands) {
     const bare = command.words.map((word) => word.bare);
     const [first = "", second = ""] = bare;
     const opener = /^(then|else|do)$/.test(first) ? second : first;

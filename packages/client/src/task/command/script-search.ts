@@ -1,5 +1,5 @@
-import { folderOf, joined, lastNameOf, normalPath } from "../../base/paths.ts";
-import { readShell } from "../../base/shell-syntax.ts";
+import { baseNameOf, folderOf, joinPaths, normalizePath } from "../../base/paths.ts";
+import { parseShell } from "../../base/shell-syntax.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
 /** A script, a notebook or a module of a project. */
@@ -58,7 +58,7 @@ class Search {
   /** Returns the scripts and modules that a shell script starts. `own` is the folder that contains the shell script. */
   async startedBy(script: string, own: string): Promise<string[]> {
     const found: string[] = [];
-    for (const { words } of readShell(script).commands)
+    for (const { words } of parseShell(script).commands)
       for (const [at, { text }] of words.entries()) {
         const before = words[at - 1]?.text ?? "";
         if (before === "cd") for (const one of await this.find(text, own)) this.folders.add(one);
@@ -76,7 +76,9 @@ class Search {
   async importedBy(text: string, path: string): Promise<string[]> {
     const found: string[] = [];
     for (const [, dots = "", from, names = "", plain = ""] of text.matchAll(IMPORT)) {
-      const parent = normalPath(joined(folderOf(path), ...Array<string>(dots.length).fill("..").slice(1)));
+      const parent = normalizePath(
+        joinPaths(folderOf(path), ...Array<string>(dots.length).fill("..").slice(1)),
+      );
       const bases = dots === "" ? [...this.folders] : [parent];
       if (from !== undefined) found.push(...(await this.modules(bases, from, names.match(/\w+/g) ?? [])));
       else
@@ -89,7 +91,7 @@ class Search {
   /** Returns the existing paths that an argument may refer to. A leading variable, as in `$DIR/train.py`, matches any folder. */
   private async find(word: string, own: string): Promise<string[]> {
     const rest = word.replace(/^(\/input|\/workspace|\$[^/]*)\//, "");
-    const paths = [...this.folders, own].map((folder) => normalPath(joined(folder, rest)));
+    const paths = [...this.folders, own].map((folder) => normalizePath(joinPaths(folder, rest)));
     const there = await Promise.all(paths.map((path) => this.has(path)));
     return rest.startsWith("/") ? [] : paths.filter((_, at) => there[at]);
   }
@@ -102,10 +104,10 @@ class Search {
   ): Promise<string[]> {
     const parts = name.split(".").filter(Boolean);
     for (const base of bases) {
-      const steps = parts.map((_, at) => joined(base, ...parts.slice(0, at + 1)));
+      const steps = parts.map((_, at) => joinPaths(base, ...parts.slice(0, at + 1)));
       const [top] = steps;
       if (top !== undefined && !(await this.has(top)) && !(await this.has(`${top}.py`))) continue;
-      const all = [...steps, ...members.map((member) => joined(base, ...parts, member))];
+      const all = [...steps, ...members.map((member) => joinPaths(base, ...parts, member))];
       const paths = all.flatMap((step) => [`${step}/__init__.py`, `${step}.py`]);
       const there = await Promise.all(paths.map((path) => this.has(path)));
       if (there.includes(true)) return paths.filter((_, at) => there[at]);
@@ -118,6 +120,6 @@ class Search {
     if (path === "" || path.startsWith("..") || (folder !== "" && !(await this.has(folder)))) return false;
     const names = this.listings.get(folder) ?? this.files.list(folder).then((all) => new Set(all));
     this.listings.set(folder, names);
-    return (await names).has(lastNameOf(path));
+    return (await names).has(baseNameOf(path));
   }
 }

@@ -6,7 +6,7 @@
 
 import { DekuperError, isListOfLines, type TaskFile, templates } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
-import { argumentsOf, readShell, shellQuoted } from "../../base/shell-syntax.ts";
+import { argumentsOf, parseShell, shellQuoted } from "../../base/shell-syntax.ts";
 import { scriptCommand, shebangOf } from "./interpreter.ts";
 
 /** A task's command in its three forms. */
@@ -91,7 +91,7 @@ export function withOverrides(file: TaskFile, words: readonly string[]): TaskFil
 /** Returns true if arguments appended to the command would reach the user's program. */
 function takesArguments(script: string | undefined, words: readonly string[]): boolean {
   if (script !== undefined && !hasOpenEnd(script)) return false;
-  const commands = readShell(script ?? "").commands.filter(({ isNested, words }) => !isNested && words[0]);
+  const commands = parseShell(script ?? "").commands.filter(({ isNested, words }) => !isNested && words[0]);
   const last = commands.at(-1);
   const all = script === undefined ? words : last ? argumentsOf(last).map(({ text }) => text) : [];
   const isShellText = /(^|[ /])(ba|da|z)?sh( -\w+)* -\w*c /.test(all.join(" "));

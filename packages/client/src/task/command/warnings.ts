@@ -1,5 +1,5 @@
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
-import { argumentsOf, readShell, type SimpleCommand } from "../../base/shell-syntax.ts";
+import { argumentsOf, parseShell, type SimpleCommand } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { shebangOf } from "./interpreter.ts";
 import { namedScripts } from "./missing-network.ts";
@@ -49,7 +49,7 @@ function isHarmless(command: SimpleCommand): boolean {
 function hiddenFailure(command: TaskCommand): TaskWarning | undefined {
   const shell = shellScriptOf(command);
   if (shell === undefined || shell.options.some(isErrexit)) return undefined;
-  const commands = readShell(shell.script).commands.filter(({ isNested }) => !isNested);
+  const commands = parseShell(shell.script).commands.filter(({ isNested }) => !isNested);
   const setsErrexit = commands
     .map(argumentsOf)
     .some(([program, ...options]) => program?.text === "set" && options.some(({ text }) => isErrexit(text)));
@@ -109,7 +109,7 @@ async function separateModels(
     shellScriptOf(command)?.script ?? command.text,
     ...scripts.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text),
   ];
-  if (!texts.some((text) => readShell(text).commands.some(isPlainTorchrun))) return undefined;
+  if (!texts.some((text) => parseShell(text).commands.some(isPlainTorchrun))) return undefined;
   const models = isAny
     ? "a separate model at each provider"
     : `${providers === 2 ? "two" : providers} separate models, one at each provider`;

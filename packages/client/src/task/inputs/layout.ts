@@ -5,7 +5,7 @@
  */
 
 import { MANY_ENTRIES, type SourceFile, type SourceFolder } from "@dekuper/protocol";
-import { below, normalPath, parentsOf } from "../../base/paths.ts";
+import { below, normalizePath, parentsOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 
 /** One item in an input. `path` is relative to the input. Entries with the same `source` refer to the same local file. */
@@ -152,7 +152,7 @@ function throughLinks(inputs: readonly Input[]): Input[] {
       const link: string | undefined = [...parentsOf(own), own].find((path) => links.has(path));
       if (link === undefined) break;
       const behind: string = `${link}/../${links.get(link)}/${own.slice(link.length)}`;
-      own = normalPath(behind);
+      own = normalizePath(behind);
     }
     return { ...input, own, place: input.own === input.place ? (own ?? "") : input.place };
   });

@@ -1,7 +1,7 @@
 /** Reads a folder picked in a browser, using the same walker and ignore rules that the CLI uses on disk. */
 
-import { cached } from "../../base/cached.ts";
-import { below, folderOf, lastNameOf } from "../../base/paths.ts";
+import { getOrCreate } from "../../base/cached.ts";
+import { baseNameOf, below, folderOf } from "../../base/paths.ts";
 import { blobFile } from "../../data/sources.ts";
 import { placeholdersFor } from "./empty-folders.ts";
 import type { FolderListing, ProjectFileSystem } from "./file-system.ts";
@@ -128,7 +128,7 @@ const repositoryRules = (fs: ProjectFileSystem): Promise<RuleFiles> =>
 
 /** Many people ignore Python's cache in their global git configuration, which a browser cannot read. */
 const NO_PYTHON_CACHE: OwnRules = {
-  ignores: (path) => lastNameOf(path) === "__pycache__" || undefined,
+  ignores: (path) => baseNameOf(path) === "__pycache__" || undefined,
   enter: async () => NO_PYTHON_CACHE,
 };
 
@@ -165,10 +165,10 @@ function pickedFileSystem(root: PickedFolder): ProjectFileSystem & { blob(path: 
     return listing;
   };
   const listAll = (path: string): Promise<FolderListing> =>
-    cached(listings, path, () => peek(path, Number.POSITIVE_INFINITY));
+    getOrCreate(listings, path, () => peek(path, Number.POSITIVE_INFINITY));
   const isFile = async (path: string): Promise<boolean> => typeof (await find(path)) === "function";
   const blob = (path: string): Promise<Blob> =>
-    cached(blobs, path, async () => {
+    getOrCreate(blobs, path, async () => {
       const open = await find(path);
       return typeof open === "function" ? open() : new Blob([]);
     });
@@ -178,7 +178,7 @@ function pickedFileSystem(root: PickedFolder): ProjectFileSystem & { blob(path: 
       sep: "/",
       join: below,
       dirname: folderOf,
-      basename: lastNameOf,
+      basename: baseNameOf,
       relative: (folder, path) => path.slice(folder.length + 1),
     },
     blob,

@@ -1,7 +1,7 @@
 import { DekuperError, isRemote, type TaskFile } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import ignore, { type Ignore } from "ignore";
-import { below, joined, lastNameOf, normalPath, parentsOf } from "../../base/paths.ts";
+import { baseNameOf, below, joinPaths, normalizePath, parentsOf } from "../../base/paths.ts";
 import { blobFile } from "../../data/sources.ts";
 import type { WrittenInput } from "../sources/source.ts";
 import { withEmptyFolders } from "./empty-folders.ts";
@@ -19,7 +19,7 @@ export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
     async ({ blob }, most) => new Uint8Array(await blob.slice(0, most).arrayBuffer()),
   );
   const locate = async (typed: string, folder: string): Promise<Location> => {
-    const path = normalPath(joined(folder, typed));
+    const path = normalizePath(joinPaths(folder, typed));
     if (/^[/~]/.test(typed) || /^\.\.(\/|$)/.test(path))
       return { path: undefined, exists: false, isIgnored: false };
     const file = files.find((one) => one.path === path);
@@ -42,9 +42,9 @@ export async function layOutPicked(
   const started = commandNames({ command: [file.setup ?? [], file.command ?? []].flat() });
   const sourceOf = ({ path, blob }: PickedFile) => ({
     ...blobFile(path, blob),
-    ...((path.endsWith(".sh") || started.has(lastNameOf(path))) && { mode: 0o755 }),
+    ...((path.endsWith(".sh") || started.has(baseNameOf(path))) && { mode: 0o755 }),
   });
-  const envFiles = file.envFile?.map(normalPath) ?? [];
+  const envFiles = file.envFile?.map(normalizePath) ?? [];
   const inputOf = (root: string, place: string, written: WrittenInput): Input => ({
     place,
     split: written.split ? written : undefined,
@@ -53,12 +53,12 @@ export async function layOutPicked(
       .filter(({ path }) => root === "" || path === root || path.startsWith(`${root}/`))
       .filter(
         ({ path, isIgnored }) =>
-          path === normalPath(written.from) ||
+          path === normalizePath(written.from) ||
           !(isIgnored || isKeyPath(path, false) || envFiles.includes(path)),
       )
       .map((one) => ({
         kind: "file",
-        path: normalPath(one.path.slice(root.length)),
+        path: normalizePath(one.path.slice(root.length)),
         source: one.path,
         file: sourceOf(one),
       })),
@@ -67,17 +67,17 @@ export async function layOutPicked(
   const local = (file.inputs ?? []).filter(({ from }) => !isRemote(from));
   const inputs = local.flatMap((input) => {
     const { from, to } = input;
-    const root = normalPath(from);
+    const root = normalizePath(from);
     const isFile = files.some(({ path }) => path === root);
-    if (paths.has(root)) return inputOf(root, (isFile ? to || undefined : to) ?? lastNameOf(root), input);
+    if (paths.has(root)) return inputOf(root, (isFile ? to || undefined : to) ?? baseNameOf(root), input);
     const pattern = matcher().add(`/${root}`);
     const fits = (path: string): boolean => path !== "" && pattern.ignores(path);
     const matches = [...paths].filter((path) => fits(path) && !parentsOf(path).some(fits));
     if (matches.length === 0) throw notPicked("inputs", from);
-    return matches.sort().map((match) => inputOf(match, below(to ?? "", lastNameOf(match)), input));
+    return matches.sort().map((match) => inputOf(match, below(to ?? "", baseNameOf(match)), input));
   });
   const empty = local
-    .filter(({ from }) => normalPath(from) === "")
+    .filter(({ from }) => normalizePath(from) === "")
     .flatMap(({ to = "" }) =>
       picked.flatMap(({ path }) => (path.endsWith("/") ? below(to, path.slice(0, -1)) : [])),
     );

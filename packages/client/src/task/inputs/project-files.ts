@@ -1,4 +1,4 @@
-import { folderOf, lastNameOf, upwardsFrom } from "../../base/paths.ts";
+import { baseNameOf, folderAndAncestors, folderOf } from "../../base/paths.ts";
 
 /** The files of a project, on a disk or picked in a browser. Paths are relative to its root, which is the empty path. */
 export interface ProjectFiles {
@@ -30,10 +30,10 @@ export function listedFiles<File extends { readonly path: string }>(
   const byPath = new Map(files.map((file) => [file.path, file]));
   const folders = new Map<string, Set<string>>();
   for (const { path } of files)
-    for (const one of upwardsFrom(path).slice(0, -1)) {
+    for (const one of folderAndAncestors(path).slice(0, -1)) {
       const names = folders.get(folderOf(one)) ?? new Set();
-      if (names.has(lastNameOf(one))) break;
-      folders.set(folderOf(one), names.add(lastNameOf(one)));
+      if (names.has(baseNameOf(one))) break;
+      folders.set(folderOf(one), names.add(baseNameOf(one)));
     }
   return {
     list: async (folder) => [...(folders.get(folder) ?? [])],

@@ -8,7 +8,7 @@
 
 import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
 import { decodeText, msg, subject } from "@dekuper/protocol/internal";
-import { below, lastNameOf } from "../../base/paths.ts";
+import { baseNameOf, below } from "../../base/paths.ts";
 import { OWN_FOLDER } from "../../data/sink.ts";
 import { contains, type FileInfo, type ProjectFileSystem, slashPath } from "./file-system.ts";
 import type { FolderRules } from "./ignore-rules.ts";
@@ -119,7 +119,7 @@ class Walk {
     if (info.isDirectory()) return this.folder(absolute, path, info, inside);
     if (mayBeLfsPointer(info.size) && isLfsPointer(await this.readText(absolute, info)))
       this.pointers.push(shown);
-    const isNamed = this.context.command.has(lastNameOf(shown));
+    const isNamed = this.context.command.has(baseNameOf(shown));
     const file = await this.fs.open(absolute, path, info, isNamed);
     this.entries.push({ kind: "file", path, source: absolute, file });
   }

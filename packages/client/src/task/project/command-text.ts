@@ -1,6 +1,6 @@
 /** Converts command-line arguments to shell text, and locates a script's arguments within such text. */
 
-import { lastNameOf } from "../../base/paths.ts";
+import { baseNameOf } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 
 const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\[^\n]|\$\([^)]*\)|[^\s'"\\;&|<>()])+`;
@@ -45,7 +45,7 @@ export function splitAtArguments(
 ): { readonly before: string; readonly args: string; readonly after: string } | undefined {
   const isNotebook = script.endsWith(".ipynb") && command.includes(PAPERMILL_OPTIONS);
   const isScript = ([word]: RegExpExecArray): boolean =>
-    lastNameOf(word.replace(/'\\''|['"\\]/g, (mark) => (mark.length > 1 ? "'" : ""))) === lastNameOf(script);
+    baseNameOf(word.replace(/'\\''|['"\\]/g, (mark) => (mark.length > 1 ? "'" : ""))) === baseNameOf(script);
   const code = command.replace(/(?<=^|\s)#.*/g, (comment) => " ".repeat(comment.length));
   const last = [...code.matchAll(new RegExp(WORD, "g"))].findLast(isScript);
   if (last === undefined) return undefined;

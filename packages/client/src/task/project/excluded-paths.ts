@@ -1,5 +1,5 @@
 import type { SourceFolder } from "@dekuper/protocol";
-import { folderOf, lastNameOf, normalPath, upwardsFrom } from "../../base/paths.ts";
+import { baseNameOf, folderAndAncestors, folderOf, normalizePath } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
@@ -32,7 +32,7 @@ export async function excludedPathWarnings(
   const mentioned = new Set(code.flatMap((text) => text.match(/[\w.-]{1,100}\.\w{3,4}\b/g) ?? []));
   const settings = inputs.files
     .filter(
-      ({ path, size }) => size <= MAX_SOURCE_BYTES && SETTINGS.test(path) && mentioned.has(lastNameOf(path)),
+      ({ path, size }) => size <= MAX_SOURCE_BYTES && SETTINGS.test(path) && mentioned.has(baseNameOf(path)),
     )
     .map(async (file) => new TextDecoder().decode(await file.read(0, file.size)));
   const lines = [...code, ...(await Promise.all(settings))]
@@ -49,8 +49,8 @@ export async function excludedPathWarnings(
         /\bsave\w*\(/.test(line)
       )
         continue;
-      const path = normalPath(value).replace(/^(\.\.\/)+/, "");
-      for (const one of /\//.test(value) ? upwardsFrom(path) : [path]) named.add(one);
+      const path = normalizePath(value).replace(/^(\.\.\/)+/, "");
+      for (const one of /\//.test(value) ? folderAndAncestors(path) : [path]) named.add(one);
     }
   // A bare word such as `data` should not match a folder of that name elsewhere in the repository.
   const isNamed = (path: string): boolean =>

@@ -5,7 +5,14 @@
  */
 
 import { DekuperError, parseGpu, parseTaskFile, parseWorkers, type TaskFile } from "@dekuper/protocol";
-import { folderOf, joined, lastNameOf, normalPath, pathFrom, upwardsFrom } from "../../base/paths.ts";
+import {
+  baseNameOf,
+  folderAndAncestors,
+  folderOf,
+  joinPaths,
+  normalizePath,
+  relativePathFrom,
+} from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import { resourcesFor } from "../../model/default-resources.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
@@ -68,7 +75,8 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   if (first.trim() === "") throw new DekuperError("USAGE", "The command is empty.");
   const wish = parseGpu(gpu ?? 0);
   const script = SCRIPT.test(first) ? await scriptAt(request) : undefined;
-  const typed = script === undefined ? request.command : request.command.with(0, pathFrom(folder, script));
+  const typed =
+    script === undefined ? request.command : request.command.with(0, relativePathFrom(folder, script));
   const paths = await typedPathsOf(files, typed, folder);
   const text = commandTextOf(paths.words, variables);
   const sources = await sourcesFrom(files, text, folder, script === undefined ? [] : [script]);
@@ -80,7 +88,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     files,
     folders: isBare
       ? []
-      : [...new Set(starts.flatMap(upwardsFrom))].sort((one, other) => depthOf(other) - depthOf(one)),
+      : [...new Set(starts.flatMap(folderAndAncestors))].sort((one, other) => depthOf(other) - depthOf(one)),
     script: main?.endsWith(".py") ? main : undefined,
     sources: isBare ? [] : sources,
     command,
@@ -115,14 +123,16 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   return { file: { ...file, inferred: { hasFile: false, warnings } }, warnings };
 }
 
-const depthOf = (folder: string): number => upwardsFrom(folder).length;
+const depthOf = (folder: string): number => folderAndAncestors(folder).length;
 
 async function scriptAt({
   files,
   command: [typed = ""],
   folder = "",
 }: TaskRequest): Promise<string | undefined> {
-  const path = files.locate ? (await files.locate(typed, folder)).path : normalPath(joined(folder, typed));
+  const path = files.locate
+    ? (await files.locate(typed, folder)).path
+    : normalizePath(joinPaths(folder, typed));
   if (path !== undefined && (await files.read(path, 0)) !== undefined) return path;
   if (/\s/.test(typed)) return undefined; // a whole command, such as `python3 train.py`
   throw new DekuperError("INPUT_MISSING", `There is no script ${typed}.`, {
@@ -142,12 +152,13 @@ function startOf(
   const [{ text = "" } = {}] = sources;
   const args = words.slice(1).map((word) => quotedArgument(word, variables));
   const start = (program: string, ...more: string[]): string =>
-    [program, shellQuoted(pathFrom(folder, script)), ...more, ...args].join(" ");
+    [program, shellQuoted(relativePathFrom(folder, script)), ...more, ...args].join(" ");
   if (script.endsWith(".sh")) return start(scriptStarter(text));
   if (script.endsWith(".ipynb")) {
     // Jupyter starts a notebook in its own folder.
-    const own = folderOf(script) === folder ? [] : ["--cwd", shellQuoted(pathFrom(folder, folderOf(script)))];
-    return start("papermill", shellQuoted(`/output/${lastNameOf(script)}`), ...own, PAPERMILL_OPTIONS);
+    const own =
+      folderOf(script) === folder ? [] : ["--cwd", shellQuoted(relativePathFrom(folder, folderOf(script)))];
+    return start("papermill", shellQuoted(`/output/${baseNameOf(script)}`), ...own, PAPERMILL_OPTIONS);
   }
   const pods = parseWorkers(workers).most;
   const processes = pods > 1 ? pods * Math.max(1, gpus) : gpus;
@@ -170,8 +181,8 @@ function inputsOf(
   // A package next to a standalone script is uploaded in full, including its data files.
   const own = folderOf(sources[0]?.path ?? "");
   const code = sources.map(({ path }) => {
-    const [top = ""] = pathFrom(own, path).split("/");
-    return top === ".." ? path : joined(own, top);
+    const [top = ""] = relativePathFrom(own, path).split("/");
+    return top === ".." ? path : joinPaths(own, top);
   });
   const paths = isLoose
     ? [...code, ...named.map(({ path }) => path)]
@@ -179,7 +190,7 @@ function inputsOf(
   const inputs = [...new Set(paths)]
     .filter((path) => !paths.some((other) => other !== "" && path.startsWith(`${other}/`)))
     .map((path) => {
-      const from = pathFrom(taskFolder, path);
+      const from = relativePathFrom(taskFolder, path);
       return taskFolder === "" && !path.includes("/") ? from : { from, to: path || "." };
     });
   return inputs.length > 0 ? inputs : undefined;
@@ -191,5 +202,5 @@ const NO_NAME = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
 function nameOf(main: string | undefined, words: readonly string[]): string {
   const program = words.flatMap((word) => word.trim().split(/\s+/)).find((word) => !NO_NAME.test(word)) ?? "";
   const path = main?.replace(/\/__(main|init)__\.py$/, "") ?? program;
-  return lastNameOf(path).replace(SCRIPT, "").slice(0, 48);
+  return baseNameOf(path).replace(SCRIPT, "").slice(0, 48);
 }

@@ -4,8 +4,8 @@
  */
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import { msg, setting } from "@dekuper/protocol/internal";
-import { lastNameOf } from "../../base/paths.ts";
-import { argumentsOf, readShell } from "../../base/shell-syntax.ts";
+import { baseNameOf } from "../../base/paths.ts";
+import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { taskWarning } from "../../model/task-problems.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
@@ -22,15 +22,15 @@ export async function slipsIn(
   const command = commandOf(file);
   if (command === undefined) return [];
   const setup = [file.setup ?? []].flat().join("\n");
-  const uploaded = new Set([...inputs.files, ...(inputs.links ?? [])].map(({ path }) => lastNameOf(path)));
+  const uploaded = new Set([...inputs.files, ...(inputs.links ?? [])].map(({ path }) => baseNameOf(path)));
   const missing = [...new Set(command.text.split(/\s+/))].filter(
-    (word) => SCRIPT_PATH.test(word) && !uploaded.has(lastNameOf(word)),
+    (word) => SCRIPT_PATH.test(word) && !uploaded.has(baseNameOf(word)),
   );
   const forgotten = missing.filter(isBeside);
   const first = firstScriptOf(file, command, setup);
   const isMistyped =
     first !== undefined &&
-    !uploaded.has(lastNameOf(first)) &&
+    !uploaded.has(baseNameOf(first)) &&
     !forgotten.includes(first) &&
     !file.inferred?.warnings.some(({ kind }) => kind === "path-missing");
   return [
@@ -57,7 +57,7 @@ const BRINGS_NOTHING = /^(set|export|echo|mkdir|nvidia-smi|pip3?|apt(-get)?)$/;
 function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): string | undefined {
   if (file.volumes !== undefined || file.inputs?.some(({ from }) => isRemote(from))) return undefined;
   const lines = [file.inferred && setup.startsWith("# Installs ") ? "" : setup, command.text];
-  for (const one of lines.flatMap((text) => readShell(text).commands)) {
+  for (const one of lines.flatMap((text) => parseShell(text).commands)) {
     const words = argumentsOf(one).map(({ text }) => text);
     const [program] = words;
     if (words.some((word) => word.includes(">"))) return undefined;
@@ -68,7 +68,7 @@ function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): str
       .find((word) => /\.(py|sh|ipynb)$/.test(word));
     // A program name without a slash is looked up on the image's PATH.
     const isOwn = script !== undefined && SCRIPT_PATH.test(script) && (isStarted || program.includes("/"));
-    const isMade = isOwn && lines.join("\n").split(lastNameOf(script)).length > 2;
+    const isMade = isOwn && lines.join("\n").split(baseNameOf(script)).length > 2;
     return isOwn && !isMade ? script : undefined;
   }
   return undefined;

@@ -1,4 +1,4 @@
-import { joined } from "../../base/paths.ts";
+import { joinPaths } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
@@ -60,7 +60,7 @@ export async function typedPathsOf(
       const isPath =
         isInput || (isOutput && (exists || IN_A_FOLDER.test(value))) || EXPLICITLY_RELATIVE.test(value);
       if (ABSOLUTE.test(value) || (startsElsewhere && isPath))
-        words[at] = start + joined("/input", path) + (value.endsWith("/") ? "/" : "");
+        words[at] = start + joinPaths("/input", path) + (value.endsWith("/") ? "/" : "");
       if (!exists && !isOutput && MUST_EXIST.test(value) && (await files.read(path, 0)) === undefined)
         warnings.push({ kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` });
       if (isInput && path !== "" && !isKeyPath(path, false)) named.push({ path, isIgnored });

@@ -1,4 +1,4 @@
-import { joined, upwardsFrom } from "../../../base/paths.ts";
+import { folderAndAncestors, joinPaths } from "../../../base/paths.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { CONDA_FILE, condaFileAt, condaRecipe } from "./conda-recipe.ts";
 import { type Project, projectIn, scriptDeclaration, tableIn } from "./declaration.ts";
@@ -54,7 +54,7 @@ export async function recipeFor(
       .toSorted()
       .toReversed();
     const [exported, conda] = await Promise.all(
-      [paths[0], names[0] && joined(folder, names[0])].map((file) =>
+      [paths[0], names[0] && joinPaths(folder, names[0])].map((file) =>
         file ? condaFileAt(wishes, file, warnings) : undefined,
       ),
     );
@@ -82,10 +82,10 @@ async function lockRecipe(
   warnings: TaskWarning[],
 ): Promise<Recipe | undefined> {
   const lockAt = async (path: string) => tableIn((await readText(wishes.files, path))?.text, path, warnings);
-  const poetry = await lockAt(joined(project.folder, "poetry.lock"));
+  const poetry = await lockAt(joinPaths(project.folder, "poetry.lock"));
   if (poetry && wishes.callsOf("poetry").length > 0) return poetryRecipe(wishes, project, poetry);
-  for (const folder of upwardsFrom(project.folder)) {
-    const lock = await lockAt(joined(folder, "uv.lock"));
+  for (const folder of folderAndAncestors(project.folder)) {
+    const lock = await lockAt(joinPaths(folder, "uv.lock"));
     const member = project.folder.slice(folder.length).replace(/^\//, "");
     if (lock && (member === "" || hasUvMember(lock, member))) return uvRecipe(wishes, project, folder, lock);
   }

@@ -1,4 +1,4 @@
-import { joined } from "../../../base/paths.ts";
+import { joinPaths } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
@@ -73,10 +73,10 @@ export async function projectIn(
 ): Promise<Project | undefined> {
   const [toml, script, config] = await Promise.all(
     ["pyproject.toml", "setup.py", "setup.cfg"].map(
-      async (name) => (await readText(wishes.files, joined(folder, name)))?.text,
+      async (name) => (await readText(wishes.files, joinPaths(folder, name)))?.text,
     ),
   );
-  const file = joined(folder, "pyproject.toml");
+  const file = joinPaths(folder, "pyproject.toml");
   const pyproject = tableIn(toml, file, warnings) ?? {};
   const hasScript = isSetupScript(script ?? "");
   const hasConfig = toml !== undefined && /^\[metadata\]/m.test(config ?? "");
@@ -104,7 +104,7 @@ export async function projectIn(
   const enable = extras.map((extra) => ` | sed 's/extra == "${extra}"/os_name == "posix"/'`).join("");
   return {
     ...own,
-    ...listed(plainRequirements(script ?? "", config ?? ""), joined(folder, source)),
+    ...listed(plainRequirements(script ?? "", config ?? ""), joinPaths(folder, source)),
     python: stringsOf(valueAt(project, "requires-python")).join(),
     extras,
     isDynamic: true,

@@ -1,4 +1,4 @@
-import { joined } from "../../../base/paths.ts";
+import { joinPaths } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import { addressesIn } from "./addresses.ts";
 import type { Project } from "./declaration.ts";
@@ -47,7 +47,7 @@ export async function uvRecipe(
   const calls = wishes.callsOf("uv");
   const typed = valuesOf(calls, "--group");
   const groups = [...stringsOf(valueAt(pyproject, "tool.uv.default-groups") ?? "dev"), ...typed];
-  const file = lock ? joined(folder, "uv.lock") : project.file;
+  const file = lock ? joinPaths(folder, "uv.lock") : project.file;
   const sources = addressesIn(
     JSON.stringify(valueAt(pyproject, "tool.uv") ?? {}).replaceAll('"git":"', '"git+'),
     file,
@@ -74,14 +74,14 @@ export async function uvRecipe(
     folder,
     tools: [GET_UV],
     commands: isPackage ? [`${sync} --no-install-project`, project.build.prefix + sync] : [sync, undefined],
-    last: ["export UV_NO_SYNC=1", ...(lock ? [] : [`rm -f ${pathWord(joined(folder, "uv.lock"))}`])],
+    last: ["export UV_NO_SYNC=1", ...(lock ? [] : [`rm -f ${pathWord(joinPaths(folder, "uv.lock"))}`])],
   });
   return { ...recipe, isLocked: lock !== undefined };
 }
 
 export function poetryRecipe(wishes: PackageRequests, project: Project, lock: Table): Promise<Recipe> {
   const { folder, extras } = project;
-  const file = joined(folder, "poetry.lock");
+  const file = joinPaths(folder, "poetry.lock");
   const optional = extras.flatMap((extra) =>
     stringsOf(tableOf(lock.extras)[normalName(extra)]).map(normalName),
   );
@@ -117,12 +117,12 @@ async function syncRecipe(
   } = sync;
   const [, chosen] =
     /^\s*(?:cpython[-@])?(3\.\d+)/m.exec(
-      (await readText(files, joined(folder, ".python-version")))?.text ?? "",
+      (await readText(files, joinPaths(folder, ".python-version")))?.text ?? "",
     ) ?? [];
   const python =
     chosen === undefined ? pythonFor(sync.python, requirements) : pythonFor(`${sync.python},=${chosen}`, []);
   const pin = requirements.find(isTorch);
-  const venv = pathWord(joined(folder, ".venv"));
+  const venv = pathWord(joinPaths(folder, ".venv"));
   const unlisted = pin === undefined && python !== undefined ? unlistedTorch(imports, requirements) : [];
   const locals = sync.locals.map(({ name, path }) => ({ name, path, inside: pathIn(folder, path) }));
   const built = locals.flatMap(({ inside }) =>

@@ -1,4 +1,4 @@
-import { argumentsOf, readShell } from "../../../base/shell-syntax.ts";
+import { argumentsOf, parseShell } from "../../../base/shell-syntax.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { distributionOf } from "./import-names.ts";
 import { normalName } from "./versions.ts";
@@ -32,7 +32,7 @@ export function packageRequestsOf(
 ): PackageRequests {
   const scripts = [command, ...sources.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text)];
   const calls = scripts.flatMap((script) =>
-    readShell(script).commands.map((one) => argumentsOf(one).map(({ text }) => text)),
+    parseShell(script).commands.map((one) => argumentsOf(one).map(({ text }) => text)),
   );
   const callsOf = (program: string) =>
     calls.flatMap((words) => {

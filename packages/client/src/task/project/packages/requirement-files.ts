@@ -4,7 +4,7 @@
  * applies them to a temporary copy, so the user's files are never changed.
  */
 
-import { folderOf, joined } from "../../../base/paths.ts";
+import { folderOf, joinPaths } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
@@ -64,7 +64,7 @@ export async function requirementFilesIn(
   folder: string,
   gpus: number,
 ): Promise<string[]> {
-  const below = (await files.list(joined(folder, "requirements"))).map((name) => `requirements/${name}`);
+  const below = (await files.list(joinPaths(folder, "requirements"))).map((name) => `requirements/${name}`);
   const all = [...(await files.list(folder)).toSorted(), ...below.toSorted()].filter(isRequirementsFile);
   const purposeOf = (path: string) =>
     path
@@ -79,7 +79,7 @@ export async function requirementFilesIn(
     ...named(gpus > 0 ? /^(gpu|cuda)$/ : /^cpu$/),
     ...(others.length === 1 ? others : []),
   ];
-  return [...new Set([main ?? [], named(FOR_TRAINING)].flat())].map((path) => joined(folder, path));
+  return [...new Set([main ?? [], named(FOR_TRAINING)].flat())].map((path) => joinPaths(folder, path));
 }
 
 /** Reads requirements files the way pip does when run from `folder`. */

@@ -3,7 +3,7 @@
  * functions only return text, which later runs in the pod.
  */
 
-import { joined } from "../../../base/paths.ts";
+import { joinPaths } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
@@ -135,8 +135,8 @@ export function torchUnlessSeen(parts: readonly string[]): string[] {
 /** Wraps the command that installs the project itself. If it fails, the source folder is added to `PYTHONPATH` instead. */
 export async function projectLines(files: ProjectFiles, folder: string, command: string): Promise<string[]> {
   const hasSource = (await files.list(folder)).includes("src");
-  const folders = [...(hasSource ? [joined(folder, "src")] : []), folder];
-  const paths = folders.map((one) => joined("$PWD", one.replace(/["$`\\]/g, "\\$&")));
+  const folders = [...(hasSource ? [joinPaths(folder, "src")] : []), folder];
+  const paths = folders.map((one) => joinPaths("$PWD", one.replace(/["$`\\]/g, "\\$&")));
   return orElse(command, [
     say("The project could not be installed, so Python imports it from its folder."),
     `export PYTHONPATH="${paths.join(":")}\${PYTHONPATH:+:$PYTHONPATH}"`,

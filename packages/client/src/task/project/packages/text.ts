@@ -1,6 +1,6 @@
 import { decodeText, detectEncoding } from "@dekuper/protocol/internal";
 import { parse } from "smol-toml";
-import { joined, normalPath } from "../../../base/paths.ts";
+import { joinPaths, normalizePath } from "../../../base/paths.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 
 /** Lock files of large projects reach a few MB. */
@@ -39,7 +39,7 @@ export async function readText(files: ProjectFiles, path: string): Promise<Text 
 /** Resolves a path relative to `folder`. Returns undefined if the result is outside the project. */
 export function pathIn(folder: string, path: string): string | undefined {
   if (/^([/~\\]|[a-z]:[/\\])/i.test(path)) return undefined;
-  const normal = normalPath(joined(folder, path));
+  const normal = normalizePath(joinPaths(folder, path));
   return /^\.\.(\/|$)/.test(normal) ? undefined : normal;
 }
 

@@ -1,5 +1,5 @@
 import type { SourceFile, SourceFolder } from "@dekuper/protocol";
-import { folderOf, joined, upwardsFrom } from "../../../base/paths.ts";
+import { folderAndAncestors, folderOf, joinPaths } from "../../../base/paths.ts";
 import { namedScripts } from "../../command/missing-network.ts";
 import { isSetupScript } from "./declaration.ts";
 import { isRequirementsFile } from "./requirement-files.ts";
@@ -43,7 +43,7 @@ export async function unusedPackageFilesOf(
   const text = withoutComments([script, ...shell.map((one) => one.text)].join("\n"));
   const starts = ["", ...[...text.matchAll(/\bcd\s+(\S+)/g)].flatMap(([, word = ""]) => pathsIn(word, [""]))];
   const named = new Set(pathsIn(text, starts));
-  const near = new Set(["", ...[...named].flatMap(upwardsFrom)]);
+  const near = new Set(["", ...[...named].flatMap(folderAndAncestors)]);
   const used = new Set([...named, ...readBy(text, [...near])]);
   // Without this variable, `uv run` installs the project first.
   if (/\buv run\b/.test(text) && !text.includes("UV_NO_SYNC"))
@@ -81,7 +81,7 @@ function pathsIn(text: string, folders: readonly string[]): string[] {
 
 const readBy = (text: string, folders: readonly string[]): string[] =>
   READERS.flatMap(([sign, names]) => (sign.test(text) ? names : [])).flatMap((name) =>
-    folders.map((folder) => joined(folder, name)),
+    folders.map((folder) => joinPaths(folder, name)),
   );
 
 /** Returns false for a file that is empty or only configures tools. */
