@@ -1,7 +1,7 @@
 /** Builds the output of `dekuper run` and `dekuper attach` for a single run, whether it is followed or detached. */
 
 import type { RunHandle } from "@dekuper/client";
-import { endMessage, providersOf, type RunRecord, workersOf } from "@dekuper/client/internal";
+import { endMessage, formatProviderNames, type RunRecord, totalWorkersOf } from "@dekuper/client/internal";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
@@ -32,7 +32,10 @@ export async function detachedAnswer(
   const { id, name, taskId, phase, leases, record } = run;
   const typed = await handleOf(session, run);
   const folder = record && (record.folder ?? session.dekuper.account.host.files.defaultFolder?.(record));
-  const at = { node: leases[0]?.node ?? null, provider: record?.run ? providersOf(record.run) : null };
+  const at = {
+    node: leases[0]?.node ?? null,
+    provider: record?.run ? formatProviderNames(record.run) : null,
+  };
   return {
     json: { name, taskId, id, phase, ...at, pid: pid ?? null, folder, log: logFile ?? null, ...told },
     print: (out) => {
@@ -59,7 +62,7 @@ export async function followToEnd(
     const { name, run, foreign, pending } = await handle.record();
     const { taskId } = run ?? foreign ?? {};
     if (taskId === undefined || pending?.kind === "first") return;
-    reporter.workers = run ? workersOf(run) : await workersElsewhere(context, handle);
+    reporter.workers = run ? totalWorkersOf(run) : await workersElsewhere(context, handle);
     reporter.start({ name, taskId });
   };
   await reporter.onHired();
@@ -91,14 +94,14 @@ export async function followToEnd(
     delivery.statement.endedAt + KEPT_SECONDS,
   );
   const own = record.run;
-  const payees = own ? ` to ${providersOf({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
+  const payees = own ? ` to ${formatProviderNames({ leases: [...(own.former ?? []), ...own.leases] })}` : "";
   return {
     json: {
       name: run.name,
       taskId,
       id,
       node,
-      provider: own ? providersOf(own) : null,
+      provider: own ? formatProviderNames(own) : null,
       workers: reporter.workers,
       ratePerHour,
       paid,

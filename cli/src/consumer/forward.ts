@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type LeaseAt, placeOf } from "@dekuper/client/internal";
+import { locateWorker, type NodeLeaseRef } from "@dekuper/client/internal";
 import { type ForwardState, forwardPort } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
@@ -22,7 +22,7 @@ export const forward: Handler<Options> = async (context, [text = "", ports = ""]
   const { taskId, name } = run;
   const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);
-  const { node, rank: place, ...lease } = placeOf(run, rank, workers);
+  const { node, rank: place, ...lease } = locateWorker(run, rank, workers);
   const words: Readonly<Record<ForwardState, string>> = {
     open: `Port ${port} of worker-${rank} answers.`,
     closed: `Nothing listens on port ${port} of worker-${rank} yet. Connections wait until something does.`,
@@ -72,7 +72,7 @@ function readPorts(text: string): { readonly localPort: number; readonly port: n
 /** Returns once the run has ended, or the signal has fired. */
 export async function untilOver(
   { links }: Session,
-  { node, ...lease }: LeaseAt,
+  { node, ...lease }: NodeLeaseRef,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {

@@ -1,4 +1,4 @@
-import { describeMove, leaseAt, providersOf, type Run } from "@dekuper/client/internal";
+import { describeMove, formatProviderNames, leaseAt, type Run } from "@dekuper/client/internal";
 import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";
@@ -123,7 +123,7 @@ function siteOf(run: Run, from: string | undefined): number {
   );
   if (site !== undefined && other === undefined) return site;
   const got = from === undefined ? "" : `--from: got ${JSON.stringify(from)}. `;
-  throw new DekuperError("USAGE", `${got}The run is at ${providersOf(run)}.`, {
+  throw new DekuperError("USAGE", `${got}The run is at ${formatProviderNames(run)}.`, {
     hint: "Name the one to leave with --from, by its name or its address.",
   });
 }

@@ -1,5 +1,5 @@
 import { inferTask, type RunOverview } from "@dekuper/client";
-import { NOTEBOOK_TASK, notebookTokenOf, placeOf, poll } from "@dekuper/client/internal";
+import { locateWorker, NOTEBOOK_TASK, notebookTokenOf, poll } from "@dekuper/client/internal";
 import { forwardPort, originOf, projectRootOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -44,7 +44,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
   if (running !== undefined)
     out.note(`${handle} is running already, with the settings and files of its start.`);
 
-  const { node, rank, ...lease } = placeOf(run, 0, run.leases.length);
+  const { node, rank, ...lease } = locateWorker(run, 0, run.leases.length);
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
   const way = {

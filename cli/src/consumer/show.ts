@@ -6,7 +6,7 @@ import {
   describeShortfall,
   describeStatementLine,
   describeStop,
-  isEarlierPassed,
+  isEarlierSaveSuperseded,
   type PayLine,
   readCommitments,
   shortfallOfRunning,
@@ -99,7 +99,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   );
   const earlier = statuses.find((one) => one?.earlier)?.earlier;
   const needed = statuses.find(
-    (one, site) => one?.earlier && !isEarlierPassed(record?.run ?? run, site, one),
+    (one, site) => one?.earlier && !isEarlierSaveSuperseded(record?.run ?? run, site, one),
   )?.earlier;
   return {
     json: {

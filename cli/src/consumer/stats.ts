@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { placeOf } from "@dekuper/client/internal";
+import { locateWorker } from "@dekuper/client/internal";
 import { busyCpus, isDekuperError, type Resources, type WorkerStats } from "@dekuper/protocol";
 import { formatBytes } from "../output/format.ts";
 import { type Column, printTable } from "../output/table.ts";
@@ -33,7 +33,7 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
   const waitMs = Math.max(POLL_INTERVAL_MS, (ranks.length / REQUESTS_PER_SECOND) * 1000);
   const resources = run.record?.run?.spec.resources;
-  const places = ranks.map((rank) => ({ ...placeOf(run, rank, workers), worker: rank }));
+  const places = ranks.map((rank) => ({ ...locateWorker(run, rank, workers), worker: rank }));
   await Promise.all(run.leases.map((lease) => untilStarted(context, session, lease)));
   let rows = await look(session, places, [], signal);
   await sleep(POLL_INTERVAL_MS / 2, undefined, { signal });
@@ -70,7 +70,7 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
 /** Asks all workers. One that does not answer, such as one whose pod is replaced, has no figures. */
 async function look(
   { links }: Session,
-  places: readonly (ReturnType<typeof placeOf> & { readonly worker: number })[],
+  places: readonly (ReturnType<typeof locateWorker> & { readonly worker: number })[],
   before: readonly Row[],
   signal: AbortSignal,
 ): Promise<Row[]> {

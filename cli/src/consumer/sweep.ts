@@ -1,6 +1,12 @@
 import { join } from "node:path";
 import type { RunHandle } from "@dekuper/client";
-import { describeTrial, goalOf, providersOf, type TrialValues, trialsOf } from "@dekuper/client/internal";
+import {
+  describeTrial,
+  formatProviderNames,
+  goalOf,
+  type TrialValues,
+  trialsOf,
+} from "@dekuper/client/internal";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
@@ -167,7 +173,7 @@ async function followTrial(
       if (isBegun || event.kind !== "phase" || event.phase !== "running") continue;
       isBegun = true;
       const { run: own } = await run.record();
-      say(`${describeTrial(values)}${own ? ` at ${providersOf(own)}` : ""}`.trim(), false);
+      say(`${describeTrial(values)}${own ? ` at ${formatProviderNames(own)}` : ""}`.trim(), false);
     }
     const { end, delivery } = await run.result();
     if (delivery === undefined) return { ...known, endKind: end.kind, problem: end.words };

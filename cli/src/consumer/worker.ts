@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { type LeaseAt, placeOf, poll } from "@dekuper/client/internal";
+import { locateWorker, type NodeLeaseRef, poll } from "@dekuper/client/internal";
 import { DekuperError, MAX_WORKERS, type RequestOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { openRun } from "../running/find-run.ts";
@@ -13,7 +13,7 @@ export interface Worker {
   readonly run: RunOverview;
   readonly session: Session;
   readonly rank: number;
-  readonly node: LeaseAt["node"];
+  readonly node: NodeLeaseRef["node"];
   readonly place: RequestOf<"stats">;
 }
 
@@ -23,7 +23,7 @@ export async function reachWorker(context: CommandContext, text: string, worker:
   context.progress.step("connecting to the provider");
   const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);
-  const { node, ...place } = placeOf(run, rank, workers);
+  const { node, ...place } = locateWorker(run, rank, workers);
   await untilStarted(context, session, { node, ...place });
   return { run, session, rank, node, place };
 }
@@ -39,7 +39,7 @@ export function readRank(text: string, workers: number = MAX_WORKERS): number {
 export async function untilStarted(
   context: CommandContext,
   { links }: Session,
-  { node, taskId, index }: LeaseAt,
+  { node, taskId, index }: NodeLeaseRef,
 ): Promise<void> {
   const { progress, signal } = context;
   const hasStarted = async (): Promise<boolean> => {

@@ -2,7 +2,7 @@ import type { Proposal } from "@dekuper/client";
 import {
   type FoundOffer,
   type FoundOffers,
-  providersOf,
+  formatProviderNames,
   rateOfAll,
   type Shortfall,
   shortfallOf,
@@ -15,7 +15,12 @@ export function chosenOffersOf({ offers, hires }: FoundOffers) {
   const chosen = offers.slice(0, hires);
   if (chosen.length === 0) return undefined;
   const workers = chosen.reduce((sum, offer) => sum + offer.workers, 0);
-  return { chosen, workers, providers: providersOf({ leases: chosen }), ratePerHour: rateOfAll(chosen) };
+  return {
+    chosen,
+    workers,
+    providers: formatProviderNames({ leases: chosen }),
+    ratePerHour: rateOfAll(chosen),
+  };
 }
 
 /** Returns the maximum cost of the run at this rate, and how long the free balance lasts. Amounts in base units. */

@@ -3,9 +3,9 @@ import {
   describeCommand,
   describeSetup,
   describeShortfall,
-  type InputFacts,
+  type InputSummary,
   networkMessage,
-  type ProviderRecord,
+  type ProviderTrackRecord,
   warningsOf,
 } from "@dekuper/client/internal";
 import { handOverSeconds } from "@dekuper/protocol";
@@ -35,7 +35,7 @@ const SHOWN_DECLINED = 20;
 const SHOWN_NAMES = 6;
 
 /** Describes which files the provider gets, and which it does not. */
-function inputFields(facts: InputFacts): [string, string | undefined][] {
+function inputFields(facts: InputSummary): [string, string | undefined][] {
   const { files, bytes, largest, leftOut, commits } = facts;
   const most =
     files > 1 && largest ? `; the largest is ${largest.path} with ${formatBytes(largest.size)}` : "";
@@ -48,7 +48,7 @@ function inputFields(facts: InputFacts): [string, string | undefined][] {
 }
 
 /** Names each worker's share. Of many workers, it names the smallest and the largest. */
-function shareFields({ shares = [] }: InputFacts): [string, string][] {
+function shareFields({ shares = [] }: InputSummary): [string, string][] {
   const all = shares.map((share, rank) => ({ ...share, rank }));
   const bySize = all.toSorted((one, other) => one.bytes - other.bytes);
   const isCut = all.length > SHOWN;
@@ -60,7 +60,7 @@ function shareFields({ shares = [] }: InputFacts): [string, string][] {
 }
 
 /** Lists the first files that are not sent. */
-function describeLeftOut({ leftOut }: InputFacts): string {
+function describeLeftOut({ leftOut }: InputSummary): string {
   const others = leftOut.length > SHOWN_NAMES ? ` and ${leftOut.length - SHOWN_NAMES} more` : "";
   return `${leftOut.slice(0, SHOWN_NAMES).join(", ")}${others}`;
 }
@@ -162,7 +162,7 @@ function passedOver({ offers, hires }: Proposal): Field {
   return ["passed over", words.join("; ") || undefined];
 }
 
-function describeRecord({ runs, failed }: ProviderRecord): string {
+function describeRecord({ runs, failed }: ProviderTrackRecord): string {
   return `${runs} there, ${failed === 0 ? "each with" : `${failed} without`} a result`;
 }
 

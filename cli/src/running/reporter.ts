@@ -1,6 +1,11 @@
 import { once } from "node:events";
 import type { Phase, SupervisorEvent } from "@dekuper/client";
-import { describeMove, describeShortfall, providersOf, type StartProgress } from "@dekuper/client/internal";
+import {
+  describeMove,
+  describeShortfall,
+  formatProviderNames,
+  type StartProgress,
+} from "@dekuper/client/internal";
 import type { RunPhase, WorkerState } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes } from "../output/format.ts";
@@ -150,7 +155,7 @@ export class Reporter {
           out.warn(describeShortfall(event.shortfall, token));
         }
         [this.together, this.hasWarnedOfBalance] = [undefined, false];
-        progress.step(`launching on ${providersOf(event)}`);
+        progress.step(`launching on ${formatProviderNames(event)}`);
         break;
       case "ordered":
         if (this.#phase !== "moving") progress.done(`launched run ${event.taskId.slice(0, 10)}`);

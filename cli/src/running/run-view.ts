@@ -1,6 +1,6 @@
 /** One run as `list`, `show` and the statement give it. */
 import type { RunOverview } from "@dekuper/client";
-import { ruleOf } from "@dekuper/client/internal";
+import { endRuleOf } from "@dekuper/client/internal";
 import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
@@ -45,7 +45,7 @@ export function stateOf(
       ? out.paint("red", "no result")
       : out.paint("yellow", run.state === "waiting" ? "not ordered" : "stopped");
   }
-  const { label, isFailure } = ruleOf(kind);
+  const { label, isFailure } = endRuleOf(kind);
   return out.paint(isFailure ? "red" : kind === "succeeded" ? "green" : "yellow", label);
 }
 

@@ -1,7 +1,7 @@
 /** The lines of the default plan: what runs, where, with what installed, and for how much. */
 
 import type { Proposal } from "@dekuper/client";
-import { describeCommand, describeSetup, type InputFacts } from "@dekuper/client/internal";
+import { describeCommand, describeSetup, type InputSummary } from "@dekuper/client/internal";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../output/format.ts";
 import { MIN_ROOM } from "../output/table.ts";
@@ -127,7 +127,7 @@ function setupLine(setup: string | undefined): string | undefined {
   return comment ?? lines?.filter((line) => !line.startsWith("#")).join("; ");
 }
 
-function describeUpload({ files, bytes, leftOut }: InputFacts, room: number): string {
+function describeUpload({ files, bytes, leftOut }: InputSummary, room: number): string {
   const sent = `${plural(files, "file")}, ${formatBytes(bytes)}`;
   const excluded = leftOut.filter((path) => !OBVIOUS.test(path));
   const start = `${sent}; excludes `;

@@ -1,5 +1,5 @@
 /** The copies of files that orders have stored. A run needs its copy while it is active, and later only to be run again. */
-import { isUnreadable, recordText } from "@dekuper/client/internal";
+import { isUnreadableRecord, recordText } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 import type { Draft } from "./draft.ts";
@@ -76,7 +76,7 @@ async function usesOfDrafts(): Promise<Map<string, Use> | undefined> {
         uses.set(origin.draft, phase === "ended" ? "ended" : "active");
     }
   } catch (error) {
-    if (!isUnreadable(error)) throw error;
+    if (!isUnreadableRecord(error)) throw error;
     return undefined;
   }
   return uses;

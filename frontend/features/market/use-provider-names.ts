@@ -1,4 +1,4 @@
-import { providersOf, type RunRef } from "@dekuper/client/internal";
+import { formatProviderNames, type RunRef } from "@dekuper/client/internal";
 import { useQueries } from "@tanstack/react-query";
 import type { Address } from "viem";
 import { shortHex } from "../../ui/short-hex.ts";
@@ -20,5 +20,5 @@ export function useNodeNames(nodes: readonly Address[]): ReadonlyMap<Address, st
 /** Names the providers of a run. */
 export function useProviderNames({ leases }: Pick<RunRef, "leases">): string {
   const names = useNodeNames(leases.map(({ node }) => node));
-  return providersOf({ leases: [...names.values()].map((provider) => ({ provider })) });
+  return formatProviderNames({ leases: [...names.values()].map((provider) => ({ provider })) });
 }

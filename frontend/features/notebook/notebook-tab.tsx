@@ -1,5 +1,5 @@
 import type { Access } from "@dekuper/client/internal";
-import { fetchSpec, notebookPortOf, notebookTokenOf, placeOf, poll } from "@dekuper/client/internal";
+import { fetchSpec, locateWorker, notebookPortOf, notebookTokenOf, poll } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import Link from "next/link";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
@@ -41,7 +41,7 @@ function Notebook({
   const frame = useRef<HTMLIFrameElement>(null);
   const [state, setState] = useState<"waiting" | "open" | Error>("waiting");
   const open = useEffectEvent(async (signal: AbortSignal): Promise<void> => {
-    const { node, taskId, index, rank } = placeOf(run, 0, view.status?.workers.length ?? 1);
+    const { node, taskId, index, rank } = locateWorker(run, 0, view.status?.workers.length ?? 1);
     const dial = () => access.links.dial(node, { taskId, index, rank, port }, signal);
     const listens = () =>
       dial().then(

@@ -1,5 +1,5 @@
 import type { Proposal } from "@dekuper/client";
-import { type ExtensionProposal, providersOf, shortfallOf } from "@dekuper/client/internal";
+import { type ExtensionProposal, formatProviderNames, shortfallOf } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";
@@ -23,7 +23,9 @@ export function priceOfOrder(
 ): Price {
   const { task, token, offers, hires, trials, isWaiting, warm, stopped, account } = proposal;
   const [runs, each] = [BigInt(trials), trials > 1 ? ` for each of ${trials} runs` : ""];
-  const provider = isWaiting ? "The first that is free" : providersOf({ leases: offers.slice(0, hires) });
+  const provider = isWaiting
+    ? "The first that is free"
+    : formatProviderNames({ leases: offers.slice(0, hires) });
   return {
     facts: [
       ["Provider", warm ? `${provider}, on the kept machine` : provider],

@@ -1,4 +1,4 @@
-import type { LeaseAt } from "@dekuper/client/internal";
+import type { NodeLeaseRef } from "@dekuper/client/internal";
 import type { RunStatus } from "@dekuper/protocol";
 import { useNow } from "../../ui/use-now.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
@@ -8,7 +8,7 @@ import { linksOf, type RunLink } from "./site-links.ts";
 
 interface RunMapProps {
   /** One for each provider. */
-  readonly leases: readonly LeaseAt[];
+  readonly leases: readonly NodeLeaseRef[];
   /** What their nodes report; undefined: nothing yet. */
   readonly sites: readonly (RunStatus | undefined)[];
 }
@@ -29,7 +29,7 @@ export function RunMap({ leases, sites }: RunMapProps) {
   );
 }
 
-function Provider({ lease, status }: { lease: LeaseAt; status: RunStatus | undefined }) {
+function Provider({ lease, status }: { lease: NodeLeaseRef; status: RunStatus | undefined }) {
   return (
     <li className={styles.provider}>
       <strong>{useProviderNames({ leases: [lease] })}</strong>
@@ -38,7 +38,7 @@ function Provider({ lease, status }: { lease: LeaseAt; status: RunStatus | undef
   );
 }
 
-function Link({ link, leases }: { link: RunLink; leases: readonly LeaseAt[] }) {
+function Link({ link, leases }: { link: RunLink; leases: readonly NodeLeaseRef[] }) {
   const names = useProviderNames({ leases: leases.filter((_, site) => link.ends.includes(site)) });
   return (
     <li className={styles.link} data-up={link.isUp}>

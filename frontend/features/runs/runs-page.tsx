@@ -1,5 +1,5 @@
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import { providersOf } from "@dekuper/client/internal";
+import { formatProviderNames } from "@dekuper/client/internal";
 import type { Token } from "@dekuper/protocol";
 import Link from "next/link";
 import { useRouter } from "next/router";
@@ -128,7 +128,7 @@ function Ordered({ all, token }: { all: readonly RunOverview[]; token: Token }) 
         {...{ run, isTrial, metric, ...shared }}
         entry={entries.get(idOf(run))}
         providers={
-          providers.length === 1 ? (providers[0]?.provider ?? "") : providersOf({ leases: providers })
+          providers.length === 1 ? (providers[0]?.provider ?? "") : formatProviderNames({ leases: providers })
         }
         isTicked={ticked.has(idOf(run))}
         now={run.phase === "ended" ? (run.endedAt ?? now) : now}

@@ -1,4 +1,4 @@
-import { type Host, isUnreadable, type RunRecord, recordText } from "@dekuper/client/internal";
+import { type Host, isUnreadableRecord, type RunRecord, recordText } from "@dekuper/client/internal";
 import type { Address, Hex } from "viem";
 import { browserStore, databaseProblem } from "./browser-store.ts";
 import { releasedNotesOf, releasedRecords } from "./released-records.ts";
@@ -24,13 +24,13 @@ export function browserRecords(registry: Address): Host["store"] {
     try {
       return decoded.get(text) ?? recordText.decode(text);
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
+      if (!isUnreadableRecord(error)) throw error;
       return error;
     }
   };
   const readable = (all: readonly (RunRecord | Error)[], isStrict = false): RunRecord[] =>
     all.filter((one): one is RunRecord => {
-      if (!isUnreadable(one)) return true;
+      if (!isUnreadableRecord(one)) return true;
       reportProblem(`run ${one.code}`, withPageHint(one));
       if (isStrict && one.code === "VERSION_UNSUPPORTED") throw withPageHint(one);
       return false;
@@ -43,7 +43,7 @@ export function browserRecords(registry: Address): Host["store"] {
     },
     save: async (record) => {
       const stored = await texts.get(prefix + record.id);
-      if (stored !== undefined && isUnreadable(decode(stored))) inMemory.set(record.id, record);
+      if (stored !== undefined && isUnreadableRecord(decode(stored))) inMemory.set(record.id, record);
       else await texts.put(prefix + record.id, recordText.encode(record));
     },
     all: async (isStrict) => {

@@ -1,4 +1,4 @@
-import { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "@dekuper/client/internal";
+import { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } from "@dekuper/client/internal";
 import { keepText, readText } from "./kept-text.ts";
 import { reportProblem, withPageHint } from "./storage-problems.ts";
 
@@ -32,7 +32,7 @@ function reporting<Result>(slot: string, work: () => Result): Result | undefined
     reportProblem(slot, undefined);
     return result;
   } catch (error) {
-    if (!isUnreadable(error)) throw error;
+    if (!isUnreadableRecord(error)) throw error;
     reportProblem(slot, withPageHint(error));
     return undefined;
   }

@@ -3,7 +3,7 @@ import {
   decodeRun,
   describeEnd,
   endKindOf,
-  isUnreadable,
+  isUnreadableRecord,
   newRecord,
   type Run,
   type RunRecord,
@@ -56,7 +56,7 @@ export async function releasedRecords(registry: Address): Promise<(RunRecord | E
       if (run !== undefined) return await recordOfRun(run, byTask.get(run.taskId));
       return new DekuperError("STATE_DAMAGED", "A run record in this browser is damaged.");
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
+      if (!isUnreadableRecord(error)) throw error;
       return error;
     }
   });

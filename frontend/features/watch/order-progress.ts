@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { providersOf, type StartProgress } from "@dekuper/client/internal";
+import { formatProviderNames, type StartProgress } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { isLeft } from "./run-states.ts";
 
@@ -22,7 +22,7 @@ export function describeProgress(progress: StartProgress): string | undefined {
     case "failed":
       return `${progress.provider} failed: ${progress.words}. Trying the next one.`;
     case "ordering":
-      return `Ordering at ${providersOf(progress)}.`;
+      return `Ordering at ${formatProviderNames(progress)}.`;
     default:
       return undefined;
   }

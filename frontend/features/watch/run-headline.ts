@@ -1,5 +1,5 @@
 import type { Phase, RunOverview } from "@dekuper/client";
-import { describeStop, endKindOf, ruleOf, stopOf } from "@dekuper/client/internal";
+import { describeStop, endKindOf, endRuleOf, stopOf } from "@dekuper/client/internal";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import type { End, RunView } from "./run-view.ts";
@@ -21,7 +21,7 @@ type Known = Pick<RunOverview, "state" | "phase" | "end" | "record" | "superviso
 const OVER: readonly Phase[] = ["delivering", "warm", "ended"];
 
 export function endHeadline({ kind, words }: End): RunHeadline {
-  const { label, isFailure } = ruleOf(kind);
+  const { label, isFailure } = endRuleOf(kind);
   return {
     title: label.replace(/^./, (first) => first.toUpperCase()),
     text: words || undefined,

@@ -3,9 +3,9 @@ import {
   fetchLastOutput,
   fetchRun,
   listingSink,
-  placeOf,
+  locateWorker,
+  mergeSiteStatuses,
   type RunRef,
-  wholeStatus,
 } from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
@@ -58,7 +58,7 @@ export async function readSummary(
 ): Promise<Summary | undefined> {
   const kept = await summaries.get(key);
   if (kept !== undefined) return kept;
-  const status = wholeStatus(await askSites(access, run));
+  const status = mergeSiteStatuses(await askSites(access, run));
   if (status?.phase !== "over") return undefined;
   const reading = turn.then(async () => {
     const summary = (await summaries.get(key)) ?? (await download(access, run, status, mostBytes));
@@ -78,7 +78,7 @@ async function download(
   const [log, failed] = [new LogBuffer(), failedRank(status)];
   let size = 0;
   for (const rank of new Set([0, failed])) {
-    const { node, ...worker } = placeOf(run, rank, status.workers.length);
+    const { node, ...worker } = locateWorker(run, rank, status.workers.length);
     for await (const { bytes } of access.links.logs(node, { ...worker, offset: 0, follow: false })) {
       size += bytes.length;
       if (size > mostBytes) return undefined;

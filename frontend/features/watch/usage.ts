@@ -1,4 +1,4 @@
-import type { Access, LeaseAt } from "@dekuper/client/internal";
+import type { Access, NodeLeaseRef } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import { USAGE_GAP_SECONDS, type Usage, withStats } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
@@ -9,10 +9,11 @@ const IDLE_PERCENT = 5;
 const IDLE_SECONDS = 600;
 
 const store = browserStore<Usage>("histories");
-const keyOf = (id: Hex, { taskId }: LeaseAt): string => `usage ${id} ${taskId}`;
+const keyOf = (id: Hex, { taskId }: NodeLeaseRef): string => `usage ${id} ${taskId}`;
 
 /** Returns a run's cached resource usage at one provider. `id` comes from `idOf(run)`. */
-export const keptUsage = (id: Hex, lease: LeaseAt): Promise<Usage | undefined> => store.get(keyOf(id, lease));
+export const keptUsage = (id: Hex, lease: NodeLeaseRef): Promise<Usage | undefined> =>
+  store.get(keyOf(id, lease));
 
 /**
  * Fetches and caches the resource usage of a run's first worker. Providers up to release 0.2.0 report only current values,
@@ -21,7 +22,7 @@ export const keptUsage = (id: Hex, lease: LeaseAt): Promise<Usage | undefined> =
 export async function readUsage(
   { links }: Access,
   id: Hex,
-  lease: LeaseAt,
+  lease: NodeLeaseRef,
   isRunning = false,
 ): Promise<Usage | undefined> {
   const { node, taskId, index } = lease;

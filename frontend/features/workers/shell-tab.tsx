@@ -1,5 +1,5 @@
 import "@xterm/xterm/css/xterm.css";
-import { interactiveKindOf, type LeaseAt, placeOf, SHELL_TASK } from "@dekuper/client/internal";
+import { interactiveKindOf, locateWorker, type NodeLeaseRef, SHELL_TASK } from "@dekuper/client/internal";
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import { useEffect, useRef, useState } from "react";
@@ -30,7 +30,7 @@ export function ShellTab({ run, view: { status }, spec }: Shown) {
     <div className="stack">
       <Shell
         key={session}
-        {...placeOf(run, rank, status.workers.length)}
+        {...locateWorker(run, rank, status.workers.length)}
         awaitsSetup={spec !== undefined && interactiveKindOf(spec.command) === "shell"}
       />
       <div className="row">
@@ -48,7 +48,13 @@ export function ShellTab({ run, view: { status }, spec }: Shown) {
   );
 }
 
-function Shell({ node, taskId, index, rank, awaitsSetup }: LeaseAt & { rank: number; awaitsSetup: boolean }) {
+function Shell({
+  node,
+  taskId,
+  index,
+  rank,
+  awaitsSetup,
+}: NodeLeaseRef & { rank: number; awaitsSetup: boolean }) {
   const links = useLinks();
   const box = useRef<HTMLDivElement>(null);
   useEffect(() => {

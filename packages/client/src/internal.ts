@@ -63,27 +63,27 @@ export { FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
 export { describeEnd, describeMove, describeStop, endMessage } from "./model/end-messages.ts";
-export { endKindOf, ruleOf } from "./model/ends.ts";
-export type { InputFacts } from "./model/input-facts.ts";
+export { endKindOf, endRuleOf } from "./model/ends.ts";
+export type { InputSummary } from "./model/input-facts.ts";
 export { newSpendingKey, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
-export type { FoundOffer, ProviderRecord } from "./model/offer.ts";
+export type { FoundOffer, ProviderTrackRecord } from "./model/offer.ts";
 export type { ProviderChoice } from "./model/provider-choice.ts";
-export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./model/record-format.ts";
+export { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } from "./model/record-format.ts";
 export {
-  type LeaseAt,
+  formatProviderNames,
   leaseAt,
+  locateWorker,
+  type NodeLeaseRef,
   type OrderedLease,
-  placeOf,
-  providersOf,
   type Run,
   type RunRef,
-  workersOf,
+  totalWorkersOf,
 } from "./model/run.ts";
 export { sizedSpec } from "./model/sizing.ts";
-export { isEarlierPassed } from "./model/steps.ts";
+export { isEarlierSaveSuperseded } from "./model/steps.ts";
 export { decodeRun } from "./model/stored-run.ts";
 export type { TaskWarning } from "./model/task-problems.ts";
-export { wholeStatus } from "./model/whole-status.ts";
+export { mergeSiteStatuses } from "./model/whole-status.ts";
 export type { Access } from "./run/account.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findIn } from "./run/find-run.ts";

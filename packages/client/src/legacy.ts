@@ -93,34 +93,39 @@ export { FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
 export type { Notice, RunEvent, WatchOptions } from "./lease/watch/watch-options.ts";
-export { resourcesFor } from "./model/default-resources.ts";
+export { suggestResources as resourcesFor } from "./model/default-resources.ts";
 export {
   describeEnd as endWords,
   describeMove as moveWords,
   describeStop as stopWords,
 } from "./model/end-messages.ts";
-export { endKindOf, ruleOf } from "./model/ends.ts";
-export type { InputFacts } from "./model/input-facts.ts";
+export { endKindOf, endRuleOf as ruleOf } from "./model/ends.ts";
+export type { InputSummary as InputFacts } from "./model/input-facts.ts";
 export { newSpendingKey, runName, type SpendingKey, spendingKeyOf, taskKeyOf } from "./model/keys.ts";
-export type { DeclinedOffer, FoundOffer, ProviderRecord } from "./model/offer.ts";
-export { type ProviderChoice, withChoice } from "./model/provider-choice.ts";
-export { decodeRecord, encodeRecord, isUnreadable, type RecordFormat } from "./model/record-format.ts";
+export type { DeclinedOffer, FoundOffer, ProviderTrackRecord as ProviderRecord } from "./model/offer.ts";
+export { mergeProviderChoices as withChoice, type ProviderChoice } from "./model/provider-choice.ts";
 export {
-  type LeaseAt,
+  decodeRecord,
+  encodeRecord,
+  isUnreadableRecord as isUnreadable,
+  type RecordFormat,
+} from "./model/record-format.ts";
+export {
+  formatProviderNames as providersOf,
+  locateWorker as placeOf,
+  type NodeLeaseRef as LeaseAt,
   type OrderedLease as HiredLease,
-  placeOf,
-  providersOf,
   type Run,
   type RunRef,
   type RunStore,
-  workersOf,
+  totalWorkersOf as workersOf,
 } from "./model/run.ts";
 export { sizedSpec } from "./model/sizing.ts";
-export { isEarlierPassed } from "./model/steps.ts";
+export { isEarlierSaveSuperseded as isEarlierPassed } from "./model/steps.ts";
 export { decodeRun, encodeRun, type ListableRuns, readableRuns } from "./model/stored-run.ts";
 export type { TaskWarning } from "./model/task-problems.ts";
 export type { LeaseVolumes, VolumeName } from "./model/volume-keys.ts";
-export { wholeStatus } from "./model/whole-status.ts";
+export { mergeSiteStatuses as wholeStatus } from "./model/whole-status.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findIn } from "./run/find-run.ts";
 export type { Host } from "./run/host.ts";

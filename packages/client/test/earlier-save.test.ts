@@ -9,7 +9,7 @@ import type { Address } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
 import { type OrderedLease, withProgress } from "../src/model/run.ts";
-import { setbackOf } from "../src/model/steps.ts";
+import { detectProgressReset } from "../src/model/steps.ts";
 import { checkpointsAt } from "../src/node/checkpoint-folder.ts";
 import { address, aRun, aSpec } from "./builders.ts";
 import { copyCheckpoint } from "./memory-stores.ts";
@@ -84,11 +84,11 @@ describe("the steps have begun again", () => {
     ],
   ];
   for (const [when, run, spans, reached] of cases)
-    it(when, () => equal(setbackOf(run, 0, { attempts: attemptsOf(...spans) })?.reached, reached));
+    it(when, () => equal(detectProgressReset(run, 0, { attempts: attemptsOf(...spans) })?.reached, reached));
 
   it("not while the workers get their files for the next start", () => {
     const status = { attempt: 1, attempts: attemptsOf([1, 52]), earlier: { attempt: 1, step: 52 } };
-    equal(setbackOf(aRun(), 0, status), undefined);
+    equal(detectProgressReset(aRun(), 0, status), undefined);
   });
 });
 

@@ -22,8 +22,8 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { PLAIN_SIZE } from "../src/model/default-resources.ts";
-import { sizedSpec, withRoomFor } from "../src/model/sizing.ts";
+import { DEFAULT_CPU_TASK_SIZE } from "../src/model/default-resources.ts";
+import { sizedSpec, withStorageFor } from "../src/model/sizing.ts";
 import { cudaInConfig, cudaOfImage } from "../src/task/image-cuda.ts";
 import { address, aNetwork, aRun } from "./builders.ts";
 import { anOffer } from "./operator.ts";
@@ -170,7 +170,7 @@ describe("what a task with GPUs leaves out", () => {
 
   it("holds /dev/shm, and saved files of a terabyte with their next copy", async () => {
     equal((await search("gpu: 1\nshm: 64Gi", { machines: [LARGE] })).size[1], 128);
-    const task = withRoomFor(await taskOf("gpu: 8"), 2 ** 40);
+    const task = withStorageFor(await taskOf("gpu: 8"), 2 ** 40);
     const found = await search(task, { machines: [machine(8, 64, 512, 1500)] }, { machines: [LARGE] });
     deepEqual([found.offers.length, found.size[2]], [1, 2048]);
   });
@@ -201,7 +201,11 @@ describe("a run whose size has followed its provider", async () => {
     return { ...aRun({ fit: offers[0]?.fit }), inputs: undefined, spec, sizing: task.sizing };
   };
   const { resources } = task.spec;
-  const spec = { ...task.spec, resources: { ...resources, ...PLAIN_SIZE }, output: { maxBytes: 2 ** 31 } };
+  const spec = {
+    ...task.spec,
+    resources: { ...resources, ...DEFAULT_CPU_TASK_SIZE },
+    output: { maxBytes: 2 ** 31 },
+  };
   const released = { ...aRun(), inputs: undefined, spec };
 
   it("is the work of its file on any machine, as is a run of release 0.2.0 or 0.1.0", async () => {
@@ -215,7 +219,7 @@ describe("a run whose size has followed its provider", async () => {
     const run = await runAt(SMALL);
     deepEqual([whyNotKept(run, task), whyNotKept(released, task)], [undefined, undefined]);
     equal(whyNotKept(run, await taskOf("gpu: 1\nkeep: 10m\ncpu: 16")), "resources");
-    equal(whyNotKept(run, withRoomFor(task, 41 * 2 ** 30, "volumesMiB")), "resources");
+    equal(whyNotKept(run, withStorageFor(task, 41 * 2 ** 30, "volumesMiB")), "resources");
   });
 });
 
@@ -276,7 +280,7 @@ describe("the CUDA version of an image", async () => {
   });
 
   it("keeps a run from going on at a provider with too old a driver", async () => {
-    const next = { ...task, sizing: task.sizing && { ...task.sizing, before: PLAIN_SIZE } };
+    const next = { ...task, sizing: task.sizing && { ...task.sizing, before: DEFAULT_CPU_TASK_SIZE } };
     equal((await search(next, old)).declined[0]?.words, "needs CUDA 13.0, the node names 12.8");
   });
 });

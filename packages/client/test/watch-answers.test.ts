@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from "node:test";
 import { type RunEvent, watchRun } from "@dekuper/client";
 import { DekuperError, type ErrorCode, type RunStatus } from "@dekuper/protocol";
 import { handOver } from "../src/lease/order/hand-over.ts";
-import { wholeStatus } from "../src/model/whole-status.ts";
+import { mergeSiteStatuses } from "../src/model/whole-status.ts";
 import { aRun, aSpec } from "./builders.ts";
 import { quickly } from "./fast-clock.ts";
 import { key, linksOf, marketOf, over, run, running, taskId } from "./watch-builders.ts";
@@ -93,8 +93,8 @@ describe("wholeStatus", () => {
     ({ ...over, result: { statement: { outcome }, deliveryBytes: 1 }, ended: { reason } }) as RunStatus;
 
   it("counts an unknown phase as running, and an unknown outcome as the run's failure", () => {
-    equal(wholeStatus([over, { ...running, phase: "unknown" }])?.phase, "running");
-    const whole = wholeStatus([ended("Success", "one"), ended("Preempted", "other")]);
+    equal(mergeSiteStatuses([over, { ...running, phase: "unknown" }])?.phase, "running");
+    const whole = mergeSiteStatuses([ended("Success", "one"), ended("Preempted", "other")]);
     deepEqual([whole?.result?.statement.outcome, whole?.ended?.reason], ["Preempted", "other"]);
   });
 });

@@ -1,7 +1,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type FetchedRun, type Market, type PayLine, type Run, workersOf } from "@dekuper/client/internal";
+import {
+  type FetchedRun,
+  type Market,
+  type PayLine,
+  type Run,
+  totalWorkersOf,
+} from "@dekuper/client/internal";
 import { DekuperError, METRICS_FILE, type Order, resultTypedData, worth } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { readJson } from "../../../../cli/src/node/own-node.ts";
@@ -66,7 +72,7 @@ export async function demoResult(from: {
       paymentEscrow: deployment.paymentEscrow,
     },
     providers: run.leases.length,
-    workers: workersOf(run),
+    workers: totalWorkersOf(run),
     taskId: run.taskId,
     node,
     kubeconfig: provider.kubeconfig,

@@ -2,7 +2,13 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Delivery, RunHandle } from "@dekuper/client";
-import { type OrderedLease, providersOf, type Run, spendingKeyOf, workersOf } from "@dekuper/client/internal";
+import {
+  formatProviderNames,
+  type OrderedLease,
+  type Run,
+  spendingKeyOf,
+  totalWorkersOf,
+} from "@dekuper/client/internal";
 import { connect, type NodeDekuper } from "@dekuper/client/node";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
@@ -88,12 +94,12 @@ async function follow(
   createdAt: number,
   progress: Progress,
 ): Promise<Pick<TimelineMs, "running" | "completed"> & { fetched: Delivery }> {
-  const log = new MergedLog(workersOf(run), (line) => progress.detail(`│ ${line}`));
+  const log = new MergedLog(totalWorkersOf(run), (line) => progress.detail(`│ ${line}`));
   let [running, completed] = [undefined as number | undefined, 0];
   for await (const event of handle.events()) {
     if (event.kind === "status" && event.status.startedAt !== undefined && running === undefined) {
       running = Date.now() - createdAt;
-      progress.done(`running on ${providersOf(run)}`);
+      progress.done(`running on ${formatProviderNames(run)}`);
     } else if (event.kind === "log") log.write(event.rank, event.bytes);
     else if (event.kind === "notice" || event.kind === "message") progress.detail(event.words);
     else if (event.kind === "over") {

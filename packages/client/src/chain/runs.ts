@@ -1,6 +1,6 @@
 import { costOf, type Digest, MIN_SECONDS, type Order, worth } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
-import type { LeaseAt, RunRef } from "../model/run.ts";
+import type { NodeLeaseRef, RunRef } from "../model/run.ts";
 import { type LeaseState, lockedFor } from "./leases.ts";
 
 /**
@@ -12,7 +12,7 @@ import { type LeaseState, lockedFor } from "./leases.ts";
 export type RunState = "running" | "stopped" | "completed" | "left";
 
 /** The on-chain view of one provider's share of a run. Amounts are in token base units, and times are Unix times. */
-export interface LeaseSummary extends LeaseAt {
+export interface LeaseSummary extends NodeLeaseRef {
   readonly state: RunState;
   readonly ratePerHour: bigint;
   /** When billing ended. Undefined while the lease is running. */

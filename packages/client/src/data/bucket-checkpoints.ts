@@ -25,7 +25,7 @@ import {
   type TreePart,
   workersOfSite,
 } from "@dekuper/protocol";
-import { type LeaseAt, leasesAt, type OrderedLease, type Run, type RunRef } from "../model/run.ts";
+import { leaseHistoryAt, type NodeLeaseRef, type OrderedLease, type Run, type RunRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /**
@@ -72,11 +72,11 @@ export async function grantBucket(
     readonly bucket: CheckpointBucket;
     readonly run: RunRef & Partial<Pick<Run, "order" | "spec">>;
   },
-  { node, taskId, index }: LeaseAt,
+  { node, taskId, index }: NodeLeaseRef,
   extendedSeconds = 0,
 ): Promise<void> {
   const seconds = Math.min(MAX_LINK_SECONDS, (run.order?.duration ?? 0) + extendedSeconds + AFTER_SECONDS);
-  const lease: (LeaseAt & Pick<OrderedLease, "features">) | undefined = run.leases.find(
+  const lease: (NodeLeaseRef & Pick<OrderedLease, "features">) | undefined = run.leases.find(
     (one) => one.node === node,
   );
   const slots =
@@ -94,7 +94,7 @@ export async function checkpointsIn(
   run: RunRef & Pick<Run, "former">,
   site: number,
 ): Promise<BucketCheckpoint[]> {
-  for (const lease of leasesAt(run, site).toReversed()) {
+  for (const lease of leaseHistoryAt(run, site).toReversed()) {
     const folder = folderOf(run, lease);
     const slots = Array.from({ length: MANIFEST_SLOTS }, (_, slot) =>
       manifestAt(bucket, key, `${folder}/${slot}`),

@@ -13,9 +13,9 @@ import { pause } from "../base/clock.ts";
 import type { Market } from "../chain/market.ts";
 import { describeEnd } from "../model/end-messages.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import type { LeaseAt, OrderedLease, Run, RunRef } from "../model/run.ts";
-import { isEarlierPassed } from "../model/steps.ts";
-import { decisive } from "../model/whole-status.ts";
+import type { NodeLeaseRef, OrderedLease, Run, RunRef } from "../model/run.ts";
+import { isEarlierSaveSuperseded } from "../model/steps.ts";
+import { decidingResultOf } from "../model/whole-status.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { isCut } from "../transport/retries.ts";
 import { type Delivered, download } from "./download.ts";
@@ -146,7 +146,7 @@ export async function fetchRun(options: {
       statement: result.statement,
       signature: result.signature,
     }));
-    const decides = decisive(results);
+    const decides = decidingResultOf(results);
     const { ended, keepsUntil, round } = found[results.indexOf(decides)] ?? {};
     const earlier = found.find((one) => one.earlier !== undefined)?.earlier;
     return {
@@ -161,7 +161,7 @@ export async function fetchRun(options: {
       ...(behind[0] && { snapshot: { isCut: isCutShort, hasOutput, step: behind[0].status.snapshot?.step } }),
       ...(earlier && {
         earlier: { step: earlier.step },
-        isEarlierPassed: found.every((one) => !one.earlier || isEarlierPassed(run, one.site, one)),
+        isEarlierPassed: found.every((one) => !one.earlier || isEarlierSaveSuperseded(run, one.site, one)),
       }),
     };
   } catch (error) {
@@ -175,7 +175,7 @@ export async function fetchRun(options: {
 /** Tells a node that its result was downloaded. Never throws: at worst, the node keeps the result for longer. */
 async function confirmSaved(
   links: Pick<PeerConnections, "ask">,
-  { lease: { node, taskId, index }, result }: { readonly lease: LeaseAt; readonly result: Result },
+  { lease: { node, taskId, index }, result }: { readonly lease: NodeLeaseRef; readonly result: Result },
   signal: AbortSignal,
 ): Promise<void> {
   const inTime = AbortSignal.any([signal, AbortSignal.timeout(CONFIRM_MS)]);
@@ -209,7 +209,7 @@ async function resultsOf(
 ): Promise<
   readonly {
     readonly site: number;
-    readonly lease: LeaseAt;
+    readonly lease: NodeLeaseRef;
     readonly result: Result;
     readonly ended: EndReason | undefined;
     readonly keepsUntil: number | undefined;
@@ -247,7 +247,7 @@ async function resultsOf(
 
 async function requireSigned(
   { network }: Pick<Market, "network">,
-  lease: LeaseAt & Pick<OrderedLease, "inputs">,
+  lease: NodeLeaseRef & Pick<OrderedLease, "inputs">,
   run: Partial<Pick<Run, "inputs" | "spec" | "specDigest" | "round">>,
   { statement, signature }: Result,
   round: number | undefined,
@@ -270,7 +270,7 @@ async function requireSigned(
  */
 export async function checkOnChain(
   market: Pick<Market, "lease" | "run">,
-  { taskId, index }: LeaseAt,
+  { taskId, index }: NodeLeaseRef,
   { statement }: Result,
   signal: AbortSignal,
   { keepsUntil, round }: Pick<RunStatus, "keepsUntil" | "round"> = {},

@@ -1,6 +1,6 @@
 import { decodeSpec, isDekuperError, type Order, type TaskSpec } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import type { LeaseAt } from "../model/run.ts";
+import type { NodeLeaseRef } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { saltOf } from "./checkpoint.ts";
 
@@ -11,7 +11,7 @@ import { saltOf } from "./checkpoint.ts";
 export async function fetchSpec(from: {
   readonly links: Pick<PeerConnections, "ask" | "get">;
   readonly key: SpendingKey;
-  readonly lease: LeaseAt;
+  readonly lease: NodeLeaseRef;
   readonly order: Pick<Order, "specDigest">;
   readonly signal?: AbortSignal | undefined;
 }): Promise<TaskSpec | undefined> {

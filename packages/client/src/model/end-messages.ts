@@ -7,11 +7,11 @@ import {
   plainText,
   setting,
 } from "@dekuper/protocol/internal";
-import { ENDS, type EndFacts, endKindOf, entryOf, kindOfReason } from "./ends.ts";
-import { leasesAt, type Run } from "./run.ts";
+import { END_RULES, type EndReport, endKindOf, getOwnEntry, kindOfReason } from "./ends.ts";
+import { leaseHistoryAt, type Run } from "./run.ts";
 
 /** Phrases that say who stopped a run, keyed by `EndReason.by`. */
-const ACTORS: Readonly<Record<KnownStopper, string>> = {
+const STOPPED_BY_PHRASES: Readonly<Record<KnownStopper, string>> = {
   command: "by you with the command",
   app: "by you in the app",
   program: "by your program",
@@ -20,22 +20,23 @@ const ACTORS: Readonly<Record<KnownStopper, string>> = {
 };
 
 /** Messages that explain why torch found no GPU, keyed by `EndReason.reason`. */
-const NO_GPU: Readonly<Partial<Record<KnownEndReason, string>>> = {
+const NO_GPU_MESSAGES: Readonly<Partial<Record<KnownEndReason, string>>> = {
   "no-gpu-cpu-build":
     "The command was ended because its torch is a build for the CPU, which sees no GPU. Install one for CUDA.",
   "no-gpu-old-driver":
     "The command was ended because the provider's driver is too old for its torch, which sees no GPU. Set `cuda` below `resources`.",
 };
 
-const MORE_STORAGE = msg`Raise ${setting("storage", "`storage` below `resources` in the task file")}.`;
-const DISK_FULL = msg`The command was stopped because its disk was full. ${MORE_STORAGE}`;
+const MORE_STORAGE_HINT = msg`Raise ${setting("storage", "`storage` below `resources` in the task file")}.`;
+const DISK_FULL_MESSAGE = msg`The command was stopped because its disk was full. ${MORE_STORAGE_HINT}`;
 
 /** Describes who stopped a run and why, as far as known. Unknown values from a newer release are shown as text. */
 export function describeStop(ended: EndReason | undefined): string {
   if (ended === undefined) return "The run was stopped.";
   const kind = kindOfReason(ended);
-  const { words, cause = refusalWords(ended) } = kind === undefined ? {} : ENDS[kind];
-  const actor = ended.by === undefined ? "" : ` ${entryOf(ACTORS, ended.by) ?? `by ${ended.by}`}`;
+  const { words, cause = refusalWords(ended) } = kind === undefined ? {} : END_RULES[kind];
+  const actor =
+    ended.by === undefined ? "" : ` ${getOwnEntry(STOPPED_BY_PHRASES, ended.by) ?? `by ${ended.by}`}`;
   return words ?? `The run was stopped${actor}${cause && `: ${cause}`}.`;
 }
 
@@ -49,29 +50,29 @@ export function describeDrain(at: number | undefined, canMove = false): string {
 }
 
 /** Describes how a run ended. */
-export const describeEnd = (status: EndFacts | undefined): string => plainText(endMessage(status));
+export const describeEnd = (status: EndReport | undefined): string => plainText(endMessage(status));
 
-export function endMessage(status: EndFacts | undefined): Message {
+export function endMessage(status: EndReport | undefined): Message {
   const { result, left, ended } = status ?? {};
   if (result !== undefined) {
     const { outcome, exitCode } = result.statement;
     if (outcome === "Stopped") return describeStop(ended);
-    if (endKindOf(status) === "disk-full") return DISK_FULL;
+    if (endKindOf(status) === "disk-full") return DISK_FULL_MESSAGE;
     const { words = `The run ended with the outcome ${outcome}, exit code {exitCode}.` } =
-      ENDS[endKindOf(status)];
-    return entryOf(NO_GPU, ended?.reason) ?? words.replace("{exitCode}", `${exitCode}`);
+      END_RULES[endKindOf(status)];
+    return getOwnEntry(NO_GPU_MESSAGES, ended?.reason) ?? words.replace("{exitCode}", `${exitCode}`);
   }
   if (left !== undefined) {
     const sentence = `The node ended the run without a result: ${refusalWords(left)}.`;
-    if (endKindOf({ left }) === "disk-full") return msg`${sentence} ${MORE_STORAGE}`;
+    if (endKindOf({ left }) === "disk-full") return msg`${sentence} ${MORE_STORAGE_HINT}`;
     return ended?.by === undefined ? sentence : `${describeStop(ended)} ${sentence}`;
   }
-  return [ended && describeStop(ended), ENDS.silent.words].filter(Boolean).join(" ");
+  return [ended && describeStop(ended), END_RULES.silent.words].filter(Boolean).join(" ");
 }
 
 /** Tells whether a lease was stopped mid-run so that another provider can resume its work. */
-export const isHandedOn = (status: EndFacts | undefined): boolean =>
-  status?.left === undefined && ENDS[kindOfReason(status?.ended) ?? "stopped"].next === "move";
+export const isStoppedForMove = (status: EndReport | undefined): boolean =>
+  status?.left === undefined && END_RULES[kindOfReason(status?.ended) ?? "stopped"].next === "move";
 
 export const errorMessageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
@@ -80,7 +81,7 @@ export const errorMessageOf = (error: unknown): string =>
 export function describeMove(run: Run, site: number): string {
   const { provider, checkpoint, output } = run.leases[site] ?? {};
   const what = [checkpoint && "checkpoint", output && "files"].filter(Boolean).join(" and ");
-  const old = leasesAt(run, site).at(-2);
+  const old = leaseHistoryAt(run, site).at(-2);
   const moved = `The run has moved from ${old?.provider} to ${provider}`;
   const killed = old?.progress?.wasKilled
     ? " The command had not ended within its `grace`, so it may repeat steps."

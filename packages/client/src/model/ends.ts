@@ -121,12 +121,12 @@ const RULES = {
 export type EndKind = keyof typeof RULES;
 
 /** The rules for every way in which a run, or one of its leases, can end. */
-export const ENDS: Readonly<Record<EndKind, EndRule>> = RULES;
+export const END_RULES: Readonly<Record<EndKind, EndRule>> = RULES;
 
 /** Returns the rule for a stored kind, or the `unknown` rule for a kind that only a newer release knows. */
-export const ruleOf = (kind: string): EndRule => entryOf(ENDS, kind) ?? ENDS.unknown;
+export const endRuleOf = (kind: string): EndRule => getOwnEntry(END_RULES, kind) ?? END_RULES.unknown;
 
-const BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
+const KIND_BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
   Success: "succeeded",
   NonZeroExit: "failed",
   OutOfMemory: "out-of-memory",
@@ -137,7 +137,7 @@ const BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
 };
 
 /** Keyed by `EndReason.reason`. */
-const BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
+const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   requested: "stopped",
   replaced: "replaced",
   idle: "idle",
@@ -153,7 +153,7 @@ const BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
 };
 
 /** The values of `Refusal.reason` that the task or its consumer causes. With any other reason, the provider counts as lost. */
-const BY_REFUSAL: Readonly<Partial<Record<RefusalReason, EndKind>>> = {
+const KIND_BY_REFUSAL: Readonly<Partial<Record<RefusalReason, EndKind>>> = {
   "data-unusable": "abandoned",
   "lease-over": "abandoned",
   "no-key": "abandoned",
@@ -166,31 +166,31 @@ const BY_REFUSAL: Readonly<Partial<Record<RefusalReason, EndKind>>> = {
 };
 
 /** What a node has reported about how its lease ended. */
-export interface EndFacts {
+export interface EndReport {
   readonly result?: { readonly statement: Pick<ResultStatement, "outcome" | "exitCode"> } | undefined;
   readonly left?: Refusal | undefined;
   readonly ended?: EndReason | undefined;
 }
 
 /** Looks up an untrusted key in a table, ignoring inherited properties such as `constructor`. */
-export function entryOf<Entry>(table: Readonly<Record<string, Entry>>, key = ""): Entry | undefined {
+export function getOwnEntry<Entry>(table: Readonly<Record<string, Entry>>, key = ""): Entry | undefined {
   return Object.hasOwn(table, key) ? table[key] : undefined;
 }
 
 /** Maps a stop reason to its `EndKind`. Returns undefined for a reason that only another program or release knows. */
 export const kindOfReason = (ended: EndReason | undefined): EndKind | undefined =>
-  entryOf(BY_REASON, ended?.reason);
+  getOwnEntry(KIND_BY_REASON, ended?.reason);
 
 /** Classifies how a lease ended. For a whole run, pass the status of the site that determines its outcome. */
-export function endKindOf({ result, left, ended }: EndFacts = {}): EndKind {
+export function endKindOf({ result, left, ended }: EndReport = {}): EndKind {
   const reason = kindOfReason(ended);
   if (result !== undefined) {
-    const kind = entryOf(BY_OUTCOME, result.statement.outcome) ?? "unknown";
+    const kind = getOwnEntry(KIND_BY_OUTCOME, result.statement.outcome) ?? "unknown";
     if (kind === "stopped") return reason ?? kind;
     return kind !== "succeeded" && (reason === "disk-full" || reason === "no-gpu") ? reason : kind;
   }
   if (left === undefined) return reason ?? (ended === undefined ? "silent" : "stopped");
-  const kind = entryOf(BY_REFUSAL, left.reason) ?? "lost";
+  const kind = getOwnEntry(KIND_BY_REFUSAL, left.reason) ?? "lost";
   // A lease without a result has no saved state, so it cannot count as a move.
-  return kind === "stopped" && reason !== undefined && ENDS[reason].next !== "move" ? reason : kind;
+  return kind === "stopped" && reason !== undefined && END_RULES[reason].next !== "move" ? reason : kind;
 }

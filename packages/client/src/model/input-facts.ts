@@ -1,5 +1,5 @@
 /** A summary of which input files are uploaded to the provider, and which are excluded. */
-export interface InputFacts {
+export interface InputSummary {
   readonly files: number;
   readonly bytes: number;
   readonly largest: { readonly path: string; readonly size: number } | undefined;

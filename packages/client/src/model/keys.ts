@@ -11,7 +11,7 @@ import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
 
 const KEY_BYTES = 32;
-const text = new TextEncoder();
+const textEncoder = new TextEncoder();
 
 /**
  * The key of an account that pays for runs. Only the user's own clients hold it, so it signs without a prompt. The money
@@ -48,21 +48,24 @@ export function keyOfSignature(signed: Hex): SpendingKey {
   const signature = hexToBytes(signed);
   // Wallets encode the recovery bit as either 0/1 or 27/28, so use only r and s.
   const secret = signature.length === 65 ? signature.subarray(0, 64) : signature;
-  return spendingKeyOf(hkdf(sha256, secret, undefined, text.encode("dekuper spending key 1"), KEY_BYTES));
+  return spendingKeyOf(
+    hkdf(sha256, secret, undefined, textEncoder.encode("dekuper spending key 1"), KEY_BYTES),
+  );
 }
 
 /** Derives the key that encrypts all of a task's data. `salt` is the spec's salt, which also prefixes every encrypted chunk. */
 export function taskKeyOf(key: SpendingKey, salt: Hex): TaskKey {
-  const info = text.encode("dekuper task key");
+  const info = textEncoder.encode("dekuper task key");
   return new TaskKey(hkdf(sha256, key.reveal(), hexToBytes(salt), info, KEY_BYTES), salt);
 }
 
 /** Caches decrypted run names. The app lists runs every few seconds, and decrypting hundreds of names would stall rendering. */
-const names = new WeakMap<SpendingKey, Map<string, string>>();
+const runNameCache = new WeakMap<SpendingKey, Map<string, string>>();
 
 /** Returns the name that the consumer gave a run. Only the spending key that ordered the run can read it. */
 export function runName(key: SpendingKey, order: Pick<Order, "label" | "specDigest">): string {
-  const [known, id] = [names.get(key) ?? new Map<string, string>(), order.label + order.specDigest];
-  if (!known.has(id)) names.set(key, known.set(id, showName(order.label, key.reveal(), order.specDigest)));
+  const [known, id] = [runNameCache.get(key) ?? new Map<string, string>(), order.label + order.specDigest];
+  if (!known.has(id))
+    runNameCache.set(key, known.set(id, showName(order.label, key.reveal(), order.specDigest)));
   return known.get(id) as string;
 }

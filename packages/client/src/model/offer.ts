@@ -1,6 +1,6 @@
 import type { Message } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
-import type { Fit } from "./sizing.ts";
+import type { ResourceFit } from "./sizing.ts";
 
 /** An offer of a node that can run the task now. */
 export interface FoundOffer {
@@ -13,13 +13,13 @@ export interface FoundOffer {
   /** Price of all these workers, in token base units per hour. */
   readonly ratePerHour: bigint;
   /** The resources that each worker gets for that price. Set only for tasks with GPUs. */
-  readonly fit?: Fit | undefined;
+  readonly fit?: ResourceFit | undefined;
   /** True if the image is already on the node's machines. */
   readonly hasImage: boolean;
   /** What the node has earned so far, in token base units. */
   readonly paid: bigint;
   /** This consumer's track record with the node. Unset if none of their runs has ended there. */
-  readonly record?: ProviderRecord | undefined;
+  readonly record?: ProviderTrackRecord | undefined;
   /** The features that the node supports: see `featureWords`. Unset if it runs release 0.1.0. */
   readonly features?: readonly string[] | undefined;
   /** Encrypted size of the project's inputs, caches and volumes that the node already holds, in bytes. */
@@ -57,7 +57,7 @@ export type FileRoute =
   | { readonly kind: "relay"; readonly bytesLeft: number };
 
 /** A consumer's own track record with a node. */
-export interface ProviderRecord {
+export interface ProviderTrackRecord {
   /** Number of the consumer's leases that have ended on this node. `failed` counts those without a result. */
   readonly runs: number;
   readonly failed: number;

@@ -15,20 +15,24 @@ export interface ProviderChoice {
 }
 
 /** Returns a task file's provider restrictions, or undefined if it has none. */
-export function choiceOf({
+export function providerChoiceOf({
   only,
   never,
   region,
 }: Pick<TaskFile, "only" | "never" | "region">): ProviderChoice | undefined {
   const addresses = (key: string, texts?: readonly string[]) => texts?.map((text) => checksummed(text, key));
-  return withChoice(undefined, { only: addresses("only", only), never: addresses("never", never), region });
+  return mergeProviderChoices(undefined, {
+    only: addresses("only", only),
+    never: addresses("never", never),
+    region,
+  });
 }
 
 /**
  * Merges two sets of restrictions. The later `only` and `region` override the earlier ones, and the `never` lists are
  * combined.
  */
-export function withChoice(
+export function mergeProviderChoices(
   earlier: ProviderChoice = {},
   later: ProviderChoice = {},
 ): ProviderChoice | undefined {

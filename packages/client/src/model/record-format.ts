@@ -25,7 +25,7 @@ export interface RecordFormat<Value> {
 }
 
 /** A record's fields in the current version, and the version in which it is stored. */
-interface Migrated {
+interface MigratedRecord {
   readonly fields: Fields;
   readonly storedVersion: number;
 }
@@ -36,7 +36,7 @@ interface Migrated {
  * @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED`
  */
 export function decodeRecord<Value>(format: RecordFormat<Value>, text: string, path?: string): Value {
-  return migrated(format, text, path).fields as Value;
+  return parseAndMigrate(format, text, path).fields as Value;
 }
 
 /**
@@ -58,7 +58,7 @@ export function encodeRecord<Value>(
     );
   if (stored === undefined) return { text: textWith({}) };
   try {
-    const { fields, storedVersion } = migrated(format, stored, path);
+    const { fields, storedVersion } = parseAndMigrate(format, stored, path);
     const unknown = Object.entries(fields).filter(([name]) => !Object.hasOwn(format.fields, name));
     const text = textWith(Object.fromEntries(unknown));
     return storedVersion === version ? { text } : { text, backup: `v${storedVersion}` };
@@ -69,19 +69,23 @@ export function encodeRecord<Value>(
 }
 
 /** Tells whether an error says that a record is damaged or has a version that this release cannot read. */
-export function isUnreadable(error: unknown): error is DekuperError {
+export function isUnreadableRecord(error: unknown): error is DekuperError {
   return isDekuperError(error, "STATE_DAMAGED") || isDekuperError(error, "VERSION_UNSUPPORTED");
 }
 
-function migrated<Value>(format: RecordFormat<Value>, text: string, path: string | undefined): Migrated {
+function parseAndMigrate<Value>(
+  format: RecordFormat<Value>,
+  text: string,
+  path: string | undefined,
+): MigratedRecord {
   const record = tryParseJson<Fields>(text);
   if (record === undefined || typeOf(record) !== "object")
-    throw damagedRecord(format, path, "it is not a JSON object");
+    throw damagedRecordError(format, path, "it is not a JSON object");
   let { version: storedVersion = 1, ...fields } = record;
   if (typeof storedVersion !== "number" || !Number.isInteger(storedVersion) || storedVersion < 1)
-    throw damagedRecord(format, path, "its version is not a number from 1 on");
+    throw damagedRecordError(format, path, "its version is not a number from 1 on");
   if (storedVersion > format.version)
-    throw newerRecord(
+    throw newerRecordError(
       format,
       path,
       `it has version ${storedVersion}, and this one reads up to ${format.version}`,
@@ -89,13 +93,13 @@ function migrated<Value>(format: RecordFormat<Value>, text: string, path: string
   for (let next = storedVersion + 1; next <= format.version; next++) {
     const step = format.migrations?.[next];
     if (step !== undefined) fields = step(fields);
-    else if (record.version === undefined) throw damagedRecord(format, path, "it has no version");
-    else throw olderRecord(format, path, storedVersion);
+    else if (record.version === undefined) throw damagedRecordError(format, path, "it has no version");
+    else throw olderRecordError(format, path, storedVersion);
   }
   for (const [name, type] of Object.entries<string>(format.fields)) {
     const found = typeOf(fields[name]);
     if (type === found || type === `${found}?` || (found === "undefined" && type.endsWith("?"))) continue;
-    throw damagedRecord(
+    throw damagedRecordError(
       format,
       path,
       `${name} is ${found === "undefined" ? "missing" : "of the wrong type"}`,
@@ -108,20 +112,20 @@ function typeOf(value: unknown): string {
   return Array.isArray(value) ? "array" : value === null ? "null" : typeof value;
 }
 
-type Named = Pick<RecordFormat<unknown>, "name">;
+type NamedFormat = Pick<RecordFormat<unknown>, "name">;
 
-const titleOf = ({ name }: Named, path: string | undefined): string =>
+const titleOf = ({ name }: NamedFormat, path: string | undefined): string =>
   path === undefined ? name : `${name} ${path}`;
 
 /** Creates the error for a corrupt record. `why` is a clause, such as `leases is missing`. */
-export function damagedRecord(format: Named, path: string | undefined, why: string): DekuperError {
+export function damagedRecordError(format: NamedFormat, path: string | undefined, why: string): DekuperError {
   return new DekuperError("STATE_DAMAGED", `The ${titleOf(format, path)} is damaged: ${why}.`, {
     details: { path },
   });
 }
 
 /** Creates the error for a record from a newer release. `why` is a clause that says what this release does not understand. */
-export function newerRecord(format: Named, path: string | undefined, why: string): DekuperError {
+export function newerRecordError(format: NamedFormat, path: string | undefined, why: string): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",
     `A newer Dekuper wrote the ${titleOf(format, path)}: ${why}.`,
@@ -132,7 +136,7 @@ export function newerRecord(format: Named, path: string | undefined, why: string
   );
 }
 
-function olderRecord(format: Named, path: string | undefined, version: number): DekuperError {
+function olderRecordError(format: NamedFormat, path: string | undefined, version: number): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",
     `A Dekuper from before release 0.1.0 wrote the ${titleOf(format, path)}: version ${version} cannot be migrated.`,

@@ -18,7 +18,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { ProviderChoice } from "./provider-choice.ts";
-import type { Fit, Sizing } from "./sizing.ts";
+import type { ResourceFit, Sizing } from "./sizing.ts";
 import type { LeaseVolumes } from "./volume-keys.ts";
 
 /** Digests of a run's input files, so that a later run can tell which files have changed. */
@@ -29,7 +29,7 @@ export interface InputDigests {
 }
 
 /** A lease on the chain, and the node that holds it. */
-export interface LeaseAt extends LeaseRef {
+export interface NodeLeaseRef extends LeaseRef {
   readonly node: Address;
 }
 
@@ -38,7 +38,7 @@ export interface RunRef {
   /** The task id of the run's first order. */
   readonly taskId: Hex;
   /** One lease per provider, indexed by site. Each has the same number of workers, with consecutive ranks. */
-  readonly leases: readonly LeaseAt[];
+  readonly leases: readonly NodeLeaseRef[];
 }
 
 /** A node's latest report of a lease's attempts. `at` is the Unix time of the report. */
@@ -50,7 +50,7 @@ export interface LeaseProgress {
 }
 
 /** A lease that has been replaced by another at its site. */
-export interface FormerLease extends LeaseAt {
+export interface FormerLease extends NodeLeaseRef {
   readonly site: number;
   readonly provider: string;
   /** True if the run moved away from this provider, and false if the provider was lost. */
@@ -59,7 +59,7 @@ export interface FormerLease extends LeaseAt {
 }
 
 /** A lease that this client ordered. */
-export interface OrderedLease extends LeaseAt {
+export interface OrderedLease extends NodeLeaseRef {
   /** The provider's name. */
   readonly provider: string;
   /** Token base units per hour. */
@@ -86,7 +86,7 @@ export interface OrderedLease extends LeaseAt {
   /** The features that the node supported at the time of the order. Unset if the node or the client ran release 0.1.0. */
   readonly features?: readonly string[] | undefined;
   /** The resources that the provider offered each worker. Set only for tasks with GPUs. */
-  readonly fit?: Fit | undefined;
+  readonly fit?: ResourceFit | undefined;
   /** The deadline for mining the order, as a Unix time. If the task is not on the chain by then, the order has failed. */
   readonly orderBefore: number;
   /** Set once the lease has ended and is due to be replaced by another provider. */
@@ -131,7 +131,7 @@ export interface Run extends RunRef {
 export type KnownRun = RunRef & Partial<Omit<Run, keyof RunRef>>;
 
 /** Tells whether this client ordered the run, and so has its full record. */
-export const isOwn = (run: KnownRun): run is Run => run.orders !== undefined;
+export const isOwnRun = (run: KnownRun): run is Run => run.orders !== undefined;
 
 /** Returns a string that identifies a lease, for map keys and comparisons. */
 export const leaseKey = ({ taskId, index }: LeaseRef): string => `${taskId}/${index}`;
@@ -145,16 +145,16 @@ export interface RunStore {
 }
 
 /** Returns a run's total number of workers, across all providers. */
-export function workersOf({ leases }: Pick<Run, "leases">): number {
+export function totalWorkersOf({ leases }: Pick<Run, "leases">): number {
   return leases.reduce((sum, { workers }) => sum + workers, 0);
 }
 
 /** Maps a worker's global rank to its lease and its rank within that lease. `workers` is the run's total number of workers. */
-export function placeOf(
+export function locateWorker(
   { leases }: Pick<RunRef, "leases">,
   rank: number,
   workers: number,
-): LeaseAt & { readonly rank: number } {
+): NodeLeaseRef & { readonly rank: number } {
   const each = workersOfSite({ workers, providers: leases.length });
   const lease = leases[Math.floor(rank / each)];
   if (lease === undefined) throw new RangeError(`The run has no worker-${rank}.`);
@@ -163,10 +163,10 @@ export function placeOf(
 }
 
 /** Returns all leases that a site has had, the oldest first. */
-export function leasesAt(
+export function leaseHistoryAt(
   { leases, former = [] }: RunRef & Pick<Run, "former">,
   site: number,
-): (LeaseAt & Partial<FormerLease>)[] {
+): (NodeLeaseRef & Partial<FormerLease>)[] {
   return [...former.filter((lease) => lease.site === site), ...leases.slice(site, site + 1)];
 }
 
@@ -184,14 +184,14 @@ export function withProgress(
 }
 
 /** Returns the list of peers to send to the node at `site`: all other providers of the run. */
-export function membersFor({ leases }: Pick<RunRef, "leases">, site: number): Member[] {
+export function peersOfSite({ leases }: Pick<RunRef, "leases">, site: number): Member[] {
   return leases
     .map(({ node, taskId, index }, at) => ({ site: at, node, taskId, index }))
     .filter((member) => member.site !== site);
 }
 
 /** Formats the names of a run's providers, such as `gpu.farm and Halle 4`. */
-export function providersOf({
+export function formatProviderNames({
   leases,
 }: {
   readonly leases: readonly { readonly provider: string }[];

@@ -9,10 +9,13 @@ import {
 } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 
-type Spread = Pick<TaskSpec, "workers" | "minWorkers" | "providers" | "minProviders">;
+type WorkerSpread = Pick<TaskSpec, "workers" | "minWorkers" | "providers" | "minProviders">;
 
 /** Reads a task's worker and provider counts. Throws `TASK_FILE_INVALID` if the workers cannot be divided evenly. */
-export function spreadOf({ workers, providers = 1 }: Pick<TaskFile, "workers" | "providers">): Spread {
+export function readWorkerSpread({
+  workers,
+  providers = 1,
+}: Pick<TaskFile, "workers" | "providers">): WorkerSpread {
   const { fewest, most } = parseProviders(providers);
   const count = parseWorkers(workers ?? most ?? 1);
   if (most === 1)
@@ -30,7 +33,7 @@ export function spreadOf({ workers, providers = 1 }: Pick<TaskFile, "workers" | 
 }
 
 /** One way to distribute a run: `each` workers per provider, on between `fewest` and `most` providers. */
-export interface Shape {
+export interface WorkerLayout {
   readonly each: number;
   readonly fewest: number;
   readonly most: number;
@@ -40,7 +43,7 @@ export interface Shape {
  * Returns the ways to distribute a task's workers, best first. With `providers: any`, all workers go to as few providers
  * as possible. With a range, the number of workers per provider is fixed, so fewer providers mean fewer workers.
  */
-export function shapesOf(spec: Spread & Pick<TaskSpec, "site">): readonly Shape[] {
+export function workerLayoutsOf(spec: WorkerSpread & Pick<TaskSpec, "site">): readonly WorkerLayout[] {
   const { workers, providers, minProviders, site } = spec;
   const each = workersOfSite(spec);
   if (site !== undefined || (providers === undefined && minProviders === undefined))
@@ -52,7 +55,7 @@ export function shapesOf(spec: Spread & Pick<TaskSpec, "site">): readonly Shape[
 }
 
 /** Sets a spec's worker and provider counts to match the providers found. A replacement's spec keeps the run's counts. */
-export function spreadOver<Spec extends TaskSpec>(spec: Spec, providers: number, each: number): Spec {
+export function withWorkerLayout<Spec extends TaskSpec>(spec: Spec, providers: number, each: number): Spec {
   if (spec.site !== undefined) return spec;
   const { providers: _, ...others } = spec;
   return { ...others, workers: providers * each, ...(providers > 1 && { providers }) } as Spec;

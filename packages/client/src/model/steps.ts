@@ -3,17 +3,17 @@
  * script that starts from scratch instead of loading its checkpoint.
  */
 import type { AttemptTime, Reached, RunStatus } from "@dekuper/protocol";
-import { type KnownRun, type LeaseProgress, leasesAt, type OrderedLease } from "./run.ts";
+import { type KnownRun, type LeaseProgress, leaseHistoryAt, type OrderedLease } from "./run.ts";
 
 /** An attempt counts as starting from scratch if its first step is within this fraction of the steps already reached. */
-const BEGINNING = 1 / 10;
+const FROM_SCRATCH_FRACTION = 1 / 10;
 
 /** Returns the latest training step in a lease's log. */
 export const lastStepOf = (attempts: readonly AttemptTime[] = []): number | undefined =>
   attempts.findLast(({ steps }) => steps !== undefined)?.steps?.last;
 
 /** Returns a lease's progress at its last save. `before` is the progress of the saved state that it started from. */
-export function reachedBy(progress: LeaseProgress | undefined, before?: Reached): Reached | undefined {
+export function savedProgressOf(progress: LeaseProgress | undefined, before?: Reached): Reached | undefined {
   if (progress === undefined) return before;
   const { attempts, at } = progress;
   const step = lastStepOf(attempts) ?? before?.step;
@@ -26,19 +26,19 @@ export function reachedBy(progress: LeaseProgress | undefined, before?: Reached)
  * training resumed from it. If the log has no steps, this is true only for the state that the run was resumed from, since
  * the earlier run has that too.
  */
-export function isEarlierPassed(
+export function isEarlierSaveSuperseded(
   run: KnownRun,
   site: number,
   status: Pick<RunStatus, "attempts" | "earlier">,
 ): boolean {
   const { attempts, earlier } = status;
   if (earlier?.step !== undefined && attempts?.at(-1)?.steps)
-    return setbackOf(run, site, status) === undefined;
+    return detectProgressReset(run, site, status) === undefined;
   return earlier?.attempt === 0 && run.leases[site]?.taskId === run.taskId;
 }
 
 /** An attempt that started over instead of loading the saved state. */
-export interface Setback {
+export interface ProgressReset {
   /** The attempt's first step. */
   readonly first: number;
   /** The highest step reached before the attempt. */
@@ -46,14 +46,14 @@ export interface Setback {
 }
 
 /** Detects that a site's latest attempt started from scratch, and has not yet passed the step reached before. */
-export function setbackOf(
+export function detectProgressReset(
   run: KnownRun,
   site: number,
   { attempt, attempts = [], earlier }: Pick<RunStatus, "attempts" | "earlier"> & { attempt?: number },
-): Setback | undefined {
+): ProgressReset | undefined {
   const { steps } = attempts.at(-1) ?? {};
   if (steps === undefined) return undefined;
-  const former = leasesAt(run, site).slice(0, -1);
+  const former = leaseHistoryAt(run, site).slice(0, -1);
   const before = [...former.flatMap(({ progress }) => progress?.attempts ?? []), ...attempts.slice(0, -1)];
   const given = (run.leases[site] as Partial<OrderedLease> | undefined)?.reached;
   const reached = Math.max(
@@ -67,7 +67,7 @@ export function setbackOf(
   const isFresh = run.spec !== undefined && run.spec.after === undefined;
   const isFirst =
     isFresh && oldest?.attempt === 1 && (former.length === 0 || former[0]?.progress !== undefined);
-  const beginning = Math.max(1, reached * BEGINNING, (isFirst && oldest.steps?.first) || 0);
+  const beginning = Math.max(1, reached * FROM_SCRATCH_FRACTION, (isFirst && oldest.steps?.first) || 0);
   const { first, last } = steps;
   return first <= beginning && first < reached && last <= reached ? { first, reached } : undefined;
 }

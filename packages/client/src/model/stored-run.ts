@@ -1,9 +1,9 @@
 import { isDekuperError, orderSchema, type TaskSpec, taskSpecSchema } from "@dekuper/protocol";
 import {
-  damagedRecord,
+  damagedRecordError,
   decodeRecord,
   encodeRecord,
-  newerRecord,
+  newerRecordError,
   type RecordFormat,
 } from "./record-format.ts";
 import type { OrderedLease, Run, RunStore } from "./run.ts";
@@ -32,7 +32,7 @@ export interface StoredRun
   readonly specNeeds?: TaskSpec["needs"];
 }
 
-export const RUN_RECORD: RecordFormat<StoredRun> = {
+export const STORED_RUN_FORMAT: RecordFormat<StoredRun> = {
   name: "run record",
   version: 2,
   fields: {
@@ -57,7 +57,7 @@ export const RUN_RECORD: RecordFormat<StoredRun> = {
 
 /** Encodes a run as text for a store. */
 export function encodeRun(run: Run): string {
-  return encodeRecord(RUN_RECORD, recordOf(run)).text;
+  return encodeRecord(STORED_RUN_FORMAT, toStoredRun(run)).text;
 }
 
 /**
@@ -66,7 +66,7 @@ export function encodeRun(run: Run): string {
  */
 export function decodeRun(text: string): Run | undefined {
   try {
-    return runOf(decodeRecord(RUN_RECORD, text));
+    return fromStoredRun(decodeRecord(STORED_RUN_FORMAT, text));
   } catch (error) {
     if (isDekuperError(error, "STATE_DAMAGED")) return undefined;
     throw error;
@@ -86,7 +86,7 @@ export function readableRuns(store: Pick<RunStore, "all"> & Partial<ListableRuns
   return store.readable?.() ?? store.all();
 }
 
-export function recordOf({ spec: { needs, ...spec }, leases, budget, ...run }: Run): StoredRun {
+export function toStoredRun({ spec: { needs, ...spec }, leases, budget, ...run }: Run): StoredRun {
   return {
     ...run,
     leases: leases.map((lease) => ({ ...lease, ratePerHour: lease.ratePerHour.toString() })),
@@ -100,7 +100,7 @@ export function recordOf({ spec: { needs, ...spec }, leases, budget, ...run }: R
  * Validates a stored record and converts it to a run.
  * @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED`
  */
-export function runOf({ specNeeds, budget, ...record }: StoredRun, path?: string): Run {
+export function fromStoredRun({ specNeeds, budget, ...record }: StoredRun, path?: string): Run {
   const spec = specNeeds === undefined ? record.spec : { ...record.spec, needs: specNeeds };
   // Use the schemas only to validate, because their output would drop unknown fields.
   for (const [name, { error }] of [
@@ -113,14 +113,18 @@ export function runOf({ specNeeds, budget, ...record }: StoredRun, path?: string
       ({ code, path }) => code === "invalid_value" && isPresent(record[name], path),
     );
     if (unknown)
-      throw newerRecord(RUN_RECORD, path, `${fieldOf(unknown)} has a value that this one does not know`);
-    if (issues[0]) throw damagedRecord(RUN_RECORD, path, `${fieldOf(issues[0])} is not valid`);
+      throw newerRecordError(
+        STORED_RUN_FORMAT,
+        path,
+        `${fieldOf(unknown)} has a value that this one does not know`,
+      );
+    if (issues[0]) throw damagedRecordError(STORED_RUN_FORMAT, path, `${fieldOf(issues[0])} is not valid`);
   }
   if (record.leases.length === 0 || !record.leases.every(isLease))
-    throw damagedRecord(RUN_RECORD, path, "leases is not valid");
+    throw damagedRecordError(STORED_RUN_FORMAT, path, "leases is not valid");
   const leases = record.leases.map((lease) => ({ ...lease, ratePerHour: BigInt(lease.ratePerHour) }));
   if (budget === undefined) return { ...record, spec, leases };
-  if (!/^\d+$/.test(budget)) throw damagedRecord(RUN_RECORD, path, "budget is not valid");
+  if (!/^\d+$/.test(budget)) throw damagedRecordError(STORED_RUN_FORMAT, path, "budget is not valid");
   return { ...record, spec, leases, budget: BigInt(budget) };
 }
 

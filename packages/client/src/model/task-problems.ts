@@ -18,7 +18,7 @@ export const taskWarning = (kind: string, parts: Message): TaskWarning => ({
 });
 
 /** Creates the error for an invalid field in a task file. */
-export function invalid(field: string, got: string, expected: string): DekuperError {
+export function invalidFieldError(field: string, got: string, expected: string): DekuperError {
   return new DekuperError("TASK_FILE_INVALID", msg`${subject(field)}got ${got}, expected ${expected}.`, {
     details: { field, got, expected },
   });

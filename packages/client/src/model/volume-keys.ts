@@ -20,17 +20,17 @@ export interface VolumeName {
 }
 
 /** Identifies a volume's key by the volume's id on a node. `owner` is set if it derives from another of the account's keys. */
-interface KeyName {
+interface VolumeKeyRef {
   readonly id: Hex;
   readonly owner?: Address;
 }
 
 /** The initial content of a named volume. See `VolumeKey`. */
 export interface VolumeStart {
-  readonly from?: KeyName & {
+  readonly from?: VolumeKeyRef & {
     readonly root: Digest;
     /** @internal */
-    readonly keys?: readonly KeyName[];
+    readonly keys?: readonly VolumeKeyRef[];
     /** @internal */
     readonly by?: string;
   };
@@ -55,19 +55,20 @@ export interface LeaseVolumes {
   })[];
 }
 
-const text = new TextEncoder();
-const encoded = ({ project, kind, name }: VolumeName) => text.encode(JSON.stringify({ project, kind, name }));
+const textEncoder = new TextEncoder();
+const encodeVolumeName = ({ project, kind, name }: VolumeName) =>
+  textEncoder.encode(JSON.stringify({ project, kind, name }));
 
 /** Derives a volume's key for one node. The key's salt is the volume's id on that node, and reveals nothing to other nodes. */
 export function volumeKeyOf(key: SpendingKey, node: Address, volume: VolumeName): TaskKey {
-  const info = text.encode(`dekuper volume 1 ${node.toLowerCase()}`);
-  return taskKeyOf(key, bytesToHex(hkdf(sha256, key.reveal(), encoded(volume), info, 32)));
+  const info = textEncoder.encode(`dekuper volume 1 ${node.toLowerCase()}`);
+  return taskKeyOf(key, bytesToHex(hkdf(sha256, key.reveal(), encodeVolumeName(volume), info, 32)));
 }
 
-export const inputsOfProject = (project: string): VolumeName => ({ project, kind: "inputs", name: "inputs" });
+export const inputsVolumeOf = (project: string): VolumeName => ({ project, kind: "inputs", name: "inputs" });
 
 /** Lists a lease's volumes with their folders in the pods: see `VolumeKey`. */
-export function foldersOf({
+export function volumeFoldersOf({
   project,
   isCached,
   named,
@@ -75,7 +76,7 @@ export function foldersOf({
   const caches = CACHES.map((name) => ({ project, kind: "cache" as const, name, folder: `cache/${name}` }));
   return [
     ...named.map(({ name }, at) => ({ project, kind: "named" as const, name, folder: `volume/${at}` })),
-    ...(isCached ? [{ ...inputsOfProject(project), folder: "inputs" }, ...caches] : []),
+    ...(isCached ? [{ ...inputsVolumeOf(project), folder: "inputs" }, ...caches] : []),
   ];
 }
 
@@ -90,19 +91,19 @@ export function volumeKeysOf(
   otherKeys?: OtherKeys,
 ): Promise<VolumeKey[]> {
   const seedOf = (own: TaskKey) => bytesToHex(own.reveal());
-  const secretOf = ({ id, owner }: KeyName) => {
+  const secretOf = ({ id, owner }: VolumeKeyRef) => {
     const other = otherKeys?.find((one) => one.key.account.address === owner);
     return { salt: id, seed: seedOf(taskKeyOf(other?.key ?? key, id)) };
   };
   return Promise.all(
-    foldersOf(volumes).map(async (volume, at) => {
+    volumeFoldersOf(volumes).map(async (volume, at) => {
       const own = volumeKeyOf(key, node, volume);
       const { from, parents, hasConflicts } = volumes.named[at] ?? {};
       return {
         id: own.salt,
         seed: seedOf(own),
         folder: volume.folder,
-        label: bytesToHex((await own.seal(encoded(volume))).bytes),
+        label: bytesToHex((await own.seal(encodeVolumeName(volume))).bytes),
         ...(from && {
           from: { root: from.root, ...secretOf(from), keys: from.keys?.map(secretOf), by: from.by },
         }),

@@ -4,7 +4,7 @@ import { type Outcome, type ResultStatement, type RunStatus, runPhases } from "@
  * Outcomes in order of precedence: the first that any site reports is the run's outcome. An unknown outcome outranks them
  * all.
  */
-const DECISIVE: readonly Outcome[] = [
+const OUTCOME_PRECEDENCE: readonly Outcome[] = [
   "NonZeroExit",
   "OutOfMemory",
   "TimeLimit",
@@ -19,7 +19,7 @@ const DECISIVE: readonly Outcome[] = [
  * result. Workers on nodes that have not responded yet are `pending`. Set `isEnded` if all leases are over, even if some
  * nodes have not reported that.
  */
-export function wholeStatus(
+export function mergeSiteStatuses(
   statuses: readonly (RunStatus | undefined)[],
   isEnded = false,
 ): RunStatus | undefined {
@@ -36,7 +36,7 @@ export function wholeStatus(
   const traffic = known.flatMap((status) => status.traffic ?? []);
   const results = known.flatMap((status) => status.result ?? []);
   const left = known.find((status) => status.left !== undefined)?.left;
-  const ended = decidingOf(known)?.ended;
+  const ended = decidingStatusOf(known)?.ended;
   const isOver = phase === "over";
   return {
     phase,
@@ -55,7 +55,7 @@ export function wholeStatus(
     ...(isOver &&
       results.length > 0 && {
         result: {
-          ...decisive(results),
+          ...decidingResultOf(results),
           deliveryBytes: results.reduce((sum, { deliveryBytes }) => sum + deliveryBytes, 0),
         },
       }),
@@ -65,15 +65,17 @@ export function wholeStatus(
 }
 
 /** Returns the status of the site that decides how a run ended. */
-function decidingOf(statuses: readonly RunStatus[]): RunStatus | undefined {
+function decidingStatusOf(statuses: readonly RunStatus[]): RunStatus | undefined {
   const results = statuses.flatMap((status) => (status.result ? { ...status.result, status } : []));
-  return results.length > 0 ? decisive(results).status : statuses.find(({ ended }) => ended !== undefined);
+  return results.length > 0
+    ? decidingResultOf(results).status
+    : statuses.find(({ ended }) => ended !== undefined);
 }
 
-/** Returns the result that decides how a run ended: the first in the order of `DECISIVE`. `results` must not be empty. */
-export function decisive<Result extends { readonly statement: Pick<ResultStatement, "outcome"> }>(
+/** Returns the result that decides how a run ended: the first in the order of `OUTCOME_PRECEDENCE`. `results` must not be empty. */
+export function decidingResultOf<Result extends { readonly statement: Pick<ResultStatement, "outcome"> }>(
   results: readonly Result[],
 ): Result {
-  const placeOf = ({ statement }: Result) => DECISIVE.indexOf(statement.outcome);
+  const placeOf = ({ statement }: Result) => OUTCOME_PRECEDENCE.indexOf(statement.outcome);
   return results.reduce((first, other) => (placeOf(other) < placeOf(first) ? other : first));
 }

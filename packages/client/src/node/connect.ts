@@ -16,7 +16,7 @@ import type { ScanOptions } from "../chain/log-cache.ts";
 import { createMarket } from "../chain/market.ts";
 import { parseNetwork, walletClientOf } from "../chain/network-client.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import { type ProviderChoice, withChoice } from "../model/provider-choice.ts";
+import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
 import { Dekuper } from "../run/dekuper.ts";
 import { describeTakeover } from "../run/managed/control.ts";
@@ -76,7 +76,7 @@ export interface TaskOptions extends RunOptions {
   readonly to?: string | undefined;
   /** A parsed task to use instead of reading the task file: see `readTaskFile`. */
   readonly file?: TaskFile | undefined;
-  /** Overrides the task file's choice of providers: see `withChoice`. */
+  /** Overrides the task file's choice of providers: see `mergeProviderChoices`. */
   readonly choice?: ProviderChoice | undefined;
 }
 
@@ -261,7 +261,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
           projects: this.#projects,
         };
         const task = await loadTask({ ...from, network: market.network, token: await market.token() });
-        return { ...task, choice: withChoice(task.choice, choice) };
+        return { ...task, choice: mergeProviderChoices(task.choice, choice) };
       },
     };
   }

@@ -3,7 +3,7 @@ import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { ranksOfSite } from "@dekuper/protocol";
 import { timeoutSignal } from "../base/clock.ts";
-import { type Run, workersOf } from "../model/run.ts";
+import { type Run, totalWorkersOf } from "../model/run.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { replaceFile } from "./record-file.ts";
 
@@ -31,7 +31,7 @@ export async function earlierLogs(
   onMissing?: (words: string) => void,
 ): Promise<EarlierLog[]> {
   const logs: EarlierLog[] = [];
-  const shape = { workers: workersOf(run), providers: run.leases.length };
+  const shape = { workers: totalWorkersOf(run), providers: run.leases.length };
   for (const [at, { node, taskId, index, site, provider, isMoved }] of (run.former ?? []).entries()) {
     if (!isMoved) continue;
     try {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { DekuperError } from "@dekuper/protocol";
 import { decodeText } from "@dekuper/protocol/internal";
-import { invalid } from "../model/task-problems.ts";
+import { invalidFieldError } from "../model/task-problems.ts";
 import type { Env } from "./bucket/address.ts";
 import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
 
@@ -21,7 +21,7 @@ interface HubPlace {
 function placeOf(address: string): HubPlace {
   const [, kind, name, path = ""] = /^hf:\/\/(datasets\/)?([\w.-]+\/[\w.-]+)(?:\/(.*))?$/.exec(address) ?? [];
   if (name !== undefined) return { repo: { type: kind ? "dataset" : "model", name }, path };
-  throw invalid("output.to", address, "hf://ORG/NAME or hf://datasets/ORG/NAME");
+  throw invalidFieldError("output.to", address, "hf://ORG/NAME or hf://datasets/ORG/NAME");
 }
 
 interface HubLogin {

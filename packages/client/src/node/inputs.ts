@@ -2,7 +2,7 @@ import { realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { isRemote, type SourceFolder, type TaskFile } from "@dekuper/protocol";
 import { below } from "../base/paths.ts";
-import type { InputFacts } from "../model/input-facts.ts";
+import type { InputSummary } from "../model/input-facts.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { placeholdersFor, withEmptyFolders } from "../task/inputs/empty-folders.ts";
 import { type Input, layOut } from "../task/inputs/layout.ts";
@@ -18,7 +18,7 @@ import { namedBy } from "./inputs/named.ts";
 import { fetchedPlaceOf, sourceOf } from "./sources/table.ts";
 
 /** A task's inputs, and the files that are excluded from the upload. */
-export interface FoundInputs extends SourceFolder, Pick<InputFacts, "leftOut" | "commits"> {
+export interface FoundInputs extends SourceFolder, Pick<InputSummary, "leftOut" | "commits"> {
   /** Warnings to show the user before the order is placed. */
   readonly warnings?: readonly TaskWarning[];
   /** The same files in the layout of release 0.1.0, used to recognise its runs. Undefined if the layouts are identical. */
@@ -101,7 +101,7 @@ export async function readInputs(
 }
 
 /** Summarises the inputs for a plan. Returns undefined if the task has none. */
-export function factsOf({ files, leftOut, commits }: FoundInputs): InputFacts | undefined {
+export function factsOf({ files, leftOut, commits }: FoundInputs): InputSummary | undefined {
   if (files.length + leftOut.length === 0) return undefined;
   const largest = files.reduce((most, file) => (most && most.size >= file.size ? most : file), files[0]);
   const shares = sharesOf(files);

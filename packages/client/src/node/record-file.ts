@@ -9,10 +9,10 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node
 import { dirname } from "node:path";
 import type { DekuperError } from "@dekuper/protocol";
 import {
-  damagedRecord,
+  damagedRecordError,
   decodeRecord,
   encodeRecord,
-  isUnreadable,
+  isUnreadableRecord,
   type RecordFormat,
 } from "../model/record-format.ts";
 import { diskError } from "./disk.ts";
@@ -35,7 +35,7 @@ export function tryReadRecord<Value>(
   try {
     return readRecord(format, path);
   } catch (error) {
-    if (!isUnreadable(error)) throw error;
+    if (!isUnreadableRecord(error)) throw error;
     onUnreadable?.(error);
     return undefined;
   }
@@ -59,7 +59,7 @@ function readStored<Value>(format: RecordFormat<Value>, path: string): Buffer | 
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT" || code === "ENOTDIR") return undefined;
-    throw damagedRecord(format, path, `the file cannot be read (${code})`);
+    throw damagedRecordError(format, path, `the file cannot be read (${code})`);
   }
 }
 

@@ -2,9 +2,9 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { damagedRecord, isUnreadable } from "../model/record-format.ts";
+import { damagedRecordError, isUnreadableRecord } from "../model/record-format.ts";
 import type { Run } from "../model/run.ts";
-import { type ListableRuns, RUN_RECORD, recordOf, runOf } from "../model/stored-run.ts";
+import { fromStoredRun, type ListableRuns, STORED_RUN_FORMAT, toStoredRun } from "../model/stored-run.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
 /**
@@ -19,8 +19,8 @@ export function runFolder(
   const pathOf = (taskId: Hex) => join(folder, `${taskId}.json`);
   const read = (taskId: Hex, isLeftOut: IsLeftOut): Run | undefined => {
     try {
-      const record = readRecord(RUN_RECORD, pathOf(taskId));
-      return record && runOf(record, pathOf(taskId));
+      const record = readRecord(STORED_RUN_FORMAT, pathOf(taskId));
+      return record && fromStoredRun(record, pathOf(taskId));
     } catch (error) {
       if (!isLeftOut(error)) throw error;
       options.onUnreadable?.(error);
@@ -35,10 +35,10 @@ export function runFolder(
     load: async (taskId) => read(taskId, isDamaged),
     save: async (run) => {
       read(run.taskId, isDamaged); // throws even if only the stored spec is from a newer release
-      writeRecord(RUN_RECORD, pathOf(run.taskId), recordOf(run));
+      writeRecord(STORED_RUN_FORMAT, pathOf(run.taskId), toStoredRun(run));
     },
     all: () => readAll(isDamaged),
-    readable: () => readAll(isUnreadable),
+    readable: () => readAll(isUnreadableRecord),
   };
 }
 
@@ -53,7 +53,7 @@ export async function taskIdsIn(
 ): Promise<Hex[]> {
   const names = await readdir(folder).catch(({ code }: NodeJS.ErrnoException) => {
     if (code !== "ENOENT")
-      onUnreadable?.(damagedRecord({ name: "folder of runs" }, folder, `it cannot be read (${code})`));
+      onUnreadable?.(damagedRecordError({ name: "folder of runs" }, folder, `it cannot be read (${code})`));
     return [];
   });
   return names.filter((name) => /^0x[0-9a-f]{64}\.json$/.test(name)).map((name) => name.slice(0, 66) as Hex);

@@ -9,7 +9,7 @@ import { DekuperError, taskIdOf } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { closedProblem } from "../account/allowance-return.ts";
-import { providersOf } from "../model/run.ts";
+import { formatProviderNames } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
@@ -300,7 +300,7 @@ async function follow(
     record = await adoptTask(account, record, task);
   if (to !== undefined && to !== record.folder && run.supervisor === undefined)
     await account.update(record.id, (now) => ({ ...now, folder: to }));
-  const where = record.run ? ` at ${providersOf(record.run)}` : "";
+  const where = record.run ? ` at ${formatProviderNames(record.run)}` : "";
   const words = run.supervisor
     ? `Following run ${shortIdOf(run)} beside ${run.supervisor.isController ? "its controller" : "another process"}.`
     : `Reattaching to run ${shortIdOf(run)}${where}.`;

@@ -2,7 +2,7 @@
 
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { wasOrdered } from "../lease/order/mining.ts";
-import { ruleOf } from "../model/ends.ts";
+import { endRuleOf } from "../model/ends.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { workOf } from "./namesakes.ts";
@@ -75,7 +75,7 @@ export async function unfinishedRun(
   const isLost =
     end === undefined
       ? run.state !== "completed" && !run.supervisor
-      : end.kind === "silent" || ruleOf(end.kind).next === "replace";
+      : end.kind === "silent" || endRuleOf(end.kind).next === "replace";
   // A managed run's money has been refunded by now, so only `resume` can continue it.
   if (isLost && record.controller !== undefined) return undefined;
   const isGone =

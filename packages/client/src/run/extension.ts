@@ -3,7 +3,7 @@ import type { Hex } from "viem";
 import { readCommitments, type Shortfall, shortfallOfRunning } from "../chain/balance.ts";
 import type { ExtensionCost } from "../lease/order/extend.ts";
 import { rateOfAll } from "../lease/order/limits.ts";
-import { type LeaseAt, leaseKey } from "../model/run.ts";
+import { leaseKey, type NodeLeaseRef } from "../model/run.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
 import { provisionFor } from "./managed/extension.ts";
@@ -40,7 +40,7 @@ export async function agreeToExtend(
     budgetOf(record) ?? ((record.terms && !record.controller) || record.origin.file ? undefined : null);
   const payers = new Set([access, account.signers[0]].map(addressOf));
   const all = await Promise.all([...payers].map((payer) => readCommitments(access.market, payer)));
-  const isOwn = (lease: LeaseAt | { taskId: Hex; index: number }) =>
+  const isOwn = (lease: NodeLeaseRef | { taskId: Hex; index: number }) =>
     running.some((one) => leaseKey(one) === leaseKey(lease));
   const leases = all
     .flatMap(({ leases }) => leases)

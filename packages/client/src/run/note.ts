@@ -8,7 +8,7 @@ import { base64 } from "@scure/base";
 import { bytesToString, concat, sha256, stringToBytes, toHex } from "viem";
 import { fetchSpec } from "../data/fetch-spec.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import type { LeaseAt, Run } from "../model/run.ts";
+import type { NodeLeaseRef, Run } from "../model/run.ts";
 import { leaseAt } from "../model/run.ts";
 import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
@@ -108,7 +108,7 @@ function fitted(whole: RunNote): RunNote {
 }
 
 /** Derives the key that encrypts one order's notes. No node ever receives it. */
-const noteKeyOf = (key: SpendingKey, { taskId }: LeaseAt) =>
+const noteKeyOf = (key: SpendingKey, { taskId }: NodeLeaseRef) =>
   taskKeyOf(key, sha256(concat([toHex("note"), taskId])));
 
 /** Returns the encrypted note that a site's node receives along with the task's key. */
@@ -143,7 +143,7 @@ const ABSENT: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPO
 
 async function fetchNote(
   { links, key }: Access,
-  lease: LeaseAt,
+  lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<RunNote | undefined> {
   const { node, taskId, index } = lease;

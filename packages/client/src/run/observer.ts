@@ -2,7 +2,7 @@ import type { RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { RunWatch } from "../lease/watch/run-watch.ts";
 import type { RunEvent, Watching } from "../lease/watch/watch-options.ts";
-import { ENDS, kindOfReason } from "../model/ends.ts";
+import { END_RULES, kindOfReason } from "../model/ends.ts";
 import { type KnownRun, leaseKey } from "../model/run.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
@@ -57,7 +57,7 @@ export class Observer {
       const own = now.run?.leases.filter((one) => leaseKey(one) === leaseKey(lease)) ?? [];
       if (
         now.run === undefined ||
-        ENDS[kind].next !== "replace" ||
+        END_RULES[kind].next !== "replace" ||
         stopOf(now) ||
         now.vacancies[leaseKey(lease)]
       )

@@ -10,7 +10,7 @@ import { type Address, type Hex, zeroHash } from "viem";
 import { joinedOrders, type NamedRun } from "../chain/list-runs.ts";
 import { costSoFarOf, mostCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
 import { extensionOf, limitOf } from "../chain/time-limit.ts";
-import { ruleOf } from "../model/ends.ts";
+import { endRuleOf } from "../model/ends.ts";
 import { runName, type SpendingKey } from "../model/keys.ts";
 import type { Holder } from "./host.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
@@ -169,7 +169,7 @@ export function overviewOf(known: Known, now: number): RunOverview {
   const phase = next ? "ended" : phaseOf(record, observed);
   // The controller's RPC may see an order before this machine's RPC does.
   const isAhead = supervisor?.isController === true && phase === "running";
-  const { isFailure, label } = ruleOf(end?.kind ?? "");
+  const { isFailure, label } = endRuleOf(end?.kind ?? "");
   const { controller, paid = 0n } = controllerOf(known, now) ?? {};
   return {
     ...chain,

@@ -1,5 +1,5 @@
-import { damagedRecord, decodeRecord, encodeRecord, type RecordFormat } from "../model/record-format.ts";
-import { recordOf, runOf, type StoredRun } from "../model/stored-run.ts";
+import { damagedRecordError, decodeRecord, encodeRecord, type RecordFormat } from "../model/record-format.ts";
+import { fromStoredRun, type StoredRun, toStoredRun } from "../model/stored-run.ts";
 import type { PendingOrder, RunRecord } from "./record.ts";
 
 export interface StoredRecord extends Omit<RunRecord, "run" | "pending"> {
@@ -46,16 +46,16 @@ export const RECORD: RecordFormat<StoredRecord> = {
 };
 
 export function toStored({ run, pending, ...record }: RunRecord): StoredRecord {
-  const before = pending?.before && recordOf(pending.before);
-  return { ...record, run: run && recordOf(run), pending: pending && { ...pending, before } };
+  const before = pending?.before && toStoredRun(pending.before);
+  return { ...record, run: run && toStoredRun(run), pending: pending && { ...pending, before } };
 }
 
 /** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
 export function fromStored({ run, pending, ...record }: StoredRecord, path?: string): RunRecord {
   if (run !== undefined && !(Array.isArray(run.leases) && Array.isArray(run.orders)))
-    throw damagedRecord(RECORD, path, "run is not valid");
-  const before = pending?.before && runOf(pending.before, path);
-  return { ...record, run: run && runOf(run, path), pending: pending && { ...pending, before } };
+    throw damagedRecordError(RECORD, path, "run is not valid");
+  const before = pending?.before && fromStoredRun(pending.before, path);
+  return { ...record, run: run && fromStoredRun(run, path), pending: pending && { ...pending, before } };
 }
 
 /** Converts a run record to and from text, for stores that have no files. `decode` throws as `fromStored` does. */

@@ -12,8 +12,8 @@ import type { Address, Hex } from "viem";
 import type { EndKind } from "../model/ends.ts";
 import {
   type KnownRun,
-  type LeaseAt,
   leaseKey,
+  type NodeLeaseRef,
   type OrderedLease,
   type Run,
   type RunRef,
@@ -184,7 +184,7 @@ export interface Controller {
   /** The number of runs that the controller supervises. */
   readonly runs: number;
   /** The controller's lease, which is saved before its order is sent. */
-  readonly lease?: (LeaseAt & Partial<Pick<OrderedLease, "orderBefore">>) | undefined;
+  readonly lease?: (NodeLeaseRef & Partial<Pick<OrderedLease, "orderBefore">>) | undefined;
   /** When the run stops waiting for its first provider. */
   readonly waitsUntil?: number | undefined;
   /** True in the controller's own copy of the record. */

@@ -5,7 +5,7 @@ import { poll } from "../base/polling.ts";
 import { whyNotKept } from "../lease/order/rerun.ts";
 import { type ResumeFacts, resumeTask } from "../lease/resume/resume-task.ts";
 import { noEarlierSave } from "../lease/resume/snapshot-picks.ts";
-import { withChoice } from "../model/provider-choice.ts";
+import { mergeProviderChoices } from "../model/provider-choice.ts";
 import { leaseAt } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
@@ -124,7 +124,7 @@ export async function onSavedWork(
     const resume = { from: null, checkpointFiles: 0, files: 0, bytes: 0, changedInputs: [], notes: [why] };
     return {
       access: account.access(),
-      task: { ...read, choice: withChoice(last?.record?.run?.choice, read.choice) },
+      task: { ...read, choice: mergeProviderChoices(last?.record?.run?.choice, read.choice) },
       resume,
     };
   }

@@ -7,7 +7,7 @@ import {
 } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import { parentsOf } from "../base/paths.ts";
-import { invalid } from "../model/task-problems.ts";
+import { invalidFieldError } from "../model/task-problems.ts";
 
 /** Maps fields of the spec to their names in the task file, for error messages. */
 const fieldOfSpec: Readonly<Record<string, string>> = {
@@ -24,13 +24,13 @@ export function checked(unchecked: unknown): TaskSpec {
   const issue = parsed.error.issues[0];
   const field = issue?.path.join(".").replace(/^command\.\d+$/, "command") ?? "(whole file)";
   if (issue?.code === "too_big" && issue.origin === "string")
-    throw invalid(
+    throw invalidFieldError(
       field,
       "too long a text",
       `at most ${issue.maximum} characters; move it into a file in inputs`,
     );
   const expected = issue?.message.replace(/^expected /, "") ?? "another";
-  throw invalid(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
+  throw invalidFieldError(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
 }
 
 /** Rejects zero bytes and lone surrogates, because programs receive arguments and variables as null-terminated UTF-8. */
@@ -42,7 +42,7 @@ function withPassableTexts(spec: TaskSpec): TaskSpec {
   ];
   const [field] = texts.find(([, text = ""]) => text.includes("\0") || /\p{Surrogate}/u.test(text)) ?? [];
   if (field === undefined) return spec;
-  throw invalid(
+  throw invalidFieldError(
     field,
     "a character that programs cannot receive",
     "single quotes around a text with backslashes",
@@ -58,7 +58,7 @@ export function requireApart(places: readonly string[], files: SourceFolder["fil
       places.find((path, at) => at !== number && overlaps(path)) ??
       files.find(({ path }) => overlaps(path))?.path;
     if (other !== undefined)
-      throw invalid(
+      throw invalidFieldError(
         "inputs",
         `${place} and ${other}`,
         "places apart; `{ from: ..., to: NAME }` gives another one",
@@ -73,7 +73,7 @@ export function requireDistinct({ files, links = [], folders = [] }: SourceFolde
     const problem = pathProblem(path);
     if (problem !== undefined)
       throw new DekuperError("PATH_INVALID", msg`${subject("inputs")}${JSON.stringify(path)}: ${problem}.`);
-    if (paths.has(path)) throw invalid("inputs", `${path} twice`, "each path under /input once");
+    if (paths.has(path)) throw invalidFieldError("inputs", `${path} twice`, "each path under /input once");
     paths.add(path);
   }
   for (const { path } of folders) paths.delete(path);
@@ -81,7 +81,8 @@ export function requireDistinct({ files, links = [], folders = [] }: SourceFolde
   for (const { path } of entries) {
     const folder = path.slice(0, path.lastIndexOf("/") + 1);
     const parent = folder === checkedFolder ? undefined : parentsOf(path).find((part) => paths.has(part));
-    if (parent !== undefined) throw invalid("inputs", `${parent} as a file and as a folder`, "one of them");
+    if (parent !== undefined)
+      throw invalidFieldError("inputs", `${parent} as a file and as a folder`, "one of them");
     checkedFolder = folder;
   }
 }

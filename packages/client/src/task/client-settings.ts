@@ -6,7 +6,7 @@
  */
 
 import type { TaskFile } from "@dekuper/protocol";
-import { choiceOf, type ProviderChoice } from "../model/provider-choice.ts";
+import { type ProviderChoice, providerChoiceOf } from "../model/provider-choice.ts";
 import { webhookOf } from "./webhook.ts";
 
 export interface ClientSettings {
@@ -28,7 +28,7 @@ export const copyTargetOf = ({ output }: TaskFile): string | undefined =>
 const READERS: {
   readonly [Name in keyof ClientSettings]-?: (file: TaskFile, env?: Environment) => ClientSettings[Name];
 } = {
-  choice: (file) => choiceOf(file),
+  choice: (file) => providerChoiceOf(file),
   copyTo: copyTargetOf,
   publicLog: ({ output }) => output?.publicLog,
   notify: ({ notify }, env) => (notify === undefined ? undefined : webhookOf(notify, env)),

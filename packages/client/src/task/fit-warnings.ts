@@ -1,6 +1,6 @@
 import { formatMiB, type TaskSpec } from "@dekuper/protocol";
 import { inTaskFile, type Message, msg, setting, subject } from "@dekuper/protocol/internal";
-import { SIZE_FIELDS, SIZE_KINDS, type Size } from "../model/default-resources.ts";
+import { SIZE_FIELDS, SIZE_KINDS, type WorkerSize } from "../model/default-resources.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import type { Sizing } from "../model/sizing.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
@@ -9,10 +9,10 @@ import { taskWarning } from "../model/task-problems.ts";
 const list = new Intl.ListFormat("en");
 
 /** Formats resource amounts in task file syntax, such as `memory: 8Gi`. */
-const settings = (size: Partial<Size>, kinds: readonly (keyof Size)[]): Message =>
+const settings = (size: Partial<WorkerSize>, kinds: readonly (keyof WorkerSize)[]): Message =>
   list.formatToParts(kinds).map(({ type, value }) => {
     if (type === "literal") return value;
-    const kind = value as keyof Size;
+    const kind = value as keyof WorkerSize;
     const amount = kind === "vCpus" ? `${size[kind] ?? 0}` : formatMiB(size[kind] ?? 0);
     return setting(SIZE_FIELDS[kind], `\`${SIZE_FIELDS[kind]}: ${amount}\``, [amount]);
   });

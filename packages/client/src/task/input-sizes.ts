@@ -10,7 +10,7 @@ import {
   type TaskSpec,
   utf8Length,
 } from "@dekuper/protocol";
-import { invalid } from "../model/task-problems.ts";
+import { invalidFieldError } from "../model/task-problems.ts";
 import { sharesOf, splitAmong } from "./inputs/split.ts";
 
 const counted = (count: number): string => count.toLocaleString("en");
@@ -29,10 +29,14 @@ export function inputSizesOf(
   const shares = sharesOf(files).length;
   const workers = shares > 0 || file.inputs?.some(({ split }) => split) ? splitAmong(file) : 1;
   if (Math.max(1, shares) !== workers)
-    throw invalid("inputs", `files with a \`rank\` for ${shares} workers`, `some for each of the ${workers}`);
+    throw invalidFieldError(
+      "inputs",
+      `files with a \`rank\` for ${shares} workers`,
+      `some for each of the ${workers}`,
+    );
   const entries = files.length + links.length + folders.length;
   if (entries > MAX_TREE_ENTRIES)
-    throw invalid(
+    throw invalidFieldError(
       "inputs",
       `${counted(entries)} files`,
       `at most ${counted(MAX_TREE_ENTRIES)}; pack them into archives`,
@@ -40,14 +44,14 @@ export function inputSizesOf(
   let pathBytes = links.reduce((sum, { target }) => sum + utf8Length(target), 0);
   for (const some of [files, links, folders]) for (const { path } of some) pathBytes += utf8Length(path);
   if (pathBytes > MAX_TREE_PATH_BYTES)
-    throw invalid(
+    throw invalidFieldError(
       "inputs",
       `paths of ${formatBytes(pathBytes)} in all`,
       `at most ${formatBytes(MAX_TREE_PATH_BYTES)}; shorten them`,
     );
   const neededGiB = Math.ceil(listBytesOf(entries, pathBytes) / 2 ** 30);
   if (entries > MANY_ENTRIES && memoryMiB < neededGiB * 1024)
-    throw invalid(
+    throw invalidFieldError(
       "resources.memory",
       formatMiB(memoryMiB),
       `at least ${neededGiB}Gi for the list of ${counted(entries)} input files`,

@@ -14,7 +14,7 @@ import {
 } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
 import type { Run } from "../model/run.ts";
-import { asWritten, type Sizing } from "../model/sizing.ts";
+import { type Sizing, specAsWritten } from "../model/sizing.ts";
 import type { ReleasedWork } from "./released-work.ts";
 
 /** The fields of a run or a prepared task that determine what it computes. */
@@ -63,7 +63,7 @@ function hasEqualSpec(left: Work, right: Work): boolean {
       }),
     );
   };
-  const [one, other] = [asWritten(left), asWritten(right)];
+  const [one, other] = [specAsWritten(left), specAsWritten(right)];
   const isEquallySpread = one.workers === other.workers || workersOfSite(one) === workersOfSite(other);
   const isSpread = one.minProviders === undefined || isEquallySpread;
   return isSpread && work(one) === work(other);

@@ -41,12 +41,12 @@ import { bytesToHex, type Hex } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
 import type { CheckpointBucket } from "../data/bucket-checkpoints.ts";
 import type { Project } from "../data/volumes/project.ts";
-import type { InputFacts } from "../model/input-facts.ts";
+import type { InputSummary } from "../model/input-facts.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
-import { asWritten, type GivenSize, type Sizing, sizeOf, withSize } from "../model/sizing.ts";
-import { spreadOf, spreadOver } from "../model/spread.ts";
+import { type OfferedSize, readWorkerSize, type Sizing, specAsWritten, withSize } from "../model/sizing.ts";
+import { readWorkerSpread, withWorkerLayout } from "../model/spread.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
-import { invalid } from "../model/task-problems.ts";
+import { invalidFieldError } from "../model/task-problems.ts";
 import { checked, requireApart, requireDistinct } from "./checks.ts";
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
 import { scriptSetup } from "./command/interpreter.ts";
@@ -82,7 +82,7 @@ export interface PreparedTask extends ClientSettings {
   /** The caches and volumes that the task shares with other runs, if any. */
   readonly project?: Project | undefined;
   /** Summary of the inputs, if they were read from a disk. */
-  readonly inputFacts?: InputFacts | undefined;
+  readonly inputFacts?: InputSummary | undefined;
   /** The bucket that receives the task's checkpoints. */
   readonly bucket?: CheckpointBucket | undefined;
   /** Creates presigned URLs, valid for up to an hour, for inputs in buckets. Undefined if there are no such inputs. */
@@ -162,11 +162,12 @@ export async function prepareTask(
   const template = templates[file.template ?? "container"];
   const image = from.image ?? imageOf(file, network);
   const command = commandOf(file);
-  if (command === undefined) throw invalid("command", "nothing", "a command such as python3 /input/train.py");
+  if (command === undefined)
+    throw invalidFieldError("command", "nothing", "a command such as python3 /input/train.py");
   const setup = file.setup === undefined ? undefined : [file.setup].flat().join("\n");
   const inputBytes = (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + privateBytesOf(from.remoteInputs);
   const imageCuda = from.imageCuda ?? cudaOfImage(file.image ?? template.image ?? "", network);
-  const { size, sizing } = sizeOf(file, { gpus: gpu.count, inputBytes, imageCuda });
+  const { size, sizing } = readWorkerSize(file, { gpus: gpu.count, inputBytes, imageCuda });
   const { needs, ...hardware } = hardwareOf(file.resources, gpu.count);
   if (mounts.length > 0) needs.push("volumes");
   if (file.keep !== undefined) needs.push("keep");
@@ -184,9 +185,13 @@ export async function prepareTask(
   const { checkpoints } = file;
   if (checkpoints !== undefined) needs.push("bucket");
   if (checkpoints !== undefined && from.bucketHost === undefined)
-    throw invalid("checkpoints", checkpoints, "none here; `loadTask` has your login for the bucket");
+    throw invalidFieldError(
+      "checkpoints",
+      checkpoints,
+      "none here; `loadTask` has your login for the bucket",
+    );
   if (checkpoints !== undefined && file.keep !== undefined)
-    throw invalid("keep", `${file.keep}`, "none in a task with `checkpoints`");
+    throw invalidFieldError("keep", `${file.keep}`, "none in a task with `checkpoints`");
   const spec = checked({
     version: 1,
     salt,
@@ -207,7 +212,7 @@ export async function prepareTask(
       ...hardware,
     },
     ...(needs.length > 0 && { needs }),
-    ...spreadOf(file),
+    ...readWorkerSpread(file),
     duration: parseSeconds(file.resources.duration),
     ...(file.keep !== undefined && { keep: parseSeconds(file.keep) }),
     ...(mounts.length > 0 && {
@@ -253,7 +258,7 @@ export async function prepareTask(
     ],
     secrets,
     unusedPackageFiles: await unusedPackageFilesOf(`${setup ?? ""}\n${command.text}`, folder),
-    asReleased: releasedWorkOf({ file, spec: asWritten({ spec, sizing }), folder, treeOf, isSteady }),
+    asReleased: releasedWorkOf({ file, spec: specAsWritten({ spec, sizing }), folder, treeOf, isSteady }),
     inputs,
     ...(project && { project }),
     borrowed: from.runInputs?.parts,
@@ -275,7 +280,7 @@ function limitsOf(
       return orDefault(file[field], (text) => parseAmount(text, token), undefined);
     } catch (error) {
       const { got, expected } = (error as DekuperError).details;
-      throw invalid(field, String(got), String(expected));
+      throw invalidFieldError(field, String(got), String(expected));
     }
   };
   return { rateCap: amountOf("rate"), budget: amountOf("budget") };
@@ -290,7 +295,7 @@ export async function sealedWork(
   const bytes = encodeSpec(spec);
   if (bytes.length > MAX_SPEC_BYTES) {
     const most = `at most ${MAX_SPEC_BYTES}; move data to inputs`;
-    throw invalid("(whole file)", `${bytes.length} bytes of spec`, most);
+    throw invalidFieldError("(whole file)", `${bytes.length} bytes of spec`, most);
   }
   const digest = specDigest(spec);
   const label = hideName(spec.name, key.reveal(), digest);
@@ -309,13 +314,13 @@ export function fitted(
   task: PreparedTask,
   providers: number,
   each: number,
-  size?: GivenSize,
+  size?: OfferedSize,
 ): Promise<PreparedTask> {
-  return withSpec(key, task, spreadOver(withSize(task, size), providers, each));
+  return withSpec(key, task, withWorkerLayout(withSize(task, size), providers, each));
 }
 
 /** Returns the same task with workers of this size. */
-export const resized = (key: SpendingKey, task: PreparedTask, size?: GivenSize): Promise<PreparedTask> =>
+export const resized = (key: SpendingKey, task: PreparedTask, size?: OfferedSize): Promise<PreparedTask> =>
   withSpec(key, task, withSize(task, size));
 
 async function withSpec(key: SpendingKey, task: PreparedTask, spec: TaskSpec): Promise<PreparedTask> {
@@ -353,7 +358,7 @@ export function imageOf(file: TaskFile, network: Network): string {
 export function imageNameOf(file: TaskFile): string {
   const named = file.image ?? templates[file.template ?? "container"].image;
   if (named !== undefined) return named;
-  throw invalid(
+  throw invalidFieldError(
     "image",
     "nothing",
     "an image such as python:3.13, or template: pytorch, which brings its own",
@@ -371,7 +376,7 @@ function orDefault<Value, Read, Fallback>(
 /** Returns a task's CUDA and interconnect requirements, and the node features needed to enforce them. */
 function hardwareOf({ cuda, interconnect }: TaskFile["resources"], gpus: number) {
   if (gpus === 0 && (cuda ?? interconnect) !== undefined)
-    throw invalid(
+    throw invalidFieldError(
       "resources.gpu",
       "none",
       `GPUs, because the task has \`${cuda ? "cuda" : "interconnect"}\``,

@@ -3,7 +3,7 @@
  * release 0.2.0 can neither synchronize with it nor read its checkpoints.
  */
 import type { Feature, TaskSpec } from "@dekuper/protocol";
-import type { LeaseAt, OrderedLease } from "../model/run.ts";
+import type { NodeLeaseRef, OrderedLease } from "../model/run.ts";
 import { importsDekuperTorch } from "./command/sources.ts";
 
 const TODAYS: Feature = "torch-shards";
@@ -19,7 +19,7 @@ export function torchNeeds(sources: readonly string[], isSpread: boolean): Featu
 /** Restricts a spec to nodes whose `dekuper.torch` can read the checkpoints saved under these leases. */
 export function withTorchOf(
   spec: TaskSpec,
-  leases: readonly (LeaseAt & Pick<OrderedLease, "features">)[],
+  leases: readonly (NodeLeaseRef & Pick<OrderedLease, "features">)[],
 ): TaskSpec {
   const { needs = [] } = spec;
   const isLacking = needs.includes("torch") && !needs.includes(TODAYS);

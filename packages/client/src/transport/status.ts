@@ -1,7 +1,7 @@
 import type { RunStatus } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { timeoutSignal } from "../base/clock.ts";
-import type { LeaseAt } from "../model/run.ts";
+import type { NodeLeaseRef } from "../model/run.ts";
 import type { PeerConnections } from "./connections.ts";
 
 /** Timeout for requests that a node can answer immediately, in milliseconds. */
@@ -10,7 +10,7 @@ export const REQUEST_TIMEOUT_MS = 10_000;
 /** Requests a lease's status from its node, without retrying. */
 export function askStatus(
   links: Pick<PeerConnections, "ask">,
-  { node, taskId, index }: LeaseAt,
+  { node, taskId, index }: NodeLeaseRef,
   signal?: AbortSignal,
   answerMs = REQUEST_TIMEOUT_MS,
 ): Promise<RunStatus> {

@@ -4,13 +4,13 @@ import type { Address, Hex } from "viem";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { OrderedLease, RunStore } from "../../model/run.ts";
-import { isStorageOpen, type Sized, withRoomFor } from "../../model/sizing.ts";
+import { isStorageAutoSized, type SizedTask, withStorageFor } from "../../model/sizing.ts";
 import { readableRuns } from "../../model/stored-run.ts";
 import {
-  foldersOf,
-  inputsOfProject,
+  inputsVolumeOf,
   type LeaseVolumes,
   type VolumeName,
+  volumeFoldersOf,
   volumeKeyOf,
 } from "../../model/volume-keys.ts";
 import type { Signer } from "../../transport/signer.ts";
@@ -52,10 +52,12 @@ export function projectOf(
     named,
     isCached: cache,
     idsAt: (node) =>
-      foldersOf({ project: name, named, isCached: cache }).map((one) => volumeKeyOf(key, node, one).salt),
+      volumeFoldersOf({ project: name, named, isCached: cache }).map(
+        (one) => volumeKeyOf(key, node, one).salt,
+      ),
     inputsAt: (node) => {
       if (treeOf === undefined) return undefined;
-      const own = volumeKeyOf(key, node, inputsOfProject(name));
+      const own = volumeKeyOf(key, node, inputsVolumeOf(name));
       const tree = trees.get(node) ?? treeOf(own);
       trees.set(node, tree);
       return { id: own.salt, tree };
@@ -106,7 +108,7 @@ export const silentVolume = (name: string, { node, provider }: Pick<OrderedLease
  * Finds the newest state of each of a task's named volumes. Throws `INPUT_MISSING` if the node that last had a volume does
  * not respond, unless its lease was abandoned. Throws `TASK_FILE_INVALID` if the volumes do not fit in the task's storage.
  */
-export async function locateVolumes<Task extends Sized & { readonly project?: Project | undefined }>(
+export async function locateVolumes<Task extends SizedTask & { readonly project?: Project | undefined }>(
   task: Task,
   search: Omit<VolumeSearch, "only" | "otherKeys"> & {
     readonly runs?: Pick<RunStore, "all"> | undefined;
@@ -143,11 +145,11 @@ export async function locateVolumes<Task extends Sized & { readonly project?: Pr
   });
   const bytes = named.reduce((sum, { newest }) => sum + bytesOf(newest), 0);
   const mib = Math.ceil((bytes + spec.inputBytes) / 2 ** 20);
-  if (mib > spec.resources.storageMiB && !isStorageOpen(task))
+  if (mib > spec.resources.storageMiB && !isStorageAutoSized(task))
     throw new DekuperError(
       "TASK_FILE_INVALID",
       msg`${subject("resources.storage")}got ${spec.resources.storageMiB}Mi, expected at least ${mib}Mi for the inputs and the volumes.`,
       { details: { field: "resources.storage" } },
     );
-  return { ...withRoomFor(task, bytes, "volumesMiB"), project: { ...project, named, silent } };
+  return { ...withStorageFor(task, bytes, "volumesMiB"), project: { ...project, named, silent } };
 }

@@ -1,7 +1,7 @@
 import { DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { withRestore } from "../../data/restore.ts";
-import { withRoomFor } from "../../model/sizing.ts";
+import { withStorageFor } from "../../model/sizing.ts";
 import { fitted, type PreparedTask, sealedWork } from "../../task/task.ts";
 import { findOffers } from "../order/find.ts";
 import { type Preparation, prepareNode, reasonOf } from "../order/prepare.ts";
@@ -27,7 +27,10 @@ export async function prepareDestination(
   const choice = to === undefined ? limits.choice : { ...limits.choice, only: [to] };
   const work = await sealedWork(key, withRestore(spec, true, checkpoint?.size), options.task.prepaid);
   const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / leaseOf(options).workers;
-  const wanted = withRoomFor({ ...options.task, ...work, ...limits, choice, restore: undefined }, savedBytes);
+  const wanted = withStorageFor(
+    { ...options.task, ...work, ...limits, choice, restore: undefined },
+    savedBytes,
+  );
   const found = await findOffers({ market, links, task: wanted, members, without, signal });
   const declined = [...found.declined];
   for (const offer of found.offers) {

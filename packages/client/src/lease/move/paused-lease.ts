@@ -1,8 +1,8 @@
 import { DekuperError, MAX_PAUSE_SECONDS, type RunStatus } from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll, retry } from "../../base/polling.ts";
-import { describeEnd, isHandedOn } from "../../model/end-messages.ts";
-import type { LeaseAt } from "../../model/run.ts";
+import { describeEnd, isStoppedForMove } from "../../model/end-messages.ts";
+import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
@@ -15,7 +15,7 @@ const POLL_MS = 100;
 /** Requests a lease's status, retrying through brief connection failures. */
 export function patientStatus(
   links: Pick<PeerConnections, "ask">,
-  lease: LeaseAt,
+  lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<RunStatus> {
   const pace = { everyMs: 1_000, forMs: SILENCE_SECONDS * 500, mayPass: isCut, signal };
@@ -25,7 +25,7 @@ export function patientStatus(
 /** Throws `WRONG_STATE` if a lease's work is over, or if its consumer has stopped it. */
 export function requireUnfinished(status: RunStatus): void {
   if (
-    isHandedOn(status) ||
+    isStoppedForMove(status) ||
     (status.phase !== "over" && status.phase !== "ending" && status.ended === undefined)
   )
     return;
@@ -38,13 +38,13 @@ export function requireUnfinished(status: RunStatus): void {
 /** The lease that a run is moving away from. Its commands stay paused while this client keeps renewing the pause. */
 export class PausedLease {
   private readonly links: Pick<PeerConnections, "ask">;
-  private readonly lease: LeaseAt;
+  private readonly lease: NodeLeaseRef;
   private timer: ReturnType<typeof setInterval> | undefined;
   /** Serializes requests, so that a renewal cannot arrive after the request that ends the pause. */
   private asking: Promise<unknown> = Promise.resolve();
   private isFinal = false;
 
-  constructor(links: Pick<PeerConnections, "ask">, lease: LeaseAt) {
+  constructor(links: Pick<PeerConnections, "ask">, lease: NodeLeaseRef) {
     this.links = links;
     this.lease = lease;
   }

@@ -9,7 +9,7 @@ import {
 } from "../../data/restore.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import type { Run } from "../../model/run.ts";
-import { withRoomFor } from "../../model/sizing.ts";
+import { withStorageFor } from "../../model/sizing.ts";
 import { sealedWork } from "../../task/task.ts";
 import { split } from "../order/asking.ts";
 import { findOffers } from "../order/find.ts";
@@ -65,7 +65,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
       withRestore(spec, sendsFiles, checkpointBytesOf(restore)),
       task.prepaid,
     );
-    const next = withRoomFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
+    const next = withStorageFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
     const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
     // Never start without the files on a provider that can restore them: it may only have been busy for a moment.
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer) === sendsFiles);

@@ -1,6 +1,6 @@
 import { pause } from "../../base/clock.ts";
 import { NodeCopy } from "../../data/copy.ts";
-import type { LeaseAt } from "../../model/run.ts";
+import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Preparation } from "../order/prepare.ts";
 
@@ -12,7 +12,7 @@ const POLL_MS = 100;
  */
 export async function streamSave(
   links: Pick<PeerConnections, "ask">,
-  { node, taskId, index }: LeaseAt,
+  { node, taskId, index }: NodeLeaseRef,
   destination: Pick<Preparation, "offer" | "lease">,
   isSaved: () => boolean,
   signal: AbortSignal,

@@ -18,7 +18,7 @@ import { timeoutSignal } from "../../base/clock.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { Run } from "../../model/run.ts";
 import { commonSize } from "../../model/sizing.ts";
-import { shapesOf } from "../../model/spread.ts";
+import { workerLayoutsOf } from "../../model/spread.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import { fitted, type PreparedTask } from "../../task/task.ts";
 import { isCut } from "../../transport/retries.ts";
@@ -86,7 +86,8 @@ export async function agree(options: AgreeOptions): Promise<Run> {
   let last: unknown;
   for (;;) {
     const each = offers[0]?.workers ?? 0;
-    const { fewest = 1, most = 1 } = shapesOf(options.task.spec).find((shape) => shape.each === each) ?? {};
+    const { fewest = 1, most = 1 } =
+      workerLayoutsOf(options.task.spec).find((shape) => shape.each === each) ?? {};
     const { chosen } = await connect({ ...options, token, offers, most });
     if (chosen.length < fewest) throw tooFew(options.offers, offers, fewest, last);
     const seats = seated(chosen, before);

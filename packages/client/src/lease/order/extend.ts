@@ -4,7 +4,7 @@ import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
 import { type LeaseSummary, mostCostOf, ordersOf } from "../../chain/runs.ts";
 import type { SentTransaction } from "../../chain/send.ts";
-import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
+import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 import { rateOfAll } from "./limits.ts";
@@ -79,7 +79,7 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   return { ...sent, ...cost, endsAt, isConfirmed: confirmed.every(Boolean) };
 }
 
-async function signedBy(options: ExtendOptions, { node, taskId, index }: LeaseAt) {
+async function signedBy(options: ExtendOptions, { node, taskId, index }: NodeLeaseRef) {
   const { market, links, seconds } = options;
   const lease = await market.lease(taskId, index);
   if (lease === undefined) throw hasEnded("The run has ended");

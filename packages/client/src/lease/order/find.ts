@@ -24,8 +24,8 @@ import type { Market } from "../../chain/market.ts";
 import type { Project } from "../../data/volumes/project.ts";
 import type { DeclinedOffer, DeclineReason, FoundOffer } from "../../model/offer.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
-import { type GivenSize, type Sizing, withSize } from "../../model/sizing.ts";
-import { type Shape, shapesOf, spreadOver } from "../../model/spread.ts";
+import { type OfferedSize, type Sizing, withSize } from "../../model/sizing.ts";
+import { type WorkerLayout, withWorkerLayout, workerLayoutsOf } from "../../model/spread.ts";
 import { neededHosts } from "../../task/needed-hosts.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isCut } from "../../transport/retries.ts";
@@ -84,7 +84,7 @@ interface Search {
  */
 export async function findOffers(from: Search): Promise<FoundOffers> {
   let found: FoundOffers = { offers: [], hires: 0, ways: [], declined: [] };
-  for (const shape of shapesOf(from.task.spec)) {
+  for (const shape of workerLayoutsOf(from.task.spec)) {
     found = await choose(from, shape, await askForOffers(from, shape));
     // Extra vCPUs can use up each provider's share of the price limits, leaving too little for a more expensive provider. In
     // that case, search again with the minimum of vCPUs.
@@ -102,7 +102,7 @@ export async function findOffers(from: Search): Promise<FoundOffers> {
 /** Chooses providers that reach each other and that the task can pay for together. */
 async function choose(
   { market, links, task, members, signal }: Search,
-  { fewest, most }: Shape,
+  { fewest, most }: WorkerLayout,
   { offers, declined }: Pick<FoundOffers, "offers" | "declined">,
 ): Promise<FoundOffers> {
   const token = await market.token();
@@ -153,11 +153,11 @@ const nameOf = ({ node, provider }: FoundOffer) => ({ node, provider });
 /** With `isFrugal`, the task asks for only the minimum number of vCPUs. */
 async function askForOffers(
   from: Search,
-  shape: Shape,
+  shape: WorkerLayout,
   isFrugal = false,
 ): Promise<Pick<FoundOffers, "offers" | "declined">> {
   const { market, links, without = [], signal } = from;
-  const task = { ...from.task, spec: spreadOver(smallestSpec(from.task), shape.most, shape.each) };
+  const task = { ...from.task, spec: withWorkerLayout(smallestSpec(from.task), shape.most, shape.each) };
   const envelope = envelopeOf(task.spec);
   const { resources } = task.spec;
   const hosts = neededHosts(task);
@@ -207,7 +207,7 @@ async function askForOffers(
     try {
       const volumes = task.project?.idsAt(address);
       const inTime = AbortSignal.any([until, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
-      const ask = (size: GivenSize | undefined) =>
+      const ask = (size: OfferedSize | undefined) =>
         links.ask(
           address,
           "offer",

@@ -16,46 +16,46 @@ import {
   workerRateOn,
 } from "@dekuper/protocol";
 import {
+  buildSize,
+  MIN_TRAINING_SIZE,
+  roundDownResource,
   SIZE_KINDS,
-  type Size,
   sizeForGpus,
-  sizeWith,
-  TRAINING_SIZE,
-  whole,
+  type WorkerSize,
 } from "../../model/default-resources.ts";
 import {
-  type Fit,
-  filledMiBOf,
-  type GivenSize,
-  leastSize,
-  type Sized,
+  initialDataMiBOf,
+  minWorkerSize,
+  type OfferedSize,
+  type ResourceFit,
+  type SizedTask,
   withSize,
 } from "../../model/sizing.ts";
 import type { Limits } from "./limits.ts";
 
 /** The range of worker sizes that a task can have at a provider. */
 export interface SizeRange {
-  readonly least: GivenSize;
+  readonly least: OfferedSize;
   /** The largest size that the task can afford. */
-  readonly most: GivenSize;
+  readonly most: OfferedSize;
   /** Set if the run could not keep using GPUs at this provider, because its CUDA version is too old. */
   readonly refusal?: Misfit | undefined;
-  readonly fitOf: (size: GivenSize) => Fit;
+  readonly fitOf: (size: OfferedSize) => ResourceFit;
 }
 
 /** A price increase below this factor is not worth a warning. */
 const NOTICEABLE = 1.02;
 
 /** Returns a task's spec with the smallest workers that can run it. A provider that declines these would decline any size. */
-export const smallestSpec = (task: Sized): Sized["spec"] =>
-  withSize(task, task.sizing && leastSize(task.spec, task.sizing));
+export const smallestSpec = (task: SizedTask): SizedTask["spec"] =>
+  withSize(task, task.sizing && minWorkerSize(task.spec, task.sizing));
 
 /**
  * Returns the range of worker sizes for a task at a node. Returns undefined if no machine fits, or if the size is fixed
  * and needs no warning. `workers` is the total across all providers that share the task's price limits.
  */
 export function sizeRangeAt(
-  task: Limits & Sized,
+  task: Limits & SizedTask,
   offer: Pick<NodeOffer, "machines" | "rates">,
   workers: number,
 ): SizeRange | undefined {
@@ -70,10 +70,12 @@ export function sizeRangeAt(
   const oldCuda = usable.length > 0 ? undefined : newestCuda(fitting);
   const isMixed = usable.length < fitting.length && usable.some(({ cuda }) => cuda !== undefined);
   const cuda = isMixed ? { cuda: sizing.cuda } : {};
-  const least = { ...leastSize(spec, sizing), ...cuda };
+  const least = { ...minWorkerSize(spec, sizing), ...cuda };
   // The node may schedule the task on any machine type that fits, so use the smallest share.
-  const shares = machines.map((machine) => sizeForGpus(resources.gpus, machine, filledMiBOf(spec, sizing)));
-  const usual = sizeWith((kind) => {
+  const shares = machines.map((machine) =>
+    sizeForGpus(resources.gpus, machine, initialDataMiBOf(spec, sizing)),
+  );
+  const usual = buildSize((kind) => {
     const share = Math.min(...shares.map((size) => size[kind]), sizing.before?.[kind] ?? Infinity);
     return kind in sizing.open ? Math.max(least[kind], share) : least[kind];
   });
@@ -82,10 +84,11 @@ export function sizeRangeAt(
   const each = offer.rates.vCpuHour * BigInt(workers);
   const affordable = spare === undefined || each === 0n ? Infinity : least.vCpus + Number(spare / each);
   const most = { ...usual, vCpus: Math.min(usual.vCpus, affordable), ...cuda };
-  const fitOf = (size: GivenSize): Fit => {
-    const lacks = (kind: keyof Size, given: Size) =>
-      given[kind] < Math.min(usual[kind], resources.gpus * TRAINING_SIZE[kind]);
-    const isSmaller = (kind: keyof Size) => kind !== "vCpus" && size[kind] < (sizing.before?.[kind] ?? 0);
+  const fitOf = (size: OfferedSize): ResourceFit => {
+    const lacks = (kind: keyof WorkerSize, given: WorkerSize) =>
+      given[kind] < Math.min(usual[kind], resources.gpus * MIN_TRAINING_SIZE[kind]);
+    const isSmaller = (kind: keyof WorkerSize) =>
+      kind !== "vCpus" && size[kind] < (sizing.before?.[kind] ?? 0);
     const isSmall = SIZE_KINDS.some((kind) => lacks(kind, size) && size[kind] < most[kind]);
     const cramped = SIZE_KINDS.some(isSmaller)
       ? "before"
@@ -107,7 +110,7 @@ export function sizeRangeAt(
 
 /** A task without GPUs has a fixed size. It needs a warning only if it is large enough to block a whole GPU and pay for it. */
 function withoutGpus(
-  size: Sized["spec"]["resources"],
+  size: SizedTask["spec"]["resources"],
   offer: Pick<NodeOffer, "machines" | "rates">,
 ): SizeRange | undefined {
   const excess = excessOf(size, offer);
@@ -128,19 +131,19 @@ function spareRate({ spec, rateCap, budget }: Limits, rate: bigint): bigint | un
 }
 
 function excessOf(
-  need: Sized["spec"]["resources"],
+  need: SizedTask["spec"]["resources"],
   { machines, rates }: Pick<NodeOffer, "machines" | "rates">,
-): Fit["excess"] {
+): ResourceFit["excess"] {
   const [machine] = machines
     .filter((one) => roomFor(need, one) > 0)
     .sort((one, other) => Number(workerRateOn(one, rates, need) - workerRateOn(other, rates, need)));
   // Nodes of release 0.1.0 charge only for the GPUs that a task requests.
   if (machine?.gpuHour === undefined) return undefined;
-  const gpusFor = (kind: keyof Size) => (need[kind] * machine.gpus) / machine[kind];
+  const gpusFor = (kind: keyof WorkerSize) => (need[kind] * machine.gpus) / machine[kind];
   const dear = SIZE_KINDS.filter((kind) => gpusFor(kind) > Math.max(1, need.gpus) * NOTICEABLE);
   const within = dear.map((kind) => {
     const share = (machine[kind] * Math.max(1, need.gpus)) / machine.gpus;
-    return [kind, whole(kind, share) || Math.floor(share)];
+    return [kind, roundDownResource(kind, share) || Math.floor(share)];
   });
   return dear.length === 0
     ? undefined
@@ -153,14 +156,17 @@ function excessOf(
  */
 export async function askWithin(
   range: SizeRange | undefined,
-  ask: (size: GivenSize | undefined) => Promise<AnswerOf<"offer">>,
+  ask: (size: OfferedSize | undefined) => Promise<AnswerOf<"offer">>,
   isTooDear: (ratePerHour: bigint) => boolean,
-): Promise<AnswerOf<"offer"> & { readonly fit?: Fit }> {
+): Promise<AnswerOf<"offer"> & { readonly fit?: ResourceFit }> {
   if (range === undefined) return ask(undefined);
   const { least, most, fitOf } = range;
-  const askFor = async (wanted: GivenSize): Promise<AnswerOf<"offer"> & { readonly fit: Fit }> => {
+  const askFor = async (wanted: OfferedSize): Promise<AnswerOf<"offer"> & { readonly fit: ResourceFit }> => {
     const answer = await ask(wanted);
-    const spare = Math.max(least.storageMiB, whole("storageMiB", answer.spareStorageMiB ?? Infinity));
+    const spare = Math.max(
+      least.storageMiB,
+      roundDownResource("storageMiB", answer.spareStorageMiB ?? Infinity),
+    );
     const size = { ...wanted, storageMiB: Math.min(wanted.storageMiB, spare) };
     return "refused" in answer && size.storageMiB < wanted.storageMiB
       ? { ...(await ask(size)), fit: fitOf(size) }
@@ -168,11 +174,14 @@ export async function askWithin(
   };
   const isTooLarge = (answer: AnswerOf<"offer">): boolean =>
     "refused" in answer ? OF_SIZE.test(answer.refused.reason) : isTooDear(answer.ratePerHour);
-  const isAbove = (size: Size): boolean => SIZE_KINDS.some((kind) => size[kind] > least[kind]);
+  const isAbove = (size: WorkerSize): boolean => SIZE_KINDS.some((kind) => size[kind] > least[kind]);
   const first = await askFor(most);
   if (!isTooLarge(first) || !isAbove(most)) return first;
   const smallest = await askFor(least);
-  const half = { ...most, ...sizeWith((kind) => Math.max(least[kind], whole(kind, most[kind] / 2))) };
+  const half = {
+    ...most,
+    ...buildSize((kind) => Math.max(least[kind], roundDownResource(kind, most[kind] / 2))),
+  };
   if ("refused" in smallest || isTooLarge(smallest) || !isAbove(half)) return smallest;
   const second = await askFor(half);
   return "refused" in second || isTooLarge(second) ? smallest : second;
@@ -182,5 +191,5 @@ export async function askWithin(
 const OF_SIZE = /^(busy|vcpus|memory|storage|workers|disk|disk-reserved)$/;
 
 /** Checks whether an offer should be used only if there is no other, because its workers are small or its CUDA is old. */
-export const isLastResort = ({ fit }: { readonly fit?: Fit | undefined }): boolean =>
+export const isLastResort = ({ fit }: { readonly fit?: ResourceFit | undefined }): boolean =>
   (fit?.cramped ?? fit?.oldCuda) !== undefined;

@@ -10,7 +10,7 @@ import { timeoutSignal } from "../../base/clock.ts";
 import { backoff, retry } from "../../base/polling.ts";
 import { grantBucket } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
-import { type LeaseAt, membersFor, type OrderedLease, type Run } from "../../model/run.ts";
+import { type NodeLeaseRef, type OrderedLease, peersOfSite, type Run } from "../../model/run.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
 import { askStatus, isUnreadable, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import type { StartOptions } from "./start-options.ts";
@@ -55,7 +55,7 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
 }
 
 /** Checks whether a node received the key even though its confirmation did not arrive. */
-async function hasKey({ links }: HandOverOptions, lease: LeaseAt): Promise<boolean> {
+async function hasKey({ links }: HandOverOptions, lease: NodeLeaseRef): Promise<boolean> {
   return askStatus(links, lease).then(
     ({ phase }) => phase !== "waiting",
     () => false,
@@ -92,7 +92,7 @@ export async function giveKey(options: HandOverOptions, site: number): Promise<v
   const lease = run.leases[site];
   if (lease === undefined) return;
   const { taskId, index, node, checkpoint, output, reached, fallback } = lease;
-  const members = membersFor(run, site);
+  const members = peersOfSite(run, site);
   const request = {
     ...(await handOverOf(options, run, lease)),
     ...(checkpoint && { checkpoint }),

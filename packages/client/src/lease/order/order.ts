@@ -22,7 +22,7 @@ import { withSharedReads } from "../../chain/shared-reads.ts";
 import { type LeaseData, leaseDataOf } from "../../data/restore.ts";
 import { bytesOf } from "../../data/volumes/project.ts";
 import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
-import { shapesOf } from "../../model/spread.ts";
+import { workerLayoutsOf } from "../../model/spread.ts";
 import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inputDigestsOf } from "../upload/changed-inputs.ts";
@@ -71,7 +71,7 @@ export async function orderLeases(
 ): Promise<Run> {
   const { market, key, task, offers, store, onProgress, signal } = options;
   const { deployment } = market.network;
-  const { most = 1 } = shapesOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
+  const { most = 1 } = workerLayoutsOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
   const hires = payable(task, offers.slice(0, most), await market.token());
   const commitments = await requireFunds(options, rateOfAll(hires), hires.length);
   return agree({

@@ -2,7 +2,7 @@ import { HAND_OVER_SECONDS } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Market } from "../../chain/market.ts";
 import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
-import type { ProviderRecord } from "../../model/offer.ts";
+import type { ProviderTrackRecord } from "../../model/offer.ts";
 
 /** How long a node is ranked lower after one of its leases ends without a result. */
 export const PASSED_OVER_SECONDS = 6 * 3_600;
@@ -10,7 +10,7 @@ export const PASSED_OVER_SECONDS = 6 * 3_600;
 /** Reads each node's track record with the wallet's account. It comes from the chain, so it is the same on every machine. */
 export async function readProviderRecords(
   market: Partial<Pick<Market, "wallet" | "runs" | "head">>,
-): Promise<ReadonlyMap<Address, ProviderRecord>> {
+): Promise<ReadonlyMap<Address, ProviderTrackRecord>> {
   const consumer = market.wallet?.account.address;
   const runs = (consumer && (await market.runs?.(consumer))) ?? [];
   const head = runs.length === 0 ? undefined : await market.head?.();
@@ -18,7 +18,10 @@ export async function readProviderRecords(
 }
 
 /** `runs` must be sorted newest first. `now` is the chain's Unix time. */
-export function providerRecordsOf(runs: readonly RunSummary[], now: number): Map<Address, ProviderRecord> {
+export function providerRecordsOf(
+  runs: readonly RunSummary[],
+  now: number,
+): Map<Address, ProviderTrackRecord> {
   const hasEnded = ({ state, endedAt = now }: LeaseSummary) =>
     state === "stopped" ? now > endedAt + HAND_OVER_SECONDS : state !== "running";
   // If two leases ended in the same second, the newer run's lease is treated as the later one.
@@ -26,7 +29,7 @@ export function providerRecordsOf(runs: readonly RunSummary[], now: number): Map
     .toReversed()
     .flatMap(({ leases }) => leases.filter(hasEnded))
     .sort((one, other) => (one.endedAt ?? 0) - (other.endedAt ?? 0));
-  const records = new Map<Address, ProviderRecord>();
+  const records = new Map<Address, ProviderTrackRecord>();
   for (const { node, state, endedAt = now } of ended) {
     const { runs = 0, failed = 0 } = records.get(node) ?? {};
     const hasFailed = state !== "completed";

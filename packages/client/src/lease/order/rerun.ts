@@ -15,7 +15,13 @@ import { poll } from "../../base/polling.ts";
 import { mostCostOf } from "../../chain/runs.ts";
 import { lacksSaves } from "../../data/volumes/project.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
-import { asWritten, filledMiBOf, type GivenSize, isStorageOpen, withSize } from "../../model/sizing.ts";
+import {
+  initialDataMiBOf,
+  isStorageAutoSized,
+  type OfferedSize,
+  specAsWritten,
+  withSize,
+} from "../../model/sizing.ts";
 import { isPackageFile } from "../../task/project/packages/unused-files.ts";
 import { fitted, type PreparedTask } from "../../task/task.ts";
 import { isCut } from "../../transport/retries.ts";
@@ -44,7 +50,7 @@ const POLL_MS = 200;
 export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
   const [lease] = run.leases;
   const { choice, rateCap, project, sizing } = task;
-  const spec = asWritten(task);
+  const spec = specAsWritten(task);
   if (lease === undefined || run.spec.keep === undefined) return "keep";
   // A task that accepts a range of worker counts uses the workers that already exist.
   const fits =
@@ -57,8 +63,8 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
     lease.volumes === undefined ||
     (lease.volumes.project === project?.name && (project.isCached || !lease.volumes.isCached));
   return (
-    rerunProblem(asWritten(run), fits ? { ...spec, workers: run.spec.workers } : spec) ??
-    (isStorageOpen(task) && sizing && filledMiBOf(spec, sizing) > keptSize(run).storageMiB
+    rerunProblem(specAsWritten(run), fits ? { ...spec, workers: run.spec.workers } : spec) ??
+    (isStorageAutoSized(task) && sizing && initialDataMiBOf(spec, sizing) > keptSize(run).storageMiB
       ? "resources"
       : undefined) ??
     (secretsOf(run) === secretsOf(task) ? undefined : "secrets") ??
@@ -74,7 +80,7 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
 }
 
 /** Returns the size of a run's kept workers. It can differ from the first order if the run has moved. */
-export const keptSize = (run: Run): GivenSize => withSize(run, run.leases[0]?.fit?.size).resources;
+export const keptSize = (run: Run): OfferedSize => withSize(run, run.leases[0]?.fit?.size).resources;
 
 /**
  * Starts a task in the pods that an earlier run has kept, without a new order: see `whyNotKept`. If the lease is too

@@ -1,7 +1,7 @@
 import { DekuperError, isImageByDigest, parseTag, refusalWords, type TaskFile } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import type { Market } from "../../chain/market.ts";
-import { choiceOf } from "../../model/provider-choice.ts";
+import { providerChoiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
 import { imageNameOf, imageOf } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -31,7 +31,7 @@ export async function resolveImageAtNodes(from: {
   const withDigest = (digest: string): string =>
     imageOf({ ...file, image: `${host}/${name}@${digest}` }, market.network);
   if (pinned !== undefined) return withDigest(pinned);
-  const { nodes } = await chosenNodes(market, "container", choiceOf(file));
+  const { nodes } = await chosenNodes(market, "container", providerChoiceOf(file));
   const asked = nodes
     .flatMap(({ address, offer }) => (offer === undefined ? [] : [address]))
     .sort((one, other) => Number(links.isSilent(one)) - Number(links.isSilent(other)))

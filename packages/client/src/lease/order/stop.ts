@@ -8,7 +8,7 @@ import { type EndReason, handOverSeconds, type TaskSpec } from "@dekuper/protoco
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
-import type { LeaseAt, RunRef } from "../../model/run.ts";
+import type { NodeLeaseRef, RunRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
@@ -55,14 +55,14 @@ export async function stopRun(
 
 const askLease = (
   { links, why, signal }: StopOptions,
-  { node, taskId, index }: LeaseAt,
+  { node, taskId, index }: NodeLeaseRef,
   kind: "stop" | "status",
 ) => {
   const request = { taskId, index, ...(kind === "stop" && why && { why }) };
   return links.ask(node, kind, request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
 };
 
-async function stopLease(options: StopOptions, lease: LeaseAt, spec: Patience): Promise<void> {
+async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: Patience): Promise<void> {
   const { market, signal } = options;
   const graceEnd = Date.now() + (spec.longGrace ?? 0) * 1_000;
   let kind: "stop" | "status" = "stop";
@@ -93,7 +93,7 @@ async function stopLease(options: StopOptions, lease: LeaseAt, spec: Patience): 
  */
 export async function endClock(
   market: StopOptions["market"],
-  lease: LeaseAt,
+  lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<boolean> {
   const isStopped = () => isClockStopped(market, lease).catch(() => false);
@@ -105,7 +105,7 @@ export async function endClock(
 /** Checks whether a lease's billing has stopped, or will stop within `inSeconds`. */
 export async function isClockStopped(
   market: Pick<Market, "lease" | "head">,
-  { taskId, index }: LeaseAt,
+  { taskId, index }: NodeLeaseRef,
   inSeconds = 0,
 ): Promise<boolean> {
   const [lease, head] = await Promise.all([market.lease(taskId, index), market.head()]);

@@ -10,12 +10,12 @@ import { mostCostOf, ordersOf, type RunSummary } from "../../chain/runs.ts";
 import { limitOf, timeOf } from "../../chain/time-limit.ts";
 import type { Restoring } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
-import { sizeWith } from "../../model/default-resources.ts";
+import { buildSize } from "../../model/default-resources.ts";
 import type { DeclinedOffer } from "../../model/offer.ts";
-import { withChoice } from "../../model/provider-choice.ts";
+import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
-import { reachedBy } from "../../model/steps.ts";
+import { savedProgressOf } from "../../model/steps.ts";
 import { taskOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { withTorchOf } from "../../task/torch-needs.ts";
@@ -125,13 +125,13 @@ export async function successionOf(
     });
   const mostRate = task.rateCap ?? (task.budget === undefined ? MAX_RISE * firstRate : undefined);
   // The successor's workers must not be larger than in the first order, because download limits are based on that size.
-  const before = { ...sizeWith((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
+  const before = { ...buildSize((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
   return {
     spec: withTorchOf({ ...spread, duration, after: old.taskId }, run.leases),
     limits: {
       budget,
       rateCap: restOf(mostRate, rateOfAll(going)),
-      choice: withChoice(task.choice, run.choice),
+      choice: mergeProviderChoices(task.choice, run.choice),
       sizing: run.sizing && { ...run.sizing, volumesMiB: task.sizing?.volumesMiB, before },
     },
     without: rest.map(({ node }) => node),
@@ -143,7 +143,7 @@ export async function successionOf(
 /** Returns the run's record with a new lease in place of the site's current one. */
 export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMoved = false): Run {
   const { taskId, index, node, provider, progress, reached: before } = leaseOf({ run, site });
-  const reached = (lease.checkpoint ?? lease.output) && reachedBy(progress, before);
+  const reached = (lease.checkpoint ?? lease.output) && savedProgressOf(progress, before);
   const old = { taskId, index, node, provider, site, isMoved, ...(progress && { progress }) };
   return {
     ...run,

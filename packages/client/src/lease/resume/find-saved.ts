@@ -7,8 +7,8 @@ import type { Restore } from "../../data/restore.ts";
 import { openTrees, type SavedTree, type SavedTrees } from "../../data/saved-tree.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
-import type { KnownRun, LeaseAt } from "../../model/run.ts";
-import { reachedBy } from "../../model/steps.ts";
+import type { KnownRun, NodeLeaseRef } from "../../model/run.ts";
+import { savedProgressOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
 import { forRestart, pickEarlier } from "./snapshot-picks.ts";
@@ -25,7 +25,7 @@ export interface SavedWork extends Restore {
   /** When the newest of the checkpoints and files was saved, Unix time. */
   readonly savedAt?: number | undefined;
   /** Nodes that did not answer, and may have newer work. */
-  readonly silent?: readonly LeaseAt["node"][] | undefined;
+  readonly silent?: readonly NodeLeaseRef["node"][] | undefined;
 }
 
 export interface SavedWorkOptions {
@@ -40,7 +40,7 @@ export interface SavedWorkOptions {
   /** The bucket folder in the spec's `checkpoints`. */
   readonly bucket?: CheckpointBucket | undefined;
   /** A node to skip, because it is known to be lost. */
-  readonly unasked?: LeaseAt["node"] | undefined;
+  readonly unasked?: NodeLeaseRef["node"] | undefined;
   /** The sink into which `watchRun` or `fetchRun` copied the output. */
   readonly output?: Pick<ResultSink, "copy"> | undefined;
   /** Uses the snapshot from before a restart instead of the newest, as `fetchEarlier` does. */
@@ -154,7 +154,7 @@ async function savedAt(options: SavedWorkOptions, site: number, prefersNewer: bo
   });
   const found = (opened: Opened, takenAt = 0): SavedAtSite => {
     const { attempts } = list.status ?? {};
-    const reached = attempts && reachedBy({ attempts, at: Math.floor(Date.now() / 1000) });
+    const reached = attempts && savedProgressOf({ attempts, at: Math.floor(Date.now() / 1000) });
     return { ...opened, salt, takenAt, reached, isSilent: list.silence !== undefined };
   };
   if (earlier) {

@@ -11,8 +11,8 @@ import {
 } from "../../data/restore.ts";
 import type { SavedTrees } from "../../data/saved-tree.ts";
 import type { SpendingKey } from "../../model/keys.ts";
-import { withChoice } from "../../model/provider-choice.ts";
-import { isStorageOpen, withRoomFor } from "../../model/sizing.ts";
+import { mergeProviderChoices } from "../../model/provider-choice.ts";
+import { isStorageAutoSized, withStorageFor } from "../../model/sizing.ts";
 import { type PreparedTask, sealedWork } from "../../task/task.ts";
 import { withTorchOf } from "../../task/torch-needs.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -90,8 +90,8 @@ export async function resumeTask(
   };
   const checkpoints = saved.checkpoints.flat();
   const taskWith = async (outputs: SavedTrees) => ({
-    ...withRoomFor(task, savedBytesOf({ ...saved, outputs })),
-    choice: withChoice(options.saved.run.choice, task.choice),
+    ...withStorageFor(task, savedBytesOf({ ...saved, outputs })),
+    choice: mergeProviderChoices(options.saved.run.choice, task.choice),
     ...(await sealedWork(
       key,
       withRestore(
@@ -111,7 +111,7 @@ export async function resumeTask(
     checkpoints.some(Boolean) &&
     (await isOnlyChoice(options, whole, partial));
   const sent = isPartial ? [] : outputs;
-  if (!isStorageOpen(task)) requireRoom(task.spec, savedBytesOf({ ...saved, outputs: sent }));
+  if (!isStorageAutoSized(task)) requireRoom(task.spec, savedBytesOf({ ...saved, outputs: sent }));
   const unfinished = checkpoints.flatMap((tree) => tree?.index.skipped ?? []).filter(isUnfinished);
   const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
   const silent = saved.run.leases.filter(({ node }) => saved.silent?.includes(node));

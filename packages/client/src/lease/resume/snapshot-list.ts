@@ -13,7 +13,7 @@ import {
 } from "../../data/bucket-checkpoints.ts";
 import type { Checkpoints, HeldCheckpoint } from "../../data/checkpoint.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
-import { type KnownRun, type LeaseAt, leasesAt } from "../../model/run.ts";
+import { type KnownRun, leaseHistoryAt, type NodeLeaseRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
@@ -31,7 +31,7 @@ export interface SnapshotSources {
   readonly checkpoints?: Checkpoints | undefined;
   readonly bucket?: CheckpointBucket | undefined;
   /** A node to skip, because it is known to be lost. */
-  readonly unasked?: LeaseAt["node"] | undefined;
+  readonly unasked?: NodeLeaseRef["node"] | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -52,12 +52,12 @@ export interface Snapshot {
   readonly isWhole?: boolean;
   /** The snapshot to use if a restart from this one fails. */
   readonly fallback?: Snapshot | undefined;
-  readonly node?: LeaseAt["node"];
+  readonly node?: NodeLeaseRef["node"];
   readonly link?: BucketCheckpoint["link"];
   read(part: Digest): Promise<Uint8Array>;
 }
 
-type Former = ReturnType<typeof leasesAt>[number];
+type Former = ReturnType<typeof leaseHistoryAt>[number];
 
 /** Lists the snapshots of one site of a run. Each location is queried only when the iteration reaches it. */
 export class SnapshotList {
@@ -78,7 +78,7 @@ export class SnapshotList {
   async *entries(
     isWorthAsking: (former: Former) => boolean | Promise<boolean> = () => false,
   ): AsyncGenerator<Snapshot> {
-    const [own, ...formers] = leasesAt(this.sources.run, this.#site).reverse();
+    const [own, ...formers] = leaseHistoryAt(this.sources.run, this.#site).reverse();
     if (own !== undefined) yield* await this.#at(own, "provider");
     for (const former of formers) if (await isWorthAsking(former)) yield* await this.#at(former, "former");
     yield* await this.copies();

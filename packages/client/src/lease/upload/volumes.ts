@@ -3,7 +3,7 @@ import type { Address } from "viem";
 import { historyIn, surveyVolumes, type VolumeSearch } from "../../data/volumes/list.ts";
 import { namesOf, type Project, silentVolume } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";
-import { foldersOf, type LeaseVolumes, volumeKeyOf } from "../../model/volume-keys.ts";
+import { type LeaseVolumes, volumeFoldersOf, volumeKeyOf } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
@@ -50,7 +50,7 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
     ]);
   }
   // The node loads these caches into the pods before the order.
-  const caches = isRerun ? [] : foldersOf(volumes).filter(({ kind }) => kind === "cache");
+  const caches = isRerun ? [] : volumeFoldersOf(volumes).filter(({ kind }) => kind === "cache");
   await Promise.all(
     caches.map((one) => links.ask(node, "reuse", { ...lease, id: volumeKeyOf(key, node, one).salt }, signal)),
   );

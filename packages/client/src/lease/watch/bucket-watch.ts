@@ -1,6 +1,6 @@
 import type { RunStatus } from "@dekuper/protocol";
 import { grantBucket } from "../../data/bucket-checkpoints.ts";
-import type { LeaseAt } from "../../model/run.ts";
+import type { NodeLeaseRef } from "../../model/run.ts";
 import type { WatchOptions } from "./watch-options.ts";
 
 /** How often a node gets new presigned URLs, which expire with the temporary credentials that signed them. */
@@ -22,7 +22,7 @@ export class BucketWatch {
     this.warn = warn;
   }
 
-  async follow(lease: LeaseAt, { phase, bucket: state, extendedSeconds }: RunStatus): Promise<void> {
+  async follow(lease: NodeLeaseRef, { phase, bucket: state, extendedSeconds }: RunStatus): Promise<void> {
     const { bucket } = this.options;
     if (bucket === undefined || phase !== "running") return;
     const now = Date.now() / 1000;

@@ -18,7 +18,7 @@ import { download, type SiteBundle } from "../../data/download.ts";
 import type { NewStart, ResultSink } from "../../data/sink.ts";
 import { isOwnDiskFull } from "../../data/sink.ts";
 import type { SpendingKey } from "../../model/keys.ts";
-import type { LeaseAt, Run, RunRef } from "../../model/run.ts";
+import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isFinal } from "./plan-sites.ts";
@@ -93,7 +93,7 @@ export class Copies {
   }
 
   /** Starts copying new data of one site. */
-  follow(site: number, lease: LeaseAt, status: RunStatus): void {
+  follow(site: number, lease: NodeLeaseRef, status: RunStatus): void {
     const { snapshot, fallback, checkpoint, result, pause, ended, bucket, attempts } = status;
     if (pause !== undefined || ended?.reason === "moved") return; // a move copies directly between nodes
     if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // keep the last good snapshot
@@ -120,7 +120,7 @@ export class Copies {
   }
 
   /** Copies the final state of a site that may have to resume at another provider. */
-  async finish(site: number, lease: LeaseAt, last: RunStatus | undefined): Promise<void> {
+  async finish(site: number, lease: NodeLeaseRef, last: RunStatus | undefined): Promise<void> {
     if (last === undefined || last.result?.statement.outcome === "Success") return;
     // If there is a final result, wait only for the checkpoint, because `fetchRun` downloads the output faster.
     const settled = () => (isFinal(last.result) ? this.busy.get(`checkpoint ${site}`) : this.settled());
@@ -229,7 +229,7 @@ export class Copies {
 
   private async stageCheckpoint(
     site: number,
-    lease: LeaseAt,
+    lease: NodeLeaseRef,
     checkpoint: BundleInfo,
     step: number | undefined,
   ): Promise<Commit> {
@@ -269,7 +269,7 @@ export class Copies {
 /** Returns a reader for one site's output. It caches the bundle, because the site may end long before the others. */
 function outputOf(
   links: CopyOptions["links"],
-  { node }: LeaseAt,
+  { node }: NodeLeaseRef,
   bundle: Digest,
   signal: AbortSignal,
 ): SiteBundle {

@@ -8,10 +8,10 @@ import {
 import { endedBecause, type KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
-import { describeDrain, describeEnd, errorMessageOf, isHandedOn } from "../../model/end-messages.ts";
-import { ENDS, type EndKind, endKindOf } from "../../model/ends.ts";
-import type { LeaseAt, OrderedLease } from "../../model/run.ts";
-import { setbackOf } from "../../model/steps.ts";
+import { describeDrain, describeEnd, errorMessageOf, isStoppedForMove } from "../../model/end-messages.ts";
+import { END_RULES, type EndKind, endKindOf } from "../../model/ends.ts";
+import type { NodeLeaseRef, OrderedLease } from "../../model/run.ts";
+import { detectProgressReset } from "../../model/steps.ts";
 import { askStatus, isAnswer } from "../../transport/status.ts";
 import { canBeMined } from "../order/mining.ts";
 import { endClock, isClockStopped, stopRun } from "../order/stop.ts";
@@ -67,12 +67,12 @@ export interface Sites {
   /** Tells whether a provider is ready and waits for another one. */
   isHeldUp(site: number): boolean;
   /** Returns the nodes of the other sites, or undefined while any of them is connected to this site's workers. */
-  partnersOf(site: number): readonly LeaseAt["node"][] | undefined;
+  partnersOf(site: number): readonly NodeLeaseRef["node"][] | undefined;
 }
 
 /** Watches one lease until it ends. It collects observations for the rules in `lease-health.ts`, and acts on their decisions. */
 export class LeaseWatch {
-  readonly lease: LeaseAt & Partial<OrderedLease>;
+  readonly lease: NodeLeaseRef & Partial<OrderedLease>;
   health: LeaseHealth;
   /** Set when the lease is over and no longer costs anything. */
   end: LeaseEnd | undefined;
@@ -170,12 +170,12 @@ export class LeaseWatch {
     // This provider gave up waiting for another site, and a replacement would have the same problem.
     if (hasOthers && this.health.status?.left?.reason === "not-started" && this.why === undefined)
       return false;
-    return ENDS[kind].next === "replace" || this.#mayMove;
+    return END_RULES[kind].next === "replace" || this.#mayMove;
   }
 
   /** True if the lease's state can be transferred directly to its next provider. */
   get #mayMove(): boolean {
-    return this.#sites.options.canMove && this.why === undefined && isHandedOn(this.health.status);
+    return this.#sites.options.canMove && this.why === undefined && isStoppedForMove(this.health.status);
   }
 
   /** Asks the node for the status. Returns true if the lease is over. */
@@ -262,7 +262,7 @@ export class LeaseWatch {
     // After a move, the run's record already has the next lease while this one is still ending.
     if (this.#warnedAttempt === status.attempt || run.leases[this.#site]?.taskId !== this.lease.taskId)
       return;
-    const setback = setbackOf(run, this.#site, status);
+    const setback = detectProgressReset(run, this.#site, status);
     if (setback === undefined) return;
     this.#warnedAttempt = status.attempt;
     const words = restartedFromScratchWarning(run, this.#site, status);

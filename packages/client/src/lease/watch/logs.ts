@@ -1,5 +1,5 @@
 import { pause } from "../../base/clock.ts";
-import type { LeaseAt } from "../../model/run.ts";
+import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
 /** Logs are followed for only this many workers, starting at rank 0. */
@@ -14,7 +14,7 @@ export type LogEvent =
 
 interface LogsOptions {
   readonly links: Pick<PeerConnections, "logs">;
-  readonly lease: LeaseAt;
+  readonly lease: NodeLeaseRef;
   readonly site: number;
   readonly signal: AbortSignal;
   readonly onEvent: (event: LogEvent) => Promise<void>;

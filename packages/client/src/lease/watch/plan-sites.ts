@@ -5,8 +5,8 @@
  */
 
 import type { DekuperError, RunStatus } from "@dekuper/protocol";
-import { isHandedOn } from "../../model/end-messages.ts";
-import { ENDS, type EndKind } from "../../model/ends.ts";
+import { isStoppedForMove } from "../../model/end-messages.ts";
+import { END_RULES, type EndKind } from "../../model/ends.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
 
 /** How a lease ended. */
@@ -64,12 +64,12 @@ export function planSites(
         : undefined;
     }
     return end.needsProvider
-      ? { kind: ENDS[end.kind].next === "move" ? "move" : "replace", site }
+      ? { kind: END_RULES[end.kind].next === "move" ? "move" : "replace", site }
       : undefined;
   });
   const isPossible = (change: SiteChange | undefined) => change !== undefined && may(change) !== "never";
   const isEnding = sites.some(({ end, status }, site) =>
-    end === undefined ? isFinal(status?.result) && !isHandedOn(status) : !isPossible(wanted[site]),
+    end === undefined ? isFinal(status?.result) && !isStoppedForMove(status) : !isPossible(wanted[site]),
   );
   // Finish a half-completed move even if the run is ending, because the old provider gave up a lease that could have
   // continued.

@@ -7,9 +7,9 @@ import type { RunStatus } from "@dekuper/protocol";
 import type { KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { describeEnd } from "../../model/end-messages.ts";
-import { ENDS } from "../../model/ends.ts";
-import { isOwn, type LeaseAt, leaseAt, leaseKey, type Run, withProgress } from "../../model/run.ts";
-import { wholeStatus } from "../../model/whole-status.ts";
+import { END_RULES } from "../../model/ends.ts";
+import { isOwnRun, leaseAt, leaseKey, type NodeLeaseRef, type Run, withProgress } from "../../model/run.ts";
+import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import { giveKey } from "../order/hand-over.ts";
 import { Money } from "./balance-watch.ts";
 import { Copies } from "./copies.ts";
@@ -73,7 +73,7 @@ export class RunWatch implements Sites {
   async update(run: Watching["run"]): Promise<void> {
     this.run = run;
     for (const [site, { end }] of this.#watches.entries()) {
-      if (end === undefined || this.#isCurrent(site) || !isOwn(run)) continue;
+      if (end === undefined || this.#isCurrent(site) || !isOwnRun(run)) continue;
       const isMoved = run.former?.findLast((lease) => lease.site === site)?.isMoved === true;
       await this.emit({ kind: "replaced", run, site, ...(isMoved && { isMoved }) });
       this.#watches[site] = this.#watch(leaseAt(run, site), site);
@@ -101,9 +101,9 @@ export class RunWatch implements Sites {
   async conclude(): Promise<RunEvent & { readonly kind: "over" }> {
     const ends = this.#watches.map(({ end }) => end);
     for (const [site, end] of ends.entries())
-      if (end && ENDS[end.kind].next === "move") await this.copyLast(site);
+      if (end && END_RULES[end.kind].next === "move") await this.copyLast(site);
     await this.copies.stop();
-    const whole = wholeStatus(this.#statuses, true);
+    const whole = mergeSiteStatuses(this.#statuses, true);
     // A node reports why it was stopped only if it was told and its release is recent enough, so fall back to the local
     // reason.
     const isStopped = (whole?.result?.statement.outcome ?? "Stopped") === "Stopped";
@@ -114,7 +114,7 @@ export class RunWatch implements Sites {
       unread !== undefined && status?.result === undefined
         ? `The lease is over, but its status cannot be read. ${unread.message}`
         : describeEnd(status);
-    const isLost = ends.some((end) => end?.needsProvider && ENDS[end.kind].next === "replace");
+    const isLost = ends.some((end) => end?.needsProvider && END_RULES[end.kind].next === "replace");
     return { kind: "over", status, words, isLost };
   }
 
@@ -130,7 +130,7 @@ export class RunWatch implements Sites {
 
   async onAsked(_site: number, isNew: boolean): Promise<void> {
     const sites = this.#statuses;
-    const status = wholeStatus(sites);
+    const status = mergeSiteStatuses(sites);
     if (isNew && status !== undefined) await this.emit({ kind: "status", status, sites });
     this.#alarm.ring();
     if (sites.every((one) => one?.phase === "ending" || one?.phase === "over")) return;
@@ -156,7 +156,7 @@ export class RunWatch implements Sites {
     return isHeldUp(this.#statuses, site);
   }
 
-  partnersOf(site: number): readonly LeaseAt["node"][] | undefined {
+  partnersOf(site: number): readonly NodeLeaseRef["node"][] | undefined {
     // Ignore stale statuses, because the other site may be lost too.
     const isLinked = this.#watches.some(
       ({ health: { status, statusAt } }) =>
@@ -175,7 +175,7 @@ export class RunWatch implements Sites {
     return watched !== undefined && current !== undefined && leaseKey(watched) === leaseKey(current);
   }
 
-  #watch(lease: LeaseAt, site: number): LeaseWatch {
+  #watch(lease: NodeLeaseRef, site: number): LeaseWatch {
     const watch = new LeaseWatch(this, site, lease);
     watch
       .follow()
@@ -188,6 +188,6 @@ export class RunWatch implements Sites {
 
   #giveKey(site: number): void {
     const { run, signal } = this;
-    if (isOwn(run)) void giveKey({ ...this.options, run, signal }, site).catch(() => undefined);
+    if (isOwnRun(run)) void giveKey({ ...this.options, run, signal }, site).catch(() => undefined);
   }
 }

@@ -4,7 +4,7 @@ import { formatBytes, type RunStatus } from "@dekuper/protocol";
 import { overdueWarning } from "@dekuper/protocol/internal";
 import { restoresFiles } from "../../data/restore.ts";
 import type { KnownRun, OrderedLease } from "../../model/run.ts";
-import { setbackOf } from "../../model/steps.ts";
+import { detectProgressReset } from "../../model/steps.ts";
 
 /** Suggested commands use the run's id, because its name may refer to a newer run by the time the user types it. */
 const typed = ({ taskId }: KnownRun): string => taskId.slice(0, 10);
@@ -16,7 +16,7 @@ export function restartedFromScratchWarning(
   status: RunStatus,
 ): string | undefined {
   const { checkpoint, output }: Partial<OrderedLease> = run.leases[site] ?? {};
-  const setback = (status.earlier ?? checkpoint ?? output) && setbackOf(run, site, status);
+  const setback = (status.earlier ?? checkpoint ?? output) && detectProgressReset(run, site, status);
   if (setback === undefined) return undefined;
   const mend =
     run.spec?.restartCommand === undefined

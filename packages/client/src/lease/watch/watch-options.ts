@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Market } from "../../chain/market.ts";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { SpendingKey } from "../../model/keys.ts";
-import type { KnownRun, LeaseAt, Run } from "../../model/run.ts";
+import type { KnownRun, NodeLeaseRef, Run } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { CopyOptions } from "./copies.ts";
 import type { LogEvent } from "./logs.ts";
@@ -82,6 +82,6 @@ export interface Watching extends Omit<WatchOptions, "replace" | "move"> {
   readonly canReplace: boolean;
   readonly canMove: boolean;
   /** Called before the watch stops a lease. If it throws, the stop is tried again later. */
-  readonly onStop?: ((lease: LeaseAt, why: EndReason) => Promise<void>) | undefined;
+  readonly onStop?: ((lease: NodeLeaseRef, why: EndReason) => Promise<void>) | undefined;
   readonly onEvent: (event: RunEvent) => Promise<void>;
 }

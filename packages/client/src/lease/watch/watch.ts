@@ -2,7 +2,7 @@ import { isDekuperError } from "@dekuper/protocol";
 import { systemClock } from "../../base/clock.ts";
 import { EventQueue } from "../../base/event-queue.ts";
 import { errorMessageOf } from "../../model/end-messages.ts";
-import { isOwn, leaseAt, leaseKey } from "../../model/run.ts";
+import { isOwnRun, leaseAt, leaseKey } from "../../model/run.ts";
 import { planSites, type SiteChange } from "./plan-sites.ts";
 import { RunWatch } from "./run-watch.ts";
 import type { RunEvent, WatchOptions } from "./watch-options.ts";
@@ -49,7 +49,7 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
     const { againAt = 0 } = failures.get(keyOf(change)) ?? {};
     const { wasLive, end } = watch.sites[change.site] ?? {};
     const isStale = end?.kind === "drained" && !wasLive; // do not revive a run that was drained before this watch
-    if (!hireFor(change) || !isOwn(watch.run) || isStale || againAt === Number.POSITIVE_INFINITY)
+    if (!hireFor(change) || !isOwnRun(watch.run) || isStale || againAt === Number.POSITIVE_INFINITY)
       return "never";
     return againAt > Date.now() ? "later" : "now";
   };
@@ -66,7 +66,7 @@ async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise
     try {
       if (step.kind === "replace") await watch.copies.preserve();
       const hire = hireFor(step);
-      if (hire && isOwn(watch.run))
+      if (hire && isOwnRun(watch.run))
         await watch.update(await hire(watch.withProgress(watch.run, step.site), step.site));
     } catch (error) {
       watch.signal.throwIfAborted();

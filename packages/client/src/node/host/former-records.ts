@@ -10,9 +10,14 @@ import type { Hex } from "viem";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
 import { endKindOf } from "../../model/ends.ts";
-import { encodeRecord, isUnreadable, type RecordFormat } from "../../model/record-format.ts";
+import { encodeRecord, isUnreadableRecord, type RecordFormat } from "../../model/record-format.ts";
 import type { Run } from "../../model/run.ts";
-import { RUN_RECORD, recordOf, runOf as runOfStored, type StoredRun } from "../../model/stored-run.ts";
+import {
+  fromStoredRun as runOfStored,
+  STORED_RUN_FORMAT,
+  type StoredRun,
+  toStoredRun,
+} from "../../model/stored-run.ts";
 import { newRecord, withPhase } from "../../run/phase.ts";
 import { type RunRecord, runOf, type StopRequest, stopOf } from "../../run/record.ts";
 import { isConcealed } from "../../run/secrets.ts";
@@ -87,7 +92,7 @@ export class FormerRecords {
 
   /** Returns the record of a run that only an earlier release has stored. Throws as `readRecord` does. */
   read(taskId: Hex, isStrict: boolean): RunRecord | undefined {
-    const stored: Copy | undefined = readRecord(RUN_RECORD, this.#path("", taskId));
+    const stored: Copy | undefined = readRecord(STORED_RUN_FORMAT, this.#path("", taskId));
     if (stored === undefined) return undefined;
     const run = this.#runOf(stored, taskId);
     const [lease] = run.leases.toSorted((one, other) => other.orderBefore - one.orderBefore) as [
@@ -161,7 +166,7 @@ export class FormerRecords {
   merge(record: RunRecord): RunRecord {
     const { run } = record;
     if (run === undefined || record.phase === "ended") return record;
-    const stored: Copy | undefined = tryReadRecord(RUN_RECORD, this.#path("", run.taskId));
+    const stored: Copy | undefined = tryReadRecord(STORED_RUN_FORMAT, this.#path("", run.taskId));
     if (stored?.copyOf?.id !== record.id) return record;
     let merged = record;
     if (stored.copyOf.state !== stateOf(stored)) {
@@ -197,14 +202,14 @@ export class FormerRecords {
     const { id, round = 1, run, pending, origin, end, folder = "" } = record;
     const taskId = runOf(record)?.taskId;
     if (taskId === undefined || (pending !== undefined && pending.before === undefined)) return;
-    const stored: Copy | undefined = tryReadRecord(RUN_RECORD, this.#path("", taskId));
+    const stored: Copy | undefined = tryReadRecord(STORED_RUN_FORMAT, this.#path("", taskId));
     if ((stored?.copyOf?.round ?? 0) > round) return;
     if (run !== undefined) {
-      const own = recordOf(run);
+      const own = toStoredRun(run);
       const guarded = isConcealed(run.spec) ? { specNeeds: [...(own.specNeeds ?? []), NEEDS_SECRETS] } : {};
       const spec = isShared && stored?.spec.salt === run.spec.salt ? { spec: stored.spec } : guarded;
       const copy: Copy = { ...own, ...spec, copyOf: { id, round, state: stateOf(run) } };
-      this.#replace(RUN_RECORD, this.#path("", taskId), copy);
+      this.#replace(STORED_RUN_FORMAT, this.#path("", taskId), copy);
     }
     const stop = stopOf(record);
     const isSettled = stop !== undefined || record.isClosed === true;
@@ -237,7 +242,7 @@ export class FormerRecords {
       if (stored === undefined || encodeRecord(format, stored).text !== encodeRecord(format, value).text)
         writeRecord(format, path, value);
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
+      if (!isUnreadableRecord(error)) throw error;
     }
   }
 

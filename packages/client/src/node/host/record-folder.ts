@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { isUnreadable } from "../../model/record-format.ts";
+import { isUnreadableRecord } from "../../model/record-format.ts";
 import type { RecordStore } from "../../run/host.ts";
 import type { RecordHead, RunRecord } from "../../run/record.ts";
 import { fromStored, RECORD, toStored } from "../../run/record-format.ts";
@@ -31,7 +31,7 @@ export function recordFolder(
     try {
       return read();
     } catch (error) {
-      if (!isUnreadable(error) || (isStrict && !isDekuperError(error, "STATE_DAMAGED"))) throw error;
+      if (!isUnreadableRecord(error) || (isStrict && !isDekuperError(error, "STATE_DAMAGED"))) throw error;
       onUnreadable?.(error);
       return undefined;
     }

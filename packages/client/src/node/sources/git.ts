@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { decodeText, msg, subject } from "@dekuper/protocol/internal";
-import { invalid } from "../../model/task-problems.ts";
+import { invalidFieldError } from "../../model/task-problems.ts";
 import { isLfsPointer, lfsPointersError, mayBeLfsPointer } from "../../task/inputs/lfs.ts";
 import type { Checkout, SentSource } from "../../task/sources/source.ts";
 import { GitError, runGit } from "../run-git.ts";
@@ -42,7 +42,7 @@ export const gitSource: SentSource = {
 async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
   const [, url, version = "HEAD"] = ADDRESS.exec(from) ?? [];
   const shown = withoutLogin(from);
-  if (url === undefined) throw invalid("inputs", shown, "git+https://HOST/REPOSITORY@VERSION");
+  if (url === undefined) throw invalidFieldError("inputs", shown, "git+https://HOST/REPOSITORY@VERSION");
   const git = async (...args: string[]): Promise<string> => {
     const answer = await runGit(args, { env: { GIT_LFS_SKIP_SMUDGE: "0" }, signal }).catch(
       (error: unknown) => {

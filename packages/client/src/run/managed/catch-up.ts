@@ -12,7 +12,7 @@ import { fetchSpec } from "../../data/fetch-spec.ts";
 import { withSuccessor } from "../../lease/order/successor.ts";
 import { runName } from "../../model/keys.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
-import { spreadOver } from "../../model/spread.ts";
+import { withWorkerLayout } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { labelOf, ordersIn, type RunRecord, runOf, type UnassignedSite } from "../record.ts";
@@ -153,7 +153,9 @@ function withOrder(
   }
   // Prefer the node's spec to the task's, because it has the resources that were actually ordered.
   const sent =
-    run?.spec ?? spec ?? spreadOver(task.spec, leases.length, task.spec.workers / (task.spec.providers ?? 1));
+    run?.spec ??
+    spec ??
+    withWorkerLayout(task.spec, leases.length, task.spec.workers / (task.spec.providers ?? 1));
   const hired = leases.map(({ taskId, index, node, provider, ratePerHour, sealedSpec }): OrderedLease => {
     const workers = run?.leases[site]?.workers ?? sent.workers / leases.length;
     const duration = order.order.duration - (leaseSeconds(sent) - sent.duration);

@@ -12,9 +12,9 @@ import type { Allowance } from "../../account/allowance-reader.ts";
 import { timeoutSignal } from "../../base/clock.ts";
 import { ordersOf, type RunSummary } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";
-import { ENDS } from "../../model/ends.ts";
+import { END_RULES } from "../../model/ends.ts";
 import { runName } from "../../model/keys.ts";
-import type { LeaseAt } from "../../model/run.ts";
+import type { NodeLeaseRef } from "../../model/run.ts";
 import { addressOf } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { harmless } from "../overview.ts";
@@ -39,7 +39,7 @@ interface ControllerAddress {
   readonly consumer: Address;
   /** The key that has ordered the controller. */
   readonly parent: Address;
-  readonly lease?: (LeaseAt & { readonly orderBefore?: number }) | undefined;
+  readonly lease?: (NodeLeaseRef & { readonly orderBefore?: number }) | undefined;
 }
 
 /** Tracks the controllers of an account's managed runs: it mirrors their records, and takes over from lost controllers. */
@@ -283,7 +283,7 @@ export class Controllers {
   /** Cancels runs whose submitting process died before it ordered their controller. */
   async #abandon(post: ControllerAddress): Promise<void> {
     const owner = this.#owner;
-    const end = { kind: "cancelled", words: ENDS.cancelled.words ?? "", at: owner.now() } as const;
+    const end = { kind: "cancelled", words: END_RULES.cancelled.words ?? "", at: owner.now() } as const;
     for (const { id } of (await this.#recordsOf(post)).filter(isControlled)) {
       const closed = await owner.update(id, (record) => {
         if (record.controller?.lease?.taskId !== post.lease?.taskId) return record;

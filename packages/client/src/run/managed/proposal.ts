@@ -12,7 +12,7 @@ import { inTaskFile, type Message, msg, setting } from "@dekuper/protocol/intern
 import type { Address } from "viem";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import type { FoundOffer } from "../../model/offer.ts";
-import { withChoice } from "../../model/provider-choice.ts";
+import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { labelOf } from "../record.ts";
@@ -166,14 +166,14 @@ export async function proposeManaged<Proposal extends Proposed>(
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({
     ...task,
-    choice: withChoice(task.choice, { never: nodes }),
+    choice: mergeProviderChoices(task.choice, { never: nodes }),
   });
   const first = await propose(only.length === 1 ? without(only) : task);
   if (first.offers.length === 0) return first;
   const { trials, token } = first;
   const time = controllerTime(first.task.order.duration, trials);
   // A node that the user named for the controller does not have to be in the run's region.
-  const choice = named?.length ? { only } : withChoice(task.choice, { only });
+  const choice = named?.length ? { only } : mergeProviderChoices(task.choice, { only });
   const { wantedMiB, ...found } = await findController(signer, first, time.seconds, { choice, signal });
   const hired = first.offers.slice(0, first.hires).map(({ node }) => node);
   const offer = found.offers.find(({ node }) => !hired.includes(node)) ?? found.offers[0];

@@ -3,8 +3,8 @@ import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { bytesToString, concatBytes, type Hex, isHash, stringToBytes } from "viem";
 import { memorySink } from "../../data/sink.ts";
 import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
-import { newerRecord } from "../../model/record-format.ts";
-import type { LeaseAt } from "../../model/run.ts";
+import { newerRecordError } from "../../model/record-format.ts";
+import type { NodeLeaseRef } from "../../model/run.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { isOpen, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
 import { RECORD, recordText } from "../record-format.ts";
@@ -38,7 +38,7 @@ const withoutFiles = <Inputs extends { readonly files?: unknown }>({ files: _, .
 export function decodeReport(text: string): Report {
   const { version, at, records: texts } = tryParseJson<Record<string, unknown>>(text) ?? {};
   if (typeof version === "number" && version > 1)
-    throw newerRecord(RECORD, undefined, "it is a controller's");
+    throw newerRecordError(RECORD, undefined, "it is a controller's");
   if (typeof at !== "number" || !Array.isArray(texts)) throw unreadable();
   const records = texts.map((one) => recordText.decode(`${one}`));
   // Validate the ids, because they are used as file names.
@@ -90,7 +90,7 @@ export function withRequests(record: RunRecord, wishes: readonly RunRequest[] = 
 /** Sends requests to a controller and returns its report. Throws the same errors as `links.dial`. */
 export async function askController(
   { links }: Pick<Signer, "links">,
-  { node, taskId, index }: LeaseAt,
+  { node, taskId, index }: NodeLeaseRef,
   wishes: ForwardedRequests,
   signal: AbortSignal,
 ): Promise<Report> {
@@ -118,7 +118,7 @@ export async function askController(
 /** Fetches the report in the node's last snapshot, even after the controller has ended. Throws as `fetchCheckpoint` does. */
 export async function copiedReport(
   { links, key }: Pick<Signer, "links" | "key">,
-  lease: LeaseAt,
+  lease: NodeLeaseRef,
   signal: AbortSignal,
 ): Promise<Report> {
   const sink = memorySink();

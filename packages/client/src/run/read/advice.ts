@@ -1,7 +1,7 @@
 /** Works out why a run failed and what to change. The answer is data: the command turns it into a flag, and the app into a button. */
 
 import type { TaskSpec } from "@dekuper/protocol";
-import { type EndKind, ruleOf } from "../../model/ends.ts";
+import { type EndKind, endRuleOf } from "../../model/ends.ts";
 import type { RunRecord } from "../record.ts";
 import { type Shortage, shortageInLog } from "./log-causes.ts";
 
@@ -34,7 +34,7 @@ export function diagnose({ kind, spec, log, record }: Failure): Advice | undefin
     had,
     suggested: 2 * had,
   });
-  if (kind === undefined || !ruleOf(kind).isFailure) return undefined;
+  if (kind === undefined || !endRuleOf(kind).isFailure) return undefined;
   if (kind === "out-of-memory") return doubled("memory", spec.resources.memoryMiB);
   if (kind === "disk-full") return doubled("storage", spec.resources.storageMiB);
   if (kind === "time-limit") return doubled("duration", spec.duration);

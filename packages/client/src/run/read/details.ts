@@ -3,7 +3,7 @@
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { warningsOfSites } from "../../lease/watch/warnings.ts";
 import { type EndKind, endKindOf } from "../../model/ends.ts";
-import { wholeStatus } from "../../model/whole-status.ts";
+import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
@@ -48,7 +48,7 @@ export async function readDetails(
   const silentSites = answers.flatMap((answer, site) =>
     answer.status === "rejected" && !isDekuperError(answer.reason, "NOT_FOUND") ? site : [],
   );
-  const status = wholeStatus(sites);
+  const status = mergeSiteStatuses(sites);
   const isEndUnrecorded =
     run.phase === "ended" && run.end?.outcome === undefined && (status?.result ?? status?.left);
   const endKind = isEndUnrecorded

@@ -1,6 +1,6 @@
 import { type AttemptTime, formatSeconds, MIN_SECONDS, type RunStatus } from "@dekuper/protocol";
 import type { RunSummary } from "../../chain/runs.ts";
-import { type LeaseProgress, leasesAt, type Run, type RunRef } from "../../model/run.ts";
+import { type LeaseProgress, leaseHistoryAt, type Run, type RunRef } from "../../model/run.ts";
 
 /** The categories of paid time, with their display labels. */
 const USES = {
@@ -60,7 +60,7 @@ export function goodputOf(from: {
     ),
   );
   const sites = run.leases.map((current, site) =>
-    leasesAt(run, site).flatMap((lease): Tenure[] => {
+    leaseHistoryAt(run, site).flatMap((lease): Tenure[] => {
       const name = `${lease.taskId}/${lease.index}` as const;
       const paid = unplaced.get(name);
       unplaced.delete(name);

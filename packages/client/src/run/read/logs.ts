@@ -1,6 +1,6 @@
 import { inParallel, ranksOfSite } from "@dekuper/protocol";
 import { pause } from "../../base/clock.ts";
-import type { LeaseAt, RunRef } from "../../model/run.ts";
+import type { NodeLeaseRef, RunRef } from "../../model/run.ts";
 import type { LogPiece, PeerConnections } from "../../transport/connections.ts";
 
 /** Maximum number of logs to follow at the same time, slightly fewer than a node's limit for one consumer. */
@@ -25,10 +25,10 @@ export async function readLogs(
     readonly signal: AbortSignal;
     readonly onPiece: (rank: number, piece: LogPiece, skippedBytes: number) => Promise<void>;
   },
-  successorOf?: (lease: LeaseAt, site: number, isCut: boolean) => Promise<LeaseAt | undefined>,
+  successorOf?: (lease: NodeLeaseRef, site: number, isCut: boolean) => Promise<NodeLeaseRef | undefined>,
 ): Promise<void> {
   const { ranks, workers, follow, signal, onPiece } = options;
-  const readLease = async (lease: LeaseAt, site: number, ends: Map<number, number>): Promise<void> => {
+  const readLease = async (lease: NodeLeaseRef, site: number, ends: Map<number, number>): Promise<void> => {
     const { node, taskId, index } = lease;
     const all = ranksOfSite({ workers, providers: run.leases.length }, site);
     const own = ranks.filter((rank) => all.includes(rank));
@@ -50,7 +50,7 @@ export async function readLogs(
       }
     }
   };
-  const readSite = async (first: LeaseAt, site: number): Promise<void> => {
+  const readSite = async (first: NodeLeaseRef, site: number): Promise<void> => {
     for (let [lease, ends] = [first, new Map<number, number>()]; ; ) {
       const failure = await readLease(lease, site, ends).then(
         () => undefined,

@@ -18,9 +18,9 @@ import type { LogEvent } from "../../lease/watch/logs.ts";
 import { watchRun } from "../../lease/watch/watch.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd } from "../../model/end-messages.ts";
-import { type EndFacts, type EndKind, endKindOf } from "../../model/ends.ts";
-import { type KnownRun, type LeaseAt, leaseAt, workersOf } from "../../model/run.ts";
-import { wholeStatus } from "../../model/whole-status.ts";
+import { type EndKind, type EndReport, endKindOf } from "../../model/ends.ts";
+import { type KnownRun, leaseAt, type NodeLeaseRef, totalWorkersOf } from "../../model/run.ts";
+import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import type { LogPiece } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 import type { Access, Account } from "../account.ts";
@@ -75,7 +75,7 @@ export class RunReader {
 
   /** Returns the status of the whole run. Unlike `details`, it throws if a provider does not answer. */
   async status(): Promise<RunStatus | undefined> {
-    return wholeStatus(
+    return mergeSiteStatuses(
       await Promise.all(this.run.leases.map((lease) => askStatus(this.access.links, lease, this.#signal))),
     );
   }
@@ -92,7 +92,7 @@ export class RunReader {
 
   async workerCount(): Promise<number> {
     const { record, leases } = this.run;
-    if (record?.run !== undefined) return workersOf(record.run);
+    if (record?.run !== undefined) return totalWorkersOf(record.run);
     if (leases.length === 0) return 1;
     const { node, taskId, index } = leaseAt(this.run, 0);
     this.#workerCount ??=
@@ -156,7 +156,7 @@ export class RunReader {
   }
 
   /** Returns how the run ended. It prefers the record, unless another machine ordered the run and its provider has a result. */
-  async end(status: EndFacts | undefined, message?: string): Promise<Pick<RunEnd, "kind" | "words">> {
+  async end(status: EndReport | undefined, message?: string): Promise<Pick<RunEnd, "kind" | "words">> {
     const { end, foreign } = (await this.#record()) ?? {};
     if (end?.words && (foreign === undefined || status?.result === undefined)) return end;
     return { kind: endKindOf(status), words: message || describeEnd(status) };
@@ -247,7 +247,11 @@ export class RunReader {
   }
 
   /** Waits while the supervisor may still give a site another lease. Returns the same lease if its interrupted log should be read again. */
-  async #nextLease(old: LeaseAt, site: number, isInterrupted: boolean): Promise<LeaseAt | undefined> {
+  async #nextLease(
+    old: NodeLeaseRef,
+    site: number,
+    isInterrupted: boolean,
+  ): Promise<NodeLeaseRef | undefined> {
     const account = this.#account;
     const known = this.run.record;
     if (known?.run === undefined) return undefined;
@@ -261,7 +265,7 @@ export class RunReader {
       known.run.leases.length === 1
     )
       return undefined;
-    const check = async (): Promise<{ readonly next?: LeaseAt } | undefined> => {
+    const check = async (): Promise<{ readonly next?: NodeLeaseRef } | undefined> => {
       const record = await account.current(known.id);
       const next = record.pending ? old : record.run?.leases[site];
       if (next === undefined) return {};

@@ -6,9 +6,9 @@ import { isOwnDiskFull } from "../../data/sink.ts";
 import { conflictsAfter } from "../../data/volumes/warnings.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
-import { ENDS, endKindOf, kindOfReason, ruleOf } from "../../model/ends.ts";
+import { END_RULES, endKindOf, endRuleOf, kindOfReason } from "../../model/ends.ts";
 import { type KnownRun, leaseKey } from "../../model/run.ts";
-import { reachedBy } from "../../model/steps.ts";
+import { savedProgressOf } from "../../model/steps.ts";
 import { callWebhook, type RunNews } from "../../task/webhook.ts";
 import type { Delivery } from "../host.ts";
 import {
@@ -40,7 +40,7 @@ export async function conclude(context: StepContext): Promise<void> {
   const { attempts } = context.watch?.sites[0]?.status ?? {};
   const { end } = await context.update((record) => {
     if (record.end !== undefined) return record;
-    const reached = reachedBy(attempts && { attempts, at }, record.run?.leases[0]?.reached);
+    const reached = savedProgressOf(attempts && { attempts, at }, record.run?.leases[0]?.reached);
     const end = {
       ...endOf(record, over, at),
       ...(reached && { reached }),
@@ -70,7 +70,7 @@ function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
   const run = runOf(record);
   if (run === undefined) {
     const error = request ? undefined : record.retries.hire?.error;
-    if (error === undefined) return { kind: "cancelled", words: ENDS.cancelled.words ?? "", at };
+    if (error === undefined) return { kind: "cancelled", words: END_RULES.cancelled.words ?? "", at };
     return { kind: "not-ordered", words: error.message, error, at };
   }
   const { status } = over ?? {};
@@ -127,7 +127,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
     const goesOn =
       now.end === undefined &&
       !stopOf(now) &&
-      (now.pending || unassignedSitesOf(now).some(Boolean) || ruleOf(endKindOf(status)).next === "move");
+      (now.pending || unassignedSitesOf(now).some(Boolean) || endRuleOf(endKindOf(status)).next === "move");
     if (goesOn) return { ...now, folder: delivery.folder };
     const end = now.end?.outcome
       ? now.end
@@ -207,7 +207,7 @@ export async function close(context: StepContext<RecordAt<"ended">>): Promise<vo
   // Skip the webhook if the run failed before its order without waiting, because the user has just seen that error.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
     await notify(context, {
-      event: problem !== undefined || ruleOf(kind).isFailure ? "failed" : "ended",
+      event: problem !== undefined || endRuleOf(kind).isFailure ? "failed" : "ended",
       words: problem === undefined ? words : `${words} Its result was not delivered: ${problem}`,
     });
   await context.update((now) => ({ ...now, isClosed: true, isPreparing: undefined, diskProblem: undefined }));

@@ -6,7 +6,7 @@ import {
   type TaskFile,
 } from "@dekuper/protocol";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { invalid } from "../../model/task-problems.ts";
+import { invalidFieldError } from "../../model/task-problems.ts";
 import { expand, readDotenv } from "./dotenv.ts";
 import { isSecret } from "./is-secret.ts";
 import type { EnvFiles } from "./task-variables.ts";
@@ -33,7 +33,7 @@ export async function parseEnvFiles(
   shell: Readonly<Record<string, string | undefined>> = {},
 ): Promise<EnvFiles> {
   if (envFile.length > MAX_ENV_FILES)
-    throw invalid("envFile", `${envFile.length} files`, `at most ${MAX_ENV_FILES}`);
+    throw invalidFieldError("envFile", `${envFile.length} files`, `at most ${MAX_ENV_FILES}`);
   const variables = new Map<string, Variable>();
   const notes = new Map<string, string[]>();
   const warn = (kind: string, message: string) =>

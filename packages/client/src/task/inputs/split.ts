@@ -1,16 +1,16 @@
 import { byPath, type SourceFile, type TaskFile } from "@dekuper/protocol";
 import { below } from "../../base/paths.ts";
-import type { InputFacts } from "../../model/input-facts.ts";
-import { spreadOf } from "../../model/spread.ts";
-import { invalid } from "../../model/task-problems.ts";
+import type { InputSummary } from "../../model/input-facts.ts";
+import { readWorkerSpread } from "../../model/spread.ts";
+import { invalidFieldError } from "../../model/task-problems.ts";
 import type { Input } from "./layout.ts";
 
 /** Returns the number of workers among which a task's inputs are split. Throws `TASK_FILE_INVALID` if it may vary. */
 export function splitAmong(file: Pick<TaskFile, "workers" | "providers">): number {
-  const { workers, minWorkers, providers = 0, minProviders = providers } = spreadOf(file);
+  const { workers, minWorkers, providers = 0, minProviders = providers } = readWorkerSpread(file);
   const field = minWorkers !== undefined ? "workers" : minProviders < providers ? "providers" : undefined;
   if (field === undefined) return workers;
-  throw invalid(
+  throw invalidFieldError(
     field,
     `${file[field]}`,
     "one number with `split`: nobody would read a missing worker's share",
@@ -35,7 +35,7 @@ export function ranksOf(file: TaskFile, inputs: readonly Input[]): Map<string, n
     for (const { source } of named.flat()) files.delete(source);
     if (files.size < workers) {
       const got = `${files.size} ${files.size === 1 ? "file" : "files"} to split in ${written?.from}`;
-      throw invalid("inputs", got, `at least one for each of the ${workers} workers`);
+      throw invalidFieldError("inputs", got, `at least one for each of the ${workers} workers`);
     }
     // Assign the largest files first, each to the worker with the fewest bytes, which is last in the queue. Ties go to the
     // worker that has waited longest.
@@ -58,7 +58,7 @@ const filesOf = ({ place, entries }: Input) =>
   );
 
 /** Returns the file count and total size of each worker's share of the split inputs, indexed by rank. */
-export function sharesOf(files: readonly SourceFile[]): NonNullable<InputFacts["shares"]> {
+export function sharesOf(files: readonly SourceFile[]): NonNullable<InputSummary["shares"]> {
   const shares: { files: number; bytes: number }[] = [];
   for (const { rank, size } of files) {
     if (rank === undefined) continue;

@@ -14,7 +14,7 @@ import {
   relativePathFrom,
 } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
-import { resourcesFor } from "../../model/default-resources.ts";
+import { suggestResources } from "../../model/default-resources.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { scriptStarter } from "../command/interpreter.ts";
 import { pythonStarter } from "../command/launcher.ts";
@@ -112,7 +112,7 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     command: folder === "" ? command : inFolder(folder, command),
     inputs: inputsOf(request, uploaded, sources),
     network: network.length > 0 ? network : undefined,
-    resources: wish.count > 0 ? { gpu, cuda, duration: "1h" } : resourcesFor(wish, []),
+    resources: wish.count > 0 ? { gpu, cuda, duration: "1h" } : suggestResources(wish, []),
   };
   const warnings = [
     ...paths.warnings,
