@@ -1,10 +1,10 @@
 import type { RunOverview } from "@dekuper/client";
-import type { PayLine } from "@dekuper/client/internal";
+import type { PaymentLine } from "@dekuper/client/internal";
 import type { CommandContext } from "../context.ts";
 
 /** The single payments of a run. */
 export interface Payments {
-  readonly lines: readonly PayLine[];
+  readonly lines: readonly PaymentLine[];
   /** False if they add up to less than the run has paid, because the RPC serves few logs at once. */
   readonly isComplete: boolean;
 }
@@ -22,7 +22,7 @@ export async function paymentsOf(
     ? await market.statement(run.consumer, { from: run.orderedAt }, context.scan)
     : await market.recentStatement(run.consumer);
   const lines = (statement?.lines ?? []).filter(
-    (line): line is PayLine => line.kind === "spent" && tasks.has(line.taskId),
+    (line): line is PaymentLine => line.kind === "spent" && tasks.has(line.taskId),
   );
   return { lines, isComplete: lines.reduce((sum, { amount }) => sum + amount, 0n) >= run.paid };
 }

@@ -7,7 +7,7 @@ import {
   describeStatementLine,
   describeStop,
   isEarlierSaveSuperseded,
-  type PayLine,
+  type PaymentLine,
   readCommitments,
   shortfallOfRunning,
 } from "@dekuper/client/internal";
@@ -275,8 +275,8 @@ function workerIn(out: Terminal, state: WorkerState): string {
 
 function timelineOf(
   run: RunOverview,
-  payments: readonly PayLine[],
-  words: (line: PayLine) => string,
+  payments: readonly PaymentLine[],
+  words: (line: PaymentLine) => string,
 ): Moment[] {
   const count = run.leases.length;
   if (count === 0) return [{ time: run.startedAt, words: "Submitted the task" }];

@@ -1,4 +1,4 @@
-import { type Funds, neededBy, sendAllCoin } from "@dekuper/client/internal";
+import { type Funds, sendAllCoin, unfundedCostOf } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { formatCoin } from "@dekuper/protocol/internal";
 import { skipToken, useQuery } from "@tanstack/react-query";
@@ -39,7 +39,7 @@ export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: 
   const market = useMarket();
   const { network, publicClient } = market;
   const wallet = useWallet();
-  const needed = neededBy(useCommitments().data?.leases ?? []);
+  const needed = unfundedCostOf(useCommitments().data?.leases ?? []);
   const address = withdrawal?.to;
   const { data: isContract, isLoading } = useQuery({
     queryKey: ["is contract", address],

@@ -12,11 +12,11 @@ export { shellQuoted } from "./base/shell-syntax.ts";
 export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
 export {
   describeShortfall,
-  neededBy,
   readCommitments,
   type Shortfall,
   shortfallOf,
   shortfallOfRunning,
+  unfundedCostOf,
 } from "./chain/balance.ts";
 export { chainError } from "./chain/errors.ts";
 export type { MarketFacts } from "./chain/inspect.ts";
@@ -32,7 +32,7 @@ export {
 } from "./chain/network-client.ts";
 export type { MarketNode } from "./chain/nodes.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
-export type { PayLine, Period, Statement, StatementLine } from "./chain/statement.ts";
+export type { PaymentLine, Period, Statement, StatementLine } from "./chain/statement.ts";
 export type { CheckpointStore, HeldCheckpoint } from "./data/checkpoint.ts";
 export type { Delivered } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";

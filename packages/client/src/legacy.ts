@@ -16,16 +16,16 @@ export { poll } from "./base/polling.ts";
 export { shellQuoted } from "./base/shell-syntax.ts";
 export type { AccountInfo, Funds, TokenInfo } from "./chain/account.ts";
 export {
-  afterStopping,
   type Commitment,
   type Commitments,
-  type Demand,
+  commitmentsAfterStopping as afterStopping,
   describeShortfall as shortfallWords,
-  neededBy,
+  type FundingNeed as Demand,
   readCommitments,
   type Shortfall,
   shortfallOf,
   shortfallOfRunning,
+  unfundedCostOf as neededBy,
 } from "./chain/balance.ts";
 export type { DepositOptions } from "./chain/deposit.ts";
 export { chainError } from "./chain/errors.ts";
@@ -44,10 +44,16 @@ export {
 } from "./chain/network-client.ts";
 export type { MarketNode, NodeDirectory } from "./chain/nodes.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
-export type { Reclaimed } from "./chain/reclaim.ts";
+export type { ReclaimResult as Reclaimed } from "./chain/reclaim.ts";
 export type { LeaseSummary, RunState, RunSummary } from "./chain/runs.ts";
 export type { SentTransaction } from "./chain/send.ts";
-export type { PayLine, Period, Statement, StatementLine, TransferLine } from "./chain/statement.ts";
+export type {
+  PaymentLine as PayLine,
+  Period,
+  Statement,
+  StatementLine,
+  TransferLine,
+} from "./chain/statement.ts";
 export type { CheckpointBucket } from "./data/bucket-checkpoints.ts";
 export type { CheckpointStore, Checkpoints, HeldCheckpoint } from "./data/checkpoint.ts";
 export type { Delivered } from "./data/download.ts";

@@ -10,7 +10,7 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { type NodeRow, worthReading } from "../src/chain/nodes.ts";
+import { type NodeRow, sampleNodes } from "../src/chain/nodes.ts";
 import { address, aNetwork, aSpec } from "./builders.ts";
 import { anOffer } from "./operator.ts";
 
@@ -263,7 +263,7 @@ describe("worthReading", () => {
     const rows = Array.from({ length: 10_000 }, (_, index) =>
       row(index, { paid: BigInt(index), seenAt: index % 2 === 0 ? 1_000_000 : 1_000_000 - 2 * 86_400 }),
     );
-    const chosen = worthReading(rows, 1_000_000);
+    const chosen = sampleNodes(rows, 1_000_000);
     equal(chosen.length, 220);
     deepEqual(
       chosen.slice(0, 200).map(({ paid }) => paid),
@@ -273,7 +273,7 @@ describe("worthReading", () => {
   });
 
   it("prefers the node that announced itself last among those that earned the same", () => {
-    const chosen = worthReading([row(1), row(2, { seenAt: 1_000_001 })], 1_000_002);
+    const chosen = sampleNodes([row(1), row(2, { seenAt: 1_000_001 })], 1_000_002);
     deepEqual(
       chosen.map(({ node }) => node),
       [address(2), address(1)],

@@ -1,7 +1,7 @@
 import { equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Market } from "../src/chain/market.ts";
-import { SHARED_MS, withSharedReads } from "../src/chain/shared-reads.ts";
+import { SHARED_READ_TTL_MS, withSharedReads } from "../src/chain/shared-reads.ts";
 
 describe("the reads of one decision", () => {
   function aMarket() {
@@ -17,9 +17,9 @@ describe("the reads of one decision", () => {
   it("share an answer about the same account for a moment, so that a long question shows no old balance", async () => {
     const { chain, free } = aMarket();
     equal((await Promise.all([free("0x1"), free("0x1"), free("0x2")])).join(), "1,1,2");
-    chain.now = SHARED_MS - 1;
+    chain.now = SHARED_READ_TTL_MS - 1;
     equal(await free("0x1"), 1n);
-    chain.now = SHARED_MS;
+    chain.now = SHARED_READ_TTL_MS;
     equal(await free("0x1"), 3n);
   });
 
@@ -27,7 +27,7 @@ describe("the reads of one decision", () => {
     const { chain, free } = aMarket();
     chain.isAway = true;
     await rejects(free("0x1"), /away/);
-    Object.assign(chain, { isAway: false, now: SHARED_MS });
+    Object.assign(chain, { isAway: false, now: SHARED_READ_TTL_MS });
     equal(await free("0x1"), 1n);
   });
 });

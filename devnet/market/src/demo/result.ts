@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   type FetchedRun,
   type Market,
-  type PayLine,
+  type PaymentLine,
   type Run,
   totalWorkersOf,
 } from "@dekuper/client/internal";
@@ -103,9 +103,9 @@ export function providerOf({ providers }: StartedNetwork, node: Address): LocalP
   return found;
 }
 
-async function paymentsOf(market: Market, { taskId, consumer }: Run): Promise<PayLine[]> {
+async function paymentsOf(market: Market, { taskId, consumer }: Run): Promise<PaymentLine[]> {
   const { lines } = await market.statement(consumer);
-  return lines.filter((line): line is PayLine => line.kind === "spent" && line.taskId === taskId);
+  return lines.filter((line): line is PaymentLine => line.kind === "spent" && line.taskId === taskId);
 }
 
 /**
@@ -115,7 +115,7 @@ async function paymentsOf(market: Market, { taskId, consumer }: Run): Promise<Pa
 function prepaidFor(
   { order, ratePerHour }: { order: Order; ratePerHour: bigint },
   from: number,
-  payments: PayLine[],
+  payments: PaymentLine[],
 ) {
   const lastClaim = payments.at(-2)?.until ?? from;
   return worth(ratePerHour, from, Math.min(lastClaim + order.prepaid, from + order.duration));
@@ -125,7 +125,7 @@ async function transactionsOf(
   { publicClient }: Market,
   record: StartedNetwork,
   ordered: Hex,
-  payments: readonly PayLine[],
+  payments: readonly PaymentLine[],
 ): Promise<DemoTransaction[]> {
   const sent = [
     { step: "createTask", actor: "consumer", hash: ordered } as const,

@@ -1,12 +1,12 @@
 import { paymentEscrowAbi, readNumbers, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, toHex } from "viem";
-import { hasBlock, runOfStored, type StoredRun, storedText } from "../chain/ended-runs.ts";
+import { hasBlock, restoreRunSummary, type StoredRun, stringifyWithBigints } from "../chain/ended-runs.ts";
 import { failedTo } from "../chain/errors.ts";
 import { readHead } from "../chain/head.ts";
 import type { LogStore } from "../chain/log-cache.ts";
 import type { Market } from "../chain/market.ts";
-import { costSoFarOf, isOver, lockedIn, type RunSummary } from "../chain/runs.ts";
-import { readRunsOfAll } from "../chain/task-book.ts";
+import { costSoFarOf, isOver, lockedForRuns, type RunSummary } from "../chain/runs.ts";
+import { readRunsOfConsumers } from "../chain/task-book.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { allowanceKeyOf, closerOf, listKeyOf, openEntry, type Root } from "./allowance-keys.ts";
 import { entryCall, lengthOf, senderOf, tokenOf } from "./allowance-lists.ts";
@@ -105,7 +105,7 @@ export class AllowanceReader {
     } finally {
       if (block !== undefined && Object.keys(news).length > 0) {
         this.#settled = { version: 1, block, at: { ...known, ...news } };
-        await this.#store?.save(name, storedText(this.#settled)).catch(() => undefined); // a failed save only slows the next read
+        await this.#store?.save(name, stringifyWithBigints(this.#settled)).catch(() => undefined); // a failed save only slows the next read
       }
     }
     return all as Allowance[];
@@ -127,7 +127,7 @@ export class AllowanceReader {
     const head = await readHead(access);
     const [numbers, firstRuns] = await Promise.all([
       readNumbers(access.client, calls, head.number),
-      readRunsOfAll(access, addresses, FIRST_RUNS, head.number),
+      readRunsOfConsumers(access, addresses, FIRST_RUNS, head.number),
     ]);
     const found = positions.map(async (position, at) => {
       const [entry = 0n, permits = 0n, free = 0n, tokens = 0n] = numbers.slice(4 * at, 4 * at + 4);
@@ -156,7 +156,7 @@ export class AllowanceReader {
       key: allowanceKeyOf(this.root, position),
       isClosed,
       isOfFormerKey: this.#isOfFormerKey,
-      left: free + lockedIn(runs) + paid - spent,
+      left: free + lockedForRuns(runs) + paid - spent,
       spent,
       runs,
       isSettled: isClosed && free === 0n && runs.every(isOver),
@@ -170,7 +170,7 @@ function decode(text = ""): Settled | undefined {
   try {
     const at = Object.entries(stored.at).map(([position, { entry, address, runs }]) => [
       position,
-      { entry: toHex(BigInt(entry)), address, runs: runs.map(runOfStored) },
+      { entry: toHex(BigInt(entry)), address, runs: runs.map(restoreRunSummary) },
     ]);
     return { ...stored, at: Object.fromEntries(at) };
   } catch {

@@ -9,7 +9,7 @@ import { DekuperError, formatAmount, inParallel } from "@dekuper/protocol";
 import { ADVISED_ORDERS, endedBecause, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
 import { type Address, bytesToHex } from "viem";
 import type { LogStore } from "../chain/log-cache.ts";
-import { isOver, lockedIn } from "../chain/runs.ts";
+import { isOver, lockedForRuns } from "../chain/runs.ts";
 import { stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, payInto, type Signer } from "../transport/signer.ts";
@@ -285,7 +285,7 @@ export class Allowances {
       });
     }
     const moved = await returnAllowance(holder, parent);
-    const locked = moved.kept + lockedIn(await market.runs(address));
+    const locked = moved.kept + lockedForRuns(await market.runs(address));
     return { stopped: stopped.size, amount: amount + moved.amount, coin: moved.coin, locked };
   }
 

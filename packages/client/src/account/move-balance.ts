@@ -1,10 +1,10 @@
 import { isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { neededBy, readCommitments } from "../chain/balance.ts";
+import { readCommitments, unfundedCostOf } from "../chain/balance.ts";
 import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { chainOf } from "../chain/network-client.ts";
-import { mined, requireWallet } from "../chain/send.ts";
+import { requireWallet, waitUntilMined } from "../chain/send.ts";
 import { senderOf } from "./allowance-lists.ts";
 
 /** The result of moving a balance to another account. `amount` and `kept` are in token base units, `coin` is in wei. */
@@ -23,7 +23,7 @@ export async function moveBalance(market: Market, to: Address): Promise<MovedBal
   const { address } = requireWallet(market, "move the balance").account;
   await market.reclaim();
   const { free, leases } = await readCommitments(market, address);
-  const needed = neededBy(leases);
+  const needed = unfundedCostOf(leases);
   const kept = needed < free ? needed : free;
   if (free > kept) await market.withdraw(free - kept);
   const [funds, reserve] = await Promise.all([market.funds(address), market.coinFor(leases.length + 3)]);
@@ -49,7 +49,7 @@ export async function sendAllCoin(market: Market, to: Address): Promise<bigint> 
   for (let fee = 2n * gas * price + 1n; 2n * fee < coin; fee *= 2n) {
     try {
       const request = { to, value: coin - fee, gas, chain: chainOf(network) };
-      await mined(senderOf(market), what, await wallet.sendTransaction(request)).catch(failed);
+      await waitUntilMined(senderOf(market), what, await wallet.sendTransaction(request)).catch(failed);
       return coin - fee;
     } catch (cause) {
       if (!isDekuperError(chainError(cause, what, network), "INSUFFICIENT_GAS")) return failed(cause);

@@ -1,7 +1,7 @@
 import { type CsvCell, formatAmount, formatSeconds, toCsv } from "@dekuper/protocol";
 import { type Address, formatUnits } from "viem";
 import type { TokenInfo } from "../chain/account.ts";
-import type { PayLine, Statement, StatementLine } from "../chain/statement.ts";
+import type { PaymentLine, Statement, StatementLine } from "../chain/statement.ts";
 
 export type Token = Pick<TokenInfo, "symbol" | "decimals">;
 
@@ -31,7 +31,7 @@ export const decimal = (amount: bigint, { decimals }: Token): string => formatUn
 
 /** Defines a column that is empty for every line except payments. */
 const ofPay =
-  (cell: (line: PayLine, token: Token) => CsvCell) =>
+  (cell: (line: PaymentLine, token: Token) => CsvCell) =>
   (line: StatementLine, token: Token): CsvCell =>
     "taskId" in line ? cell(line, token) : undefined;
 

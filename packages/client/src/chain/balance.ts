@@ -27,7 +27,9 @@ export interface Commitments {
 }
 
 /** A run's price, `duration` and `prepaid` time. `funded` is unset if the run has not been ordered yet. */
-export type Demand = Pick<Commitment, "ratePerHour" | "duration" | "prepaid"> & { readonly funded?: number };
+export type FundingNeed = Pick<Commitment, "ratePerHour" | "duration" | "prepaid"> & {
+  readonly funded?: number;
+};
 
 /** Describes a balance that will run out before a run reaches its time limit. */
 export interface Shortfall {
@@ -64,12 +66,15 @@ export async function readCommitments(
 }
 
 /** Returns how much more the leases will draw from the balance if they run to their time limits, in token base units. */
-export function neededBy(leases: readonly Commitment[]): bigint {
+export function unfundedCostOf(leases: readonly Commitment[]): bigint {
   return leases.reduce((sum, lease) => sum + costOf(lease.ratePerHour, lease.duration - lease.funded), 0n);
 }
 
 /** Returns the commitments after some leases have been stopped, which frees what was locked for them. */
-export function afterStopping({ free, leases }: Commitments, stopped: readonly LeaseRef[]): Commitments {
+export function commitmentsAfterStopping(
+  { free, leases }: Commitments,
+  stopped: readonly LeaseRef[],
+): Commitments {
   const freed = leases
     .filter((lease) => isAmong(lease, stopped))
     .reduce((sum, { ratePerHour, funded }) => sum + costOf(ratePerHour, Math.max(0, funded)), 0n);
@@ -83,7 +88,7 @@ export function afterStopping({ free, leases }: Commitments, stopped: readonly L
  * @example
  * const shortfall = shortfallOf(await readCommitments(market, address), { ...task.order, ratePerHour });
  */
-export function shortfallOf({ free, leases }: Commitments, run: Demand): Shortfall | undefined {
+export function shortfallOf({ free, leases }: Commitments, run: FundingNeed): Shortfall | undefined {
   const { funded = 0, duration } = run;
   if (funded >= duration) return undefined;
   // An order locks its prepaid time at once, before any other lease draws again.

@@ -1,7 +1,7 @@
 import { DekuperError, type Network } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
 import { type PublicClient, toHex } from "viem";
-import { isRefusal, rpcFailure, rpcOrigin } from "./errors.ts";
+import { isRpcRefusal, rpcFailure, rpcOrigin } from "./errors.ts";
 
 /**
  * Checks that the RPC serves the market that the network file names. Throws `RPC_UNAVAILABLE`,
@@ -17,7 +17,7 @@ export async function checkNetwork(client: PublicClient, network: Network): Prom
     client
       .request({ method: "eth_getBlockByNumber", params: [toHex(deployment.deploymentBlock), false] })
       .catch((cause) => {
-        if (isRefusal(cause)) return null; // the RPC has pruned the block
+        if (isRpcRefusal(cause)) return null; // the RPC has pruned the block
         throw cause;
       }),
     ...contracts.map((name) => client.getCode({ address: deployment[name] })),

@@ -6,7 +6,14 @@ import { failedTo } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
 import { signPermit } from "./permit.ts";
 import { requireReceiver } from "./receiver.ts";
-import { mined, requireWallet, type Sender, type SentTransaction, send, sendError } from "./send.ts";
+import {
+  requireWallet,
+  type Sender,
+  type SentTransaction,
+  send,
+  transactionError,
+  waitUntilMined,
+} from "./send.ts";
 
 export interface DepositOptions {
   /** The account to credit. Default: the wallet's own. */
@@ -18,7 +25,7 @@ export interface DepositOptions {
 }
 
 /** EIP-5792 error codes that mean a batch was not sent: the user declined the wallet upgrade, or the wallet cannot batch. */
-const NO_BATCH: readonly unknown[] = [5750, 5760];
+const BATCH_REFUSED_CODES: readonly unknown[] = [5750, 5760];
 
 /**
  * Deposits tokens from the wallet into an account's balance, with as few wallet prompts as possible: one if the wallet can
@@ -56,7 +63,7 @@ export async function deposit(
   const approval = { ...dollars, functionName: "approve", args: [escrow.address, amount] } as const;
   const mint = { ...dollars, functionName: "mint", args: [owner, amount - funds.tokens] } as const;
   if ((isShort || allowance < amount) && (await canBatch(sender, wallet))) {
-    const sent = await sendTogether(sender, wallet, [...(isShort ? [mint] : []), approval, call]);
+    const sent = await sendBatch(sender, wallet, [...(isShort ? [mint] : []), approval, call]);
     if (sent !== undefined) return sent;
   }
   let last = isShort ? await send(sender, "mint demo tokens", mint) : undefined;
@@ -89,7 +96,7 @@ async function canBatch({ network }: Sender, wallet: MarketWallet): Promise<bool
 }
 
 /** Sends the calls as one atomic batch. Returns undefined if the wallet turns out not to support that. */
-async function sendTogether(
+async function sendBatch(
   sender: Sender,
   wallet: MarketWallet,
   calls: readonly { readonly address: Address; readonly value?: bigint }[],
@@ -108,10 +115,11 @@ async function sendTogether(
     const { receipts } = await waitForCallsStatus(wallet, { id, throwOnFailure: true, timeout: 120_000 });
     const hash: Hex | undefined = receipts?.at(-1)?.transactionHash;
     if (hash === undefined) throw new DekuperError("INTERNAL", "The wallet returned no transaction.");
-    return await mined(sender, "deposit", hash);
+    return await waitUntilMined(sender, "deposit", hash);
   } catch (cause) {
-    const isNoBatch = (error: unknown) => NO_BATCH.includes((error as { code?: unknown } | null)?.code);
+    const isNoBatch = (error: unknown) =>
+      BATCH_REFUSED_CODES.includes((error as { code?: unknown } | null)?.code);
     if (cause instanceof BaseError && cause.walk(isNoBatch) !== null) return undefined;
-    throw await sendError(sender, "deposit", cause, { value: calls.at(-1)?.value });
+    throw await transactionError(sender, "deposit", cause, { value: calls.at(-1)?.value });
   }
 }

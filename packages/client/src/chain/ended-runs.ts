@@ -1,6 +1,6 @@
 import { tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, toHex } from "viem";
-import { isRefusal } from "./errors.ts";
+import { isRpcRefusal } from "./errors.ts";
 import { readHead } from "./head.ts";
 import type { LogStore } from "./log-cache.ts";
 import type { ChainAccess } from "./logs.ts";
@@ -8,25 +8,25 @@ import { isOver, type RunSummary } from "./runs.ts";
 import { readRuns, readRunsOf } from "./task-book.ts";
 
 /** An account's runs as of one block, oldest first. For a run that had not ended by then, only the id is stored. */
-interface Known<Run = RunSummary> {
+interface CachedRuns<Run = RunSummary> {
   readonly version: 1;
   readonly block: { readonly number: Hex; readonly hash: Hex };
   readonly runs: readonly (Run | Hex)[];
 }
 
-type WithText<Paid> = Omit<Paid, "ratePerHour" | "paid"> & Record<"ratePerHour" | "paid", string>;
-export type StoredRun = WithText<Omit<RunSummary, "leases">> & {
-  leases: WithText<RunSummary["leases"][0]>[];
+type WithStringAmounts<Paid> = Omit<Paid, "ratePerHour" | "paid"> & Record<"ratePerHour" | "paid", string>;
+export type StoredRun = WithStringAmounts<Omit<RunSummary, "leases">> & {
+  leases: WithStringAmounts<RunSummary["leases"][0]>[];
 };
 
 /** Saving the cache costs an RPC request, so it is only saved once this many more runs have ended. */
-const SAVE_EVERY = 16;
+const SAVE_EVERY_RUNS = 16;
 
 /** Reads an account's runs and caches those that have ended, which cannot change. A reorg invalidates the cache. */
-export class EndedRuns {
+export class EndedRunsCache {
   readonly #access: ChainAccess;
   readonly #store: LogStore | undefined;
-  readonly #known = new Map<Address, Known | undefined>();
+  readonly #known = new Map<Address, CachedRuns | undefined>();
 
   constructor(access: ChainAccess, store?: LogStore) {
     this.#access = access;
@@ -37,24 +37,24 @@ export class EndedRuns {
   async read(consumer: Address): Promise<RunSummary[]> {
     const name = `runs-${consumer.toLowerCase()}`;
     if (!this.#known.has(consumer))
-      this.#known.set(consumer, decode(await this.#store?.load(name).catch(() => undefined)));
+      this.#known.set(consumer, decodeCache(await this.#store?.load(name).catch(() => undefined)));
     const known = this.#known.get(consumer);
     const updated = known && (await this.#update(consumer, known));
     if (updated === undefined) this.#known.set(consumer, undefined);
     const runs = updated ?? (await readRunsOf(this.#access, consumer));
     const before = (updated && known?.runs.filter((run) => typeof run !== "string").length) ?? 0;
-    if (runs.filter(isOver).length < before + SAVE_EVERY) return runs;
+    if (runs.filter(isOver).length < before + SAVE_EVERY_RUNS) return runs;
     // This block is read after the runs, so they stay valid for as long as it is on the chain.
     const { number, hash } = await readHead(this.#access);
     const ended = runs.map((run) => (isOver(run) ? run : run.taskId));
-    const next: Known = { version: 1, block: { number: toHex(number), hash }, runs: ended };
+    const next: CachedRuns = { version: 1, block: { number: toHex(number), hash }, runs: ended };
     this.#known.set(consumer, next);
-    await this.#store?.save(name, storedText(next)).catch(() => undefined); // a failed save only slows the next read
+    await this.#store?.save(name, stringifyWithBigints(next)).catch(() => undefined); // a failed save only slows the next read
     return runs;
   }
 
   /** Brings the cached runs up to date. Returns undefined if the cache's block is no longer on the chain. */
-  async #update(consumer: Address, { block, runs }: Known): Promise<RunSummary[] | undefined> {
+  async #update(consumer: Address, { block, runs }: CachedRuns): Promise<RunSummary[] | undefined> {
     const access = this.#access;
     const ids = runs.filter((run) => typeof run === "string");
     const [isValid, open, later] = await Promise.all([
@@ -68,19 +68,19 @@ export class EndedRuns {
 }
 
 /** Tells whether the chain still has a block. Throws viem's errors. */
-export async function hasBlock({ client }: ChainAccess, block: Known["block"]): Promise<boolean> {
+export async function hasBlock({ client }: ChainAccess, block: CachedRuns["block"]): Promise<boolean> {
   const header = await client
     .request({ method: "eth_getBlockByNumber", params: [block.number, false] })
-    .catch((cause) => (isRefusal(cause) ? null : Promise.reject(cause)));
+    .catch((cause) => (isRpcRefusal(cause) ? null : Promise.reject(cause)));
   return header?.hash === block.hash;
 }
 
-export const storedText = (stored: object): string =>
+export const stringifyWithBigints = (stored: object): string =>
   JSON.stringify(stored, (_, value) => (typeof value === "bigint" ? `${value}` : value));
 
-/** Restores an ended run from the JSON that `storedText` wrote. Throws if it is corrupt. */
-export function runOfStored(run: StoredRun): RunSummary {
-  const amountsOf = ({ ratePerHour, paid }: WithText<object>) => ({
+/** Restores an ended run from the JSON that `stringifyWithBigints` wrote. Throws if it is corrupt. */
+export function restoreRunSummary(run: StoredRun): RunSummary {
+  const amountsOf = ({ ratePerHour, paid }: WithStringAmounts<object>) => ({
     ratePerHour: BigInt(ratePerHour),
     paid: BigInt(paid),
   });
@@ -88,11 +88,14 @@ export function runOfStored(run: StoredRun): RunSummary {
   return { ...run, ...amountsOf(run), leases };
 }
 
-function decode(text = ""): Known | undefined {
-  const stored = tryParseJson<Known<StoredRun>>(text);
+function decodeCache(text = ""): CachedRuns | undefined {
+  const stored = tryParseJson<CachedRuns<StoredRun>>(text);
   if (stored?.version !== 1 || typeof stored.block?.number !== "string") return undefined;
   try {
-    return { ...stored, runs: stored.runs.map((run) => (typeof run === "string" ? run : runOfStored(run))) };
+    return {
+      ...stored,
+      runs: stored.runs.map((run) => (typeof run === "string" ? run : restoreRunSummary(run))),
+    };
   } catch {
     return undefined; // the cache is corrupt
   }

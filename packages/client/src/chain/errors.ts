@@ -33,33 +33,36 @@ import {
 /** Holds the errors of the market's contracts and its token. The registry's ABI includes those of the other two contracts. */
 const abi: Abi = [...taskRegistryAbi, ...demoDollarAbi, ...creditsAbi];
 
-type Say = (values: ErrorDetails) => string;
+type MessageBuilder = (values: ErrorDetails) => string;
 
-const time = (value: unknown) => new Date(Number(value) * 1000).toISOString().replace(".000Z", "Z");
+const formatUnixTime = (value: unknown) => new Date(Number(value) * 1000).toISOString().replace(".000Z", "Z");
 /** Formats an amount without the token's symbol, which is unknown here. Amounts always have 6 decimals. */
-const amount = (value: unknown) =>
+const formatBareAmount = (value: unknown) =>
   formatAmount(BigInt(String(value)), { symbol: "", decimals: TOKEN_DECIMALS }).trim();
 
 /** The code and message for each contract error. Errors that a client cannot cause are not listed, and are shown by name. */
-const sentences: Readonly<Record<string, readonly [ErrorCode, Say]>> = {
+const REVERT_MESSAGES: Readonly<Record<string, readonly [ErrorCode, MessageBuilder]>> = {
   InsufficientBalance: [
     "INSUFFICIENT_FUNDS",
-    (v) => `${v.account} has a free balance of ${amount(v.balance)}, ${amount(v.needed)} are needed`,
+    (v) =>
+      `${v.account} has a free balance of ${formatBareAmount(v.balance)}, ${formatBareAmount(v.needed)} are needed`,
   ],
   ERC20InsufficientBalance: [
     "INSUFFICIENT_FUNDS",
-    (v) => `${v.sender} holds ${amount(v.balance)} of the token, ${amount(v.needed)} are needed`,
+    (v) =>
+      `${v.sender} holds ${formatBareAmount(v.balance)} of the token, ${formatBareAmount(v.needed)} are needed`,
   ],
   ERC20InsufficientAllowance: [
     "INSUFFICIENT_FUNDS",
-    (v) => `the market may take ${amount(v.allowance)} of the token, ${amount(v.needed)} are needed`,
+    (v) =>
+      `the market may take ${formatBareAmount(v.allowance)} of the token, ${formatBareAmount(v.needed)} are needed`,
   ],
   AccountMissing: ["USAGE", () => "nobody could withdraw from the zero address"],
   LeaseNotRunning: ["WRONG_STATE", () => "it is stopped, or its time or its money has run out"],
   NotFeeRecipient: ["NOT_ALLOWED", (v) => `${v.caller} does not receive the market's fee`],
   NotFeeSuccessor: ["NOT_ALLOWED", (v) => `the fee's recipient has not named ${v.caller} as its successor`],
   NotIssuer: ["NOT_ALLOWED", (v) => `${v.caller} is not the founder, who alone issues them`],
-  NotLonger: ["WRONG_STATE", (v) => `it was extended meanwhile, until ${time(v.current)}`],
+  NotLonger: ["WRONG_STATE", (v) => `it was extended meanwhile, until ${formatUnixTime(v.current)}`],
   NotSuccessor: ["NOT_ALLOWED", (v) => `the owner of ${v.node} has not named ${v.caller} as its successor`],
   NotConsumer: ["NOT_ALLOWED", (v) => `${v.caller} did not order task ${v.taskId}`],
   NotOwner: ["NOT_ALLOWED", (v) => `${v.caller} does not own node ${v.node}`],
@@ -68,7 +71,7 @@ const sentences: Readonly<Record<string, readonly [ErrorCode, Say]>> = {
     "ORDER_INVALID",
     (v) => `the order lasts ${v.duration} s and prepays ${v.prepaid} s; both must be above zero`,
   ],
-  QuoteExpired: ["WRONG_STATE", (v) => `the node's quote was good until ${time(v.expiry)}`],
+  QuoteExpired: ["WRONG_STATE", (v) => `the node's quote was good until ${formatUnixTime(v.expiry)}`],
   TaskExists: ["WRONG_STATE", (v) => `task ${v.taskId} was ordered before`],
   WrongLeaseCount: [
     "ORDER_INVALID",
@@ -79,8 +82,8 @@ const sentences: Readonly<Record<string, readonly [ErrorCode, Say]>> = {
 
 /** Turns a custom error of the contracts into a `DekuperError` with a code, a sentence, and the error's name and values. */
 function revertError(name: string, values: ErrorDetails, what: string, cause?: unknown): DekuperError {
-  const known = Object.hasOwn(sentences, name) ? sentences[name] : undefined;
-  const [code, say] = known ?? (["TRANSACTION_REVERTED", () => nameInWords(name, values)] as const);
+  const known = Object.hasOwn(REVERT_MESSAGES, name) ? REVERT_MESSAGES[name] : undefined;
+  const [code, say] = known ?? (["TRANSACTION_REVERTED", () => humanizeErrorName(name, values)] as const);
   return new DekuperError(code, `The contract refuses to ${what}: ${say(values)}.`, {
     details: { error: name, ...values },
     cause,
@@ -93,7 +96,10 @@ function decodeRevert(data: Hex): { name: string; values: ErrorDetails } | undef
     const decoded = decodeErrorResult({ abi, data });
     const item = decoded.abiItem as { inputs?: readonly { name?: string }[] };
     const values = Object.fromEntries(
-      (decoded.args ?? []).map((value, index) => [item.inputs?.[index]?.name || `${index}`, plain(value)]),
+      (decoded.args ?? []).map((value, index) => [
+        item.inputs?.[index]?.name || `${index}`,
+        toDetailValue(value),
+      ]),
     );
     return { name: decoded.errorName, values };
   } catch {
@@ -164,7 +170,7 @@ export function rpcFailure(cause: unknown, network?: Network): DekuperError {
 }
 
 /** Tells whether the RPC answered but refused the request, for example because it covers too many blocks. */
-export function isRefusal(error: unknown): boolean {
+export function isRpcRefusal(error: unknown): boolean {
   const fault = rpcFaultOf(error);
   return fault === "refused" || fault === "reverted";
 }
@@ -180,12 +186,12 @@ function revertData(error: BaseError): Hex | undefined {
   return found;
 }
 
-function plain(value: unknown): string | number | boolean | bigint {
+function toDetailValue(value: unknown): string | number | boolean | bigint {
   if (typeof value === "bigint" || typeof value === "number" || typeof value === "boolean") return value;
   return String(value);
 }
 
-function nameInWords(name: string, values: ErrorDetails): string {
+function humanizeErrorName(name: string, values: ErrorDetails): string {
   const shown = Object.entries(values).map(([key, value]) => `${key} ${value}`);
   const words = name.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase();
   return shown.length === 0 ? words : `${words} (${shown.join(", ")})`;

@@ -11,7 +11,7 @@ import {
 import type { DatedLog } from "./logs.ts";
 
 /** Position of an event on the chain. */
-export interface Place {
+export interface EventPosition {
   readonly block: bigint;
   /** Unix time of the block. */
   readonly time: number;
@@ -19,7 +19,7 @@ export interface Place {
 }
 
 type EventOf<Abi extends typeof taskRegistryAbi | typeof paymentEscrowAbi, Name extends string> = {
-  [Each in Name & ContractEventName<Abi>]: Place & {
+  [Each in Name & ContractEventName<Abi>]: EventPosition & {
     readonly name: Each;
     readonly args: Required<
       GetEventArgs<Abi, Each, { EnableUnion: false; IndexedOnly: false; Required: true }>
@@ -40,13 +40,13 @@ export type MarketEvent = TaskCreated | LeaseEvent | MoneyEvent | FeeRecipientCh
 const abi = [...taskRegistryAbi, ...paymentEscrowAbi] as const;
 
 /** Returns an event's selector, which is the first topic of its logs. */
-export function topicOf(name: MarketEvent["name"]): Hex {
+export function eventTopic(name: MarketEvent["name"]): Hex {
   const item = abi.find((each) => each.type === "event" && each.name === name);
   return toEventSelector(item as never);
 }
 
 /** Encodes an account's address as a log topic. */
-export const topicFor = (account: Address): Hex => pad(account.toLowerCase() as Hex);
+export const accountTopic = (account: Address): Hex => pad(account.toLowerCase() as Hex);
 
 /** Decodes the market's logs. Ignores other logs. */
 export function decodeEvents(logs: readonly DatedLog[]): MarketEvent[] {

@@ -16,7 +16,7 @@ import { type Address, BlockNotFoundError, getContractAddress, type Hex, isAddre
 import { readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";
 import { currentRevision } from "./current-revision.ts";
-import { failedTo, isRefusal } from "./errors.ts";
+import { failedTo, isRpcRefusal } from "./errors.ts";
 import { hashOfCode, type KnownRevision } from "./fingerprint.ts";
 import type { ChainAccess } from "./logs.ts";
 import { releasedRevisions } from "./released-revisions.ts";
@@ -36,7 +36,7 @@ export interface MarketFacts {
 
 const CONTRACTS = ["taskRegistry", "nodeRegistry", "paymentEscrow"] as const;
 /** Length of the three arguments of TaskRegistry's constructor, in hex digits. */
-const ARGUMENTS = 3 * 64;
+const CONSTRUCTOR_ARGS_LENGTH = 3 * 64;
 
 /**
  * Checks that a network file names genuine Dekuper contracts that refer to each other and to the named token. The RPC is
@@ -46,7 +46,7 @@ export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
   const { client, network } = access;
   await checkNetwork(client, network);
   const known = await revisionOf(access).catch(failedTo("read the contracts", network));
-  await checkLinks(access).catch(failedTo("read the contracts", network));
+  await checkContractReferences(access).catch(failedTo("read the contracts", network));
   const tasks = { address: network.deployment.taskRegistry, abi: taskRegistryAbi } as const;
   const credits = { address: network.deployment.token, abi: creditsAbi } as const;
   const [token, issuer, feeBps, feeRecipient, isCreationChecked] = await Promise.all([
@@ -56,7 +56,8 @@ export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
     client.readContract({ ...tasks, functionName: "feeRecipient" }),
     checkCreation(access, known),
   ]).catch(failedTo("read the contracts", network));
-  if (token.decimals !== TOKEN_DECIMALS) throw mismatch(`its token has ${token.decimals} decimals`, "token");
+  if (token.decimals !== TOKEN_DECIMALS)
+    throw mismatchError(`its token has ${token.decimals} decimals`, "token");
   return { revision: known.revision, token, issuer, feeBps: Number(feeBps), feeRecipient, isCreationChecked };
 }
 
@@ -70,10 +71,10 @@ async function revisionOf({ client, network }: ChainAccess): Promise<KnownRevisi
   const found = revisions.find((known) => strangerIn(known) === undefined);
   if (found !== undefined) return found;
   const name = revisions.map(strangerIn).find((one) => one !== "taskRegistry") ?? "taskRegistry";
-  throw mismatch(`the code at ${network.deployment[name]} is no ${name} that this release knows`, name);
+  throw mismatchError(`the code at ${network.deployment[name]} is no ${name} that this release knows`, name);
 }
 
-async function checkLinks({ client, network: { deployment } }: ChainAccess): Promise<void> {
+async function checkContractReferences({ client, network: { deployment } }: ChainAccess): Promise<void> {
   const tasks = { address: deployment.taskRegistry, abi: taskRegistryAbi } as const;
   const nodes = { address: deployment.nodeRegistry, abi: nodeRegistryAbi } as const;
   const escrow = { address: deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
@@ -87,7 +88,7 @@ async function checkLinks({ client, network: { deployment } }: ChainAccess): Pro
   const found = await Promise.all(links.map(([, , read]) => read));
   for (const [at, [from, to]] of links.entries())
     if (!isAddressEqual(found[at] ?? "0x", deployment[to]))
-      throw mismatch(`its ${from} has the ${to} ${found[at]}, and the file names ${deployment[to]}`, to);
+      throw mismatchError(`its ${from} has the ${to} ${found[at]}, and the file names ${deployment[to]}`, to);
 }
 
 /** Checks that Dekuper's creation code deployed the contracts. Returns false if the RPC has pruned that block. */
@@ -98,21 +99,22 @@ async function checkCreation(
   const block = await client
     .getBlock({ blockNumber: BigInt(deployment.deploymentBlock), includeTransactions: true })
     .catch((cause) => {
-      if (!(isRefusal(cause) || cause instanceof BlockNotFoundError)) throw cause;
+      if (!(isRpcRefusal(cause) || cause instanceof BlockNotFoundError)) throw cause;
     });
   if (block === undefined) return false;
   const creation = block.transactions.find(
     ({ to, from, nonce }) =>
       !to && isAddressEqual(getContractAddress({ from, nonce: BigInt(nonce) }), deployment.taskRegistry),
   );
-  if (creation && hashOfCode(creation.input.slice(0, -ARGUMENTS) as Hex) === known.creation) return true;
-  throw mismatch(
+  if (creation && hashOfCode(creation.input.slice(0, -CONSTRUCTOR_ARGS_LENGTH) as Hex) === known.creation)
+    return true;
+  throw mismatchError(
     `Dekuper's own code did not create its contracts in block ${block.number}`,
     "deploymentBlock",
   );
 }
 
-function mismatch(words: string, key: string): DekuperError {
+function mismatchError(words: string, key: string): DekuperError {
   return new DekuperError("NETWORK_MISMATCH", `The network file does not match the chain: ${words}.`, {
     details: { key },
     hint: "Deposit nothing there. Ask the founder for the right file, or upgrade Dekuper if the market is newer.",

@@ -11,7 +11,7 @@ import {
 import { coinSpentOn, gasOf, readGasPrices } from "@dekuper/protocol/internal";
 import { type Address, encodeFunctionData, type Hex } from "viem";
 import { failedTo } from "./errors.ts";
-import { draft, requireWallet, type Sender, type SentTransaction, send } from "./send.ts";
+import { prepareSend, requireWallet, type Sender, type SentTransaction, send } from "./send.ts";
 
 /** A lease as stored in the contract. Times are Unix times. */
 export interface LeaseState {
@@ -36,13 +36,13 @@ export interface TaskState {
   readonly prepaid: number;
 }
 
-type Reader = Pick<Sender, "client" | "network">;
+type ChainReader = Pick<Sender, "client" | "network">;
 
 const registryOf = ({ network }: Pick<Sender, "network">) =>
   ({ address: network.deployment.taskRegistry, abi: taskRegistryAbi }) as const;
 
 /** Returns undefined if the lease is over or never existed. */
-export async function readLease(from: Reader, taskId: Hex, index = 0): Promise<LeaseState | undefined> {
+export async function readLease(from: ChainReader, taskId: Hex, index = 0): Promise<LeaseState | undefined> {
   const lease = await from.client
     .readContract({ ...registryOf(from), functionName: "leases", args: [taskId, BigInt(index)] })
     .catch(failedTo("read the lease", from.network));
@@ -50,7 +50,7 @@ export async function readLease(from: Reader, taskId: Hex, index = 0): Promise<L
 }
 
 /** Returns undefined if the task was never ordered. */
-export async function readTask(from: Reader, taskId: Hex): Promise<TaskState | undefined> {
+export async function readTask(from: ChainReader, taskId: Hex): Promise<TaskState | undefined> {
   const task = await from.client
     .readContract({ ...registryOf(from), functionName: "tasks", args: [taskId] })
     .catch(failedTo("read the task", from.network));
@@ -58,7 +58,7 @@ export async function readTask(from: Reader, taskId: Hex): Promise<TaskState | u
 }
 
 /** Returns the money that is locked for a lease, in token base units. */
-export function lockedFor({
+export function lockedForLease({
   ratePerHour,
   paidUntil,
   fundedUntil,
@@ -67,13 +67,13 @@ export function lockedFor({
 }
 
 /** Starts preparing an order's transaction, and returns a function that sends it. */
-export function draftTask(
+export function prepareOrderTransaction(
   sender: Sender,
   order: Order,
   quotes: readonly Quote[],
 ): () => Promise<SentTransaction & { readonly taskId: Hex }> {
   const what = "order the task";
-  const sendOrder = draft(sender, what, {
+  const sendOrder = prepareSend(sender, what, {
     ...registryOf(sender),
     functionName: "createTask",
     args: [order, quotes],
@@ -112,7 +112,7 @@ export function extendLeases(
  * Estimates the gas cost of placing and stopping this many orders, in wei at current fees. Always counts at least three
  * orders, because a key must hold that much to send one. See `coinToSend`.
  */
-export async function coinFor({ client, network }: Reader, orders: number): Promise<bigint> {
+export async function gasCostOfOrders({ client, network }: ChainReader, orders: number): Promise<bigint> {
   const prices = await readGasPrices(client, network.deployment).catch(
     failedTo("read the price of gas", network),
   );

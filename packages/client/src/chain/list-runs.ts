@@ -3,7 +3,7 @@ import { runName, type SpendingKey } from "../model/keys.ts";
 import type { RunRef, RunStore } from "../model/run.ts";
 import { readableRuns } from "../model/stored-run.ts";
 import type { Market } from "./market.ts";
-import { type RunSummary, totalOf } from "./runs.ts";
+import { type RunSummary, summarizeLeases } from "./runs.ts";
 
 /** A run with its decrypted name. */
 export interface NamedRun extends RunSummary {
@@ -27,13 +27,13 @@ export async function listRuns(from: {
   const recordOf = (taskId: Hex) => own.find(({ orders }) => orders.includes(taskId));
   const groups = Map.groupBy(tasks.toReversed(), ({ taskId }) => recordOf(taskId)?.taskId ?? taskId);
   return [...groups].reverse().map(([taskId, same]) => {
-    const run = joinedOrders(same as [RunSummary], recordOf(taskId));
+    const run = mergeOrders(same as [RunSummary], recordOf(taskId));
     return { ...run, name: runName(key, run.order) };
   });
 }
 
 /** Merges a run's orders, given oldest first, into one summary with the leases in `record` and the sum of all payments. */
-export function joinedOrders(
+export function mergeOrders(
   orders: readonly [RunSummary, ...RunSummary[]],
   record: RunRef | undefined,
 ): RunSummary {
@@ -42,5 +42,5 @@ export function joinedOrders(
     (lease) => orders.find((task) => task.taskId === lease.taskId)?.leases[lease.index] ?? [],
   );
   if (orders.length === 1 || leases.length === 0) return first;
-  return { ...first, ...totalOf(leases), paid: orders.reduce((sum, { paid }) => sum + paid, 0n) };
+  return { ...first, ...summarizeLeases(leases), paid: orders.reduce((sum, { paid }) => sum + paid, 0n) };
 }

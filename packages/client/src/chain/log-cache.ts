@@ -7,14 +7,14 @@
 import { tryParseJson } from "@dekuper/protocol";
 import type { RpcLog } from "viem";
 import {
-  type Blocks,
+  type BlockRange,
   blockBefore,
   type ChainAccess,
   type DatedLog,
-  dated,
-  inOrder,
   scanLogs,
+  sortAndDedupeLogs,
   type TopicFilter,
+  withTimestamps,
 } from "./logs.ts";
 
 /** Storage for the event logs that a client has read from one deployment. It is only a cache: missing data is read again. */
@@ -38,25 +38,25 @@ export interface LogQuery {
   readonly choose?: (logs: readonly RpcLog[], earlier: readonly DatedLog[]) => readonly RpcLog[];
 }
 
-interface Kept {
+interface CachedLogs {
   readonly version: 1;
   /** The block ranges that have been read, sorted and disjoint. */
-  read: Blocks[];
+  read: BlockRange[];
   logs: DatedLog[];
   /** Maps a Unix time to the last block before it. Cached because the RPC may prune those blocks later. */
   readonly blocksBefore: Record<number, number>;
 }
 
 /** Number of newest blocks that are read again each time, because a reorg may replace them. */
-const UNSETTLED_BLOCKS = 64;
+const REORG_DEPTH_BLOCKS = 64;
 /** How often a long scan saves its progress, in milliseconds. */
-const SAVE_MS = 5_000;
+const SAVE_INTERVAL_MS = 5_000;
 
 /** Reads logs, asking the RPC only for blocks that are not cached. An interrupted scan resumes where it stopped. */
 export class LogCache {
   private readonly access: ChainAccess;
   private readonly store: LogStore | undefined;
-  private readonly held = new Map<string, Promise<Kept>>();
+  private readonly held = new Map<string, Promise<CachedLogs>>();
   private turn: Promise<unknown> = Promise.resolve();
 
   constructor(access: ChainAccess, store?: LogStore) {
@@ -65,8 +65,8 @@ export class LogCache {
   }
 
   /** Returns the logs in a block range, oldest first. `head` is the number of the chain's newest block. */
-  read(query: LogQuery, blocks: Blocks, head: number, options: ScanOptions = {}): Promise<DatedLog[]> {
-    const read = this.turn.then(() => this.readNow(query, blocks, head - UNSETTLED_BLOCKS, options));
+  read(query: LogQuery, blocks: BlockRange, head: number, options: ScanOptions = {}): Promise<DatedLog[]> {
+    const read = this.turn.then(() => this.readNow(query, blocks, head - REORG_DEPTH_BLOCKS, options));
     this.turn = read.catch(() => undefined); // only this caller gets the error
     return read;
   }
@@ -76,13 +76,13 @@ export class LogCache {
     const { blocksBefore } = await this.open(name);
     const { deploymentBlock } = this.access.network.deployment;
     const block = blocksBefore[time] ?? (await blockBefore(this.access, [deploymentBlock, head], time));
-    if (block < head - UNSETTLED_BLOCKS) blocksBefore[time] = block;
+    if (block < head - REORG_DEPTH_BLOCKS) blocksBefore[time] = block;
     return block;
   }
 
   private async readNow(
     { name, filters, choose = (logs) => logs }: LogQuery,
-    [first, last]: Blocks,
+    [first, last]: BlockRange,
     settled: number,
     { onProgress, signal }: ScanOptions,
   ): Promise<DatedLog[]> {
@@ -94,14 +94,14 @@ export class LogCache {
     try {
       for (const [from, end] of gaps) {
         for await (const { to, logs } of scanLogs(this.access, filters, [from, end])) {
-          const chosen = await dated(this.access, logs.length === 0 ? [] : choose(logs, found));
+          const chosen = await withTimestamps(this.access, logs.length === 0 ? [] : choose(logs, found));
           for (const log of chosen) found.push(log);
           if (from <= settled) {
             kept.logs = kept.logs.concat(chosen.filter(({ block }) => block <= settled));
-            kept.read = joined(kept.read, [from, Math.min(to, settled)]);
+            kept.read = mergeRange(kept.read, [from, Math.min(to, settled)]);
             isSaved = false;
           }
-          if (Date.now() - savedAt > SAVE_MS) savedAt = await this.save(name, kept).then(Date.now);
+          if (Date.now() - savedAt > SAVE_INTERVAL_MS) savedAt = await this.save(name, kept).then(Date.now);
           onProgress?.(done + to - from + 1, total);
           signal?.throwIfAborted();
         }
@@ -110,30 +110,30 @@ export class LogCache {
     } finally {
       if (!isSaved) await this.save(name, kept);
     }
-    return inOrder(found);
+    return sortAndDedupeLogs(found);
   }
 
-  private open(name: string): Promise<Kept> {
+  private open(name: string): Promise<CachedLogs> {
     const kept = this.held.get(name) ?? this.load(name);
     this.held.set(name, kept);
     return kept;
   }
 
-  private async load(name: string): Promise<Kept> {
-    const stored = tryParseJson<Kept>((await this.store?.load(name).catch(() => undefined)) ?? "");
+  private async load(name: string): Promise<CachedLogs> {
+    const stored = tryParseJson<CachedLogs>((await this.store?.load(name).catch(() => undefined)) ?? "");
     const isWhole = Array.isArray(stored?.read) && Array.isArray(stored.logs) && stored.blocksBefore;
     return isWhole && stored.version === 1 ? stored : { version: 1, read: [], logs: [], blocksBefore: {} };
   }
 
   /** Ignores failures such as a full disk, which only slow the next read. */
-  private async save(name: string, kept: Kept): Promise<void> {
+  private async save(name: string, kept: CachedLogs): Promise<void> {
     await this.store?.save(name, JSON.stringify(kept)).catch(() => undefined);
   }
 }
 
 /** Returns the parts of a block range that `read` does not cover. */
-function gapsIn(read: readonly Blocks[], [first, last]: Blocks): Blocks[] {
-  const gaps: Blocks[] = [];
+function gapsIn(read: readonly BlockRange[], [first, last]: BlockRange): BlockRange[] {
+  const gaps: BlockRange[] = [];
   let next = first;
   for (const [from, to] of read) {
     gaps.push([next, Math.min(last, from - 1)]);
@@ -143,7 +143,7 @@ function gapsIn(read: readonly Blocks[], [first, last]: Blocks): Blocks[] {
 }
 
 /** Adds a range to the list, merging it with any that overlap or adjoin it. */
-function joined(read: readonly Blocks[], [from, to]: Blocks): Blocks[] {
+function mergeRange(read: readonly BlockRange[], [from, to]: BlockRange): BlockRange[] {
   const [before, after] = [
     read.filter(([, end]) => end < from - 1),
     read.filter(([start]) => start > to + 1),

@@ -1,13 +1,19 @@
 import { taskRegistryAbi } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual, zeroHash } from "viem";
 import { failedTo } from "./errors.ts";
-import { decodeEvents, type LeaseEvent, type MarketEvent, type TaskCreated, topicFor } from "./events.ts";
+import { accountTopic, decodeEvents, type LeaseEvent, type MarketEvent, type TaskCreated } from "./events.ts";
 import { readHead } from "./head.ts";
 import type { History } from "./history.ts";
 import { type LeaseState, readLease, readTask } from "./leases.ts";
 import type { LogCache, LogQuery, ScanOptions } from "./log-cache.ts";
 import type { ChainAccess } from "./logs.ts";
-import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
+import {
+  endedLeaseFields,
+  type LeaseSummary,
+  openLeaseFields,
+  type RunSummary,
+  summarizeLeases,
+} from "./runs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";
 
 /**
@@ -55,7 +61,13 @@ export class LogHistory implements History {
         const state = isOver ? undefined : await readLease(this.access, taskId, index);
         return leaseSummary(own, state, time + order.duration, now);
       });
-      return { ...totalOf((await Promise.all(leases)).flat()), taskId, consumer, order, orderedAt: time };
+      return {
+        ...summarizeLeases((await Promise.all(leases)).flat()),
+        taskId,
+        consumer,
+        order,
+        orderedAt: time,
+      };
     };
     const orders = events.filter((event) => event.name === "TaskCreated");
     return Promise.all(orders.filter(isWanted).map(summarize));
@@ -66,7 +78,9 @@ export class LogHistory implements History {
     const last = Number(head.number);
     // One unfiltered request is cheaper than a request for each topic in which an account can appear.
     const query = { name: `${account.toLowerCase()}-all`, filters: [[]] };
-    const chosen = isAddressEqual(recipient, account) ? query : { ...query, choose: concerning(account) };
+    const chosen = isAddressEqual(recipient, account)
+      ? query
+      : { ...query, choose: accountLogSelector(account) };
     const logs = await this.logs.read(
       chosen,
       [this.access.network.deployment.deploymentBlock, last],
@@ -90,8 +104,8 @@ export class LogHistory implements History {
 }
 
 /** Selects the logs that mention an account, and all other logs of the same tasks. A log's task id is in `topics[1]`. */
-function concerning(account: Address): NonNullable<LogQuery["choose"]> {
-  const own = topicFor(account);
+function accountLogSelector(account: Address): NonNullable<LogQuery["choose"]> {
+  const own = accountTopic(account);
   return (logs, earlier) => {
     const naming = [...earlier, ...logs].filter(({ topics }) => (topics as readonly Hex[]).includes(own));
     const subjects = new Set(naming.map(({ topics }) => topics[1]));
@@ -124,10 +138,15 @@ function leaseSummary(
     paid: payments.reduce((sum, { args }) => sum + args.amount, 0n),
   };
   if (end !== undefined)
-    return [{ ...summary, ...endOf(Number(payments.at(-1)?.args.until ?? end.time), end.args.result) }];
+    return [
+      { ...summary, ...endedLeaseFields(Number(payments.at(-1)?.args.until ?? end.time), end.args.result) },
+    ];
   // If `state` is missing, the lease ended after the logs were read.
   const endsAt = Number(stop?.args.endsAt ?? latest);
   return [
-    { ...summary, ...clockOf(state ?? { ratePerHour, paidUntil: now, fundedUntil: now, endsAt }, now) },
+    {
+      ...summary,
+      ...openLeaseFields(state ?? { ratePerHour, paidUntil: now, fundedUntil: now, endsAt }, now),
+    },
   ];
 }

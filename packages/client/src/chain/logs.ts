@@ -1,12 +1,12 @@
 import { LogRange, type Network } from "@dekuper/protocol";
 import { type Hex, type PublicClient, type RpcLog, toHex } from "viem";
-import { isRefusal, rpcFailure } from "./errors.ts";
+import { isRpcRefusal, rpcFailure } from "./errors.ts";
 
 /** A topic filter for `eth_getLogs`. Undefined matches anything, and a list matches any of its items. */
 export type TopicFilter = readonly (Hex | readonly Hex[] | undefined)[];
 
 /** The first and the last block of a range. */
-export type Blocks = readonly [from: number, to: number];
+export type BlockRange = readonly [from: number, to: number];
 
 /** A log of the market's contracts, with the Unix time of its block. */
 export interface DatedLog {
@@ -24,13 +24,13 @@ export interface ChainAccess {
 }
 
 /** For each client, how many blocks its RPC has been found to serve per request. */
-const ranges = new WeakMap<PublicClient, LogRange>();
+const rangeLimits = new WeakMap<PublicClient, LogRange>();
 
 /** Reads the logs that match any of the filters, with one request for each filter. Throws viem's errors. */
 export async function getLogs(
   { client, network }: ChainAccess,
   filters: readonly TopicFilter[],
-  [from, to]: Blocks,
+  [from, to]: BlockRange,
 ): Promise<RpcLog[]> {
   const { taskRegistry, paymentEscrow } = network.deployment;
   const within = { address: [taskRegistry, paymentEscrow], fromBlock: toHex(from), toBlock: toHex(to) };
@@ -47,15 +47,15 @@ export async function getLogs(
 export async function* scanLogs(
   access: ChainAccess,
   filters: readonly TopicFilter[],
-  [first, last]: Blocks,
+  [first, last]: BlockRange,
 ): AsyncGenerator<{ readonly to: number; readonly logs: readonly RpcLog[] }, void, void> {
-  const range = ranges.get(access.client) ?? new LogRange();
-  ranges.set(access.client, range);
+  const range = rangeLimits.get(access.client) ?? new LogRange();
+  rangeLimits.set(access.client, range);
   for (let from = first; from <= last; ) {
     const blocks = Math.min(range.blocks, last - from + 1);
     const to = from + blocks - 1;
     const logs = await getLogs(access, filters, [from, to]).catch((cause) => {
-      if (blocks === 1 || !isRefusal(cause)) throw rpcFailure(cause, access.network);
+      if (blocks === 1 || !isRpcRefusal(cause)) throw rpcFailure(cause, access.network);
       range.refused(blocks);
     });
     if (logs === undefined) continue;
@@ -66,7 +66,10 @@ export async function* scanLogs(
 }
 
 /** Adds block timestamps to logs. If the RPC did not include them, each block is fetched once. */
-export async function dated({ client, network }: ChainAccess, logs: readonly RpcLog[]): Promise<DatedLog[]> {
+export async function withTimestamps(
+  { client, network }: ChainAccess,
+  logs: readonly RpcLog[],
+): Promise<DatedLog[]> {
   const dateOf = (log: RpcLog) => (log as { readonly blockTimestamp?: Hex | null }).blockTimestamp;
   const undated = new Set(logs.filter((log) => !dateOf(log)).map(({ blockNumber }) => blockNumber));
   const read = [...undated].map(async (number) => {
@@ -87,7 +90,7 @@ export async function dated({ client, network }: ChainAccess, logs: readonly Rpc
 }
 
 /** Sorts logs oldest first, and removes duplicates. */
-export function inOrder(logs: readonly DatedLog[]): DatedLog[] {
+export function sortAndDedupeLogs(logs: readonly DatedLog[]): DatedLog[] {
   const unique = new Map(logs.map((log) => [`${log.block}:${log.index}`, log]));
   return [...unique.values()].sort((left, right) => left.block - right.block || left.index - right.index);
 }
@@ -99,7 +102,7 @@ export function inOrder(logs: readonly DatedLog[]): DatedLog[] {
  */
 export async function blockBefore(
   { client, network }: ChainAccess,
-  [first, last]: Blocks,
+  [first, last]: BlockRange,
   time: number,
 ): Promise<number> {
   let pruned: unknown;
@@ -109,7 +112,7 @@ export async function blockBefore(
       if (isEarlier) pruned = undefined;
       return isEarlier;
     } catch (cause) {
-      if (!isRefusal(cause)) throw rpcFailure(cause, network);
+      if (!isRpcRefusal(cause)) throw rpcFailure(cause, network);
       pruned = cause;
       return true;
     }

@@ -24,10 +24,10 @@ import { type Head, readHead } from "./head.ts";
 import type { History } from "./history.ts";
 import { inspectMarket, type MarketFacts } from "./inspect.ts";
 import {
-  coinFor,
-  draftTask,
   extendLeases,
+  gasCostOfOrders,
   type LeaseState,
+  prepareOrderTransaction,
   readLease,
   readTask,
   stopLeases,
@@ -38,12 +38,12 @@ import { LogHistory } from "./log-history.ts";
 import { type MarketWallet, publicClientOf } from "./network-client.ts";
 import { type MarketNode, type NodeDirectory, NodeReader } from "./nodes.ts";
 import { requireReceiver } from "./receiver.ts";
-import { type Reclaimed, reclaim } from "./reclaim.ts";
-import { lockedIn, type RunSummary } from "./runs.ts";
+import { type ReclaimResult, reclaim } from "./reclaim.ts";
+import { lockedForRuns, type RunSummary } from "./runs.ts";
 import { requireWallet, type SentTransaction, send } from "./send.ts";
 import { StateHistory } from "./state-history.ts";
 import type { Period, Statement } from "./statement.ts";
-import { nameSuccessor, type Office, takeOver } from "./successors.ts";
+import { nameSuccessor, type TransferableRole, takeOver } from "./successors.ts";
 
 /** A client for one deployed market: reads its state, and sends one account's transactions. Every error is a `DekuperError`. */
 export interface Market {
@@ -91,7 +91,7 @@ export interface Market {
   /** Extends leases atomically, using extensions that their nodes have signed. See `extendRun`. */
   extendLeases(leases: readonly (LeaseRef & { readonly extension: Extension })[]): Promise<SentTransaction>;
   /** Takes back locked money that nodes have not claimed within a day. Sends no transaction if there is none. */
-  reclaim(): Promise<Reclaimed | undefined>;
+  reclaim(): Promise<ReclaimResult | undefined>;
   /** Returns undefined if the task was never ordered. */
   task(taskId: Hex): Promise<TaskState | undefined>;
   /** Returns a current lease, or undefined if it is over or never existed. */
@@ -99,9 +99,9 @@ export interface Market {
   /** Permanently retires a node. The wallet must be the node's owner. */
   retire(node: Address): Promise<SentTransaction>;
   /** Names the account that may take over a node or the market's fee from this wallet. The zero address revokes that. */
-  nameSuccessor(of: Office, successor: Address): Promise<SentTransaction>;
+  nameSuccessor(of: TransferableRole, successor: Address): Promise<SentTransaction>;
   /** Makes the wallet a node's owner or the fee's recipient. It must have been named with `nameSuccessor`. */
-  takeOver(of: Office): Promise<SentTransaction>;
+  takeOver(of: TransferableRole): Promise<SentTransaction>;
   /** Mints tokens in a market that uses credits. The wallet must be the founder's. */
   issue(amount: bigint, to: Address): Promise<SentTransaction>;
   /** Returns the runs that an account has ordered, newest first. */
@@ -131,17 +131,17 @@ export function createMarket(options: MarketOptions): Market {
   const client = options.publicClient ?? publicClientOf(network);
   const sender = { client, network, wallet };
   const directory = new NodeReader(client, network);
-  const token = once(() => readToken(client, network));
-  const revision = once(() =>
+  const token = memoizeRead(() => readToken(client, network));
+  const revision = memoizeRead(() =>
     readRevision(client, deployment).catch(failedTo("read the contracts", network)),
   );
-  const history = once(async (): Promise<History> => {
+  const history = memoizeRead(async (): Promise<History> => {
     const logs = new LogCache(sender, logStore);
     return (await revision()) > 1
       ? new StateHistory(sender, logs, logStore)
       : new LogHistory(sender, logs, scan);
   });
-  const drafts = new WeakMap<readonly Quote[], ReturnType<typeof draftTask>>();
+  const drafts = new WeakMap<readonly Quote[], ReturnType<typeof prepareOrderTransaction>>();
   const runs = async (consumer: Address) => (await (await history()).runs(consumer)).reverse();
   const requireRevision = async (least: number, what: string) => {
     if ((await revision()) >= least) return;
@@ -179,14 +179,14 @@ export function createMarket(options: MarketOptions): Market {
     funds: (address) => readFunds(client, network, address),
     account: async (address) => {
       const [funds, own] = await Promise.all([readFunds(client, network, address), runs(address)]);
-      return { ...funds, prepaid: lockedIn(own) };
+      return { ...funds, prepaid: lockedForRuns(own) };
     },
     deposit: async (amount, deposited) => deposit(sender, await token(), amount, deposited),
     withdraw: (amount, to) => withdraw(sender, amount, to),
-    coinFor: (orders) => coinFor(sender, orders),
-    expectOrder: (order, quotes) => void drafts.set(quotes, draftTask(sender, order, quotes)),
+    coinFor: (orders) => gasCostOfOrders(sender, orders),
+    expectOrder: (order, quotes) => void drafts.set(quotes, prepareOrderTransaction(sender, order, quotes)),
     createTask: (order, quotes) => {
-      const sendOrder = drafts.get(quotes) ?? draftTask(sender, order, quotes);
+      const sendOrder = drafts.get(quotes) ?? prepareOrderTransaction(sender, order, quotes);
       drafts.delete(quotes);
       return sendOrder();
     },
@@ -221,7 +221,7 @@ export function createMarket(options: MarketOptions): Market {
 }
 
 /** Memoizes an async read. Failures are not cached, so the next call tries again. */
-function once<Value>(read: () => Promise<Value>): (() => Promise<Value>) & { forget(): void } {
+function memoizeRead<Value>(read: () => Promise<Value>): (() => Promise<Value>) & { forget(): void } {
   let value: Promise<Value> | undefined;
   const forget = () => {
     value = undefined;

@@ -14,7 +14,7 @@ import {
   type PeerDirectory,
 } from "@dekuper/protocol";
 import { type Address, encodeFunctionData, getAddress, type Hex, type PublicClient } from "viem";
-import { failedTo, isRefusal } from "./errors.ts";
+import { failedTo, isRpcRefusal } from "./errors.ts";
 
 /** A node's entry in the registry. */
 export interface MarketNode {
@@ -49,33 +49,33 @@ export interface NodeRow {
 }
 
 /** Clients ignore nodes without an announcement for this long, in seconds. Nodes announce themselves daily. */
-const ALIVE_SECONDS = 2 * 86_400;
+const MAX_ANNOUNCEMENT_AGE_SECONDS = 2 * 86_400;
 /** How many offers to read from the highest earners, and how many from random other nodes, so that new ones get a chance. */
-interface Sample {
+interface SampleSize {
   readonly bestPaid: number;
   readonly others: number;
 }
-const SHOWN: Sample = { bestPaid: 200, others: 20 };
-const SEARCHED: Sample = { bestPaid: 1_000, others: 4_000 };
+const DISPLAY_SAMPLE: SampleSize = { bestPaid: 200, others: 20 };
+const SEARCH_SAMPLE: SampleSize = { bestPaid: 1_000, others: 4_000 };
 /** Number of nodes to read in full per call. With offers of maximum length, such a call uses 36 million gas. */
-const DETAILS = 250;
+const DETAILS_PAGE_SIZE = 250;
 /** Number of registry rows to request per call. */
-const PAGE = 5_000;
-const SMALLEST_PAGE = 100;
+const LIST_PAGE_SIZE = 5_000;
+const MIN_LIST_PAGE_SIZE = 100;
 /** How long a prefetched node list stays valid, in milliseconds. */
-const AHEAD_MS = 10_000;
+const PREFETCH_TTL_MS = 10_000;
 
 /** The registry's rows, and the chain's time. */
 type NodeList = readonly [NodeRow[], { readonly timestamp: bigint }];
 
 /** Selects the nodes whose offers should be read, highest earners first. `now` is in Unix seconds. */
-export function worthReading(
+export function sampleNodes(
   rows: readonly NodeRow[],
   now: number,
-  { bestPaid, others: most } = SHOWN,
+  { bestPaid, others: most } = DISPLAY_SAMPLE,
 ): NodeRow[] {
   const alive = rows
-    .filter(({ seenAt }) => seenAt > now - ALIVE_SECONDS)
+    .filter(({ seenAt }) => seenAt > now - MAX_ANNOUNCEMENT_AGE_SECONDS)
     .sort((left, right) => compare(right.paid, left.paid) || right.seenAt - left.seenAt);
   const others = alive.slice(bestPaid).map((row) => ({ row, order: Math.random() }));
   others.sort((left, right) => left.order - right.order);
@@ -130,7 +130,7 @@ export class NodeReader implements NodeDirectory {
     if (this.network.providers !== undefined) return;
     const list = this.list();
     if (list === this.ahead?.list) return;
-    this.ahead = { list, until: Date.now() + AHEAD_MS };
+    this.ahead = { list, until: Date.now() + PREFETCH_TTL_MS };
     list.catch(() => this.forgetList()); // the search reads it again
   }
 
@@ -139,11 +139,11 @@ export class NodeReader implements NodeDirectory {
   }
 
   allNodes(): Promise<MarketNode[]> {
-    return this.nodes(SEARCHED);
+    return this.nodes(SEARCH_SAMPLE);
   }
 
   /** Returns nodes that have announced themselves lately, the highest earners first. */
-  async nodes(sample = SHOWN): Promise<MarketNode[]> {
+  async nodes(sample = DISPLAY_SAMPLE): Promise<MarketNode[]> {
     const { providers } = this.network;
     if (providers !== undefined)
       return (await this.details([...new Set(providers)]))
@@ -152,9 +152,9 @@ export class NodeReader implements NodeDirectory {
     const list = this.list();
     this.forgetList();
     const [rows, head] = await list.catch(failedTo("list the nodes", this.network));
-    const nodes = worthReading(rows, Number(head.timestamp), sample).map(({ node }) => getAddress(node));
-    const pages = Array.from({ length: Math.ceil(nodes.length / DETAILS) }, (_, page) =>
-      this.details(nodes.slice(page * DETAILS, (page + 1) * DETAILS)),
+    const nodes = sampleNodes(rows, Number(head.timestamp), sample).map(({ node }) => getAddress(node));
+    const pages = Array.from({ length: Math.ceil(nodes.length / DETAILS_PAGE_SIZE) }, (_, page) =>
+      this.details(nodes.slice(page * DETAILS_PAGE_SIZE, (page + 1) * DETAILS_PAGE_SIZE)),
     );
     return (await Promise.all(pages)).flat();
   }
@@ -173,7 +173,7 @@ export class NodeReader implements NodeDirectory {
 
   private async rows(): Promise<NodeRow[]> {
     const rows: NodeRow[] = [];
-    for (let page = PAGE; ; ) {
+    for (let page = LIST_PAGE_SIZE; ; ) {
       try {
         const args = [BigInt(rows.length), BigInt(page)] as const;
         const call = encodeFunctionData({ ...this.registry, functionName: "list", args });
@@ -183,7 +183,7 @@ export class NodeReader implements NodeDirectory {
         if (found.length < page) return rows;
       } catch (cause) {
         // Some RPCs cap a call's gas too low for a full page, so retry with a smaller one.
-        if (page <= SMALLEST_PAGE || !isRefusal(cause)) throw cause;
+        if (page <= MIN_LIST_PAGE_SIZE || !isRpcRefusal(cause)) throw cause;
         page = Math.floor(page / 4);
       }
     }

@@ -11,7 +11,7 @@ import { pause } from "../base/clock.ts";
 import type { MarketWallet } from "./network-client.ts";
 
 /** A transaction with its nonce and fees, as returned by `prepareTransactionRequest`. Fees are in wei per gas. */
-export interface Prepared {
+export interface PreparedTransaction {
   readonly nonce: number;
   readonly gasPrice?: bigint | undefined;
   readonly maxFeePerGas?: bigint | undefined;
@@ -21,12 +21,12 @@ export interface Prepared {
 /** Maximum time to wait until a transaction is mined, in milliseconds. */
 export const MINE_TIMEOUT_MS = 120_000;
 /** Time after which a transaction is signed again with higher fees, in milliseconds. */
-export const REPLACE_MS = 20_000;
+export const REPLACE_AFTER_MS = 20_000;
 /** Number of polls between checks whether another transaction has used the nonce. */
-const NONCE_POLLS = 4;
-const NONCE_BLOCKS = 64n;
+const POLLS_PER_NONCE_CHECK = 4;
+const NONCE_SEARCH_BLOCKS = 64n;
 /** Raises a fee by an eighth. RPCs only accept a replacement transaction that pays at least 10% more. */
-const raised = (fee: bigint): bigint => fee + fee / 8n + 1n;
+const bumpFee = (fee: bigint): bigint => fee + fee / 8n + 1n;
 
 export interface Clients {
   readonly client: PublicClient;
@@ -38,10 +38,10 @@ export interface Clients {
  * versions share a nonce, so at most one is mined. Returns undefined if an unrelated transaction used that nonce. Throws
  * `TRANSACTION_STUCK` on timeout.
  */
-export async function receiptOf(
+export async function waitForReceipt(
   clients: Clients,
   what: string,
-  first: Prepared,
+  first: PreparedTransaction,
   hash: Hex,
 ): Promise<TransactionReceipt | undefined> {
   const { client, wallet } = clients;
@@ -52,7 +52,8 @@ export async function receiptOf(
     const receipts = await Promise.all(hashes.map((one) => findReceipt(client, one)));
     const receipt = receipts.find((one) => one !== undefined);
     if (receipt !== undefined) return receipt;
-    const taker = polls % NONCE_POLLS === 0 ? await takerOf(clients, sent.nonce) : undefined;
+    const taker =
+      polls % POLLS_PER_NONCE_CHECK === 0 ? await findTransactionByNonce(clients, sent.nonce) : undefined;
     if (taker !== undefined && !hashes.includes(taker)) return undefined;
     const waitedMs = Date.now() - began;
     if (waitedMs > MINE_TIMEOUT_MS)
@@ -60,14 +61,14 @@ export async function receiptOf(
         details: { txHash: hashes.at(-1), nonce: sent.nonce },
         hint: "It may still be mined. Look at your balance and your runs before you try again.",
       });
-    if (waitedMs < (replaced + 1) * REPLACE_MS) continue;
+    if (waitedMs < (replaced + 1) * REPLACE_AFTER_MS) continue;
     replaced++;
     sent = await withHigherFees(client, sent);
     const serializedTransaction = await wallet.signTransaction(sent as never);
     hashes.push(keccak256(serializedTransaction));
     // A rejection is harmless: an earlier version has been mined in the meantime, or is still pending.
     await wallet.sendRawTransaction({ serializedTransaction }).catch(() => undefined);
-    if (replaced > 1) await cancelEarlier(clients, sent).catch(() => undefined);
+    if (replaced > 1) await cancelEarlierTransactions(clients, sent).catch(() => undefined);
   }
 }
 
@@ -82,11 +83,11 @@ async function findReceipt(client: PublicClient, hash: Hex): Promise<Transaction
  * Searches recent blocks for the key's transaction with this nonce. An RPC's receipts may lag, so a missing one proves
  * nothing.
  */
-async function takerOf({ client, wallet }: Clients, nonce: number): Promise<Hex | undefined> {
+async function findTransactionByNonce({ client, wallet }: Clients, nonce: number): Promise<Hex | undefined> {
   const { address } = wallet.account;
   if ((await client.getTransactionCount({ address })) <= nonce) return undefined;
   const head = await client.getBlockNumber({ cacheTime: 0 });
-  for (let blockNumber = head; blockNumber > 0n && blockNumber > head - NONCE_BLOCKS; blockNumber--) {
+  for (let blockNumber = head; blockNumber > 0n && blockNumber > head - NONCE_SEARCH_BLOCKS; blockNumber--) {
     const block = await client.getBlock({ blockNumber, includeTransactions: true }).catch(() => undefined);
     const found = block?.transactions.find((one) => one.nonce === nonce && isAddressEqual(one.from, address));
     if (found !== undefined) return found.hash;
@@ -95,12 +96,15 @@ async function takerOf({ client, wallet }: Clients, nonce: number): Promise<Hex 
 }
 
 /** Raises the fees enough for a replacement, or to the chain's current fees if those are higher. */
-async function withHigherFees(client: PublicClient, sent: Prepared): Promise<Prepared> {
+async function withHigherFees(client: PublicClient, sent: PreparedTransaction): Promise<PreparedTransaction> {
   const type = sent.gasPrice === undefined ? "eip1559" : "legacy";
-  const current: Omit<Prepared, "nonce"> = await client.estimateFeesPerGas({ type, chain: client.chain });
+  const current: Omit<PreparedTransaction, "nonce"> = await client.estimateFeesPerGas({
+    type,
+    chain: client.chain,
+  });
   const fees = (["gasPrice", "maxFeePerGas", "maxPriorityFeePerGas"] as const).flatMap((name) => {
     const [before, now = 0n] = [sent[name], current[name]];
-    return before === undefined ? [] : [[name, now > raised(before) ? now : raised(before)]];
+    return before === undefined ? [] : [[name, now > bumpFee(before) ? now : bumpFee(before)]];
   });
   return { ...sent, ...Object.fromEntries(fees) };
 }
@@ -109,7 +113,10 @@ async function withHigherFees(client: PublicClient, sent: Prepared): Promise<Pre
  * Replaces the key's earlier pending transactions with empty ones. A process that has exited may have left a stuck
  * transaction behind, which blocks all later ones, including a `stop`.
  */
-async function cancelEarlier({ client, wallet }: Clients, sent: Prepared): Promise<void> {
+async function cancelEarlierTransactions(
+  { client, wallet }: Clients,
+  sent: PreparedTransaction,
+): Promise<void> {
   const { address } = wallet.account;
   const empty = { to: address, data: undefined, value: 0n, gas: undefined };
   for (let nonce = await client.getTransactionCount({ address }); nonce < sent.nonce; nonce++)

@@ -21,7 +21,7 @@ export interface Permit {
 }
 
 /** How long a permit is valid, in seconds. */
-const PERMIT_SECONDS = 1800n;
+const PERMIT_TTL_SECONDS = 1800n;
 
 const versionAbi = parseAbi(["function version() view returns (string)"]);
 const types = {
@@ -42,14 +42,14 @@ export async function signPermit(sender: Sender, value: bigint): Promise<Permit 
   const token = { address: network.deployment.token, abi: demoDollarAbi } as const;
   try {
     const [domain, nonce, code, head] = await Promise.all([
-      domainOf(sender),
-      client.readContract({ ...token, functionName: "nonces", args: [owner] }).catch(unlessMissing),
+      readPermitDomain(sender),
+      client.readContract({ ...token, functionName: "nonces", args: [owner] }).catch(ignoreMissingFunction),
       client.getCode({ address: owner }),
       client.getBlock(),
     ]);
     // USDC uses ERC-1271 to verify the signature of any account with code, including one upgraded by EIP-7702.
     if (domain === undefined || nonce === undefined || code !== undefined) return undefined;
-    const deadline = head.timestamp + PERMIT_SECONDS;
+    const deadline = head.timestamp + PERMIT_TTL_SECONDS;
     const message = { owner, spender: network.deployment.paymentEscrow, value, nonce, deadline };
     return permitOf(await wallet.signTypedData({ domain, types, primaryType: "Permit", message }), deadline);
   } catch (cause) {
@@ -63,7 +63,7 @@ export async function signPermitAs(
   account: LocalAccount,
   terms: { readonly spender: Address; readonly value: bigint; readonly nonce: bigint },
 ): Promise<Permit | undefined> {
-  const domain = await domainOf(sender).catch(failedTo("read the payment token", sender.network));
+  const domain = await readPermitDomain(sender).catch(failedTo("read the payment token", sender.network));
   if (domain === undefined) return undefined;
   const message = { owner: account.address, ...terms, deadline: maxUint256 };
   return permitOf(await account.signTypedData({ domain, types, primaryType: "Permit", message }), maxUint256);
@@ -78,14 +78,14 @@ function permitOf(signature: Hex, deadline: bigint): Permit {
  * Reconstructs the token's EIP-712 domain, and checks it against `DOMAIN_SEPARATOR`. Several sources are needed, because
  * USDC has no `eip712Domain()` and other tokens have no `version()`.
  */
-async function domainOf({ client, network }: Sender): Promise<TypedDataDomain | undefined> {
+async function readPermitDomain({ client, network }: Sender): Promise<TypedDataDomain | undefined> {
   const { chainId, token: address } = network.deployment;
   const token = { address, abi: demoDollarAbi } as const;
   const [separator, described, name, version] = await Promise.all([
-    client.readContract({ ...token, functionName: "DOMAIN_SEPARATOR" }).catch(unlessMissing),
-    client.readContract({ ...token, functionName: "eip712Domain" }).catch(unlessMissing),
-    client.readContract({ ...token, functionName: "name" }).catch(unlessMissing),
-    client.readContract({ address, abi: versionAbi, functionName: "version" }).catch(unlessMissing),
+    client.readContract({ ...token, functionName: "DOMAIN_SEPARATOR" }).catch(ignoreMissingFunction),
+    client.readContract({ ...token, functionName: "eip712Domain" }).catch(ignoreMissingFunction),
+    client.readContract({ ...token, functionName: "name" }).catch(ignoreMissingFunction),
+    client.readContract({ address, abi: versionAbi, functionName: "version" }).catch(ignoreMissingFunction),
   ]);
   const domain = {
     name: described?.[1] ?? name ?? "",
@@ -97,7 +97,7 @@ async function domainOf({ client, network }: Sender): Promise<TypedDataDomain | 
 }
 
 /** A `catch` handler that returns undefined if the token lacks the function, and rethrows RPC outages. */
-function unlessMissing(error: unknown): undefined {
+function ignoreMissingFunction(error: unknown): undefined {
   const fault = rpcFaultOf(error);
   if (fault === "busy" || fault === "away") throw error;
   return undefined;

@@ -5,7 +5,7 @@ import type { LeaseSummary, RunSummary } from "./runs.ts";
 import { type Sender, type SentTransaction, send } from "./send.ts";
 
 /** A refund of locked money that providers never claimed. */
-export interface Reclaimed extends SentTransaction {
+export interface ReclaimResult extends SentTransaction {
   /** Token base units. */
   readonly amount: bigint;
   readonly leases: readonly LeaseSummary[];
@@ -19,7 +19,7 @@ export async function reclaim(
   sender: Sender,
   runs: readonly RunSummary[],
   revision: number,
-): Promise<Reclaimed | undefined> {
+): Promise<ReclaimResult | undefined> {
   // Revision 1 never deletes a reclaimed lease, so treat it as done once it is stopped and has nothing locked.
   const open = runs
     .flatMap(({ leases }) => leases)

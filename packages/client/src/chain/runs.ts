@@ -1,7 +1,7 @@
 import { costOf, type Digest, MIN_SECONDS, type Order, worth } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
 import type { NodeLeaseRef, RunRef } from "../model/run.ts";
-import { type LeaseState, lockedFor } from "./leases.ts";
+import { type LeaseState, lockedForLease } from "./leases.ts";
 
 /**
  * - `running`: the lease is being billed
@@ -52,7 +52,7 @@ export const isOver = ({ state }: Pick<RunSummary, "state">): boolean =>
   state === "completed" || state === "left";
 
 /** Combines a run's leases into its overall state, price, payments and end time. */
-export function totalOf(
+export function summarizeLeases(
   leases: readonly LeaseSummary[],
 ): Pick<RunSummary, "leases" | "state" | "ratePerHour" | "endedAt" | "paid"> {
   const states = ["running", "stopped", "left", "completed"] as const;
@@ -67,28 +67,31 @@ export function totalOf(
 }
 
 /** Returns the summary fields of a lease that is over. */
-export function endOf(endedAt: number, result: Digest): Pick<LeaseSummary, "state" | "endedAt" | "result"> {
+export function endedLeaseFields(
+  endedAt: number,
+  result: Digest,
+): Pick<LeaseSummary, "state" | "endedAt" | "result"> {
   return result === zeroHash ? { state: "left", endedAt } : { state: "completed", endedAt, result };
 }
 
 /** Returns the summary fields of a lease that is still open. `now` is the chain's time. */
-export function clockOf(
+export function openLeaseFields(
   lease: Omit<LeaseState, "node" | "payee">,
   now: number,
 ): Pick<LeaseSummary, "state" | "endedAt" | "locked" | "fundedUntil"> {
-  const money = { locked: lockedFor(lease), fundedUntil: lease.fundedUntil };
+  const money = { locked: lockedForLease(lease), fundedUntil: lease.fundedUntil };
   return lease.endsAt <= now
     ? { state: "stopped", endedAt: lease.endsAt, ...money }
     : { state: "running", ...money };
 }
 
 /** Returns the money that is locked for some runs, in token base units. */
-export function lockedIn(runs: readonly RunSummary[]): bigint {
+export function lockedForRuns(runs: readonly RunSummary[]): bigint {
   return runs.flatMap(({ leases }) => leases).reduce((sum, { locked = 0n }) => sum + locked, 0n);
 }
 
 /** Returns the most that an order can cost: what its providers were paid plus what they may still claim, in token base units. */
-export function mostCostOf({ leases, orderedAt, order }: RunSummary): bigint {
+export function maxOrderCostOf({ leases, orderedAt, order }: RunSummary): bigint {
   const costs = leases.map(({ state, paid, ratePerHour, endedAt, extendedSeconds = 0 }) => {
     const seconds = endedAt === undefined ? order.duration + extendedSeconds : endedAt - orderedAt;
     return state === "completed" || state === "left" ? paid : costOf(ratePerHour, seconds);
@@ -111,7 +114,7 @@ export function costSoFarOf({ leases, orderedAt }: RunSummary, now: number): big
 }
 
 /** Reads a run's orders, skipping any that were never mined. Those can exist because a run is saved before each order is sent. */
-export async function ordersOf(
+export async function readMinedOrders(
   market: { task(taskId: Hex): Promise<unknown>; run(taskId: Hex): Promise<RunSummary> },
   taskIds: readonly Hex[],
 ): Promise<RunSummary[]> {

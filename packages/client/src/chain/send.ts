@@ -23,7 +23,7 @@ import { estimateMaxPriorityFeePerGas, getBlock, getTransactionCount } from "vie
 import { pause } from "../base/clock.ts";
 import { chainError } from "./errors.ts";
 import { chainOf, type MarketWallet } from "./network-client.ts";
-import { type Clients, MINE_TIMEOUT_MS, type Prepared, receiptOf } from "./pending.ts";
+import { type Clients, MINE_TIMEOUT_MS, type PreparedTransaction, waitForReceipt } from "./pending.ts";
 
 /** A mined transaction. */
 export interface SentTransaction {
@@ -36,13 +36,13 @@ export interface SentTransaction {
 const MAX_TRIES = 10;
 const RETRY_DELAY_MS = 100;
 /** How long to wait for an RPC to catch up with the block of a receipt that it returned, in milliseconds. */
-const LAG_MS = 15_000;
+const MAX_RPC_LAG_MS = 15_000;
 
-const GAS_SPREAD = 4_096;
-let extraGas = Math.floor(Math.random() * GAS_SPREAD);
+const GAS_JITTER_RANGE = 4_096;
+let extraGas = Math.floor(Math.random() * GAS_JITTER_RANGE);
 
 /** Varies the gas limit, so that the chain does not take two identical calls for one transaction. Unused gas costs nothing. */
-const uniqueGas = (): bigint => BigInt(extraGas++ % GAS_SPREAD);
+const nextGasJitter = (): bigint => BigInt(extraGas++ % GAS_JITTER_RANGE);
 
 /** Clients that simulate and send a market's calls, and wait for them. */
 export interface Sender {
@@ -51,9 +51,9 @@ export interface Sender {
   readonly wallet: MarketWallet | undefined;
 }
 
-type Writes<abi extends Abi> = ContractFunctionName<abi, "nonpayable" | "payable">;
+type WriteFunctionName<abi extends Abi> = ContractFunctionName<abi, "nonpayable" | "payable">;
 
-interface Call<abi extends Abi, name extends Writes<abi>> {
+interface Call<abi extends Abi, name extends WriteFunctionName<abi>> {
   address: Address;
   abi: abi;
   functionName: name;
@@ -63,18 +63,18 @@ interface Call<abi extends Abi, name extends Writes<abi>> {
 }
 
 /** Simulates a call, sends it, and waits until it is mined. `what` names the action in errors, such as "stop the run". */
-export function send<const abi extends Abi, name extends Writes<abi>>(
+export function send<const abi extends Abi, name extends WriteFunctionName<abi>>(
   sender: Sender,
   what: string,
   call: Call<abi, name>,
   /** An earlier transaction that this call depends on. */
   after?: SentTransaction,
 ): Promise<SentTransaction> {
-  return draft(sender, what, call, after)();
+  return prepareSend(sender, what, call, after)();
 }
 
 /** Prefetches the gas estimate, nonce and fees in one round trip. The returned function sends the call, and throws any errors. */
-export function draft<const abi extends Abi, name extends Writes<abi>>(
+export function prepareSend<const abi extends Abi, name extends WriteFunctionName<abi>>(
   sender: Sender,
   what: string,
   call: Call<abi, name>,
@@ -99,21 +99,26 @@ export function draft<const abi extends Abi, name extends Writes<abi>>(
         to: call.address,
         data: encodeFunctionData(call as never),
         value: call.value,
-        gas: gasLimitOf(gas) + uniqueGas(),
+        gas: gasLimitOf(gas) + nextGasJitter(),
         account,
         chain: chainOf(network),
       };
       // A browser's wallet chooses nonce and fees, and replaces its own transactions.
-      if (account.type !== "local") return await mined(sender, what, await wallet.sendTransaction(request));
-      return await checked(sender, what, await write({ client, wallet }, what, request, first));
+      if (account.type !== "local")
+        return await waitUntilMined(sender, what, await wallet.sendTransaction(request));
+      return await confirmReceipt(
+        sender,
+        what,
+        await sendWithNonceRetry({ client, wallet }, what, request, first),
+      );
     } catch (cause) {
-      throw await sendError(sender, what, cause, { estimated, value: call.value });
+      throw await transactionError(sender, what, cause, { estimated, value: call.value });
     }
   };
 }
 
 /** Like `chainError`, but if the account is short of coin, the error gives its address and the amount. `value` is in wei. */
-export async function sendError(
+export async function transactionError(
   sender: Sender,
   what: string,
   cause: unknown,
@@ -151,7 +156,7 @@ async function nonceAndFees(wallet: MarketWallet, network: Network): Promise<obj
 }
 
 /** Signs and sends a transaction, and waits for it. Retries if another process takes its nonce, or the RPC's nonce was stale. */
-async function write(
+async function sendWithNonceRetry(
   clients: Clients,
   what: string,
   request: object,
@@ -160,11 +165,11 @@ async function write(
   const { wallet } = clients;
   for (let tries = 0; tries < MAX_TRIES; await pause(++tries * RETRY_DELAY_MS)) {
     const known = tries === 0 ? { ...request, ...first } : request;
-    const prepared = (await wallet.prepareTransactionRequest(known as never)) as Prepared;
+    const prepared = (await wallet.prepareTransactionRequest(known as never)) as PreparedTransaction;
     const hash = await wallet.sendTransaction(prepared as never).catch((error: unknown) => {
       if (!isNonceTaken(error)) throw error;
     });
-    const receipt = hash === undefined ? undefined : await receiptOf(clients, what, prepared, hash);
+    const receipt = hash === undefined ? undefined : await waitForReceipt(clients, what, prepared, hash);
     if (receipt !== undefined) return receipt;
   }
   throw new DekuperError(
@@ -184,8 +189,8 @@ function isNonceTaken(error: unknown): boolean {
 }
 
 /** Waits until a transaction is mined, and throws if it reverted. */
-export async function mined(sender: Sender, what: string, hash: Hex): Promise<SentTransaction> {
-  return checked(
+export async function waitUntilMined(sender: Sender, what: string, hash: Hex): Promise<SentTransaction> {
+  return confirmReceipt(
     sender,
     what,
     await sender.client.waitForTransactionReceipt({ hash, timeout: MINE_TIMEOUT_MS }),
@@ -193,7 +198,7 @@ export async function mined(sender: Sender, what: string, hash: Hex): Promise<Se
 }
 
 /** Throws if a transaction reverted. Otherwise waits until reads reflect it, since public RPCs return the receipt earlier. */
-async function checked(
+async function confirmReceipt(
   { client }: Sender,
   what: string,
   receipt: TransactionReceipt,
@@ -208,7 +213,7 @@ async function checked(
   }
   // The transaction has succeeded, so a failure of this read must not reach the caller.
   const head = () => client.getBlockNumber({ cacheTime: 0 }).catch(() => block);
-  for (const until = Date.now() + LAG_MS; (await head()) < block && Date.now() < until; )
+  for (const until = Date.now() + MAX_RPC_LAG_MS; (await head()) < block && Date.now() < until; )
     await pause(client.pollingInterval);
   return { hash, gasUsed, block };
 }

@@ -2,10 +2,10 @@ import type { Clock } from "../base/clock.ts";
 import type { Market } from "./market.ts";
 
 /** How long a response is reused after it arrives, in milliseconds. */
-export const SHARED_MS = 3_000;
-const READS = ["runs", "head", "funds", "nodes", "allNodes", "node"] as const;
+export const SHARED_READ_TTL_MS = 3_000;
+const SHARED_METHODS = ["runs", "head", "funds", "nodes", "allNodes", "node"] as const;
 
-type Read = (...addresses: string[]) => Promise<unknown>;
+type ReadMethod = (...addresses: string[]) => Promise<unknown>;
 
 /**
  * Wraps a market so that identical reads of runs, funds, nodes and the head briefly share one response. This lets a caller
@@ -13,7 +13,7 @@ type Read = (...addresses: string[]) => Promise<unknown>;
  * sent in the meantime.
  */
 export function withSharedReads(market: Market, clock: Pick<Clock, "now">): Market {
-  const shared = (read: Read): Read => {
+  const shared = (read: ReadMethod): ReadMethod => {
     const answers = new Map<string, { readonly value: Promise<unknown>; until: number }>();
     return (...args) => {
       const known = answers.get(args.join());
@@ -22,12 +22,15 @@ export function withSharedReads(market: Market, clock: Pick<Clock, "now">): Mark
       answers.set(args.join(), answer);
       // Failures are shared too. Otherwise every caller would wait again for an RPC that is down.
       const arrived = () => {
-        answer.until = clock.now() + SHARED_MS;
+        answer.until = clock.now() + SHARED_READ_TTL_MS;
       };
       answer.value.then(arrived, arrived);
       return answer.value;
     };
   };
-  const reads = READS.filter((name) => name in market).map((name) => [name, shared(market[name] as Read)]);
+  const reads = SHARED_METHODS.filter((name) => name in market).map((name) => [
+    name,
+    shared(market[name] as ReadMethod),
+  ]);
   return { ...market, ...Object.fromEntries(reads) };
 }

@@ -1,23 +1,30 @@
 import { paymentEscrowAbi, rpcFaultOf, taskRegistryAbi } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual } from "viem";
-import { EndedRuns } from "./ended-runs.ts";
-import { failedTo, isRefusal } from "./errors.ts";
-import { decodeEvents, topicFor, topicOf } from "./events.ts";
+import { EndedRunsCache } from "./ended-runs.ts";
+import { failedTo, isRpcRefusal } from "./errors.ts";
+import { accountTopic, decodeEvents, eventTopic } from "./events.ts";
 import { readHead } from "./head.ts";
 import type { History } from "./history.ts";
 import type { LogCache, LogQuery, LogStore, ScanOptions } from "./log-cache.ts";
-import { type ChainAccess, type DatedLog, dated, getLogs, inOrder, type TopicFilter } from "./logs.ts";
-import { lockedIn, type RunSummary } from "./runs.ts";
+import {
+  type ChainAccess,
+  type DatedLog,
+  getLogs,
+  sortAndDedupeLogs,
+  type TopicFilter,
+  withTimestamps,
+} from "./logs.ts";
+import { lockedForRuns, type RunSummary } from "./runs.ts";
 import { makeStatement, type Period, type Statement } from "./statement.ts";
 import { readRuns, readRunsOf } from "./task-book.ts";
 
 /** Maximum number of task ids in one filter. */
-const IDS = 500;
+const MAX_IDS_PER_FILTER = 500;
 /** Number of blocks that `recentStatement` asks for at once. */
 const RECENT_BLOCKS = 1_000_000;
 
 /** An account's state at the end of a block. A statement's balances are computed backwards from it. */
-interface Anchor {
+interface AccountAtBlock {
   readonly block: number;
   readonly runs: readonly RunSummary[];
   /** Free and prepaid money, in token base units. */
@@ -29,12 +36,12 @@ interface Anchor {
 export class StateHistory implements History {
   private readonly access: ChainAccess;
   private readonly logs: LogCache;
-  private readonly ended: EndedRuns;
+  private readonly ended: EndedRunsCache;
 
   constructor(access: ChainAccess, logs: LogCache, store?: LogStore) {
     this.access = access;
     this.logs = logs;
-    this.ended = new EndedRuns(access, store);
+    this.ended = new EndedRunsCache(access, store);
   }
 
   runs(consumer: Address): Promise<RunSummary[]> {
@@ -60,7 +67,7 @@ export class StateHistory implements History {
     const first = await logs.blockBefore(name, Math.min(until, Math.max(from, openedAt)), head);
     const anchor = await this.anchorAt(account, last)
       .catch((cause) => {
-        if (last === head || !isRefusal(cause)) throw cause;
+        if (last === head || !isRpcRefusal(cause)) throw cause;
         return this.anchorAt(account, head); // the RPC has no historical state
       })
       .catch(failed);
@@ -75,10 +82,10 @@ export class StateHistory implements History {
     const head = Number((await readHead(access)).number);
     const first = Math.max(deploymentBlock, head - RECENT_BLOCKS);
     const read = async ({ filters }: Pick<LogQuery, "filters">) =>
-      dated(access, await getLogs(access, filters, [first, head]));
+      withTimestamps(access, await getLogs(access, filters, [first, head]));
     try {
       const runs = await readRunsOf(access, account, BigInt(head));
-      const own = await read({ filters: filtersOf(account, runs) });
+      const own = await read({ filters: statementFiltersOf(account, runs) });
       const [anchor, from] = await Promise.all([
         this.anchorAt(account, head, runs),
         first === deploymentBlock ? undefined : this.timeAfter(account, first),
@@ -93,22 +100,29 @@ export class StateHistory implements History {
   private async statementOf(
     account: Address,
     period: Period,
-    { runs, balance, feeRecipient }: Anchor,
+    { runs, balance, feeRecipient }: AccountAtBlock,
     read: (query: LogQuery) => Promise<DatedLog[]>,
     known?: readonly DatedLog[],
   ): Promise<Statement> {
-    const own = known ?? (await read({ name: account.toLowerCase(), filters: filtersOf(account, runs) }));
-    const changed = topicOf("FeeRecipientChanged");
+    const own =
+      known ?? (await read({ name: account.toLowerCase(), filters: statementFiltersOf(account, runs) }));
+    const changed = eventTopic("FeeRecipientChanged");
     const hadFees = isAddressEqual(feeRecipient, account) || own.some(({ topics }) => topics[0] === changed);
-    const all = hadFees ? await read({ name: "payments", filters: [[[topicOf("LeasePaid"), changed]]] }) : [];
-    const events = decodeEvents(inOrder([...own, ...all]));
+    const all = hadFees
+      ? await read({ name: "payments", filters: [[[eventTopic("LeasePaid"), changed]]] })
+      : [];
+    const events = decodeEvents(sortAndDedupeLogs([...own, ...all]));
     const unknown = new Set(events.flatMap((event) => (event.name === "LeasePaid" ? event.args.taskId : [])));
     for (const { taskId } of runs) unknown.delete(taskId);
     const others = await readRuns(this.access, [...unknown]);
     return makeStatement(events, { account, feeRecipient, period, balance, runs: [...runs, ...others] });
   }
 
-  private async anchorAt(account: Address, block: number, known?: readonly RunSummary[]): Promise<Anchor> {
+  private async anchorAt(
+    account: Address,
+    block: number,
+    known?: readonly RunSummary[],
+  ): Promise<AccountAtBlock> {
     const { client, network } = this.access;
     const blockNumber = BigInt(block);
     const registry = { address: network.deployment.taskRegistry, abi: taskRegistryAbi, blockNumber } as const;
@@ -117,7 +131,7 @@ export class StateHistory implements History {
       client.readContract({ ...registry, functionName: "feeRecipient" }),
     ]);
     const runs = known ?? (await readRunsOf(this.access, account, blockNumber));
-    return { block, runs, balance: free + lockedIn(runs), feeRecipient };
+    return { block, runs, balance: free + lockedForRuns(runs), feeRecipient };
   }
 
   /** Returns the Unix time one second after a block, or undefined if the account was opened after that block. */
@@ -143,12 +157,12 @@ export class StateHistory implements History {
  * Returns log filters for an account's deposits, withdrawals, payments and earnings, and for its handover of the market's
  * fee.
  */
-function filtersOf(account: Address, runs: readonly RunSummary[]): TopicFilter[] {
-  const own = topicFor(account);
-  const kinds = (["Deposited", "Withdrawn", "LeasePaid", "FeeRecipientChanged"] as const).map(topicOf);
+function statementFiltersOf(account: Address, runs: readonly RunSummary[]): TopicFilter[] {
+  const own = accountTopic(account);
+  const kinds = (["Deposited", "Withdrawn", "LeasePaid", "FeeRecipientChanged"] as const).map(eventTopic);
   const subjects = [own, ...runs.map(({ taskId }) => taskId)];
-  const groups = Array.from({ length: Math.ceil(subjects.length / IDS) }, (_, at) =>
-    subjects.slice(at * IDS, (at + 1) * IDS),
+  const groups = Array.from({ length: Math.ceil(subjects.length / MAX_IDS_PER_FILTER) }, (_, at) =>
+    subjects.slice(at * MAX_IDS_PER_FILTER, (at + 1) * MAX_IDS_PER_FILTER),
   );
-  return [[topicOf("LeasePaid"), undefined, undefined, own], ...groups.map((group) => [kinds, group])];
+  return [[eventTopic("LeasePaid"), undefined, undefined, own], ...groups.map((group) => [kinds, group])];
 }

@@ -20,7 +20,7 @@ interface LineBase {
 }
 
 /** A payment for some seconds of a lease, from the point of view of one account. */
-export interface PayLine extends LineBase {
+export interface PaymentLine extends LineBase {
   /** `spent`: by the consumer. `earned`: by the node's owner. `fee`: received by the fee's recipient. */
   readonly kind: "spent" | "earned" | "fee";
   readonly taskId: Hex;
@@ -44,7 +44,7 @@ export interface TransferLine extends LineBase {
   readonly party: Address;
 }
 
-export type StatementLine = PayLine | TransferLine;
+export type StatementLine = PaymentLine | TransferLine;
 
 /** Everything that changed an account's money in a period, oldest first. Amounts in token base units. */
 export interface Statement {
@@ -58,10 +58,10 @@ export interface Statement {
   readonly totals: Readonly<Record<StatementLine["kind"], bigint>>;
 }
 
-type Entry = Omit<PayLine, "balance"> | Omit<TransferLine, "balance">;
+type Entry = Omit<PaymentLine, "balance"> | Omit<TransferLine, "balance">;
 
 /** The account that a statement is for, and the information that its events do not contain. */
-export interface StatementFacts {
+export interface StatementContext {
   readonly account: Address;
   /** Who receives the fee after the last event. */
   readonly feeRecipient: Address;
@@ -76,7 +76,7 @@ export interface StatementFacts {
  * Creates an account's statement from its events, oldest first. Locked money does not appear, because it belongs to the
  * account until a node is paid.
  */
-export function makeStatement(events: readonly MarketEvent[], of: StatementFacts): Statement {
+export function makeStatement(events: readonly MarketEvent[], of: StatementContext): Statement {
   const { account, period = {} } = of;
   const entries = [...entriesOf(events, of)];
   const totals = { deposited: 0n, withdrawn: 0n, spent: 0n, earned: 0n, fee: 0n };
@@ -98,7 +98,7 @@ export function makeStatement(events: readonly MarketEvent[], of: StatementFacts
 
 function* entriesOf(
   events: readonly MarketEvent[],
-  { account, feeRecipient: lastRecipient, runs = [] }: StatementFacts,
+  { account, feeRecipient: lastRecipient, runs = [] }: StatementContext,
 ): Generator<Entry, void, void> {
   const consumers = new Map(runs.map(({ taskId, consumer }) => [taskId, consumer]));
   const leases = runs.flatMap((run) => run.leases);

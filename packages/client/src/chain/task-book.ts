@@ -8,17 +8,23 @@ import {
   zeroAddress,
   zeroHash,
 } from "viem";
-import { failedTo, isRefusal } from "./errors.ts";
+import { failedTo, isRpcRefusal } from "./errors.ts";
 import type { ChainAccess } from "./logs.ts";
-import { clockOf, endOf, type LeaseSummary, type RunSummary, totalOf } from "./runs.ts";
+import {
+  endedLeaseFields,
+  type LeaseSummary,
+  openLeaseFields,
+  type RunSummary,
+  summarizeLeases,
+} from "./runs.ts";
 
 const abi = taskRegistryAbi;
-type BookRun = ContractFunctionReturnType<typeof abi, "view", "run">[0];
+type ContractRun = ContractFunctionReturnType<typeof abi, "view", "run">[0];
 
 /** The value of the TaskBook contract's `Stage` enum for a lease that is over. */
-const OVER = 0;
+const STAGE_OVER = 0;
 /** Number of runs to read per call. Reading a run with one lease takes about 25,000 gas. */
-const PAGE = 256;
+const PAGE_SIZE = 256;
 
 /** Reads a consumer's runs from contract state, oldest first, omitting the first `skipped`. Throws viem's errors. */
 export async function readRunsOf(
@@ -34,7 +40,7 @@ export async function readRunsOf(
     blockNumber,
   } as const;
   const runs: RunSummary[] = [];
-  for (let page = PAGE; ; ) {
+  for (let page = PAGE_SIZE; ; ) {
     try {
       const args = [consumer, BigInt(skipped + runs.length), BigInt(page)] as const;
       const [found, time] = await client.readContract({ ...book, args });
@@ -42,7 +48,7 @@ export async function readRunsOf(
       if (found.length < page) return runs;
     } catch (cause) {
       // Runs with many leases can exceed the RPC's gas limit for a call, so retry with a smaller page.
-      if (page === 1 || !isRefusal(cause)) throw cause;
+      if (page === 1 || !isRpcRefusal(cause)) throw cause;
       page /= 4;
     }
   }
@@ -52,7 +58,7 @@ export async function readRunsOf(
  * Reads the runs of several consumers in one call, oldest first. An entry is undefined if that consumer has more than
  * `most` runs, and all entries are if the RPC refuses the call. Throws viem's errors.
  */
-export async function readRunsOfAll(
+export async function readRunsOfConsumers(
   { client, network }: ChainAccess,
   consumers: readonly Address[],
   most: number,
@@ -64,7 +70,7 @@ export async function readRunsOfAll(
   const address = network.deployment.taskRegistry;
   const answer = await client
     .simulateContract({ address, abi, functionName: "multicall", args: [calls], blockNumber })
-    .catch((cause) => (isRefusal(cause) ? undefined : Promise.reject(cause)));
+    .catch((cause) => (isRpcRefusal(cause) ? undefined : Promise.reject(cause)));
   return consumers.map((_, at) => {
     const data = answer?.result[at];
     if (data === undefined) return undefined;
@@ -76,9 +82,9 @@ export async function readRunsOfAll(
 /** Reads runs by task id, skipping ids that were never ordered. */
 export async function readRuns({ client, network }: ChainAccess, ids: readonly Hex[]): Promise<RunSummary[]> {
   const runs: RunSummary[] = [];
-  for (let at = 0; at < ids.length; at += PAGE) {
+  for (let at = 0; at < ids.length; at += PAGE_SIZE) {
     const calls = ids
-      .slice(at, at + PAGE)
+      .slice(at, at + PAGE_SIZE)
       .map((id) => encodeFunctionData({ abi, functionName: "run", args: [id] }));
     const { result } = await client
       .simulateContract({
@@ -96,7 +102,7 @@ export async function readRuns({ client, network }: ChainAccess, ids: readonly H
   return runs;
 }
 
-function summaryOf({ taskId, consumer, startedAt, order, leases }: BookRun, now: number): RunSummary {
+function summaryOf({ taskId, consumer, startedAt, order, leases }: ContractRun, now: number): RunSummary {
   const summaries = leases.map(
     (lease, index): LeaseSummary => ({
       taskId,
@@ -106,8 +112,10 @@ function summaryOf({ taskId, consumer, startedAt, order, leases }: BookRun, now:
       paid: lease.paid,
       checkpoint: lease.checkpoint === zeroHash ? undefined : lease.checkpoint,
       ...(lease.extended > 0 && { extendedSeconds: lease.extended }),
-      ...(lease.stage === OVER ? endOf(lease.endsAt, lease.result) : clockOf(lease, now)),
+      ...(lease.stage === STAGE_OVER
+        ? endedLeaseFields(lease.endsAt, lease.result)
+        : openLeaseFields(lease, now)),
     }),
   );
-  return { ...totalOf(summaries), taskId, consumer, order, orderedAt: startedAt };
+  return { ...summarizeLeases(summaries), taskId, consumer, order, orderedAt: startedAt };
 }

@@ -10,8 +10,8 @@ import type { Address, Hex } from "viem";
 import type { Allowance } from "../account/allowance-reader.ts";
 import { type AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { unixSecondsOf } from "../base/clock.ts";
-import type { Demand } from "../chain/balance.ts";
-import { isOver, ordersOf } from "../chain/runs.ts";
+import type { FundingNeed } from "../chain/balance.ts";
+import { isOver, readMinedOrders } from "../chain/runs.ts";
 import { runName } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
 import { addressOf, fundFormer, type Signer } from "../transport/signer.ts";
@@ -37,7 +37,7 @@ export interface Access extends Signer {
   list(): Promise<RunOverview[]>;
   signerOf(consumer: Address): Signer;
   /** Tops up this key's balance from the current key. Set for a former key, and for a managed run's allowance. */
-  readonly fund?: ((demand: Demand) => Promise<void>) | undefined;
+  readonly fund?: ((demand: FundingNeed) => Promise<void>) | undefined;
 }
 
 const newestFirst = (one: RunRecord, other: RunRecord): number => other.createdAt - one.createdAt;
@@ -277,8 +277,8 @@ export class Account {
     const run = runOf(record);
     const { lease } = record.controller ?? {};
     const [tasks, [controller], supervisor, others] = await Promise.all([
-      ordersOf(market, ordersIn(record)),
-      ordersOf(market, lease ? [lease.taskId] : []),
+      readMinedOrders(market, ordersIn(record)),
+      readMinedOrders(market, lease ? [lease.taskId] : []),
       this.host.locks.supervisorOf(record),
       run?.spec?.keep === undefined ? [] : this.recent(heirsOf(record.id)),
     ]);

@@ -7,9 +7,9 @@
 
 import { HAND_OVER_SECONDS, MIN_SECONDS, worth } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
-import { joinedOrders, type NamedRun } from "../chain/list-runs.ts";
-import { costSoFarOf, mostCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
-import { extensionOf, limitOf } from "../chain/time-limit.ts";
+import { mergeOrders, type NamedRun } from "../chain/list-runs.ts";
+import { costSoFarOf, maxOrderCostOf, type RunState, type RunSummary } from "../chain/runs.ts";
+import { commandDeadlineOf, leaseExtensionSecondsOf } from "../chain/time-limit.ts";
 import { endRuleOf } from "../model/ends.ts";
 import { runName, type SpendingKey } from "../model/keys.ts";
 import type { Holder } from "./host.ts";
@@ -149,7 +149,7 @@ export function overviewOf(known: Known, now: number): RunOverview {
   const joined =
     first === undefined
       ? unordered(record as RunRecord)
-      : joinedOrders([first, ...tasks.slice(1)], record && runOf(record));
+      : mergeOrders([first, ...tasks.slice(1)], record && runOf(record));
   let next: RunRecord | undefined;
   for (const other of others) {
     const isLater = run && other.run?.taskId === run.taskId && (other.round ?? 1) > round;
@@ -181,7 +181,7 @@ export function overviewOf(known: Known, now: number): RunOverview {
     isActive: isPaid || isStopping || isAhead || ORDERING_PHASES.includes(phase),
     startedAt,
     cost: (total > before ? total - before : 0n) + (controller?.cost ?? 0n),
-    atMost: sum(tasks.map(mostCostOf)),
+    atMost: sum(tasks.map(maxOrderCostOf)),
     timeLimitAt: isPaid && end === undefined ? timeLimitOf(known) : undefined,
     extendedSeconds: extendedSecondsOf(known),
     end: end && { ...end, isFailure, label },
@@ -235,7 +235,7 @@ function timeLimitOf({ record, tasks }: Known): number | undefined {
     order.leases.flatMap(({ index, state }) => {
       const own = record?.run?.leases.find((lease) => lease.taskId === order.taskId && lease.index === index);
       if (state !== "running" || (record?.run !== undefined && own === undefined)) return [];
-      return limitOf(
+      return commandDeadlineOf(
         record?.run ?? {},
         own ?? { index, duration: order.order.duration - HAND_OVER_SECONDS },
         order,
@@ -254,7 +254,7 @@ function extendedSecondsOf({ record, tasks }: Known): number {
     run?.rerun === undefined ? 0 : (leases?.findIndex(({ taskId }) => taskId === run.rerun?.taskId) ?? 0);
   return (leases ?? []).slice(since).reduce((seconds, lease) => {
     const order = tasks.find(({ taskId }) => taskId === lease.taskId);
-    return seconds + (order === undefined ? 0 : extensionOf(run ?? {}, lease, order));
+    return seconds + (order === undefined ? 0 : leaseExtensionSecondsOf(run ?? {}, lease, order));
   }, 0);
 }
 

@@ -1,6 +1,6 @@
 import { costOf, DekuperError, FEATURES, formatAmount, lowestRateOf } from "@dekuper/protocol";
 import type { TokenInfo } from "../chain/account.ts";
-import { afterStopping, type Commitments, readCommitments } from "../chain/balance.ts";
+import { type Commitments, commitmentsAfterStopping, readCommitments } from "../chain/balance.ts";
 import { split } from "../lease/order/asking.ts";
 import { type FoundOffers, findOffers } from "../lease/order/find.ts";
 import { sizeRangeAt } from "../lease/order/fit.ts";
@@ -157,7 +157,7 @@ async function moneyOf(
   };
   return {
     token,
-    account: afterStopping(
+    account: commitmentsAfterStopping(
       together,
       stopped.flatMap(({ leases }) => leases),
     ),

@@ -1,5 +1,5 @@
 import type { Address } from "viem";
-import { type Demand, readCommitments, shortfallOf } from "../chain/balance.ts";
+import { type FundingNeed, readCommitments, shortfallOf } from "../chain/balance.ts";
 import type { Market } from "../chain/market.ts";
 import { requireWallet } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
@@ -15,7 +15,7 @@ export interface Signer {
 export const addressOf = ({ key }: Pick<Signer, "key">): Address => key.account.address;
 
 /** Tops up a former key's balance to cover `demand`, and sends it coin for gas, as far as the current key can afford. */
-export async function fundFormer(current: Signer, former: Signer, demand: Demand): Promise<void> {
+export async function fundFormer(current: Signer, former: Signer, demand: FundingNeed): Promise<void> {
   const { market } = current;
   const to = addressOf(former);
   const [commitments, theirs, own, gas] = await Promise.all([

@@ -4,7 +4,7 @@ import { createMarket, walletClientOf } from "@dekuper/client";
 import { type DekuperError, taskIdOf } from "@dekuper/protocol";
 import { bytesToHex, createWalletClient, custom, http, parseGwei, RpcRequestError } from "viem";
 import { until } from "../../../../oracle/test/until.ts";
-import { REPLACE_MS } from "../../src/chain/pending.ts";
+import { REPLACE_AFTER_MS } from "../../src/chain/pending.ts";
 import { startTestChain } from "../chain.ts";
 import { registerNode } from "../operator.ts";
 import { type Limits, startPublicRpc } from "../public-rpc.ts";
@@ -127,7 +127,7 @@ describe("a stuck transaction", () => {
     };
     await mine();
     const { now } = Date;
-    t.mock.method(Date, "now", () => now() + 2 * REPLACE_MS);
+    t.mock.method(Date, "now", () => now() + 2 * REPLACE_AFTER_MS);
     await until(() => mine().then(() => isDone), "it is mined", 50);
     await done;
   }

@@ -1,6 +1,6 @@
 import { costOf, type Extension, MIN_SECONDS, type Order, type Quote, worth } from "@dekuper/protocol";
 import { type Address, type Hex, zeroHash } from "viem";
-import { clockOf, endOf, type RunSummary, totalOf } from "../../src/chain/runs.ts";
+import { endedLeaseFields, openLeaseFields, type RunSummary, summarizeLeases } from "../../src/chain/runs.ts";
 import { short, type World } from "./world.ts";
 
 /** An order and its only lease, which is prepaid as a whole. Times are Unix times. */
@@ -152,9 +152,12 @@ export class Chain {
       result === undefined
         ? {
             paid: 0n,
-            ...clockOf({ ratePerHour, paidUntil: orderedAt, fundedUntil: endsAt, endsAt }, this.#world.now),
+            ...openLeaseFields(
+              { ratePerHour, paidUntil: orderedAt, fundedUntil: endsAt, endsAt },
+              this.#world.now,
+            ),
           }
-        : { paid: costOfLease(lease), ...endOf(endsAt, result) };
+        : { paid: costOfLease(lease), ...endedLeaseFields(endsAt, result) };
     const own = {
       taskId,
       index: 0,
@@ -163,6 +166,6 @@ export class Chain {
       extendedSeconds: extendedSeconds || undefined,
       ...state,
     };
-    return { taskId, consumer, order, orderedAt, ...totalOf([own]) };
+    return { taskId, consumer, order, orderedAt, ...summarizeLeases([own]) };
   }
 }

@@ -2,7 +2,7 @@ import { costOf, DekuperError, type LeaseRef, refusalWords } from "@dekuper/prot
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
-import { type LeaseSummary, mostCostOf, ordersOf } from "../../chain/runs.ts";
+import { type LeaseSummary, maxOrderCostOf, readMinedOrders } from "../../chain/runs.ts";
 import type { SentTransaction } from "../../chain/send.ts";
 import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -56,14 +56,14 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   const { market, run, seconds, signal } = options;
   const { budget, orders = run.leases.map(({ taskId }) => taskId) } = run;
   await market.requireRevision(2, "extend a run");
-  const tasks = await ordersOf(market, orders);
+  const tasks = await readMinedOrders(market, orders);
   const own = tasks
     .flatMap(({ leases }) => leases)
     .filter((lease) => run.leases.some((one) => isSame(one, lease)));
   const leases = own.filter(({ state }) => state === "running");
   if (leases.length === 0) throw hasEnded("The run has ended");
   const more = costOf(rateOfAll(leases), seconds);
-  const cost = { more, atMost: tasks.reduce((sum, task) => sum + mostCostOf(task), more) };
+  const cost = { more, atMost: tasks.reduce((sum, task) => sum + maxOrderCostOf(task), more) };
   const { confirm = async ({ atMost }) => budget === undefined || atMost <= budget } = options;
   if (!(await confirm(cost)))
     throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than you allow.", {

@@ -12,7 +12,7 @@ import {
 import { msg, setting } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
-import { mostCostOf } from "../../chain/runs.ts";
+import { maxOrderCostOf } from "../../chain/runs.ts";
 import { lacksSaves } from "../../data/volumes/project.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import {
@@ -178,7 +178,7 @@ export async function rerunCostOf(
   const missing = at + inSeconds + spec.duration + handOverSeconds(spec) - lease.endsAt;
   if (missing > 0 && (await market.revision()) < 2) throw declined({ reason: "lease-over" });
   const seconds = missing > 0 ? missing + (spec.keep ?? 0) : 0;
-  const atMost = mostCostOf(order) + costOf(ratePerHour, seconds);
+  const atMost = maxOrderCostOf(order) + costOf(ratePerHour, seconds);
   if (budget === undefined || atMost <= budget)
     return { seconds, atMost, at, extendedSeconds: order.leases[index]?.extendedSeconds ?? 0 };
   const token = await market.token();

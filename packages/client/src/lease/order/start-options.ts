@@ -1,5 +1,5 @@
 import type { Address, Hex } from "viem";
-import type { Demand, Shortfall } from "../../chain/balance.ts";
+import type { FundingNeed, Shortfall } from "../../chain/balance.ts";
 import type { Market } from "../../chain/market.ts";
 import type { Restoring } from "../../data/restore.ts";
 import type { SpendingKey } from "../../model/keys.ts";
@@ -56,7 +56,7 @@ export interface StartOptions {
   /** @internal Returns the encrypted note about the run that is stored on a site's node: see `runNoteSchema`. */
   readonly noteFor?: ((run: Run, site: number) => Promise<string>) | undefined;
   /** @internal Called before an order or extension, so that the caller can top up the balance. */
-  readonly fund?: ((demand: Demand) => Promise<void>) | undefined;
+  readonly fund?: ((demand: FundingNeed) => Promise<void>) | undefined;
   /** @internal Called if the order of a saved run will never be mined. */
   readonly onUnordered?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;

@@ -6,8 +6,8 @@
 import { costOf, DekuperError, MAX_RUN_SECONDS, needsLinks, type TaskSpec } from "@dekuper/protocol";
 import { inTaskFile, msg, setting } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
-import { mostCostOf, ordersOf, type RunSummary } from "../../chain/runs.ts";
-import { limitOf, timeOf } from "../../chain/time-limit.ts";
+import { maxOrderCostOf, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
+import { allowedSecondsOf, commandDeadlineOf } from "../../chain/time-limit.ts";
 import type { Restoring } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import { buildSize } from "../../model/default-resources.ts";
@@ -91,11 +91,13 @@ export async function successionOf(
 ): Promise<Succession> {
   const { market, run, task, site = 0 } = options;
   const old = leaseOf(options);
-  const orders = await ordersOf(market, run.orders);
+  const orders = await readMinedOrders(market, run.orders);
   const order = orders.find(({ taskId }) => taskId === old.taskId);
   const own = order?.leases[old.index];
   const left =
-    order === undefined ? old.duration : Math.min(limitOf(run, old, order) - doneAt, timeOf(run, old, order));
+    order === undefined
+      ? old.duration
+      : Math.min(commandDeadlineOf(run, old, order) - doneAt, allowedSecondsOf(run, old, order));
   const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(MIN_SECONDS, old.duration), left));
   const { minProviders: _, ...same } = run.spec;
   const spread = run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers };
@@ -114,7 +116,7 @@ export async function successionOf(
   const ended = await Promise.all(rest.map((lease) => isClockStopped(market, lease)));
   const going = rest.filter((_, at) => !ended[at]);
   const mostCost = (order: RunSummary): bigint =>
-    mostCostOf({
+    maxOrderCostOf({
       ...order,
       leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? paidUntil } : one)),
     });

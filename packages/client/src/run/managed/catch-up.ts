@@ -7,7 +7,7 @@
 import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
 import { type Hex, zeroHash } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
-import { type LeaseSummary, ordersOf, type RunSummary } from "../../chain/runs.ts";
+import { type LeaseSummary, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import { withSuccessor } from "../../lease/order/successor.ts";
 import { runName } from "../../model/keys.ts";
@@ -192,7 +192,7 @@ export async function catchUp(records: Records, stale: RunRecord): Promise<RunRe
   const { market } = records.access(record.consumer);
   const present = new Set(runOf(record)?.leases.map(leaseKey));
   // If a move is pending, `settle` decides which lease to stop.
-  for (const { taskId, leases } of record.pending ? [] : await ordersOf(market, ordersIn(record))) {
+  for (const { taskId, leases } of record.pending ? [] : await readMinedOrders(market, ordersIn(record))) {
     const left = leases.filter((lease) => lease.state === "running" && !present.has(leaseKey(lease)));
     if (left.length > 0)
       await market.stopLeases(

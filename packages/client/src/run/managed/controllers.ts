@@ -10,7 +10,7 @@ import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance-reader.ts";
 import { timeoutSignal } from "../../base/clock.ts";
-import { ordersOf, type RunSummary } from "../../chain/runs.ts";
+import { type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { runName } from "../../model/keys.ts";
@@ -158,7 +158,7 @@ export class Controllers {
     const { clock } = owner.host;
     const since = this.#deafSince.get(lease.taskId) ?? clock.now();
     this.#deafSince.set(lease.taskId, since);
-    const [order] = await ordersOf(market, [lease.taskId]);
+    const [order] = await readMinedOrders(market, [lease.taskId]);
     if (order === undefined) return canBeMined(lease, owner.now()) ? undefined : this.#abandon(post);
     const last = await copied();
     const isKnown = ({ controller, wishes }: RunRecord) =>

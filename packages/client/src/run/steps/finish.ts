@@ -1,6 +1,6 @@
 import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
 import { timeoutSignal } from "../../base/clock.ts";
-import { ordersOf } from "../../chain/runs.ts";
+import { readMinedOrders } from "../../chain/runs.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
 import { isOwnDiskFull } from "../../data/sink.ts";
 import { conflictsAfter } from "../../data/volumes/warnings.ts";
@@ -54,7 +54,7 @@ export async function conclude(context: StepContext): Promise<void> {
 /** Tells whether the chain has a result for any of the run's current leases. */
 async function isCompleted({ access, record }: StepContext): Promise<boolean> {
   const { leases } = requireOrdered(record);
-  const orders = await ordersOf(
+  const orders = await readMinedOrders(
     access.market,
     leases.map(({ taskId }) => taskId),
   );

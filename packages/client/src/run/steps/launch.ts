@@ -1,6 +1,6 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
-import { ordersOf } from "../../chain/runs.ts";
+import { readMinedOrders } from "../../chain/runs.ts";
 import type { Restoring } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import { findOffers } from "../../lease/order/find.ts";
@@ -129,7 +129,7 @@ export async function settle(context: StepContext<RecordAt<"ordering">>): Promis
   if (isMined && pending.kind === "move") {
     const current = new Set(run.leases.map(leaseKey));
     const isMoved = current.has(leaseKey(pending.lease));
-    const leases = (await ordersOf(market, run.orders))
+    const leases = (await readMinedOrders(market, run.orders))
       .flatMap((order) => order.leases)
       .filter((lease) => lease.state === "running" && !current.has(leaseKey(lease)));
     const why = isMoved ? endedBecause("moved") : undefined;

@@ -1,6 +1,6 @@
 import { DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protocol";
-import { ordersOf } from "../../chain/runs.ts";
-import { timeOf } from "../../chain/time-limit.ts";
+import { readMinedOrders } from "../../chain/runs.ts";
+import { allowedSecondsOf } from "../../chain/time-limit.ts";
 import { missedVolumeWarning } from "../../data/volumes/warnings.ts";
 import { moveRun } from "../../lease/move/move.ts";
 import { replaceRun } from "../../lease/move/replace.ts";
@@ -30,7 +30,7 @@ export async function unassignSites(
   { kind, isNews }: { readonly kind: EndKind; readonly isNews: boolean },
 ): Promise<void> {
   const now = account.now();
-  const orders = await ordersOf(
+  const orders = await readMinedOrders(
     access.market,
     leases.map(({ taskId }) => taskId),
   );
@@ -38,7 +38,7 @@ export async function unassignSites(
     const order = orders.find(({ taskId }) => taskId === lease.taskId);
     const endedAt = Math.min(now, order?.leases[lease.index]?.endedAt ?? now);
     const startedAt = run.rerun?.taskId === lease.taskId ? run.rerun.at : (order?.orderedAt ?? now);
-    const left = (order ? timeOf(run, lease, order) : lease.duration) - (endedAt - startedAt);
+    const left = (order ? allowedSecondsOf(run, lease, order) : lease.duration) - (endedAt - startedAt);
     const until = (isNews ? now : endedAt) + Math.max(MIN_SEARCH_SECONDS, left);
     return [leaseKey(lease), { kind, until }] as const;
   });

@@ -1,5 +1,5 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { ordersOf } from "../../chain/runs.ts";
+import { readMinedOrders } from "../../chain/runs.ts";
 import { type ExtendedRun, extendRun } from "../../lease/order/extend.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
 import { isClockStopped, stopRun } from "../../lease/order/stop.ts";
@@ -70,7 +70,7 @@ export async function extend(context: StepContext, request: ExtendRequest): Prom
     )
       return true;
     const [first] = ends ?? [];
-    const [order] = first ? await ordersOf(access.market, [first.taskId]) : [];
+    const [order] = first ? await readMinedOrders(access.market, [first.taskId]) : [];
     const { extendedSeconds = 0 } = order?.leases[first?.index ?? 0] ?? {};
     return (
       first !== undefined &&

@@ -9,7 +9,7 @@ import {
 } from "../../../src/account/allowance-keys.ts";
 import type { Allowance } from "../../../src/account/allowance-reader.ts";
 import type { Market } from "../../../src/chain/market.ts";
-import { costSoFarOf, isOver, lockedIn } from "../../../src/chain/runs.ts";
+import { costSoFarOf, isOver, lockedForRuns } from "../../../src/chain/runs.ts";
 import type { SpendingKey } from "../../../src/model/keys.ts";
 import type { Lists } from "../market.ts";
 
@@ -57,7 +57,7 @@ export class AllowanceReader {
         .toString()
         .replace(/\0+$/, "");
       const spent = runs.reduce((sum, run) => sum + costSoFarOf(run, Math.floor(Date.now() / 1000)), 0n);
-      const left = runs.reduce((sum, { paid }) => sum + paid, free + tokens + lockedIn(runs) - spent);
+      const left = runs.reduce((sum, { paid }) => sum + paid, free + tokens + lockedForRuns(runs) - spent);
       const isSettled = closings > 0 && free + tokens === 0n && runs.every(isOver);
       return {
         name,
