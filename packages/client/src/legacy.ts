@@ -183,10 +183,10 @@ export {
 } from "./task/trials.ts";
 export { callWebhook, type RunNews } from "./task/webhook.ts";
 export {
-  type AskedKind,
   type ConnectionOptions as LinksOptions,
   createConnections as createLinks,
   type LogPiece,
   type PeerConnections as Links,
   type SessionKind,
+  type UnaryRequestKind as AskedKind,
 } from "./transport/connections.ts";

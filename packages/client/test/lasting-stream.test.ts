@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { DekuperError, sessionFrame, sessionStreams, WorkerSession } from "@dekuper/protocol";
-import { LastingStream } from "../src/transport/lasting-stream.ts";
+import { ResumableStream } from "../src/transport/lasting-stream.ts";
 
 const HEAD = 5;
 
@@ -77,7 +77,7 @@ describe("a session whose connections break", () => {
       const worker = new Worker();
       worker.cuts.push(...[7, 3, 11, 5].map((step) => 12 + ((seed * step) % 60)));
       const cuts: boolean[] = [];
-      const stream = new LastingStream(worker.open, (isCut) => cuts.push(isCut));
+      const stream = new ResumableStream(worker.open, (isCut) => cuts.push(isCut));
       await stream.begin();
       const session = new WorkerSession(stream);
       const typed = Array.from({ length: 30 }, (_, index) => index);
@@ -110,7 +110,7 @@ describe("a session whose connections break", () => {
       t.mock.timers.tick(120_000);
       throw new DekuperError("CLUSTER_UNREACHABLE", "Worker 0 has no running pod.");
     };
-    const stream = new LastingStream(open, () => undefined);
+    const stream = new ResumableStream(open, () => undefined);
     await stream.begin();
     const session = new WorkerSession(stream);
     await session.write(Uint8Array.of(1));
@@ -124,7 +124,7 @@ describe("a session whose connections break", () => {
       if (isAgain) throw new DekuperError("WRONG_STATE", "The command has ended meanwhile.");
       return worker.open(isAgain);
     };
-    const stream = new LastingStream(
+    const stream = new ResumableStream(
       async (isAgain) => open(isAgain),
       () => undefined,
     );

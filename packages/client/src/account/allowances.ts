@@ -12,7 +12,7 @@ import type { LogStore } from "../chain/log-cache.ts";
 import { isOver, lockedForRuns } from "../chain/runs.ts";
 import { stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import { addressOf, payInto, type Signer } from "../transport/signer.ts";
+import { addressOf, type Signer, transferToAccount } from "../transport/signer.ts";
 import { listKeyOf, openEntry, type Root, rootOf, sealEntry } from "./allowance-keys.ts";
 import { append, lengthOf, readList, vouchFor } from "./allowance-lists.ts";
 import { ALLOWANCE_NAME, type Allowance, AllowanceReader } from "./allowance-reader.ts";
@@ -116,7 +116,7 @@ export class Allowances {
       const coin = await this.#requireFunds(missing, before?.address);
       const { key, address } = before ?? (await this.#create(name));
       await vouchFor(this.#parent.signers[0], key);
-      await payInto(current.market, address, missing, coin);
+      await transferToAccount(current.market, address, missing, coin);
       const after = (await this.list()).find((one) => one.address === address) as Allowance;
       if (!after.isClosed) return after;
       await this.#closeOne(after, {});
@@ -273,9 +273,9 @@ export class Allowances {
       const running = runs.filter(({ state, taskId }) => state === "running" && !stopped.has(taskId));
       const gas = await market.coinFor(running.length + 1);
       const hasWork = funds.free + funds.tokens > 0n || !runs.every(isOver);
-      if (hasWork && funds.coin < gas) await payInto(current.market, address, 0n, gas - funds.coin);
+      if (hasWork && funds.coin < gas) await transferToAccount(current.market, address, 0n, gas - funds.coin);
       if (running.length === 0 || round === CLOSING_ROUNDS) break;
-      await payInto(market, parent, funds.free + funds.tokens, 0n);
+      await transferToAccount(market, parent, funds.free + funds.tokens, 0n);
       amount += funds.free + funds.tokens;
       const why = endedBecause("requested", by);
       await inParallel(running, now ? STOPS_AT_ONCE : running.length, ({ leases, taskId }) => {

@@ -17,7 +17,7 @@ import type { NodeLeaseRef, OrderedLease, Run, RunRef } from "../model/run.ts";
 import { isEarlierSaveSuperseded } from "../model/steps.ts";
 import { decidingResultOf } from "../model/whole-status.ts";
 import type { PeerConnections } from "../transport/connections.ts";
-import { isCut } from "../transport/retries.ts";
+import { isConnectionFailure } from "../transport/retries.ts";
 import { type Delivered, download } from "./download.ts";
 import { type ResultSink, SNAPSHOT, sinkBelow } from "./sink.ts";
 
@@ -46,7 +46,7 @@ export interface FetchedRun extends Delivered, SignedResult {
   /** Set if a provider also has a snapshot from before a restart, which expires with the result: see `fetchEarlier`. */
   readonly earlier?: { readonly step?: number | undefined } | undefined;
   /**
-   * Set if a restart would use the last good snapshot instead of the result's files. `isCut` means that the commands ended
+   * Set if a restart would use the last good snapshot instead of the result's files. `isConnectionFailure` means that the commands ended
    * in the middle of a save. `hasOutput` means that the snapshot's output differs, and was downloaded to the sink's
    * `snapshot/`. No provider has signed that output.
    */
@@ -167,7 +167,7 @@ export async function fetchRun(options: {
   } catch (error) {
     failed.abort(error);
     await downloading?.catch(() => undefined); // wait for the download to stop writing
-    if (!isCut(error) && signal?.aborted !== true) await sink.abort();
+    if (!isConnectionFailure(error) && signal?.aborted !== true) await sink.abort();
     throw error;
   }
 }

@@ -6,7 +6,7 @@ import { finished } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
 import { DekuperError, MAX_SEALED_BYTES, type PartServerWay, partServerTls } from "@dekuper/protocol/thread";
 import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
-import { unreachable } from "../transport/retries.ts";
+import { toUnreachableError } from "../transport/retries.ts";
 import { type Target, tunnelTo } from "./tunnel.ts";
 
 /** Maximum time without a byte in either direction, in milliseconds. */
@@ -81,7 +81,7 @@ export class ChunkServerAgent {
       return { isFine: answer.statusCode === 200, bytes };
     } catch (error) {
       sent.destroy();
-      throw unreachable(error, "The node's chunk store closed the connection");
+      throw toUnreachableError(error, "The node's chunk store closed the connection");
     }
   }
 }

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
 import { DekuperError, type PartServerWay } from "@dekuper/protocol/thread";
-import { unreachable } from "../transport/retries.ts";
+import { toUnreachableError } from "../transport/retries.ts";
 import { IDLE_MS, ticketOf, tlsOf } from "./chunk-server-agent.ts";
 import { connectTls, tunnelTo } from "./tunnel.ts";
 
@@ -45,7 +45,7 @@ async function get({ path, memory }: GetWork): Promise<Got> {
     return { kind: "got", isFine, size, name };
   } catch (error) {
     socket?.destroy();
-    const { code, message } = unreachable(error, "The node's chunk store broke off");
+    const { code, message } = toUnreachableError(error, "The node's chunk store broke off");
     return { kind: "failed", code, message };
   }
 }

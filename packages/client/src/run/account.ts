@@ -14,7 +14,7 @@ import type { FundingNeed } from "../chain/balance.ts";
 import { isOver, readMinedOrders } from "../chain/runs.ts";
 import { runName } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
-import { addressOf, fundFormer, type Signer } from "../transport/signer.ts";
+import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
 import type { Host } from "./host.ts";
 import { withControllers } from "./managed/control.ts";
 import { Controllers } from "./managed/controllers.ts";
@@ -108,7 +108,7 @@ export class Account {
       runs: { all: async () => (await this.records()).flatMap(({ run }) => run ?? []) },
       list: async () => (await this.list()).filter(({ isListed }) => isListed),
       signerOf: (other) => this.access(other),
-      fund: signer === current ? undefined : (demand) => fundFormer(current, signer, demand),
+      fund: signer === current ? undefined : (demand) => fundFormerKey(current, signer, demand),
     };
   }
 

@@ -13,8 +13,8 @@ import { base64 } from "@scure/base";
 import { type Address, concatBytes, numberToBytes, stringToBytes } from "viem";
 
 /** How many neighbours to ask for a missing heartbeat. A single one may have just started, or may be hiding a competitor. */
-const SOURCES = 3;
-const ASK_MS = 5_000;
+const MAX_NEIGHBOURS_ASKED = 3;
+const BACKFILL_TIMEOUT_MS = 5_000;
 
 export type AskHeartbeats = (
   node: Address,
@@ -34,7 +34,7 @@ interface BackfillOptions {
  * Fetches heartbeats that were sent before this client subscribed. In a large market, the next ones can take a minute to
  * arrive.
  */
-export class Backfill {
+export class HeartbeatBackfill {
   private readonly options: BackfillOptions;
   /** For each neighbour, the nodes that it has already been asked about successfully. */
   private readonly answered = new Map<Address, Set<Address>>();
@@ -49,7 +49,8 @@ export class Backfill {
     if (this.isRunning) return;
     this.isRunning = true;
     for (const known of this.answered.keys()) if (!neighbours.includes(known)) this.answered.delete(known);
-    for (const neighbour of neighbours.slice(0, SOURCES)) await this.askOne(neighbour).catch(() => undefined); // the next call asks again
+    for (const neighbour of neighbours.slice(0, MAX_NEIGHBOURS_ASKED))
+      await this.askOne(neighbour).catch(() => undefined); // the next call asks again
     this.isRunning = false;
   }
 
@@ -63,7 +64,12 @@ export class Backfill {
       .filter((node) => !answered.has(node) && book.find(node, Date.now()) === undefined);
     while (missing.length > 0) {
       const nodes = missing.splice(0, MAX_ASKED_HEARTBEATS);
-      const { heartbeats } = await ask(neighbour, "heartbeats", { nodes }, AbortSignal.timeout(ASK_MS));
+      const { heartbeats } = await ask(
+        neighbour,
+        "heartbeats",
+        { nodes },
+        AbortSignal.timeout(BACKFILL_TIMEOUT_MS),
+      );
       for (const node of nodes) answered.add(node);
       for (const signed of heartbeats) await this.take(signed);
     }

@@ -26,7 +26,7 @@ export type OpenChunkConnection = (
 export type ChunkRoute<Kind extends "parts" | "ssh"> = { host: string; access: AnswerOf<Kind> } | undefined;
 
 /** How long to wait before retrying an unreachable chunk server, in milliseconds. */
-const CLOSED_MS = 10 * 60_000;
+const RETRY_COOLDOWN_MS = 10 * 60_000;
 
 /** A pool of connections to the nodes' chunk servers, opened on demand. */
 export class ChunkConnections {
@@ -47,7 +47,8 @@ export class ChunkConnections {
 
   /** Returns the connection to a node, or undefined if the caller must fall back to libp2p. */
   async to(node: Address): Promise<ChunkConnection | undefined> {
-    if (Date.now() - (this.closedAt.get(node) ?? Number.NEGATIVE_INFINITY) < CLOSED_MS) return undefined;
+    if (Date.now() - (this.closedAt.get(node) ?? Number.NEGATIVE_INFINITY) < RETRY_COOLDOWN_MS)
+      return undefined;
     let line = this.lines.get(node);
     if (line === undefined) {
       line = this.connect(node);

@@ -45,13 +45,13 @@ import {
 } from "./chunk-connections.ts";
 import type { Dialer } from "./dialer.ts";
 import { FileRoutes } from "./file-routes.ts";
-import { LastingStream } from "./lasting-stream.ts";
+import { ResumableStream } from "./lasting-stream.ts";
 import type { TransportFactory } from "./libp2p.ts";
-import { isCut, Retries, unreachable } from "./retries.ts";
+import { isConnectionFailure, RetryBudget, toUnreachableError } from "./retries.ts";
 import type { LoadWebRtc } from "./webrtc.ts";
 
 /** Requests that get a single response, with no data stream after it. */
-export type AskedKind = Exclude<ChannelKind, "hello" | "logs" | "put" | "get" | SessionKind>;
+export type UnaryRequestKind = Exclude<ChannelKind, "hello" | "logs" | "put" | "get" | SessionKind>;
 /** Requests that open a session with a worker. */
 export type SessionKind = "shell" | "dial";
 
@@ -82,25 +82,25 @@ export interface ConnectionOptions {
 
 /** Creates a client's connection pool. libp2p is not loaded until the first node is dialled. */
 export function createConnections(options: ConnectionOptions): PeerConnections {
-  return new ClientLinks(options);
+  return new ConnectionPool(options);
 }
 
-const DIAL_MS = 10_000;
-const IDLE_MS = 60_000;
+const DIAL_TIMEOUT_MS = 10_000;
+const IDLE_TIMEOUT_MS = 60_000;
 /** Idle timeout for followed logs and shells, which can be silent for a long time. libp2p's pings detect dead connections. */
-const QUIET_MS = 24 * 3_600_000;
+const SESSION_IDLE_TIMEOUT_MS = 24 * 3_600_000;
 /** How long to remember that a node could not be reached. */
-const SILENT_MS = 10 * 60_000;
+const UNREACHABLE_TTL_MS = 10 * 60_000;
 /** An unreachable node may have announced new addresses, so they are read again once the cached ones are this old. */
-const STALE_MS = 30_000;
+const ADDRESS_MAX_AGE_MS = 30_000;
 
 /**
  * A client's connections to nodes, opened on demand. Every error is a `DekuperError`: either one that the node sent, or
  * `PEER_UNREACHABLE`. Transfers resume automatically after a connection breaks.
  */
-export type PeerConnections = Pick<ClientLinks, keyof ClientLinks>;
+export type PeerConnections = Pick<ConnectionPool, keyof ConnectionPool>;
 
-class ClientLinks {
+class ConnectionPool {
   /** Decrypts chunks on worker threads, where those are available. */
   readonly openPart: DecryptChunk | undefined;
   private readonly options: ConnectionOptions;
@@ -130,7 +130,7 @@ class ClientLinks {
   }
 
   /** Sends a request without retrying. The caller's signal sets the deadline. */
-  ask<Kind extends AskedKind>(
+  ask<Kind extends UnaryRequestKind>(
     node: Address,
     kind: Kind,
     request: RequestOf<Kind>,
@@ -147,7 +147,7 @@ class ClientLinks {
     signal?: AbortSignal,
     onSent?: (bytes: number) => void,
   ): Promise<void> {
-    const retries = new Retries();
+    const retries = new RetryBudget();
     const request = { taskId: lease.taskId, index: lease.index, digest: name, size, rank };
     const progress = (sent: number) => {
       retries.progress();
@@ -164,7 +164,7 @@ class ClientLinks {
    * `ReadPart`.
    */
   get(node: Address, name: Digest, signal?: AbortSignal, memory?: Uint8Array): Promise<Uint8Array> {
-    return this.transfer(node, "get", signal, new Retries(), {
+    return this.transfer(node, "get", signal, new RetryBudget(), {
       overLine: (line, until) => line.get(name, until, memory),
       overStream: (stream, until) => callGet(stream, name, until),
     });
@@ -176,13 +176,13 @@ class ClientLinks {
     request: RequestOf<"logs">,
     signal?: AbortSignal,
   ): AsyncGenerator<LogPiece, void, undefined> {
-    const retries = new Retries();
+    const retries = new RetryBudget();
     for (let at = request.offset; ; ) {
       let stream: FramedStream | undefined;
       const asked = at;
       try {
         stream = await this.open(node, "logs", signal);
-        if (request.follow) stream.idleMs = QUIET_MS;
+        if (request.follow) stream.idleMs = SESSION_IDLE_TIMEOUT_MS;
         const { offset, bytes } = await callLogs(stream, { ...request, offset: at }, this.until(signal));
         at = Math.max(at, offset);
         for await (const part of bytes) {
@@ -213,7 +213,7 @@ class ClientLinks {
     const session = bytesToHex(crypto.getRandomValues(new Uint8Array(16)));
     const open = (isAgain: boolean, until: AbortSignal) =>
       this.join(node, "shell", { ...request, session, isAgain }, until);
-    const stream = new LastingStream(open, onCut);
+    const stream = new ResumableStream(open, onCut);
     const giveUp = () => stream.abort(signal?.reason);
     signal?.addEventListener("abort", giveUp, { once: true });
     await stream.begin().finally(() => signal?.removeEventListener("abort", giveUp));
@@ -238,13 +238,16 @@ class ClientLinks {
       stream.abort(new Error("done"));
       throw error;
     }
-    stream.idleMs = QUIET_MS;
+    stream.idleMs = SESSION_IDLE_TIMEOUT_MS;
     return stream;
   }
 
   /** Determines the route that file transfers to a node would take. For a node behind NAT, this takes a few seconds. */
   async fileRoute(node: Address): Promise<FileRoute> {
-    return this.files.routeTo(node, await this.connect(node, this.until(AbortSignal.timeout(DIAL_MS))));
+    return this.files.routeTo(
+      node,
+      await this.connect(node, this.until(AbortSignal.timeout(DIAL_TIMEOUT_MS))),
+    );
   }
 
   /** @internal Requests access to the node's chunk server, and returns it with the host. Undefined for a node behind a relay. */
@@ -253,14 +256,14 @@ class ClientLinks {
     kind: K,
     request: RequestOf<K>,
   ): Promise<ChunkRoute<K>> {
-    const until = this.until(AbortSignal.timeout(DIAL_MS));
+    const until = this.until(AbortSignal.timeout(DIAL_TIMEOUT_MS));
     const host = directHost((await this.connect(node, until)).remoteAddr.getComponents());
     return host === undefined ? undefined : { host, access: await this.ask(node, kind, request, until) };
   }
 
   /** Tells whether the node could not be reached recently. */
   isSilent(node: Address): boolean {
-    return Date.now() - (this.failedAt.get(node) ?? Number.NEGATIVE_INFINITY) < SILENT_MS;
+    return Date.now() - (this.failedAt.get(node) ?? Number.NEGATIVE_INFINITY) < UNREACHABLE_TTL_MS;
   }
 
   /** Returns the nodes whose heartbeats show that they are online. The first call starts listening for heartbeats. */
@@ -288,7 +291,7 @@ class ClientLinks {
     node: Address,
     kind: "put" | "get",
     signal: AbortSignal | undefined,
-    retries: Retries,
+    retries: RetryBudget,
     work: {
       readonly overLine: (line: ChunkConnection, until: AbortSignal) => Promise<T>;
       readonly overStream: (stream: FramedStream, until: AbortSignal) => Promise<T>;
@@ -300,7 +303,7 @@ class ClientLinks {
         if (line === undefined) return await this.withStream(node, kind, signal, work.overStream);
         return await work.overLine(line, this.until(signal));
       } catch (error) {
-        if (line !== undefined && isCut(error)) this.lines?.drop(node, line);
+        if (line !== undefined && isConnectionFailure(error)) this.lines?.drop(node, line);
         await retries.pause(error, this.until(signal));
       }
     }
@@ -324,7 +327,7 @@ class ClientLinks {
   }
 
   private async open(node: Address, kind: ChannelKind, signal?: AbortSignal): Promise<FramedStream> {
-    const inTime = () => AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_MS)]);
+    const inTime = () => AbortSignal.any([this.until(signal), AbortSignal.timeout(DIAL_TIMEOUT_MS)]);
     let until = inTime();
     try {
       let connection = await this.connect(node, until);
@@ -338,7 +341,7 @@ class ClientLinks {
       return stream;
     } catch (error) {
       this.stopped.signal.throwIfAborted();
-      const failure = unreachable(error, `The node ${node} cannot be reached`);
+      const failure = toUnreachableError(error, `The node ${node} cannot be reached`);
       // A timeout counts against the node, but a cancellation by the caller does not.
       const isGivenUp = signal?.aborted === true && (signal.reason as Error).name !== "TimeoutError";
       if (isGivenUp) throw signal.reason;
@@ -350,7 +353,7 @@ class ClientLinks {
   private async connect(node: Address, signal: AbortSignal): Promise<Connection> {
     const [dialer, entry] = await Promise.all([
       this.dialer(),
-      this.options.directory.lookUp(node, this.isSilent(node) ? STALE_MS : undefined),
+      this.options.directory.lookUp(node, this.isSilent(node) ? ADDRESS_MAX_AGE_MS : undefined),
     ]);
     if (entry !== undefined) return dialer.connect(entry, signal);
     throw new DekuperError("PEER_UNREACHABLE", `The node ${node} is not registered, or has been retired.`);
@@ -360,7 +363,7 @@ class ClientLinks {
   private async greet(node: Address, connection: Connection): Promise<void> {
     let greeting = this.greeted.get(connection);
     if (greeting === undefined) {
-      greeting = this.hello(node, connection, this.until(AbortSignal.timeout(DIAL_MS)));
+      greeting = this.hello(node, connection, this.until(AbortSignal.timeout(DIAL_TIMEOUT_MS)));
       this.greeted.set(connection, greeting);
       greeting.catch(() => this.greeted.delete(connection));
     }
@@ -394,13 +397,13 @@ class ClientLinks {
   ): Promise<FramedStream> {
     const { libp2p } = await this.dialer();
     const stream = await openChannel(libp2p, connection, kind, this.options.network.deployment, signal);
-    return new FramedStream(stream, { idleMs: IDLE_MS });
+    return new FramedStream(stream, { idleMs: IDLE_TIMEOUT_MS });
   }
 
   private dialer(): Promise<Dialer> {
     this.stopped.signal.throwIfAborted();
     const { directory } = this.options;
-    const lookUp = (node: Address) => directory.lookUp(node, STALE_MS);
+    const lookUp = (node: Address) => directory.lookUp(node, ADDRESS_MAX_AGE_MS);
     this.starting ??= import("./dialer.ts").then(({ startDialer }) =>
       startDialer({ ...this.options, lookUp }),
     );

@@ -17,11 +17,11 @@ import { PROXY_FAILED } from "./retries.ts";
 import { type LoadWebRtc, webRtcTransports } from "./webrtc.ts";
 
 /** Finds a relay in the registry. */
-type LookUp = (node: Address) => Promise<DirectoryNode | undefined>;
+type RelayLookup = (node: Address) => Promise<DirectoryNode | undefined>;
 
 export interface DialerOptions {
   readonly network: Network;
-  readonly lookUp: LookUp;
+  readonly lookUp: RelayLookup;
   /** Default: the transports that work in browsers. */
   readonly transports?: readonly TransportFactory[] | undefined;
   readonly webRtc?: LoadWebRtc | undefined;
@@ -45,12 +45,12 @@ export async function startDialer({ network, lookUp, transports, webRtc }: Diale
  */
 export class Dialer {
   readonly libp2p: ClientLibp2p;
-  private readonly lookUp: LookUp;
+  private readonly lookUp: RelayLookup;
   private readonly dialling = new Map<string, Promise<Connection>>();
   /** Connections reserved for file transfers. Requests avoid them, so that they do not queue behind files. */
   private readonly forFiles = new WeakSet<Connection>();
 
-  constructor(libp2p: ClientLibp2p, lookUp: LookUp) {
+  constructor(libp2p: ClientLibp2p, lookUp: RelayLookup) {
     this.libp2p = libp2p;
     this.lookUp = lookUp;
   }
@@ -105,7 +105,7 @@ export class Dialer {
     id: string,
     signal: AbortSignal,
   ): Promise<Connection> {
-    const addresses = multiaddrs.flatMap((text) => parse(text, id) ?? []);
+    const addresses = multiaddrs.flatMap((text) => parseNodeAddress(text, id) ?? []);
     if (addresses.length === 0)
       throw new DekuperError(
         "PEER_UNREACHABLE",
@@ -148,7 +148,7 @@ export function peerIdOf(publicKey: Hex): string {
  * Parses an announced address without trusting the peer id in it. A relayed address gets `id`, that of the registered key.
  * A direct address needs no id, because the handshake reveals it.
  */
-function parse(text: string, id: string): Multiaddr | undefined {
+function parseNodeAddress(text: string, id: string): Multiaddr | undefined {
   try {
     return multiaddr(
       text.includes("/p2p-circuit") ? dialAddress(text, id) : text.replace(/\/p2p\/[^/]+$/, ""),

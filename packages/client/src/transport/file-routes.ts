@@ -9,7 +9,7 @@ import type { Connection } from "@libp2p/interface";
 import type { Address } from "viem";
 import type { FileRoute } from "../model/offer.ts";
 import type { Dialer } from "./dialer.ts";
-import { isCut } from "./retries.ts";
+import { isConnectionFailure } from "./retries.ts";
 
 export interface FileConnection {
   readonly route: FileRoute;
@@ -25,11 +25,11 @@ export interface FileRoutesDeps {
 }
 
 /** Timeout for each step, in milliseconds: trying WebRTC, asking the relays for their quotas, and opening a relay circuit. */
-const STEP_MS = 8_000;
+const STEP_TIMEOUT_MS = 8_000;
 /** Number of WebRTC attempts when no other route is left. libp2p allows each only 6 s, which a busy machine can exceed. */
 const WEBRTC_TRIES = 3;
 /** How long to wait before retrying WebRTC with a node, in milliseconds. */
-const CLOSED_MS = 10 * 60_000;
+const WEBRTC_COOLDOWN_MS = 10 * 60_000;
 
 /**
  * Chooses how to transfer files to nodes behind relays: by WebRTC if both NATs allow it, or else by the relay with the
@@ -95,7 +95,7 @@ export class FileRoutes {
 
   private failuresWith(node: Address): number {
     const failures = this.webRtcFailures.get(node);
-    return failures !== undefined && Date.now() - failures.at < CLOSED_MS ? failures.count : 0;
+    return failures !== undefined && Date.now() - failures.at < WEBRTC_COOLDOWN_MS ? failures.count : 0;
   }
 
   private async relay(node: Address, usual: Connection): Promise<FileConnection> {
@@ -105,7 +105,7 @@ export class FileRoutes {
     const relays = answers.flat().sort((one, other) => other.bytesLeft - one.bytesLeft);
     if (entry === undefined || relays.length === 0)
       return { route: { kind: "relay", bytesLeft: FREE_RELAY_BYTES }, connection: usual };
-    let failure: unknown = spent(node);
+    let failure: unknown = relayQuotaError(node);
     for (const { relay, bytesLeft } of relays.filter(({ bytesLeft }) => bytesLeft > MAX_SEALED_BYTES)) {
       try {
         return {
@@ -124,16 +124,16 @@ export class FileRoutes {
       return [{ relay, bytesLeft: await this.deps.allowanceAt(relay, this.step()) }];
     } catch (error) {
       // A relay of release 0.1.0 does not report a quota, and closes each circuit after `FREE_RELAY_BYTES`.
-      return isCut(error) ? [] : [{ relay, bytesLeft: FREE_RELAY_BYTES }];
+      return isConnectionFailure(error) ? [] : [{ relay, bytesLeft: FREE_RELAY_BYTES }];
     }
   }
 
   private step(): AbortSignal {
-    return AbortSignal.any([this.deps.stopped, AbortSignal.timeout(STEP_MS)]);
+    return AbortSignal.any([this.deps.stopped, AbortSignal.timeout(STEP_TIMEOUT_MS)]);
   }
 }
 
-function spent(node: Address): DekuperError {
+function relayQuotaError(node: Address): DekuperError {
   return new DekuperError(
     "BLOB_QUOTA",
     `The node ${node} has no open port, and its relays carry no more files for you now.`,

@@ -10,17 +10,17 @@ import {
 import { TopicValidatorResult } from "@libp2p/gossipsub";
 import type { Address } from "viem";
 import { pause } from "../base/clock.ts";
-import { type AskHeartbeats, Backfill } from "./backfill.ts";
+import { type AskHeartbeats, HeartbeatBackfill } from "./backfill.ts";
 import type { ClientLibp2p } from "./libp2p.ts";
 
 /** Number of nodes to stay connected to. A few are enough, because each node forwards the whole market's heartbeats. */
-const CONNECTIONS = 3;
+const TARGET_CONNECTIONS = 3;
 /** In a market with at most this many nodes, connect to all of them, because they may not have found each other yet. */
-const FEW = 8;
+const SMALL_MARKET_NODES = 8;
 const POLL_INTERVAL_MS = 5_000;
 /** Time to wait for one node before dialling the next. */
-const PATIENCE_MS = 700;
-const DIAL_MS = 10_000;
+const DIAL_STAGGER_MS = 700;
+const DIAL_TIMEOUT_MS = 10_000;
 
 /** Subscribes to a market's heartbeats. Returns a function that reports which nodes are online. */
 export function hearHeartbeats(options: {
@@ -48,7 +48,7 @@ export function hearHeartbeats(options: {
     pubsub.subscribe(topics[name]);
   }
 
-  const backfill = new Backfill({ ...options, book: books.paced, topic: topics.paced });
+  const backfill = new HeartbeatBackfill({ ...options, book: books.paced, topic: topics.paced });
   const catchUp = () => {
     const neighbours = pubsub.getSubscribers(topics.paced).filter((peer) => peer.type === "secp256k1");
     void backfill.from(neighbours.map(({ publicKey }) => addressOfPublicKey(publicKey.raw)));
@@ -62,12 +62,12 @@ export function hearHeartbeats(options: {
       .filter(({ relays }) => relays === undefined) // relayed connections carry no gossip
       .map(({ node }) => ({ node, order: Math.random() }))
       .sort((left, right) => left.order - right.order);
-    const wanted = nodes.length <= FEW ? nodes.length : CONNECTIONS;
+    const wanted = nodes.length <= SMALL_MARKET_NODES ? nodes.length : TARGET_CONNECTIONS;
     for (const { node } of nodes) {
       if (stopped.aborted || libp2p.getPeers().length >= wanted) break;
-      const signal = AbortSignal.any([stopped, AbortSignal.timeout(DIAL_MS)]);
+      const signal = AbortSignal.any([stopped, AbortSignal.timeout(DIAL_TIMEOUT_MS)]);
       const dialled = connect(node, signal).catch(() => undefined); // a later round tries it again
-      await Promise.race([dialled, new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))]);
+      await Promise.race([dialled, new Promise((resolve) => setTimeout(resolve, DIAL_STAGGER_MS))]);
     }
     catchUp(); // the directory may have grown
     pause(POLL_INTERVAL_MS, stopped).then(keepConnected, () => undefined);

@@ -9,14 +9,14 @@ import {
 import { pause } from "../base/clock.ts";
 
 /** Send an acknowledgement after receiving this many bytes. The worker buffers up to 1 MiB of unacknowledged data. */
-const CONFIRM_BYTES = 256 * 1024;
+const ACK_INTERVAL_BYTES = 256 * 1024;
 /** Maximum number of sent bytes to keep for retransmission. */
-const KEPT_BYTES = 8 * 2 ** 20;
+const RESEND_BUFFER_BYTES = 8 * 2 ** 20;
 /** Number of unsent bytes above which writers have to wait. */
-const MAX_UNSENT = 256 * 1024;
+const MAX_UNSENT_BYTES = 256 * 1024;
 /** Time after which the worker ends the command if its client does not reconnect. */
-const AWAY_MS = 115_000;
-const RETRY_MS = 500;
+const RECONNECT_TIMEOUT_MS = 115_000;
+const RETRY_DELAY_MS = 500;
 
 /** One connection to the session. */
 type Connection = Pick<FramedStream, "read" | "write" | "abort">;
@@ -25,7 +25,7 @@ type Connection = Pick<FramedStream, "read" | "write" | "abort">;
  * A session stream that survives broken connections and restarts of the node's daemon. After reconnecting, each side
  * reports how many bytes it has received, and the other resends from that offset.
  */
-export class LastingStream implements SessionStream {
+export class ResumableStream implements SessionStream {
   readonly #open: (isAgain: boolean, signal: AbortSignal) => Promise<Connection>;
   readonly #onCut: (isCut: boolean) => void;
   readonly #closed = new AbortController();
@@ -65,7 +65,7 @@ export class LastingStream implements SessionStream {
     this.#kept.push({ at: this.#written, frame });
     this.#written += frame.length;
     this.#wakeSender();
-    while (this.#written - this.#next > MAX_UNSENT) {
+    while (this.#written - this.#next > MAX_UNSENT_BYTES) {
       await new Promise<void>((resolve) => {
         this.#wakeWriter = resolve;
       });
@@ -83,7 +83,7 @@ export class LastingStream implements SessionStream {
       }
       left -= part.length;
       this.#received += part.length;
-      if (this.#received - this.#confirmed >= CONFIRM_BYTES) this.#wakeSender();
+      if (this.#received - this.#confirmed >= ACK_INTERVAL_BYTES) this.#wakeSender();
       yield part;
     }
   }
@@ -104,7 +104,7 @@ export class LastingStream implements SessionStream {
     const { signal } = this.#closed;
     while (!signal.aborted) {
       const connection = await this.#connected();
-      const isConfirmed = this.#received - this.#confirmed < CONFIRM_BYTES;
+      const isConfirmed = this.#received - this.#confirmed < ACK_INTERVAL_BYTES;
       const next = this.#kept.find(({ at }) => at >= this.#next);
       if (isConfirmed && next === undefined) {
         await new Promise<void>((resolve) => {
@@ -127,7 +127,7 @@ export class LastingStream implements SessionStream {
 
   /** Drops the oldest sent frames once they exceed the retransmission buffer. */
   #forget(): void {
-    while ((this.#kept[0]?.at ?? this.#next) < this.#next - KEPT_BYTES) this.#kept.shift();
+    while ((this.#kept[0]?.at ?? this.#next) < this.#next - RESEND_BUFFER_BYTES) this.#kept.shift();
     this.#wakeWriter();
   }
 
@@ -152,7 +152,7 @@ export class LastingStream implements SessionStream {
 
   async #connect(): Promise<Connection> {
     const late = new AbortController();
-    const timer = setTimeout(() => late.abort(), AWAY_MS);
+    const timer = setTimeout(() => late.abort(), RECONNECT_TIMEOUT_MS);
     try {
       return await this.#connectUntil(AbortSignal.any([this.#closed.signal, late.signal]));
     } catch (cause) {
@@ -182,15 +182,15 @@ export class LastingStream implements SessionStream {
         return connection;
       } catch (error) {
         if (!isAgain || !isDekuperError(error) || !error.retryable) throw error;
-        await pause(RETRY_MS, signal);
+        await pause(RETRY_DELAY_MS, signal);
       }
     }
   }
 
   async #greet(connection: Connection): Promise<void> {
     await this.#confirm(connection);
-    const head = await readWhole(connection, 5);
-    const heard = Number(new TextDecoder().decode(await readWhole(connection, head[4] ?? 0)));
+    const head = await readExactly(connection, 5);
+    const heard = Number(new TextDecoder().decode(await readExactly(connection, head[4] ?? 0)));
     if (head[0] !== sessionStreams.got || Number.isNaN(heard))
       throw new DekuperError("MESSAGE_INVALID", "The worker did not confirm what it has received.");
     if (heard < (this.#kept[0]?.at ?? 0))
@@ -202,7 +202,7 @@ export class LastingStream implements SessionStream {
   }
 }
 
-async function readWhole(connection: Connection, length: number): Promise<Uint8Array> {
+async function readExactly(connection: Connection, length: number): Promise<Uint8Array> {
   const whole = new Uint8Array(length);
   for (let at = 0; at < length; ) {
     const part = await connection.read(length - at);

@@ -8,7 +8,7 @@ import { ping } from "@libp2p/ping";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 
-const PING_MS = 10_000;
+const PING_INTERVAL_MS = 10_000;
 
 export type ClientLibp2p = Libp2p<{ pubsub: GossipSub }>;
 
@@ -25,7 +25,7 @@ export async function createClientLibp2p(
     addresses: { listen: [] },
     transports: [...transports],
     connectionEncrypters: [noise()],
-    ...livenessOptions(yamux(YAMUX_OPTIONS), PING_MS),
+    ...livenessOptions(yamux(YAMUX_OPTIONS), PING_INTERVAL_MS),
     // In browsers, libp2p refuses ws:// and private addresses by default, but nodes of a local network have no others.
     connectionGater: { denyDialMultiaddr: () => false },
     // An offer search may dial hundreds of registered nodes that are offline.

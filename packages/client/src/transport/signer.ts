@@ -15,7 +15,7 @@ export interface Signer {
 export const addressOf = ({ key }: Pick<Signer, "key">): Address => key.account.address;
 
 /** Tops up a former key's balance to cover `demand`, and sends it coin for gas, as far as the current key can afford. */
-export async function fundFormer(current: Signer, former: Signer, demand: FundingNeed): Promise<void> {
+export async function fundFormerKey(current: Signer, former: Signer, demand: FundingNeed): Promise<void> {
   const { market } = current;
   const to = addressOf(former);
   const [commitments, theirs, own, gas] = await Promise.all([
@@ -27,7 +27,7 @@ export async function fundFormer(current: Signer, former: Signer, demand: Fundin
   const { missing = 0n } = shortfallOf(commitments, demand) ?? {};
   const amount = missing < own.free + own.tokens ? missing : own.free + own.tokens;
   const coin = theirs.coin < gas && own.coin > 3n * gas ? 2n * gas - theirs.coin : 0n;
-  await payInto(market, to, amount, coin);
+  await transferToAccount(market, to, amount, coin);
 }
 
 /**
@@ -35,7 +35,12 @@ export async function fundFormer(current: Signer, former: Signer, demand: Fundin
  * failed transfer left in the wallet are used first. If the wallet holds more than `amount`, they are taken to be the
  * user's own, and only cover what the balance lacks.
  */
-export async function payInto(market: Market, to: Address, amount: bigint, coin: bigint): Promise<void> {
+export async function transferToAccount(
+  market: Market,
+  to: Address,
+  amount: bigint,
+  coin: bigint,
+): Promise<void> {
   if (amount === 0n && coin === 0n) return;
   const { free, tokens } = await market.funds(requireWallet(market, "pay").account.address);
   const wanted = tokens <= amount ? amount - tokens : amount;

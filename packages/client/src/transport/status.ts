@@ -18,12 +18,12 @@ export function askStatus(
 }
 
 /** Tells whether a node has sent something that this client cannot read. */
-export function isUnreadable(error: unknown): boolean {
-  return isAnswer(error) && error.details.from !== "node";
+export function isUnreadableResponse(error: unknown): boolean {
+  return isResponseError(error) && error.details.from !== "node";
 }
 
 /** Tells whether an error proves that the node is reachable: it sent either the error itself or an unreadable response. */
-export function isAnswer(error: unknown): error is DekuperError {
+export function isResponseError(error: unknown): error is DekuperError {
   if (!isDekuperError(error)) return false;
   const { code, details } = error;
   return details.from === "node" || code === "MESSAGE_INVALID" || code === "VERSION_UNSUPPORTED";

@@ -2,12 +2,12 @@ import { type Transport, transportSymbol } from "@libp2p/interface";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import type { TransportFactory } from "./libp2p.ts";
 
-type Settings = { rtcConfiguration: { iceServers: { urls: string }[] } };
+type WebRtcSettings = { rtcConfiguration: { iceServers: { urls: string }[] } };
 
 /** Loads the package `@libp2p/webrtc`. */
 export type LoadWebRtc = () => Promise<{
-  webRTC(settings: Settings): TransportFactory;
-  webRTCDirect(settings: Settings): TransportFactory;
+  webRTC(settings: WebRtcSettings): TransportFactory;
+  webRTCDirect(settings: WebRtcSettings): TransportFactory;
   /** Called after the client's connections have been stopped. */
   release?(): void;
 }>;
@@ -16,15 +16,19 @@ export type LoadWebRtc = () => Promise<{
  * Returns a WebRTC transport for NAT traversal and, if `direct` is set, a WebRTC Direct transport for open UDP ports. Each
  * loads its code on its first dial.
  */
-export function webRtcTransports(load: LoadWebRtc, settings: Settings, direct: boolean): TransportFactory[] {
+export function webRtcTransports(
+  load: LoadWebRtc,
+  settings: WebRtcSettings,
+  direct: boolean,
+): TransportFactory[] {
   const noStun = { rtcConfiguration: { iceServers: [] } };
   return [
-    lazily("webrtc", load, ({ webRTC }) => webRTC(settings)),
-    ...(direct ? [lazily("webrtc-direct", load, ({ webRTCDirect }) => webRTCDirect(noStun))] : []),
+    lazyTransport("webrtc", load, ({ webRTC }) => webRTC(settings)),
+    ...(direct ? [lazyTransport("webrtc-direct", load, ({ webRTCDirect }) => webRTCDirect(noStun))] : []),
   ];
 }
 
-function lazily(
+function lazyTransport(
   protocol: string,
   load: LoadWebRtc,
   choose: (library: Awaited<ReturnType<LoadWebRtc>>) => TransportFactory,

@@ -4,7 +4,7 @@ import { poll, retry } from "../../base/polling.ts";
 import { describeEnd, isStoppedForMove } from "../../model/end-messages.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { isCut } from "../../transport/retries.ts";
+import { isConnectionFailure } from "../../transport/retries.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
 /** A node ends the pause if the client does not renew it within this time. */
@@ -18,7 +18,7 @@ export function patientStatus(
   lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<RunStatus> {
-  const pace = { everyMs: 1_000, forMs: SILENCE_SECONDS * 500, mayPass: isCut, signal };
+  const pace = { everyMs: 1_000, forMs: SILENCE_SECONDS * 500, mayPass: isConnectionFailure, signal };
   return retry(() => askStatus(links, lease, signal), pace);
 }
 

@@ -21,7 +21,7 @@ import { commonSize } from "../../model/sizing.ts";
 import { workerLayoutsOf } from "../../model/spread.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import { fitted, type PreparedTask } from "../../task/task.ts";
-import { isCut } from "../../transport/retries.ts";
+import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
 import { keepReady, type Preparation, prepareNode, reasonOf, unready } from "./prepare.ts";
@@ -253,6 +253,7 @@ function isNodesFault(error: unknown): error is DekuperError {
     "TRANSACTION_REVERTED",
   ];
   return (
-    isDekuperError(error) && (isCut(error) || error.details.from === "node" || codes.includes(error.code))
+    isDekuperError(error) &&
+    (isConnectionFailure(error) || error.details.from === "node" || codes.includes(error.code))
   );
 }

@@ -28,7 +28,7 @@ import { type OfferedSize, type Sizing, withSize } from "../../model/sizing.ts";
 import { type WorkerLayout, withWorkerLayout, workerLayoutsOf } from "../../model/spread.ts";
 import { neededHosts } from "../../task/needed-hosts.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { isCut } from "../../transport/retries.ts";
+import { isConnectionFailure } from "../../transport/retries.ts";
 import { type Candidate as Asked, askInWaves, askingOrder, Grace, split } from "./asking.ts";
 import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
 import { askWithin, isLastResort, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
@@ -245,7 +245,7 @@ async function askForOffers(
         answers.set(candidate, { words: error.message, isForNow: false, mustUpgrade: true });
       else if (error instanceof DekuperError)
         answers.set(candidate, {
-          words: isCut(error) && !error.details.proxy ? "cannot be reached" : error.message,
+          words: isConnectionFailure(error) && !error.details.proxy ? "cannot be reached" : error.message,
           isForNow: true,
         });
       return undefined;

@@ -12,7 +12,7 @@ import { grantBucket } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type NodeLeaseRef, type OrderedLease, peersOfSite, type Run } from "../../model/run.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
-import { askStatus, isUnreadable, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
+import { askStatus, isUnreadableResponse, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** How long a node has to accept the task's key after the order. */
@@ -107,7 +107,7 @@ export async function giveKey(options: HandOverOptions, site: number): Promise<v
     } catch (error) {
       signal?.throwIfAborted();
       // An unreadable response means that the node probably has the key. If it is still waiting, `watchRun` resends the key.
-      if (!isUnreadable(error)) {
+      if (!isUnreadableResponse(error)) {
         // Stop retrying if the lease has ended; its status says why. Check the task too, because a lagging RPC may not have it
         // yet.
         if ((await market.task(taskId)) !== undefined && (await market.lease(taskId, index)) === undefined)

@@ -29,7 +29,7 @@ import type { FoundOffer } from "../../model/offer.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { isCut } from "../../transport/retries.ts";
+import { isConnectionFailure } from "../../transport/retries.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { type Sending, sendProject } from "../upload/volumes.ts";
 import type { StartProgress } from "./start-options.ts";
@@ -197,7 +197,7 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
         throw unready(offer, `it was not ready in time: "${answer.doing}"`);
     } catch (error) {
       signal?.throwIfAborted();
-      if (!isCut(error) || Date.now() - reachedAt > AWAY_MS) throw error;
+      if (!isConnectionFailure(error) || Date.now() - reachedAt > AWAY_MS) throw error;
     }
     await Promise.race([pause(wait, signal), ...(upload.running ? [upload.running] : [])]);
   }

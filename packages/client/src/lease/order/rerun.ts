@@ -24,7 +24,7 @@ import {
 } from "../../model/sizing.ts";
 import { isPackageFile } from "../../task/project/packages/unused-files.ts";
 import { fitted, type PreparedTask } from "../../task/task.ts";
-import { isCut } from "../../transport/retries.ts";
+import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { sendProject } from "../upload/volumes.ts";
@@ -133,8 +133,8 @@ export async function rerun(options: RerunOptions): Promise<Run> {
     const answer = await links
       .ask(node, "rerun", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal))
       .catch(async (error: unknown) => {
-        if (isCut(error) && Date.now() < end) return undefined;
-        if (!isCut(error) && signal?.aborted !== true) await store.save(run);
+        if (isConnectionFailure(error) && Date.now() < end) return undefined;
+        if (!isConnectionFailure(error) && signal?.aborted !== true) await store.save(run);
         throw error;
       });
     if (answer === undefined || !("refused" in answer)) return answer !== undefined;

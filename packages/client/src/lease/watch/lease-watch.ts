@@ -12,7 +12,7 @@ import { describeDrain, describeEnd, errorMessageOf, isStoppedForMove } from "..
 import { END_RULES, type EndKind, endKindOf } from "../../model/ends.ts";
 import type { NodeLeaseRef, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
-import { askStatus, isAnswer } from "../../transport/status.ts";
+import { askStatus, isResponseError } from "../../transport/status.ts";
 import { canBeMined } from "../order/mining.ts";
 import { endClock, isClockStopped, stopRun } from "../order/stop.ts";
 import { BucketWatch } from "./bucket-watch.ts";
@@ -189,7 +189,7 @@ export class LeaseWatch {
     signal.throwIfAborted();
     const now = options.clock.now();
     if ("status" in answer) this.health = withStatus(before, answer.status, now);
-    else if (isAnswer(answer.error)) this.health = withProblem(before, answer.error, now);
+    else if (isResponseError(answer.error)) this.health = withProblem(before, answer.error, now);
     else this.health = withSilence(before, now);
     const { isAway, unanswered } = this.health;
     if (unanswered === 0) this.#witnesses.reset();
@@ -198,7 +198,7 @@ export class LeaseWatch {
     if (before.isAway && !isAway) await this.#notify("reachable", "The node answers again.");
     if ("status" in answer) return this.#onStatus(answer.status, before);
     await this.#sites.onAsked(this.#site, false);
-    return isAnswer(answer.error) ? this.#onProblem(answer.error, before) : this.#onSilence();
+    return isResponseError(answer.error) ? this.#onProblem(answer.error, before) : this.#onSilence();
   }
 
   /**

@@ -1,6 +1,6 @@
 import { costOf, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
 import { extendRun } from "../../lease/order/extend.ts";
-import { payInto } from "../../transport/signer.ts";
+import { transferToAccount } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
 import { isControlled } from "./control.ts";
@@ -30,7 +30,7 @@ export async function provisionFor(account: Account, run: RunOverview, seconds: 
     provide: async (raise, signal) => {
       if (own !== undefined && lacking > 0)
         await extendRun({ ...access, run: { taskId: own.taskId, leases: [own] }, seconds: lacking, signal });
-      await payInto(account.signers[0].market, consumer, raise, 0n);
+      await transferToAccount(account.signers[0].market, consumer, raise, 0n);
     },
   };
 }

@@ -5,7 +5,7 @@ import { poll } from "../../base/polling.ts";
 import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
 import { PeerProbes } from "../../lease/watch/peer-probes.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { askStatus, isAnswer } from "../../transport/status.ts";
+import { askStatus, isResponseError } from "../../transport/status.ts";
 
 /** A controller that has not received its key after this time never will. */
 const KEY_SECONDS = 240;
@@ -32,7 +32,7 @@ export async function isControllerLost(
       const isStuck = phase === "waiting" && unixSecondsOf(clock) > orderedAt + KEY_SECONDS;
       return phase === "over" || isStuck ? "lost" : "there";
     } catch (error) {
-      if (isAnswer(error)) return error.code === "NOT_FOUND" ? "lost" : "there";
+      if (isResponseError(error)) return error.code === "NOT_FOUND" ? "lost" : "there";
     }
     if (asked.length === 0)
       asked = (await market.nodes())
