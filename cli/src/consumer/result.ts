@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { Delivery } from "@dekuper/client";
 import {
-  type Delivered,
+  type DownloadSummary,
   describeSkippedFile,
   endKindOf,
   endMessage,
@@ -62,10 +62,10 @@ export function resultJson(result: Delivery, { deployment }: Network) {
 const snapshotPathOf = ({ snapshot, outputPath }: Delivery): string | undefined =>
   snapshot?.hasOutput ? join(outputPath, "../snapshot") : undefined;
 
-export const skippedJson = ({ skipped }: Pick<Delivered, "skipped">) =>
+export const skippedJson = ({ skipped }: Pick<DownloadSummary, "skipped">) =>
   skipped.map((one) => ({ ...one, words: describeSkippedFile(one) }));
 
-export function printSkipped(out: Terminal, { skipped }: Pick<Delivered, "skipped">): void {
+export function printSkipped(out: Terminal, { skipped }: Pick<DownloadSummary, "skipped">): void {
   for (const one of skipped) out.paragraph(`Left out ${one.path}: ${describeSkippedFile(one)}.`, "yellow");
 }
 
@@ -117,7 +117,7 @@ export function describeEarlierSave(
 }
 
 /** Lists the files of an output, and those that were left out. */
-export function printFiles(out: Terminal, { files, skipped }: Delivered): void {
+export function printFiles(out: Terminal, { files, skipped }: DownloadSummary): void {
   const width = Math.max(0, ...files.slice(0, LISTED).map(({ path }) => widthOf(path)));
   if (files.length > 0) out.line();
   for (const { path, size } of files.slice(0, LISTED))
@@ -132,7 +132,7 @@ export function printFiles(out: Terminal, { files, skipped }: Delivered): void {
 }
 
 /** Returns the error for files that did not fit into `output.maxSize`, if there are any. */
-export function leftOutProblem({ skipped }: Pick<Delivered, "skipped">): DekuperError | undefined {
+export function leftOutProblem({ skipped }: Pick<DownloadSummary, "skipped">): DekuperError | undefined {
   const paths = skipped.flatMap(({ path, reason }) => (reason === "too-large" ? path : []));
   if (paths.length === 0) return undefined;
   return new DekuperError(

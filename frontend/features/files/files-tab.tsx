@@ -3,7 +3,7 @@ import {
   fetchCheckpoint,
   fetchEarlier,
   listedPaths,
-  type Skipped,
+  type SkippedEntry,
 } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
@@ -25,7 +25,7 @@ import { allFiles, oneFile, outputOf, type Source } from "./transfer.ts";
 import { rowsOf } from "./tree.ts";
 import { asZip, useDownload } from "./use-download.ts";
 
-const listed = (skipped: readonly Skipped[]): string =>
+const listed = (skipped: readonly SkippedEntry[]): string =>
   listedPaths(skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`));
 
 /** A run's files as a tree, also while it runs. */
@@ -35,7 +35,7 @@ export function FilesTab({ run, view }: Shown) {
   const { files, status, sites = [status], result, leftOut, isSettled, isDeleted } = view;
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
   const [chosen, choose] = useState("metrics.json");
-  const [heldBack, setHeldBack] = useState<readonly Skipped[]>([]);
+  const [heldBack, setHeldBack] = useState<readonly SkippedEntry[]>([]);
   const rows = useMemo(() => rowsOf(files, open), [files, open]);
   const saving = useDownload({ run, view });
   const { data: isPersistent } = useQuery({

@@ -1,4 +1,10 @@
-import { type ByteSink, logPath, OUTPUT, type ResultFile, type ResultSink } from "@dekuper/client/internal";
+import {
+  type ByteSink,
+  logPath,
+  OUTPUT_PREFIX,
+  type ResultFile,
+  type ResultSink,
+} from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { makeZip } from "client-zip";
 import { zeroHash } from "viem";
@@ -26,7 +32,7 @@ export function outputOf(watch: RunViewStore, onProgress?: (done: number, total:
     );
     if (result === undefined || lacksSnapshot)
       return (await watch.reader.preview(status, sink, onProgress)) ?? Promise.reject(gone());
-    const files = [...result.files].map(([path, bytes]) => [OUTPUT + path, bytes] as const);
+    const files = [...result.files].map(([path, bytes]) => [OUTPUT_PREFIX + path, bytes] as const);
     for (const [path, bytes] of [
       ...files,
       ...result.logs.map((bytes, rank) => [logPath(rank), bytes] as const),
@@ -97,7 +103,7 @@ export function oneFile<Result>(source: Source, path: string, consume: Consumer<
     isFound = true;
     return { write: (bytes) => writer.write(bytes.slice()), close: nothing, abort: nothing };
   };
-  const writing = source({ ...SINK, has: async (other) => other.path !== OUTPUT + path, file });
+  const writing = source({ ...SINK, has: async (other) => other.path !== OUTPUT_PREFIX + path, file });
   return both(
     failed,
     writing.then(() => (isFound ? writer.close() : Promise.reject(gone()))),

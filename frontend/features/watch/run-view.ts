@@ -4,7 +4,7 @@ import {
   endKindOf,
   type ListedFile,
   type LiveState,
-  type Skipped,
+  type SkippedEntry,
 } from "@dekuper/client/internal";
 import type { EndReason, ResultStatement, RunStatus, TaskSpec } from "@dekuper/protocol";
 import type { Usage } from "@dekuper/protocol/internal";
@@ -20,7 +20,7 @@ export interface CachedResult {
   /** The logs, indexed by worker rank. */
   readonly logs: readonly Uint8Array[];
   /** The files that the node omitted from the result, each with the reason. */
-  readonly skipped: readonly Skipped[];
+  readonly skipped: readonly SkippedEntry[];
   /** Number of further entries that the node omitted without listing them. */
   readonly unnamed: number;
   /** The last status that the node reported. */

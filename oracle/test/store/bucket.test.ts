@@ -17,7 +17,7 @@ import {
   TaskKey,
 } from "@dekuper/protocol";
 import { toHex, zeroAddress, zeroHash } from "viem";
-import { checkpointsIn } from "../../../packages/client/src/data/bucket-checkpoints.ts";
+import { listBucketCheckpoints } from "../../../packages/client/src/data/bucket-checkpoints.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { type BucketLine, bucketLine } from "../../src/bucket/bucket-line.ts";
 import { bytesOf, planPacks } from "../../src/bucket/packs.ts";
@@ -91,7 +91,7 @@ describe("checkpoints in a bucket", () => {
         () => takenAt,
         () => confirmed,
       );
-      const found = await checkpointsIn(bucket as never, key, run, 0);
+      const found = await listBucketCheckpoints(bucket as never, key, run, 0);
       for (const one of found)
         for (const name of [one.digest, one.snapshot?.output?.digest ?? one.digest])
           await one.read(name as Digest);

@@ -12,7 +12,7 @@ import {
   TaskKey,
 } from "@dekuper/protocol";
 import { toHex, zeroAddress, zeroHash } from "viem";
-import { checkpointsIn } from "../../../packages/client/src/data/bucket-checkpoints.ts";
+import { listBucketCheckpoints } from "../../../packages/client/src/data/bucket-checkpoints.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { BucketLine } from "../../src/bucket/bucket-line.ts";
 import { Uploader } from "../../src/bucket/uploader.ts";
@@ -55,7 +55,7 @@ it("checkpoints of 2 TiB with made-up chunks follow each other in a bucket, over
     );
   }
   const run = { taskId: zeroHash, leases: [{ taskId: zeroHash, index: 0, node: zeroAddress }] };
-  const found = await checkpointsIn(bucket as never, key, run, 0);
+  const found = await listBucketCheckpoints(bucket as never, key, run, 0);
   assert.deepEqual(
     found.map(({ takenAt }) => takenAt),
     [4, 3],

@@ -33,18 +33,18 @@ export {
 export type { MarketNode } from "./chain/nodes.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
 export type { PaymentLine, Period, Statement, StatementLine } from "./chain/statement.ts";
-export type { CheckpointStore, HeldCheckpoint } from "./data/checkpoint.ts";
-export type { Delivered } from "./data/download.ts";
+export type { CheckpointStore, StoredCheckpoint } from "./data/checkpoint.ts";
+export type { DownloadSummary } from "./data/download.ts";
 export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
-export type { Skipped } from "./data/layout.ts";
+export type { SkippedEntry } from "./data/layout.ts";
 export { describeSkippedFile } from "./data/layout.ts";
 export {
   type ByteSink,
   logPath,
   type MemorySink,
   memorySink,
-  OUTPUT,
+  OUTPUT_PREFIX,
   type ResultFile,
   type ResultSink,
 } from "./data/sink.ts";

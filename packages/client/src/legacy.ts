@@ -55,21 +55,21 @@ export type {
   TransferLine,
 } from "./chain/statement.ts";
 export type { CheckpointBucket } from "./data/bucket-checkpoints.ts";
-export type { CheckpointStore, Checkpoints, HeldCheckpoint } from "./data/checkpoint.ts";
-export type { Delivered } from "./data/download.ts";
+export type { CheckpointStore, Checkpoints, StoredCheckpoint as HeldCheckpoint } from "./data/checkpoint.ts";
+export type { DownloadSummary as Delivered } from "./data/download.ts";
 export { type FetchedRun, fetchRun, type SignedResult } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
-export type { Skipped } from "./data/layout.ts";
+export type { SkippedEntry as Skipped } from "./data/layout.ts";
 export { describeSkippedFile as skipWords } from "./data/layout.ts";
-export type { Origin, OutputCopy } from "./data/output-copy.ts";
-export type { Restore, Restoring } from "./data/restore.ts";
+export type { EntryOrigin as Origin, OutputCopy } from "./data/output-copy.ts";
+export type { RestoreData as Restore, ResumableTask as Restoring } from "./data/restore.ts";
 export {
   type ByteSink,
   logPath,
   type MemorySink,
   memorySink,
-  type NewStart,
-  OUTPUT,
+  type NewPodStart as NewStart,
+  OUTPUT_PREFIX as OUTPUT,
   type ResultFile,
   type ResultSink,
 } from "./data/sink.ts";

@@ -18,7 +18,7 @@ import {
 } from "@dekuper/protocol";
 import { toHex, zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { checkpointBytesOf, leaseDataOf } from "../src/data/restore.ts";
+import { checkpointBytesOf, restoreDataForLease } from "../src/data/restore.ts";
 import { openTree } from "../src/data/saved-tree.ts";
 import { taskKeyOf } from "../src/model/keys.ts";
 import { chunkCache } from "../src/node/chunk-cache.ts";
@@ -126,7 +126,7 @@ for (const workers of [1, 64])
       );
     const restore = { key, checkpoints: [trees], outputs: [] };
     assert.ok(checkpointBytesOf(restore) > 2 ** 41);
-    const { parts } = await leaseDataOf({ spec, restore }, 0);
+    const { parts } = await restoreDataForLease({ spec, restore }, 0);
     const full = parts.filter(({ size }) => size === MAX_PART_BYTES + 81);
     assert.ok(full.length >= 2 ** 18);
     assert.equal(new Set(full.map(({ rank }) => rank)).size, workers);

@@ -33,7 +33,7 @@ import {
   type TreePart,
 } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { leaseDataOf } from "../src/data/restore.ts";
+import { restoreDataForLease } from "../src/data/restore.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
 import { inputDigestsOf } from "../src/lease/upload/changed-inputs.ts";
 import { uploadChunks } from "../src/lease/upload/inputs.ts";
@@ -106,7 +106,7 @@ const gone = { ask: () => Promise.reject(new DekuperError("PEER_UNREACHABLE", "a
 
 /** What the workers of a task's first lease find, in the notation of `nodeWith`. Checks the size of every part. */
 async function found(task: PreparedTask & Restoring): Promise<Texts[]> {
-  const { output, parts } = await leaseDataOf(task, 0);
+  const { output, parts } = await restoreDataForLease(task, 0);
   const sealed = new Map<Digest, Uint8Array>();
   const put = async (_node: unknown, _lease: unknown, { name, size, seal }: TreePart) =>
     equal(sealed.set(name, await seal()).get(name)?.length, size);

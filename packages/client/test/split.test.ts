@@ -10,7 +10,7 @@ import {
 } from "@dekuper/protocol";
 import { zeroAddress, zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { withRestore } from "../src/data/restore.ts";
+import { withRestoreFeatures } from "../src/data/restore.ts";
 import { sendTask } from "../src/lease/upload/inputs.ts";
 import { factsOf, readInputs } from "../src/node/inputs.ts";
 import { copyInputs, readInputsCopy } from "../src/node/inputs-copy.ts";
@@ -139,8 +139,10 @@ describe("a checkpoint beyond the limits of released nodes", () => {
   it("needs a feature when its size is known, and gets a warning when only `storage` is", async () => {
     const file = fileOf({ workers: 8, storage: "300Gi", checkpoints: "s3://a/b" });
     const task = await prepareTask({ ...settings, file, bucketHost: "s3.example" });
-    assert.deepEqual(withRestore(task.spec, false, 2e12).needs, ["bucket", "large-checkpoints"]);
-    assert.deepEqual(withRestore(withRestore(task.spec, false, 2e12), false, 5e11).needs, ["bucket"]);
+    assert.deepEqual(withRestoreFeatures(task.spec, false, 2e12).needs, ["bucket", "large-checkpoints"]);
+    assert.deepEqual(withRestoreFeatures(withRestoreFeatures(task.spec, false, 2e12), false, 5e11).needs, [
+      "bucket",
+    ]);
     const warnings = (features: string[]) =>
       warningsOf(task, [{ provider: "one", features }]).map(({ message }) => message);
     assert.match(warnings(["bucket"]).join(), /one may not get a checkpoint of more than 512.0 GiB/);

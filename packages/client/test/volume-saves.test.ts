@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 import { fittedLineage, type TreeFile } from "@dekuper/protocol";
 import { pad } from "viem";
 import { conflictName, conflictsIn, describeConflict } from "../src/data/volumes/conflicts.ts";
-import type { Replica, Save } from "../src/data/volumes/history.ts";
-import { Merge } from "../src/data/volumes/merge.ts";
+import type { Replica, VolumeSnapshot } from "../src/data/volumes/history.ts";
+import { VolumeMerger } from "../src/data/volumes/merge.ts";
 import { type Files, indexWith, VolumeWorld, type WorldRun } from "./volume-world.ts";
 
 const copyOf = (path: string, { taskId }: WorldRun) => `${path}.conflict-${taskId.slice(0, 10)}`;
@@ -191,7 +191,7 @@ describe("a merged tree", () => {
       number: 1,
       parents: {},
       taskId: pad(`0x${line}`, { dir: "right" }),
-    }) as Save;
+    }) as VolumeSnapshot;
   const file = (path: string, part: number, more: Partial<TreeFile> = {}): TreeFile => ({
     ...{ path, mode: 0o644, mtime: part, size: 5, parts: [[part, 0, 5]] },
     ...more,
@@ -199,7 +199,7 @@ describe("a merged tree", () => {
   const [x, y, z] = [pad("0xa"), pad("0xb"), pad("0xc")];
 
   it("names the parts of each side, and prefers those that the next provider has", () => {
-    const [merge, by] = [new Merge(), `${"1".repeat(16)}.1.1`];
+    const [merge, by] = [new VolumeMerger(), `${"1".repeat(16)}.1.1`];
     merge.add(side(1), indexWith([file("a", 1), file("large", 0, { by })], { parts: [z, x] }));
     merge.add(side(2), indexWith([file("b", 0)], { parts: [y] }));
     merge.borrow(side(3), indexWith([file("large", 0, { by }), file("a", 0)], { parts: [pad("0xd")] }));
@@ -218,7 +218,7 @@ describe("a merged tree", () => {
   });
 
   it("leaves a name to a folder, and puts the other side's file or link beside it", () => {
-    const merge = new Merge();
+    const merge = new VolumeMerger();
     merge.add(side(1), indexWith([file("out", 0)], { parts: [x], links: [{ path: "last", target: "out" }] }));
     merge.add(
       side(2),

@@ -1,8 +1,8 @@
 /** Nodes and runs of one volume in memory. They save as agent and daemon do; the client's rules are the real ones. */
 import { type KeptSave, newestSaves, stampOf, type TreeFile, type TreeIndex } from "@dekuper/protocol";
 import { type Hex, pad, sha256, toHex } from "viem";
-import { type History, historyOf, type Replica, releasedReplica } from "../src/data/volumes/history.ts";
-import { Merge } from "../src/data/volumes/merge.ts";
+import { historyOf, legacyReplica, type Replica, type VolumeHistory } from "../src/data/volumes/history.ts";
+import { VolumeMerger } from "../src/data/volumes/merge.ts";
 import { address } from "./builders.ts";
 
 export type Files = Record<string, string>;
@@ -36,15 +36,15 @@ export class VolumeWorld {
     this.#released = released;
   }
 
-  history(): History {
+  history(): VolumeHistory {
     return historyOf(
       [...this.replicas].flatMap(([node, replica]) => (this.silent.has(node) ? [] : replica)),
       this.#runs,
     );
   }
 
-  merge(): Merge {
-    const merge = new Merge();
+  merge(): VolumeMerger {
+    const merge = new VolumeMerger();
     for (const side of this.history().sides) merge.add(side, indexWith(this.#trees.get(side.root)));
     return merge;
   }
@@ -73,7 +73,7 @@ export class VolumeWorld {
     const record = (change: Partial<KeptSave>) => {
       own = { ...own, ...change };
       if (isReleased)
-        return void (own.number > 0 && change.root && this.replicas.set(at, releasedReplica(place, own)));
+        return void (own.number > 0 && change.root && this.replicas.set(at, legacyReplica(place, own)));
       const { saves = [], lines: count = 0 } = this.replicas.get(at) ?? {};
       const all = [...saves.filter(({ line }) => line !== own.line), own].map((save) => ({
         ...save,

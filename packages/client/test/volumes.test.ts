@@ -7,7 +7,7 @@ import { FolderTree, type SourceFile, sealerOf, type TreeOptions } from "@dekupe
 import { pad } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { bytesFile } from "../src/data/sources.ts";
-import { lacksSaves, locateVolumes, projectOf } from "../src/data/volumes/project.ts";
+import { hasStaleVolumes, locateVolumes, projectOf } from "../src/data/volumes/project.ts";
 import { ranked } from "../src/lease/order/ranking.ts";
 import { newSpendingKey } from "../src/model/keys.ts";
 import type { FoundOffer } from "../src/model/offer.ts";
@@ -76,7 +76,7 @@ describe("a volume", () => {
   it("needs another machine than a kept one of release 0.2.0, if another run has saved it since", () => {
     const lease = { taskId: pad("0x1"), features: ["volumes"], volumes: { named: [{ savedAt: 5 }] } };
     const lacks = (taskId: string, savedAt: number, features = lease.features) =>
-      lacksSaves({ ...lease, features } as never, { named: [{ newest: { taskId, savedAt } }] } as never);
+      hasStaleVolumes({ ...lease, features } as never, { named: [{ newest: { taskId, savedAt } }] } as never);
     assert.deepEqual(
       [lacks(pad("0x0"), 5), lacks(pad("0x1"), 9), lacks(pad("0x2"), 9), lacks(pad("0x2"), 9, ["saves"])],
       [false, false, true, false],

@@ -48,13 +48,13 @@ export interface BucketCheckpoint extends BundleInfo {
 }
 
 /** S3 limits the lifetime of a presigned URL to one week. */
-const MAX_LINK_SECONDS = 7 * 86_400;
+const MAX_PRESIGN_SECONDS = 7 * 86_400;
 /** How long the URLs stay valid after the lease, to allow for the final upload. */
-const AFTER_SECONDS = 3_600;
+const FINAL_UPLOAD_SECONDS = 3_600;
 const REQUEST_TIMEOUT_MS = 20_000;
 
 /** Each lease has a folder of its own, so no provider can overwrite what another has saved. */
-const folderOf = (run: Pick<RunRef, "taskId">, { taskId, index }: LeaseRef): string =>
+const leaseFolderOf = (run: Pick<RunRef, "taskId">, { taskId, index }: LeaseRef): string =>
   `${run.taskId.slice(0, 10)}/${taskId.slice(0, 18)}-${index}`;
 
 /** Returns the most that the workers of one provider can save, in bytes. */
@@ -62,7 +62,7 @@ export const storageOfSite = (spec: TaskSpec): number =>
   workersOfSite(spec) * spec.resources.storageMiB * 2 ** 20;
 
 /** Gives a lease's node presigned URLs for uploading checkpoints, valid for as long as the run may take. Idempotent. */
-export async function grantBucket(
+export async function grantBucketAccess(
   {
     links,
     bucket,
@@ -75,7 +75,10 @@ export async function grantBucket(
   { node, taskId, index }: NodeLeaseRef,
   extendedSeconds = 0,
 ): Promise<void> {
-  const seconds = Math.min(MAX_LINK_SECONDS, (run.order?.duration ?? 0) + extendedSeconds + AFTER_SECONDS);
+  const seconds = Math.min(
+    MAX_PRESIGN_SECONDS,
+    (run.order?.duration ?? 0) + extendedSeconds + FINAL_UPLOAD_SECONDS,
+  );
   const lease: (NodeLeaseRef & Pick<OrderedLease, "features">) | undefined = run.leases.find(
     (one) => one.node === node,
   );
@@ -83,33 +86,33 @@ export async function grantBucket(
     run.spec && lease?.features?.includes("large-checkpoints")
       ? slotsFor(storageOfSite(run.spec))
       : BUCKET_SLOTS;
-  const signed = await bucket.signWrites(folderOf(run, { taskId, index }), slots, seconds);
+  const signed = await bucket.signWrites(leaseFolderOf(run, { taskId, index }), slots, seconds);
   await links.ask(node, "grant", { taskId, index, links: signed }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
 }
 
 /** Lists the checkpoints of the most recent provider of a site that uploaded any, newest first. Throws `BUCKET_REFUSED`. */
-export async function checkpointsIn(
+export async function listBucketCheckpoints(
   bucket: CheckpointBucket,
   key: TaskKey,
   run: RunRef & Pick<Run, "former">,
   site: number,
 ): Promise<BucketCheckpoint[]> {
   for (const lease of leaseHistoryAt(run, site).toReversed()) {
-    const folder = folderOf(run, lease);
+    const folder = leaseFolderOf(run, lease);
     const slots = Array.from({ length: MANIFEST_SLOTS }, (_, slot) =>
-      manifestAt(bucket, key, `${folder}/${slot}`),
+      readManifest(bucket, key, `${folder}/${slot}`),
     );
     const found = (await Promise.all(slots)).filter((manifest) => manifest !== undefined);
     if (found.length > 0)
       return found
         .sort((one, other) => other.sequence - one.sequence)
-        .map((manifest) => opened(bucket, folder, manifest));
+        .map((manifest) => checkpointFromManifest(bucket, folder, manifest));
   }
   return [];
 }
 
 /** Returns undefined for a missing or damaged manifest, so that the previous manifest is used instead. */
-async function manifestAt(
+async function readManifest(
   bucket: CheckpointBucket,
   key: TaskKey,
   path: string,
@@ -126,7 +129,7 @@ async function manifestAt(
   }
 }
 
-function opened(
+function checkpointFromManifest(
   bucket: CheckpointBucket,
   folder: string,
   { checkpoint, snapshot, packs }: Manifest,

@@ -15,7 +15,7 @@ import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /** A checkpoint of all workers, whose chunks are stored on this client. */
-export interface HeldCheckpoint extends BundleInfo {
+export interface StoredCheckpoint extends BundleInfo {
   /** The chunks of every worker's tree, followed by the bundle itself. */
   readonly parts: readonly { readonly name: Digest; readonly size: number }[];
   /** The last training step in the run's log when the checkpoint was copied. */
@@ -37,12 +37,12 @@ export interface CheckpointStore {
   /** @internal Deletes the second-newest checkpoint, except for the given chunks. */
   dropPrevious?(parts?: ReadonlySet<Digest>): Promise<void>;
   /** Records a checkpoint as the newest. All of its chunks must already be stored. */
-  commit(checkpoint: HeldCheckpoint): Promise<void>;
-  newest(): Promise<HeldCheckpoint | undefined>;
+  commit(checkpoint: StoredCheckpoint): Promise<void>;
+  newest(): Promise<StoredCheckpoint | undefined>;
   /** Returns the checkpoint before the newest, if the store keeps two. */
-  previous?(): Promise<HeldCheckpoint | undefined>;
+  previous?(): Promise<StoredCheckpoint | undefined>;
   /** Returns the checkpoint from before a restart lost training steps, if the store retains it until the run has caught up. */
-  earlier?(): Promise<HeldCheckpoint | undefined>;
+  earlier?(): Promise<StoredCheckpoint | undefined>;
 }
 
 /** Returns the checkpoint store for one site of a run. */

@@ -7,18 +7,18 @@ import type { PeerConnections } from "../transport/connections.ts";
 export type RemoteChunk = Pick<TreePart, "name" | "rank"> & { readonly at: NonNullable<TreePart["at"]> };
 
 /** Chunks per request. The batch grows only while requests are fast, so that none takes long on a slow connection. */
-const GROUP = { first: 2, most: 64 } as const;
-const QUICK_MS = 2_000;
+const BATCH_SIZE = { first: 2, most: 64 } as const;
+const FAST_REQUEST_MS = 2_000;
 
 /** Asks a node to fetch a lease's chunks directly from other nodes, using tickets that each grant access to one tree. */
-export class NodeCopy {
+export class NodeToNodeCopier {
   readonly #links: Pick<PeerConnections, "ask">;
   readonly #node: Address;
   readonly #lease: LeaseRef;
   readonly #tickets = new Map<Digest, Promise<AnswerOf<"parts">>>();
   /** The trees that the node failed to fetch. */
   readonly #failed = new Set<Digest>();
-  #size: number = GROUP.first;
+  #size: number = BATCH_SIZE.first;
 
   constructor(links: Pick<PeerConnections, "ask">, node: Address, { taskId, index }: LeaseRef) {
     this.#links = links;
@@ -70,9 +70,9 @@ export class NodeCopy {
         { ...request, from: { node: at.node, ...(await ticket) } },
         signal,
       );
-      const isQuick = Date.now() - began < QUICK_MS;
+      const isQuick = Date.now() - began < FAST_REQUEST_MS;
       if (!isQuick) this.#size = Math.max(1, Math.floor(this.#size / 2));
-      else if (group.length === this.#size) this.#size = Math.min(GROUP.most, 2 * this.#size);
+      else if (group.length === this.#size) this.#size = Math.min(BATCH_SIZE.most, 2 * this.#size);
       return true;
     } catch {
       signal?.throwIfAborted();

@@ -23,8 +23,8 @@ import { PARALLEL_TRANSFERS, readAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
-import { layoutOf, type PlacedFile, type Skipped, type WorkerData } from "./layout.ts";
-import { isOwnDiskFull, OUTPUT, type ResultSink } from "./sink.ts";
+import { type ChunkedFile, layoutOf, type SkippedEntry, type WorkerData } from "./layout.ts";
+import { isLocalDiskFull, OUTPUT_PREFIX, type ResultSink } from "./sink.ts";
 
 /** The bundle of files that one site of a run has written. */
 export interface SiteBundle {
@@ -34,11 +34,11 @@ export interface SiteBundle {
 }
 
 /** A summary of the files in a downloaded result. */
-export interface Delivered {
+export interface DownloadSummary {
   /** Files of all workers, by their path below `output/`. */
   readonly files: readonly { readonly path: string; readonly size: number }[];
   /** The entries that were left out of the result, each with its reason. */
-  readonly skipped: readonly Skipped[];
+  readonly skipped: readonly SkippedEntry[];
   /** The number of skipped entries that are not listed by name. */
   readonly unnamed: number;
   /** Files that may be incomplete, because a command had them open for writing during the copy. Omitted if there are none. */
@@ -64,7 +64,7 @@ export async function download(from: {
   readonly indexes?: Map<Digest, TreeIndex> | undefined;
   /** Called with the bytes downloaded so far and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
-}): Promise<Delivered> {
+}): Promise<DownloadSummary> {
   const { key, open, bundles, sink, hasLogs, spec, onProgress } = from;
   const { indexes = new Map<Digest, TreeIndex>() } = from;
   const sealed = await Promise.all(
@@ -104,13 +104,13 @@ export async function download(from: {
   data.sort((one, other) => one.rank - other.rank);
   const { files, shadowed, links, folders, skipped, unnamed } = layoutOf(data);
   const mostBytes = spec === undefined ? Number.POSITIVE_INFINITY : spec.output.maxBytes * spec.workers;
-  requireRoom(distinctBytes(files), mostBytes);
-  const missing: PlacedFile[] = [];
+  requireWithinOutputLimit(distinctBytes(files), mostBytes);
+  const missing: ChunkedFile[] = [];
   const hidden = sink.copy === undefined ? [] : shadowed;
   for (const file of [...files, ...hidden]) if (!(await sink.has(file))) missing.push(file);
   sink.expect?.(distinctBytes(missing));
-  const read: ReadPart = (name, memory) => (readers.get(name) ?? missingPart)(name, memory);
-  await write(
+  const read: ReadPart = (name, memory) => (readers.get(name) ?? throwMissingChunk)(name, memory);
+  await writeFiles(
     missing,
     sink,
     taskKey,
@@ -119,35 +119,35 @@ export async function download(from: {
   );
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
   for (const { path, target, origin } of links) sink.link(path, target, origin);
-  const output = files.filter(({ path }) => path.startsWith(OUTPUT));
+  const output = files.filter(({ path }) => path.startsWith(OUTPUT_PREFIX));
   const unfinished = output.flatMap((file) =>
-    file.origin?.unfinished ? file.path.slice(OUTPUT.length) : [],
+    file.origin?.unfinished ? file.path.slice(OUTPUT_PREFIX.length) : [],
   );
   return {
     ...(unfinished.length > 0 && { unfinished }),
-    files: output.map((file) => ({ path: file.path.slice(OUTPUT.length), size: file.size })),
+    files: output.map((file) => ({ path: file.path.slice(OUTPUT_PREFIX.length), size: file.size })),
     skipped,
     unnamed,
   };
 }
 
 /** Runs `download` and commits the sink. After a failure, partial data is kept for a retry, unless the disk is full. */
-export async function commitDownload(from: Parameters<typeof download>[0]): Promise<Delivered> {
+export async function downloadAndCommit(from: Parameters<typeof download>[0]): Promise<DownloadSummary> {
   try {
     const delivered = await download(from);
     await from.sink.commit();
     return delivered;
   } catch (error) {
-    if (isOwnDiskFull(error)) await from.sink.abort();
+    if (isLocalDiskFull(error)) await from.sink.abort();
     throw error;
   }
 }
 
-const missingPart: ReadPart = async (name) => {
+const throwMissingChunk: ReadPart = async (name) => {
   throw new DekuperError("BLOB_CORRUPT", `A file names part ${name}, which its list lacks.`);
 };
 
-interface PartSource {
+interface ChunkSource {
   readonly read: ReadPart;
   readonly open?: DecryptChunk | undefined;
   /** The limit on the total size of the files. */
@@ -155,20 +155,20 @@ interface PartSource {
 }
 
 /** Writes files in the order of their chunks, so that each chunk is read only once. Prefetches a few chunks. */
-async function write(
-  files: readonly PlacedFile[],
+async function writeFiles(
+  files: readonly ChunkedFile[],
   sink: ResultSink,
   taskKey: TaskKey,
-  { read, open: openPart = (key, sealed, memory) => key.open(sealed, memory), mostBytes }: PartSource,
+  { read, open: openPart = (key, sealed, memory) => key.open(sealed, memory), mostBytes }: ChunkSource,
   onProgress: (done: number, total: number) => void = () => undefined,
 ): Promise<void> {
   const places = new Map<Digest, number>();
   for (const { pieces } of files)
     for (const { name } of pieces) if (!places.has(name)) places.set(name, places.size);
-  const placeOf = ({ pieces: [first] }: PlacedFile) => (first && places.get(first.name)) ?? -1;
+  const placeOf = ({ pieces: [first] }: ChunkedFile) => (first && places.get(first.name)) ?? -1;
   const sorted = files.toSorted((left, right) => placeOf(left) - placeOf(right));
   const names = sorted.flatMap(({ pieces }) => pieces.map(({ name }) => name));
-  const total = sumOf(files);
+  const total = totalSizeOf(files);
   const free: Uint8Array[] = []; // reused buffers: allocating one per chunk is as slow as the transfer
   const open = readAhead(
     names,
@@ -195,7 +195,7 @@ async function write(
         if (length !== undefined && zeros.has(name) && to.hole !== undefined) to.hole(length);
         else if (bytes !== undefined) {
           written += length ?? 0; // logs are not part of the output
-          requireRoom(written, mostBytes);
+          requireWithinOutputLimit(written, mostBytes);
           await to.write(bytes);
         }
         done += length ?? 0;
@@ -210,13 +210,13 @@ async function write(
 }
 
 /** Sums the sizes of distinct chunk ranges. Sparse files repeat a single range for their holes, which take no space. */
-function distinctBytes(files: readonly PlacedFile[]): number {
+function distinctBytes(files: readonly ChunkedFile[]): number {
   const pieces = files.flatMap((file) => file.pieces);
   const lengths = new Map(pieces.map(({ name, offset, length = 0 }) => [`${name} ${offset}`, length]));
   return [...lengths.values()].reduce((sum, length) => sum + length, 0);
 }
 
-function requireRoom(bytes: number, mostBytes: number): void {
+function requireWithinOutputLimit(bytes: number, mostBytes: number): void {
   if (bytes > mostBytes)
     throw new DekuperError(
       "RESULT_INVALID",
@@ -224,4 +224,4 @@ function requireRoom(bytes: number, mostBytes: number): void {
     );
 }
 
-const sumOf = (files: readonly PlacedFile[]) => files.reduce((sum, { size }) => sum + size, 0);
+const totalSizeOf = (files: readonly ChunkedFile[]) => files.reduce((sum, { size }) => sum + size, 0);

@@ -18,8 +18,8 @@ import { isEarlierSaveSuperseded } from "../model/steps.ts";
 import { decidingResultOf } from "../model/whole-status.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { isConnectionFailure } from "../transport/retries.ts";
-import { type Delivered, download } from "./download.ts";
-import { type ResultSink, SNAPSHOT, sinkBelow } from "./sink.ts";
+import { type DownloadSummary, download } from "./download.ts";
+import { type ResultSink, SNAPSHOT_PREFIX, subfolderSink } from "./sink.ts";
 
 /** One provider's signed statement about its share of a run. */
 export interface SignedResult {
@@ -30,7 +30,7 @@ export interface SignedResult {
 }
 
 /** A result that has been verified against the nodes' signatures and the digests on the chain. */
-export interface FetchedRun extends Delivered, SignedResult {
+export interface FetchedRun extends DownloadSummary, SignedResult {
   /** Every provider's result, in site order. The top-level fields come from the one that determines the run's outcome. */
   readonly results: readonly SignedResult[];
   /** The nodes that delivered nothing. */
@@ -60,10 +60,10 @@ export interface FetchedRun extends Delivered, SignedResult {
 type Result = NonNullable<RunStatus["result"]>;
 
 /** How long to wait for the node's final transaction to be mined. */
-const MINE_MS = 120_000;
+const MINING_TIMEOUT_MS = 120_000;
 const POLL_MS = 500;
 /** How long to wait for a node to accept the acknowledgement of a download. */
-const CONFIRM_MS = 5_000;
+const ACKNOWLEDGE_TIMEOUT_MS = 5_000;
 
 /**
  * Downloads the results of all of a run's providers into one sink. The sink is committed only after the statements, their
@@ -94,7 +94,7 @@ export async function fetchRun(options: {
   const { market, links, key, run, sink, onProgress, signal } = options;
   const failed = new AbortController();
   const until = signal ? AbortSignal.any([signal, failed.signal]) : failed.signal;
-  let downloading: Promise<Delivered> | undefined;
+  let downloading: Promise<DownloadSummary> | undefined;
   try {
     const found = await signedResults(market, links, run, until);
     const read = (node: Address) => (name: Digest, memory?: Uint8Array) =>
@@ -126,7 +126,7 @@ export async function fetchRun(options: {
       const bundles = found.flatMap(({ site, lease, status: { output } }) =>
         output ? [[site, { bundle: output.digest, read: read(lease.node) }] as const] : [],
       );
-      const below = sinkBelow(SNAPSHOT, sink, true);
+      const below = subfolderSink(SNAPSHOT_PREFIX, sink, true);
       await download({
         key,
         sink: below,
@@ -140,7 +140,7 @@ export async function fetchRun(options: {
     const missing = run.leases.filter((lease) => !found.some((one) => one.lease === lease));
     if (missing.length > 0) await sink.preserve?.();
     await sink.commit();
-    if (!options.isPreview) await Promise.all(found.map((each) => confirmSaved(links, each, until)));
+    if (!options.isPreview) await Promise.all(found.map((each) => acknowledgeDownload(links, each, until)));
     const results = found.map(({ lease, result }) => ({
       node: lease.node,
       statement: result.statement,
@@ -173,12 +173,12 @@ export async function fetchRun(options: {
 }
 
 /** Tells a node that its result was downloaded. Never throws: at worst, the node keeps the result for longer. */
-async function confirmSaved(
+async function acknowledgeDownload(
   links: Pick<PeerConnections, "ask">,
   { lease: { node, taskId, index }, result }: { readonly lease: NodeLeaseRef; readonly result: Result },
   signal: AbortSignal,
 ): Promise<void> {
-  const inTime = AbortSignal.any([signal, AbortSignal.timeout(CONFIRM_MS)]);
+  const inTime = AbortSignal.any([signal, AbortSignal.timeout(ACKNOWLEDGE_TIMEOUT_MS)]);
   const request = { taskId, index, checkpoint: result.statement.delivery };
   await links.ask(node, "kept", request, inTime).catch(() => undefined);
 }
@@ -192,8 +192,8 @@ export async function signedResults(
   links: Pick<PeerConnections, "ask">,
   run: RunRef & Partial<Pick<Run, "inputs" | "spec" | "specDigest" | "round">>,
   signal: AbortSignal,
-): ReturnType<typeof resultsOf> {
-  const found = await resultsOf(market, links, run, signal);
+): ReturnType<typeof requestResults> {
+  const found = await requestResults(market, links, run, signal);
   await Promise.all(
     found.map(({ lease, result, round }) => requireSigned(market, lease, run, result, round)),
   );
@@ -201,7 +201,7 @@ export async function signedResults(
 }
 
 /** Asks the nodes for their results. Skips an unresponsive node if the chain shows that its lease ended without one. */
-async function resultsOf(
+async function requestResults(
   market: Pick<Market, "run">,
   links: Pick<PeerConnections, "ask">,
   { leases }: RunRef,
@@ -238,7 +238,7 @@ async function resultsOf(
   const missing =
     states.find((each) => isMissing(each) && each.status.phase !== "over") ?? states.find(isMissing);
   if (missing !== undefined && (missing.status.phase !== "over" || states.every(isMissing)))
-    throw noResult(missing.status);
+    throw noResultError(missing.status);
   return states.flatMap(({ site, lease, status }) => {
     const { result, ended, keepsUntil, round, earlier, attempts } = status;
     return result ? { site, lease, status, result, ended, keepsUntil, round, earlier, attempts } : [];
@@ -253,14 +253,15 @@ async function requireSigned(
   round: number | undefined,
 ): Promise<void> {
   const { taskId, index, node, inputs = run.inputs?.root } = lease;
-  if (run.spec !== undefined && round !== run.round) throw differs("round", round ?? 1, run.round ?? 1);
+  if (run.spec !== undefined && round !== run.round) throw mismatchError("round", round ?? 1, run.round ?? 1);
   const sent = round === undefined ? undefined : (run.specDigest ?? (run.spec && specDigest(run.spec)));
-  if (sent !== undefined && statement.spec !== sent) throw differs("spec", statement.spec, sent);
-  if (statement.taskId !== taskId) throw differs("task", statement.taskId, taskId);
-  if (statement.index !== index) throw differs("lease", statement.index, index);
-  if (inputs !== undefined && statement.inputs !== inputs) throw differs("inputs", statement.inputs, inputs);
+  if (sent !== undefined && statement.spec !== sent) throw mismatchError("spec", statement.spec, sent);
+  if (statement.taskId !== taskId) throw mismatchError("task", statement.taskId, taskId);
+  if (statement.index !== index) throw mismatchError("lease", statement.index, index);
+  if (inputs !== undefined && statement.inputs !== inputs)
+    throw mismatchError("inputs", statement.inputs, inputs);
   const signer = await resultSigner(network.deployment, statement, signature);
-  if (signer === undefined || !isAddressEqual(signer, node)) throw differs("signer", signer, node);
+  if (signer === undefined || !isAddressEqual(signer, node)) throw mismatchError("signer", signer, node);
 }
 
 /**
@@ -275,9 +276,9 @@ export async function checkOnChain(
   signal: AbortSignal,
   { keepsUntil, round }: Pick<RunStatus, "keepsUntil" | "round"> = {},
 ): Promise<boolean> {
-  const until = keepsUntil === undefined ? Date.now() + MINE_MS : 0;
+  const until = keepsUntil === undefined ? Date.now() + MINING_TIMEOUT_MS : 0;
   let lease = await market.lease(taskId, index);
-  while (lease !== undefined && Date.now() < Math.min(until, lease.endsAt * 1000 + MINE_MS)) {
+  while (lease !== undefined && Date.now() < Math.min(until, lease.endsAt * 1000 + MINING_TIMEOUT_MS)) {
     await pause(POLL_MS, signal);
     lease = await market.lease(taskId, index);
   }
@@ -285,21 +286,25 @@ export async function checkOnChain(
   const result = leases[index]?.result;
   // Only the first run on a kept machine has an order.
   if (round === undefined && statement.spec !== order.specDigest)
-    throw differs("spec", statement.spec, order.specDigest);
+    throw mismatchError("spec", statement.spec, order.specDigest);
   if (lease !== undefined) return false;
   const digest = resultDigest(statement);
-  if (digest !== result) throw differs("statement", digest, result);
+  if (digest !== result) throw mismatchError("statement", digest, result);
   return true;
 }
 
-function noResult(status: RunStatus): DekuperError {
+function noResultError(status: RunStatus): DekuperError {
   if (status.phase === "over") return new DekuperError("WRONG_STATE", describeEnd(status));
   return new DekuperError("WRONG_STATE", `The run is ${status.phase}: there is no result yet.`, {
     retryable: true,
   });
 }
 
-const differs = (what: string, got: string | number | undefined, expected: string | number | undefined) =>
+const mismatchError = (
+  what: string,
+  got: string | number | undefined,
+  expected: string | number | undefined,
+) =>
   new DekuperError("RESULT_INVALID", `The result has the wrong ${what}.`, {
     details: { what, got: got ?? "none", expected: expected ?? "none" },
   });

@@ -17,21 +17,26 @@ export async function fetchSpec(from: {
 }): Promise<TaskSpec | undefined> {
   const { links, key, order, signal } = from;
   const { node, taskId, index } = from.lease;
-  const answer = await links.ask(node, "spec", { taskId, index }, signal).catch(unlessAbsent);
+  const answer = await links.ask(node, "spec", { taskId, index }, signal).catch(ignoreMissingSpec);
   for (const digest of answer?.digests ?? []) {
     const spec = await links
       .get(node, digest, signal)
       .then((sealed) => taskKeyOf(key, saltOf(sealed)).open(sealed))
       .then((bytes) => decodeSpec(bytes, order.specDigest))
-      .catch(unlessAbsent);
+      .catch(ignoreMissingSpec);
     if (spec !== undefined) return spec;
   }
   return undefined;
 }
 
 /** `BLOB_CORRUPT` is included because a kept machine may return the spec of a later run, which has a different digest. */
-const ABSENT: readonly string[] = ["NOT_FOUND", "BLOB_NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
+const MISSING_SPEC_CODES: readonly string[] = [
+  "NOT_FOUND",
+  "BLOB_NOT_FOUND",
+  "BLOB_CORRUPT",
+  "VERSION_UNSUPPORTED",
+];
 
-function unlessAbsent(error: unknown): undefined {
-  if (!isDekuperError(error) || !ABSENT.includes(error.code)) throw error;
+function ignoreMissingSpec(error: unknown): undefined {
+  if (!isDekuperError(error) || !MISSING_SPEC_CODES.includes(error.code)) throw error;
 }

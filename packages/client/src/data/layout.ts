@@ -7,11 +7,11 @@ import {
   type TreeIndex,
 } from "@dekuper/protocol";
 import { parentsOf } from "../base/paths.ts";
-import type { Origin } from "./output-copy.ts";
-import { logPath, OUTPUT, type ResultFile, SHADOWED } from "./sink.ts";
+import type { EntryOrigin } from "./output-copy.ts";
+import { logPath, OUTPUT_PREFIX, type ResultFile, SHADOWED_PREFIX } from "./sink.ts";
 
 /** A segment of a file: `length` bytes of the decrypted chunk `name`, starting at `offset`. */
-export interface Piece {
+export interface ChunkRange {
   readonly name: Digest;
   readonly offset: number;
   /** If omitted, the range extends to the end of the chunk. */
@@ -19,25 +19,25 @@ export interface Piece {
 }
 
 /** A result file, with the chunk ranges that make up its content. */
-export interface PlacedFile extends ResultFile {
+export interface ChunkedFile extends ResultFile {
   readonly size: number;
-  readonly pieces: readonly Piece[];
+  readonly pieces: readonly ChunkRange[];
 }
 
 /** An entry that was left out of a result. */
-export interface Skipped {
+export interface SkippedEntry {
   readonly path: string;
   readonly reason: string;
 }
 
 /** The output of all workers, with each entry's path in the result. */
 export interface Layout {
-  readonly files: PlacedFile[];
-  /** Working-folder files whose path also exists in /output. They are placed under `SHADOWED`. */
-  readonly shadowed: PlacedFile[];
-  readonly links: { readonly path: string; readonly target: string; readonly origin: Origin }[];
-  readonly folders: { readonly path: string; readonly mode: number; readonly origin: Origin }[];
-  readonly skipped: Skipped[];
+  readonly files: ChunkedFile[];
+  /** Working-folder files whose path also exists in /output. They are placed under `SHADOWED_PREFIX`. */
+  readonly shadowed: ChunkedFile[];
+  readonly links: { readonly path: string; readonly target: string; readonly origin: EntryOrigin }[];
+  readonly folders: { readonly path: string; readonly mode: number; readonly origin: EntryOrigin }[];
+  readonly skipped: SkippedEntry[];
   /** The number of skipped entries that are not listed by name. */
   unnamed: number;
 }
@@ -55,27 +55,27 @@ export interface WorkerData {
  */
 export function layoutOf(workers: readonly WorkerData[]): Layout {
   const layout: Layout = { files: [], shadowed: [], links: [], folders: [], skipped: [], unnamed: 0 };
-  const [places, hidden] = [new Places(), new Places()];
+  const [places, hidden] = [new UsedPaths(), new UsedPaths()];
   for (const { rank, index, log } of workers) {
-    if (log !== undefined) layout.files.push(fileOf(logPath(rank), log.map(whole)));
+    if (log !== undefined) layout.files.push(fileFromRanges(logPath(rank), log.map(wholeChunk)));
     if (index === undefined) continue;
     const own = rank === 0 ? "" : `worker-${rank}/`;
     const place = (path: string, add: (placed: string) => void, isFolder = false) => {
-      if (places.take(own + path, isFolder)) add(OUTPUT + own + path);
+      if (places.take(own + path, isFolder)) add(OUTPUT_PREFIX + own + path);
       else layout.skipped.push({ path: own + path, reason: "name" });
     };
-    const originOf = (work: true | undefined): Origin => ({ rank, ...(work && { work }) });
+    const originOf = (work: true | undefined): EntryOrigin => ({ rank, ...(work && { work }) });
     const placedFile = (
       path: string,
       { parts, mode, mtime, size, work, unfinished }: TreeFile,
-    ): PlacedFile => {
+    ): ChunkedFile => {
       const pieces = parts.map(([part, offset, length]) => ({
         name: index.parts[part] as Digest,
         offset,
         length,
       }));
       return {
-        ...fileOf(path, pieces),
+        ...fileFromRanges(path, pieces),
         mode,
         mtime,
         size,
@@ -92,7 +92,8 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
         layout.files.push(isTwice ? { ...placed, origin: { ...placed.origin, rank, isTwice } } : placed);
       });
     for (const [path, file] of shadowed)
-      if (hidden.take(own + path, false)) layout.shadowed.push(placedFile(SHADOWED + own + path, file));
+      if (hidden.take(own + path, false))
+        layout.shadowed.push(placedFile(SHADOWED_PREFIX + own + path, file));
     for (const { path, mode, work } of index.folders)
       place(path, (placed) => layout.folders.push({ path: placed, mode, origin: originOf(work) }), true);
     for (const { path, target, work } of index.links)
@@ -109,14 +110,14 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
 /** Replaces control characters in the name of a skipped entry, because they could manipulate a terminal. */
 const printable = (name: string) => name.replace(/\p{Cc}/gu, "?");
 
-const whole = (name: Digest): Piece => ({ name, offset: 0 });
+const wholeChunk = (name: Digest): ChunkRange => ({ name, offset: 0 });
 
-function fileOf(path: string, pieces: readonly Piece[]): PlacedFile {
+function fileFromRanges(path: string, pieces: readonly ChunkRange[]): ChunkedFile {
   return { path, mode: 0o644, mtime: 0, size: 0, pieces, content: digestOf(canonicalJson(pieces)) };
 }
 
 /** Tracks the paths in use, so that no path is both a file and a folder. */
-class Places {
+class UsedPaths {
   private readonly files = new Set<string>();
   private readonly folders = new Set<string>();
 
@@ -131,7 +132,7 @@ class Places {
   }
 }
 
-const WORDS: Readonly<Record<string, string>> = {
+const SKIP_REASON_MESSAGES: Readonly<Record<string, string>> = {
   unfinished: "its save was not finished, so a restart takes the one before",
   "too-large": "it did not fit into output.maxSize",
   name: "its name cannot be used",
@@ -141,5 +142,7 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Explains why an entry was left out of a result or checkpoint, as a sentence fragment. */
-export const describeSkippedFile = ({ reason }: Pick<Skipped, "reason">): string =>
-  Object.hasOwn(WORDS, reason) ? (WORDS[reason] as string) : reason.replaceAll("-", " ");
+export const describeSkippedFile = ({ reason }: Pick<SkippedEntry, "reason">): string =>
+  Object.hasOwn(SKIP_REASON_MESSAGES, reason)
+    ? (SKIP_REASON_MESSAGES[reason] as string)
+    : reason.replaceAll("-", " ");

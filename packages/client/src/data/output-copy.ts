@@ -14,7 +14,7 @@ import type { Hex } from "viem";
 import type { SavedTree, SavedTrees } from "./saved-tree.ts";
 
 /** Which worker wrote an entry of a result, and to which folder. */
-export interface Origin {
+export interface EntryOrigin {
   readonly rank: number;
   /** True for the working folder. Omitted for /output, or if the pod's agent does not record the folder. */
   readonly work?: true | undefined;
@@ -25,17 +25,17 @@ export interface Origin {
 }
 
 /** The origin is optional, because copies made by release 0.1.0 do not record it. */
-type Copied<Entry> = Entry & { readonly origin?: Origin | undefined };
+type WithOrigin<Entry> = Entry & { readonly origin?: EntryOrigin | undefined };
 
 /** A sink's latest copy of a run's output. Paths are relative to `output/`. */
 export interface OutputCopy {
   /** The salt of the key that encrypts the run's data. */
   readonly salt: Hex;
-  readonly files: readonly Copied<SourceFile>[];
+  readonly files: readonly WithOrigin<SourceFile>[];
   /** Working-folder files whose path also exists in /output. */
-  readonly shadowed: readonly Copied<SourceFile>[];
-  readonly links: readonly Copied<TreeIndex["links"][number]>[];
-  readonly folders: readonly Copied<TreeIndex["folders"][number]>[];
+  readonly shadowed: readonly WithOrigin<SourceFile>[];
+  readonly links: readonly WithOrigin<TreeIndex["links"][number]>[];
+  readonly folders: readonly WithOrigin<TreeIndex["folders"][number]>[];
   /** Files that were changed or deleted locally. `files` omits them, because they differ from what the run wrote. */
   readonly edited: readonly string[];
   /** Encrypts the files. By default, they are encrypted on the current thread. */
@@ -46,15 +46,15 @@ export interface OutputCopy {
  * Rebuilds the encrypted trees of the wanted workers from a local copy. To avoid using disk space, each file is read
  * twice: here to compute its chunks' digests, and again for the upload. `workers` is the run's total number of workers.
  */
-export async function sealCopy(
+export async function encryptOutputCopy(
   key: TaskKey,
   copy: OutputCopy,
   { workers, isWanted }: { readonly workers: number; isWanted(rank: number): boolean },
   signal?: AbortSignal,
 ): Promise<SavedTrees> {
-  const byRank = <Entry extends Copied<{ readonly path: string }>>(entries: readonly Entry[]) =>
+  const byRank = <Entry extends WithOrigin<{ readonly path: string }>>(entries: readonly Entry[]) =>
     Map.groupBy(
-      entries.map((entry) => placed(entry, workers)),
+      entries.map((entry) => toWorkerEntry(entry, workers)),
       ({ rank }) => rank,
     );
   const [files, links, folders] = [byRank(copy.files), byRank(copy.links), byRank(copy.folders)];
@@ -91,9 +91,9 @@ export async function sealCopy(
 }
 
 /** Reverses `layoutOf`: returns an entry with its worker's rank and the path that it had on that worker. */
-function placed<Entry extends Copied<{ readonly path: string }>>(entry: Entry, workers: number) {
+function toWorkerEntry<Entry extends WithOrigin<{ readonly path: string }>>(entry: Entry, workers: number) {
   const named = Number(/^worker-([1-9]\d*)\//.exec(entry.path)?.[1] ?? 0);
-  const { rank, work, unfinished }: Origin = entry.origin ?? { rank: named < workers ? named : 0 };
+  const { rank, work, unfinished }: EntryOrigin = entry.origin ?? { rank: named < workers ? named : 0 };
   return {
     ...entry,
     rank,

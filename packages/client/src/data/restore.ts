@@ -17,7 +17,7 @@ import {
 import { bundleOf, type SavedTrees } from "./saved-tree.ts";
 
 /** The saved data that is restored into a task's workers before they start. */
-export interface Restore {
+export interface RestoreData {
   /** The key that encrypts both this data and the task. */
   readonly key: TaskKey;
   /** The contents of CHECKPOINT_DIR, indexed by the site that saved them. */
@@ -27,28 +27,28 @@ export interface Restore {
   /** The run's progress when it saved this data. */
   readonly reached?: Reached | undefined;
   /** The last good snapshot, if this one was forced and may be incomplete. The workers fall back to it if they fail. */
-  readonly fallback?: Pick<Restore, "checkpoints" | "outputs"> | undefined;
+  readonly fallback?: Pick<RestoreData, "checkpoints" | "outputs"> | undefined;
 }
 
 /** A task that may resume from saved data. */
-export interface Restoring {
-  readonly restore?: Restore | undefined;
+export interface ResumableTask {
+  readonly restore?: RestoreData | undefined;
 }
 
 /** The saved data for one lease: the digests of its bundles, and all of their chunks. */
-export interface LeaseData {
+export interface LeaseRestoreData {
   readonly checkpoint?: Digest | undefined;
   readonly output?: Digest | undefined;
   readonly reached?: Reached | undefined;
-  readonly fallback?: Pick<LeaseData, "checkpoint" | "output"> | undefined;
+  readonly fallback?: Pick<LeaseRestoreData, "checkpoint" | "output"> | undefined;
   readonly parts: readonly TreePart[];
 }
 
 /** Returns the saved data for one lease. `index` is the lease's position in the on-chain order. */
-export async function leaseDataOf(
-  { spec, restore }: Restoring & { readonly spec?: TaskSpec | undefined },
+export async function restoreDataForLease(
+  { spec, restore }: ResumableTask & { readonly spec?: TaskSpec | undefined },
   index: number,
-): Promise<LeaseData> {
+): Promise<LeaseRestoreData> {
   if (restore === undefined || spec === undefined) return { parts: [] };
   const { key, checkpoints, outputs, reached } = restore;
   const site = siteOf(spec, index);
@@ -72,7 +72,7 @@ export async function leaseDataOf(
   const parts = [...(checkpoint?.parts ?? []), ...(output?.parts ?? [])];
   const data = { checkpoint: checkpoint?.digest, output: output?.digest, reached, parts };
   if (restore.fallback === undefined) return data;
-  const { parts: more, ...fallback } = await leaseDataOf(
+  const { parts: more, ...fallback } = await restoreDataForLease(
     { spec, restore: { key, ...restore.fallback } },
     index,
   );
@@ -81,24 +81,26 @@ export async function leaseDataOf(
 }
 
 /** The most saved data that a node without the `large-checkpoints` feature accepts. */
-export const RELEASED_SAVED_BYTES = 2 ** 39;
+export const LEGACY_MAX_SAVED_BYTES = 2 ** 39;
 
 /**
  * Sets the node features that a spec requires: `restore` if `isNeeded`, and `large-checkpoints` if `savedBytes`, the
  * amount that one provider receives, calls for it.
  */
-export function withRestore(spec: TaskSpec, isNeeded: boolean, savedBytes = 0): TaskSpec {
+export function withRestoreFeatures(spec: TaskSpec, isNeeded: boolean, savedBytes = 0): TaskSpec {
   const { needs = [], ...others } = spec;
   const next = [
     ...needs.filter((feature) => feature !== "restore" && feature !== "large-checkpoints"),
     ...(isNeeded ? ["restore"] : []),
-    ...(savedBytes > RELEASED_SAVED_BYTES ? ["large-checkpoints"] : []),
+    ...(savedBytes > LEGACY_MAX_SAVED_BYTES ? ["large-checkpoints"] : []),
   ];
   return next.length > 0 ? { ...others, needs: next } : others;
 }
 
 /** Returns the size of the largest checkpoint of any site, in bytes. */
-export function checkpointBytesOf({ checkpoints = [] }: Partial<Pick<Restore, "checkpoints">> = {}): number {
+export function checkpointBytesOf({
+  checkpoints = [],
+}: Partial<Pick<RestoreData, "checkpoints">> = {}): number {
   const bytesOf = (trees: SavedTrees) => {
     const sizes = new Map(trees.flatMap((tree) => tree?.parts ?? []).map(({ name, size }) => [name, size]));
     return [...sizes.values()].reduce((sum, size) => sum + size, 0);
@@ -113,7 +115,7 @@ export function checkpointBytesOf({ checkpoints = [] }: Partial<Pick<Restore, "c
 export function savedBytesOf({
   checkpoints = [],
   outputs = [],
-}: Partial<Pick<Restore, "checkpoints" | "outputs">> = {}): number {
+}: Partial<Pick<RestoreData, "checkpoints" | "outputs">> = {}): number {
   const largest = (trees: SavedTrees) =>
     Math.max(0, ...trees.map((tree) => tree?.parts.reduce((sum, { size }) => sum + size, 0) ?? 0));
   return largest(outputs) + largest(checkpoints.flat());

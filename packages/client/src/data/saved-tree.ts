@@ -35,10 +35,10 @@ export type SavedTrees = readonly (SavedTree | undefined)[];
 export type TreeEntry = TreeIndex["files" | "links" | "folders"][number];
 
 type Entries = NonNullable<TreeIndex["shadowed"]> & Pick<TreeIndex, "shadowed">;
-type Read = (name: Digest) => Promise<Uint8Array>;
+type ChunkReader = (name: Digest) => Promise<Uint8Array>;
 
 /** Files smaller than this may share a chunk. */
-const MAX_SHARED_BYTES = 2 ** 20;
+const SMALL_FILE_BYTES = 2 ** 20;
 
 /** Returns all entries of a tree, including working-folder entries that /output shadows. */
 export function entriesOf({ files = [], links = [], folders = [], shadowed }: Entries): readonly TreeEntry[] {
@@ -52,7 +52,7 @@ export function entriesOf({ files = [], links = [], folders = [], shadowed }: En
 export async function openTrees(
   key: TaskKey,
   bundle: Digest,
-  read: Read,
+  read: ChunkReader,
   node?: Address,
 ): Promise<SavedTrees> {
   const { workers } = await openBundle(key, await read(bundle));
@@ -62,25 +62,30 @@ export async function openTrees(
 }
 
 /** Like `openTrees`, but for a single tree. */
-export async function openTree(key: TaskKey, root: Digest, read: Read, node?: Address): Promise<SavedTree> {
+export async function openTree(
+  key: TaskKey,
+  root: Digest,
+  read: ChunkReader,
+  node?: Address,
+): Promise<SavedTree> {
   const lists: TreePart[] = [];
-  const readList: Read = async (name) => {
+  const readList: ChunkReader = async (name) => {
     const bytes = await read(name);
     lists.push({ name, size: bytes.length, seal: async () => bytes });
     return bytes;
   };
   const index = await openIndex(key, await openRoot(key, root, readList), readList);
-  return { root, index, parts: [...contentsOf(index, read, node && { node, tree: root }), ...lists] };
+  return { root, index, parts: [...contentChunksOf(index, read, node && { node, tree: root }), ...lists] };
 }
 
 /** Returns the chunks that hold the contents of a tree's files. */
-export function contentsOf(index: TreeIndex, read: Read, at?: TreePart["at"]): TreePart[] {
+export function contentChunksOf(index: TreeIndex, read: ChunkReader, at?: TreePart["at"]): TreePart[] {
   const used = new Map<number, { readonly end: number; readonly isShared: boolean }>();
   for (const file of filesOf(index))
     for (const [part, offset, length] of file.parts)
       used.set(part, {
         end: Math.max(used.get(part)?.end ?? 0, offset + length),
-        isShared: file.size < MAX_SHARED_BYTES,
+        isShared: file.size < SMALL_FILE_BYTES,
       });
   return [...used].map(([number, { end, isShared }]) => {
     const name = index.parts[number] as Digest;
@@ -92,7 +97,7 @@ export function contentsOf(index: TreeIndex, read: Read, at?: TreePart["at"]): T
 const filesOf = ({ files = [], shadowed }: Entries) => [...files, ...(shadowed?.files ?? [])];
 
 /** Builds a new tree from the entries that `change` returns, without reading any file contents. */
-export async function changeTree(
+export async function mapTreeEntries(
   key: TaskKey,
   { index, parts }: SavedTree,
   change: <Entry extends TreeEntry>(entry: Entry) => Entry | undefined,

@@ -7,7 +7,7 @@
 import type { Digest } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
 import { concatBytes, type Hex } from "viem";
-import type { Origin, OutputCopy } from "./output-copy.ts";
+import type { EntryOrigin, OutputCopy } from "./output-copy.ts";
 import { bytesFile } from "./sources.ts";
 
 export interface ResultFile {
@@ -22,11 +22,11 @@ export interface ResultFile {
   /** Identifies the file's content: the same value means the same bytes. */
   readonly content: Digest;
   /** Omitted for a log. */
-  readonly origin?: Origin | undefined;
+  readonly origin?: EntryOrigin | undefined;
 }
 
 /** A start of the run's commands in a new pod. */
-export interface NewStart {
+export interface NewPodStart {
   /** Identifies the start, so that a sink handles it only once. */
   readonly id: string;
   /** False if the commands start without the files that the sink has. */
@@ -44,16 +44,16 @@ export interface ResultSink {
   /** Opens a missing file for writing. */
   file(file: ResultFile): Promise<ByteSink>;
   /** Creates a symlink. `target` must stay inside the output. */
-  link(path: string, target: string, origin?: Origin): void;
+  link(path: string, target: string, origin?: EntryOrigin): void;
   /** Creates a folder with the given permission bits. The folder may already have entries. */
-  makeFolder(path: string, mode: number, origin?: Origin): void;
+  makeFolder(path: string, mode: number, origin?: EntryOrigin): void;
   /** Makes this version visible, and removes entries that exist only in earlier versions. */
   commit(): Promise<void>;
   /**
    * Protects the current files from deletion by later versions, for when their pod has been lost. With `start`, it also
    * keeps files that a later version overwrites even though they were never restored to the new pod.
    */
-  preserve?(start?: NewStart): Promise<void>;
+  preserve?(start?: NewPodStart): Promise<void>;
   /** Returns the current output so that it can be sent to another provider, or undefined if there is none. */
   copy?(): Promise<OutputCopy | undefined>;
   /** Discards everything since the last `commit`. */
@@ -78,14 +78,14 @@ export interface MemorySink extends ResultSink {
   logBytes(rank?: number): Uint8Array<ArrayBuffer>;
 }
 
-interface Held extends ResultFile {
+interface BufferedFile extends ResultFile {
   readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
 export function memorySink(): MemorySink {
   const files = new Map<string, Uint8Array<ArrayBuffer>>();
-  let shown = new Map<string, Held>();
-  let next = new Map<string, Held>();
+  let shown = new Map<string, BufferedFile>();
+  let next = new Map<string, BufferedFile>();
   let salt: Hex | undefined;
   return {
     files,
@@ -115,7 +115,7 @@ export function memorySink(): MemorySink {
       shown = next;
       files.clear();
       for (const [path, { bytes }] of shown)
-        if (path.startsWith(OUTPUT)) files.set(path.slice(OUTPUT.length), bytes);
+        if (path.startsWith(OUTPUT_PREFIX)) files.set(path.slice(OUTPUT_PREFIX.length), bytes);
     },
     copy: async () => {
       const [output, shadowed] = restartFoldersOf([...shown.keys()]);
@@ -146,31 +146,33 @@ export function memorySink(): MemorySink {
 }
 
 /** The folder of a result that holds what the workers wrote to /output. */
-export const OUTPUT = "output/";
+export const OUTPUT_PREFIX = "output/";
 
 /**
  * Where a result stores working-folder files that differ from the file at the same path in /output. Only sinks that
  * implement `copy` receive them.
  */
-export const SHADOWED = ".dekuper/working/";
+export const SHADOWED_PREFIX = ".dekuper/working/";
 
 /** Where a result stores the output of the last good snapshot, if it differs from the files that the commands left behind. */
-export const SNAPSHOT = "snapshot/";
-const SNAPSHOT_SHADOWED = ".dekuper/snapshot-working/";
+export const SNAPSHOT_PREFIX = "snapshot/";
+const SNAPSHOT_SHADOWED_PREFIX = ".dekuper/snapshot-working/";
 
 /**
- * Given a result's paths, returns the two folders to restart from: the snapshot's if present, or else `OUTPUT` and
- * `SHADOWED`.
+ * Given a result's paths, returns the two folders to restart from: the snapshot's if present, or else `OUTPUT_PREFIX` and
+ * `SHADOWED_PREFIX`.
  */
 export const restartFoldersOf = (paths: readonly string[]): readonly [string, string] =>
-  paths.some((path) => path.startsWith(SNAPSHOT)) ? [SNAPSHOT, SNAPSHOT_SHADOWED] : [OUTPUT, SHADOWED];
+  paths.some((path) => path.startsWith(SNAPSHOT_PREFIX))
+    ? [SNAPSHOT_PREFIX, SNAPSHOT_SHADOWED_PREFIX]
+    : [OUTPUT_PREFIX, SHADOWED_PREFIX];
 
 /** Redirects a download into another folder of a sink. With `hasBegun`, it adds to the version that is already in progress. */
-export function sinkBelow(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
+export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
   const placed = (path: string): string =>
-    path.startsWith(SHADOWED)
-      ? SNAPSHOT_SHADOWED + path.slice(SHADOWED.length)
-      : folder + path.slice(OUTPUT.length);
+    path.startsWith(SHADOWED_PREFIX)
+      ? SNAPSHOT_SHADOWED_PREFIX + path.slice(SHADOWED_PREFIX.length)
+      : folder + path.slice(OUTPUT_PREFIX.length);
   const moved = (file: ResultFile): ResultFile => ({ ...file, path: placed(file.path) });
   return {
     begin: async (salt) => (hasBegun ? undefined : sink.begin(salt)),
@@ -191,8 +193,8 @@ export function logPath(rank: number): string {
 }
 
 /** The subfolder for a sink's own state and for incomplete files. */
-export const OWN_FOLDER = ".dekuper";
+export const METADATA_FOLDER = ".dekuper";
 
 /** Checks whether an error means that the local disk is full. A node's `DISK_FULL` error has no path. */
-export const isOwnDiskFull = (error: unknown): error is DekuperError =>
+export const isLocalDiskFull = (error: unknown): error is DekuperError =>
   isDekuperError(error, "DISK_FULL") && error.details.path !== undefined;

@@ -1,13 +1,13 @@
 import type { SourceFile } from "@dekuper/protocol";
 
-const MODE = 0o644;
+const DEFAULT_FILE_MODE = 0o644;
 
 /** Creates an input file from bytes in memory. `path` is relative to /input. */
 export function bytesFile(path: string, bytes: Uint8Array): SourceFile {
   return {
     path,
     size: bytes.length,
-    mode: MODE,
+    mode: DEFAULT_FILE_MODE,
     mtime: 0,
     read: (offset, length) => bytes.subarray(offset, offset + length),
   };
@@ -18,7 +18,7 @@ export function blobFile(path: string, blob: Blob & { readonly lastModified?: nu
   return {
     path,
     size: blob.size,
-    mode: MODE,
+    mode: DEFAULT_FILE_MODE,
     mtime: blob.lastModified ?? 0,
     read: async (offset, length) => new Uint8Array(await blob.slice(offset, offset + length).arrayBuffer()),
   };

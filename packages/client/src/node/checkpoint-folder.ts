@@ -1,13 +1,13 @@
 import { link, mkdir, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Digest, inParallel, isDekuperError } from "@dekuper/protocol";
-import type { CheckpointStore, HeldCheckpoint } from "../data/checkpoint.ts";
+import type { CheckpointStore, StoredCheckpoint } from "../data/checkpoint.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import { diskError, freeBytesAt, HEADROOM_BYTES, isFull, type Need, requireRoom } from "./disk.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 import { writeWhole } from "./write-whole.ts";
 
-const CHECKPOINT: RecordFormat<HeldCheckpoint> = {
+const CHECKPOINT: RecordFormat<StoredCheckpoint> = {
   name: "list of a checkpoint",
   version: 1,
   fields: { digest: "string", size: "number", takenAt: "number", parts: "array", step: "number?" },
@@ -107,7 +107,7 @@ export function checkpointsAt(
 }
 
 /** Reads a manifest, treating a damaged one as missing so that it cannot block the next checkpoint. */
-function undamaged(path: string): HeldCheckpoint | undefined {
+function undamaged(path: string): StoredCheckpoint | undefined {
   try {
     return readRecord(CHECKPOINT, path);
   } catch (error) {

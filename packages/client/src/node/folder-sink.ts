@@ -23,15 +23,15 @@ import { DekuperError, digestOf, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { type Hex, stringToBytes } from "viem";
 import { parentsOf } from "../base/paths.ts";
-import type { Origin, OutputCopy } from "../data/output-copy.ts";
+import type { EntryOrigin, OutputCopy } from "../data/output-copy.ts";
 import {
   type ByteSink,
-  type NewStart,
-  OUTPUT,
-  OWN_FOLDER,
+  METADATA_FOLDER,
+  type NewPodStart,
+  OUTPUT_PREFIX,
   type ResultFile,
   type ResultSink,
-  SNAPSHOT,
+  SNAPSHOT_PREFIX,
 } from "../data/sink.ts";
 import { diskError, isFull, type Need, requireRoom } from "./disk.ts";
 import {
@@ -61,7 +61,7 @@ export async function folderSink(
     throw error;
   });
   const names = await readdir(folder).catch((error) => (error.code === "ENOENT" ? [] : [target]));
-  const own = [OWN_FOLDER, ...((await isHiddenFromGit(folder)) ? [GIT_IGNORE] : [])];
+  const own = [METADATA_FOLDER, ...((await isHiddenFromGit(folder)) ? [GIT_IGNORE] : [])];
   const isTaken = state === undefined && names.some((name) => !own.includes(name));
   const sink = new FolderSink(folder, state, options.replace === true);
   if (isTaken) await sink.clear();
@@ -92,7 +92,7 @@ export class FolderSink implements ResultSink {
 
   constructor(folder: string, state: FolderState | undefined, isReplaced: boolean) {
     this.folder = folder;
-    this.incoming = join(folder, OWN_FOLDER, "incoming");
+    this.incoming = join(folder, METADATA_FOLDER, "incoming");
     this.state = state;
     this.starts = [...(state?.starts ?? [])];
     this.isReplaced = isReplaced;
@@ -159,11 +159,11 @@ export class FolderSink implements ResultSink {
     };
   }
 
-  link(path: string, target: string, origin?: Origin): void {
+  link(path: string, target: string, origin?: EntryOrigin): void {
     this.next.set(path, { kind: "link", target, origin });
   }
 
-  makeFolder(path: string, mode: number, origin?: Origin): void {
+  makeFolder(path: string, mode: number, origin?: EntryOrigin): void {
     this.next.set(path, { kind: "folder", mode, origin });
   }
 
@@ -198,7 +198,7 @@ export class FolderSink implements ResultSink {
     await rm(this.incoming, { recursive: true, force: true });
   }
 
-  async preserve(start?: NewStart): Promise<void> {
+  async preserve(start?: NewPodStart): Promise<void> {
     if (start !== undefined && this.starts.includes(start.id)) return;
     if (start !== undefined) this.starts.push(start.id);
     if (this.state === undefined) return;
@@ -206,9 +206,9 @@ export class FolderSink implements ResultSink {
     const earlier = { ...this.state.earlier };
     const aside = await this.freeName(new Set(Object.values(earlier)));
     for (const [path, entry] of start === undefined ? [] : entries) {
-      if (entry.kind !== "file" || path.startsWith(OWN_FOLDER)) continue;
+      if (entry.kind !== "file" || path.startsWith(METADATA_FOLDER)) continue;
       // A file that the user edited is never restored to the worker, and a log always starts afresh.
-      const isSent = start?.isRestored === true && path.startsWith(OUTPUT);
+      const isSent = start?.isRestored === true && path.startsWith(OUTPUT_PREFIX);
       const isBack = isSent && (await this.isInPlace({ ...entry, path }));
       if (!isBack) earlier[path] ??= aside;
     }
@@ -225,7 +225,7 @@ export class FolderSink implements ResultSink {
     await rm(this.incoming, { recursive: true, force: true });
     if (this.state !== undefined) return;
     await showToGit(this.folder);
-    await rmdir(join(this.folder, OWN_FOLDER)).catch(() => undefined);
+    await rmdir(join(this.folder, METADATA_FOLDER)).catch(() => undefined);
     await rmdir(this.folder).catch(() => undefined);
   }
 
@@ -248,8 +248,8 @@ export class FolderSink implements ResultSink {
    * files with either the incoming output or the output already on disk.
    */
   private async cloneOutput(file: ResultFile): Promise<boolean> {
-    if (!file.path.startsWith(SNAPSHOT)) return false;
-    const twin = { ...file, path: OUTPUT + file.path.slice(SNAPSHOT.length) };
+    if (!file.path.startsWith(SNAPSHOT_PREFIX)) return false;
+    const twin = { ...file, path: OUTPUT_PREFIX + file.path.slice(SNAPSHOT_PREFIX.length) };
     const source = (await this.isInPlace(twin)) ? placeIn(this.folder, twin.path) : this.placeOf(twin);
     const place = this.placeOf(file);
     return copyFile(source, `${place}.part`, constants.COPYFILE_FICLONE)

@@ -2,8 +2,8 @@ import type { Stats } from "node:fs";
 import { join } from "node:path";
 import type { Digest } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { Origin } from "../data/output-copy.ts";
-import { OWN_FOLDER } from "../data/sink.ts";
+import type { EntryOrigin } from "../data/output-copy.ts";
+import { METADATA_FOLDER } from "../data/sink.ts";
 import type { RecordFormat } from "../model/record-format.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
 
@@ -16,13 +16,13 @@ export interface FolderState {
   readonly preserved?: readonly string[];
   /** Files that were not restored after a restart, each with the subfolder to move it to before it is overwritten. */
   readonly earlier?: Record<string, string>;
-  /** The ids of the restarts for which files have already been preserved: see `NewStart`. */
+  /** The ids of the restarts for which files have already been preserved: see `NewPodStart`. */
   readonly starts?: readonly string[];
 }
 
 interface Written {
   /** Undefined for logs, and in folders written by release 0.1.0. */
-  readonly origin?: Origin | undefined;
+  readonly origin?: EntryOrigin | undefined;
 }
 
 export type Entry =
@@ -52,9 +52,9 @@ const STATE: RecordFormat<FolderState> = {
 
 /** Returns undefined if the folder contains no result. Throws `VERSION_UNSUPPORTED` or `STATE_DAMAGED`. */
 export async function readState(folder: string): Promise<FolderState | undefined> {
-  return readRecord(STATE, join(folder, OWN_FOLDER, "state.json"));
+  return readRecord(STATE, join(folder, METADATA_FOLDER, "state.json"));
 }
 
 export async function writeState(folder: string, state: FolderState): Promise<void> {
-  writeRecord(STATE, join(folder, OWN_FOLDER, "state.json"), state);
+  writeRecord(STATE, join(folder, METADATA_FOLDER, "state.json"), state);
 }

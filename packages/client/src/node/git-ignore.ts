@@ -1,7 +1,7 @@
 /** Keeps a result out of `git status`, with a .gitignore in its own folder. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { OWN_FOLDER } from "../data/sink.ts";
+import { METADATA_FOLDER } from "../data/sink.ts";
 import { topOf } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";
@@ -9,7 +9,7 @@ export const GIT_IGNORE = ".gitignore";
 /** What release 0.3.0 wrote. */
 const RELEASED_RULES = `# The result of a run of Dekuper. To commit it, delete this file.
 /${GIT_IGNORE}
-/${OWN_FOLDER}/
+/${METADATA_FOLDER}/
 /output/
 /log
 /logs/

@@ -1,6 +1,6 @@
 import { readdir, stat } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
-import { OWN_FOLDER } from "../data/sink.ts";
+import { METADATA_FOLDER } from "../data/sink.ts";
 import type { Env } from "./bucket/address.ts";
 import { GIT_IGNORE } from "./git-ignore.ts";
 
@@ -45,7 +45,7 @@ export async function resultFiles(folder: string): Promise<readonly ResultFile[]
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
     const absolute = join(entry.parentPath, entry.name);
     const path = relative(folder, absolute).split(sep);
-    if (entry.isFile() && path[0] !== OWN_FOLDER && path[0] !== GIT_IGNORE)
+    if (entry.isFile() && path[0] !== METADATA_FOLDER && path[0] !== GIT_IGNORE)
       files.push({ absolute, path, size: (await stat(absolute)).size });
   }
   return files;

@@ -3,7 +3,7 @@ import { msg, setting } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { EventQueue } from "../base/event-queue.ts";
 import { poll } from "../base/polling.ts";
-import type { Delivered } from "../data/download.ts";
+import type { DownloadSummary } from "../data/download.ts";
 import { memorySink } from "../data/sink.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { fetchLastOutput } from "../lease/resume/fetch-last-output.ts";
@@ -271,7 +271,7 @@ export class RunHandle {
   /** @internal Downloads the last output snapshot of a run that has no result, and returns it with its folder. */
   async fetchLastOutput(
     to?: string,
-  ): Promise<(Delivered & { readonly folder?: string | undefined }) | undefined> {
+  ): Promise<(DownloadSummary & { readonly folder?: string | undefined }) | undefined> {
     const account = this.#account;
     const { files, locks } = account.host;
     const fetchLast = async (record: RunRecord) => {

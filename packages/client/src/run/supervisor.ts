@@ -9,7 +9,7 @@
 import { isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { poll, retry } from "../base/polling.ts";
-import { isOwnDiskFull } from "../data/sink.ts";
+import { isLocalDiskFull } from "../data/sink.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { leaseAt } from "../model/run.ts";
 import type { Account } from "./account.ts";
@@ -147,7 +147,7 @@ export class Supervisor {
         kind === "done" || (kind === "wait" && clock.now() >= until);
       return requestIn(await this.#drive(plan, isReached, signal));
     } catch (error) {
-      if (request.kind !== "stop" || !isOwnDiskFull(error)) throw error;
+      if (request.kind !== "stop" || !isLocalDiskFull(error)) throw error;
       return await stopUnrecorded(this.#contextFor(await account.load(this.#id), signal), request, error);
     } finally {
       release?.();
@@ -198,7 +198,7 @@ export class Supervisor {
         isFull &&= step.kind === "wait";
       } catch (error) {
         // Only the run's supervisor waits for disk space, and only if the run is ordered or waiting for a provider.
-        if (!isOwnDiskFull(error) || this.#lock === undefined || !(runOf(record) ?? record.terms?.waits))
+        if (!isLocalDiskFull(error) || this.#lock === undefined || !(runOf(record) ?? record.terms?.waits))
           throw error;
         if (!isFull) this.#emit(waitingForRoom(error));
         isFull = true;

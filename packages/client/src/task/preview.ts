@@ -1,6 +1,6 @@
 import { bucketBytesOf, formatBytes, MAX_BUCKET_SLOTS, missingFeatures } from "@dekuper/protocol";
 import { storageOfSite } from "../data/bucket-checkpoints.ts";
-import { RELEASED_SAVED_BYTES } from "../data/restore.ts";
+import { LEGACY_MAX_SAVED_BYTES } from "../data/restore.ts";
 import { volumeWarnings } from "../data/volumes/warnings.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
@@ -74,7 +74,7 @@ function bucketLimit(
 ): TaskWarning[] {
   const most = features?.includes("large-checkpoints")
     ? bucketBytesOf(MAX_BUCKET_SLOTS)
-    : RELEASED_SAVED_BYTES;
+    : LEGACY_MAX_SAVED_BYTES;
   if (spec.checkpoints === undefined || storageOfSite(spec) <= most) return [];
   const message = `checkpoints: ${provider} may not get a checkpoint of more than ${formatBytes(most)} into the bucket. Such a one comes to this machine.`;
   return [{ kind: "bucket-limit", message }];

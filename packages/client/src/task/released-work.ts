@@ -17,7 +17,7 @@ export function releasedWorkOf(from: {
   readonly file: Pick<TaskFile, "command" | "setup" | "output">;
   readonly spec: TaskSpec;
   readonly folder: (SourceFolder & { readonly asReleased?: SourceFolder | undefined }) | undefined;
-  /** True if the task's input tree is packed differently from the one that `treeOf` builds. */
+  /** True if the task's input tree is packed differently from the one that `readSnapshotTree` builds. */
   readonly isSteady?: boolean;
   readonly treeOf: (folder: SourceFolder) => FolderTree;
 }): ReleasedWork {

@@ -10,12 +10,12 @@ export interface VolumeConflict {
   readonly copy: string;
 }
 
-const COPY = /\.conflict-0x[0-9a-f]{8}(-\d+)?$/;
+const CONFLICT_SUFFIX = /\.conflict-0x[0-9a-f]{8}(-\d+)?$/;
 /** The maximum lengths of a file name and of a path in a tree, in bytes. */
 const [MAX_NAME, MAX_PATH] = [255, 1_024];
-const NAMED = 3;
+const MAX_LISTED_CONFLICTS = 3;
 
-const bytesOf = (text: string): number => new TextEncoder().encode(text).length;
+const utf8Length = (text: string): number => new TextEncoder().encode(text).length;
 
 /** Returns an unused path for a run's version of a file. The suffix follows the extension, so `*.pt` does not match both. */
 export function conflictName(path: string, taskId: Hex, isTaken: (path: string) => boolean): string {
@@ -23,7 +23,7 @@ export function conflictName(path: string, taskId: Hex, isTaken: (path: string) 
     const mark = `.conflict-${taskId.slice(0, 10)}${number > 1 ? `-${number}` : ""}`;
     const letters = [...path];
     const fits = (copy: string) =>
-      bytesOf(copy) <= MAX_PATH && bytesOf(copy.slice(copy.lastIndexOf("/") + 1)) <= MAX_NAME;
+      utf8Length(copy) <= MAX_PATH && utf8Length(copy.slice(copy.lastIndexOf("/") + 1)) <= MAX_NAME;
     while (!fits(letters.join("") + mark)) letters.pop();
     if (!isTaken(letters.join("") + mark)) return letters.join("") + mark;
   }
@@ -32,8 +32,8 @@ export function conflictName(path: string, taskId: Hex, isTaken: (path: string) 
 /** A conflict lasts until its copy is deleted or renamed. */
 export function conflictsIn({ files, links }: Pick<TreeIndex, "files" | "links">): VolumeConflict[] {
   return [...files, ...links]
-    .filter(({ path }) => COPY.test(path))
-    .map(({ path }) => ({ path: path.replace(COPY, ""), copy: path }));
+    .filter(({ path }) => CONFLICT_SUFFIX.test(path))
+    .map(({ path }) => ({ path: path.replace(CONFLICT_SUFFIX, ""), copy: path }));
 }
 
 /** Tells the user where both versions of each file are. `folder` is the volume's mount path in the task. */
@@ -44,7 +44,7 @@ export function describeConflict(
 ): string {
   const placed = (path: string) => (folder === undefined ? path : `${folder}/${path}`);
   const named = conflicts
-    .slice(0, NAMED)
+    .slice(0, MAX_LISTED_CONFLICTS)
     .map(({ path, copy }) => `${placed(path)} has the later side, and ${placed(copy)} the earlier one.`);
   const more = conflicts.length - named.length;
   return [

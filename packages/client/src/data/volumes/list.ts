@@ -5,10 +5,10 @@ import type { Market } from "../../chain/market.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { type VolumeName, volumeKeyOf, volumeNameOf } from "../../model/volume-keys.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { contentsOf } from "../saved-tree.ts";
+import { contentChunksOf } from "../saved-tree.ts";
 import { conflictsIn, type VolumeConflict } from "./conflicts.ts";
-import { type History, historyOf, type Ordered, type Replica, releasedReplica } from "./history.ts";
-import { mergeOf, type Readers } from "./sides.ts";
+import { type AccountOrder, historyOf, legacyReplica, type Replica, type VolumeHistory } from "./history.ts";
+import { mergeHeads, type VolumeReaders } from "./sides.ts";
 
 /** One node's copy of a volume. */
 export interface Volume extends VolumeName, Omit<KeptVolume, "label" | "replica"> {
@@ -45,21 +45,21 @@ export interface VolumeSearch {
 }
 
 /** One node's copy of a volume. `saves` is set only for named volumes. */
-interface Copy {
+interface VolumeCopy {
   readonly volume: Omit<Volume, "isOutdated">;
   readonly saves?: Replica | undefined;
 }
 
 /** The copies that the nodes reported, and the account's orders (newest first) as read just before. */
-export interface Survey extends Pick<FoundVolumes, "silent"> {
-  readonly copies: readonly Copy[];
-  readonly runs: readonly Ordered[];
+export interface VolumeSurvey extends Pick<FoundVolumes, "silent"> {
+  readonly copies: readonly VolumeCopy[];
+  readonly runs: readonly AccountOrder[];
 }
 
 /** The maximum number of nodes to query, starting with those of the newest runs. */
 const MAX_NODES = 64;
 const MAX_PAGES = 1_000;
-const PAGE_MS = 15_000;
+const PAGE_TIMEOUT_MS = 15_000;
 
 /**
  * Lists the account's volumes by querying the nodes that it has used. Those nodes are read from the chain, so every
@@ -67,10 +67,10 @@ const PAGE_MS = 15_000;
  */
 export async function listVolumes(search: VolumeSearch): Promise<FoundVolumes> {
   const survey = await surveyVolumes(search);
-  return { volumes: await volumesOf(search, survey), silent: survey.silent };
+  return { volumes: await volumesFromSurvey(search, survey), silent: survey.silent };
 }
 
-export async function surveyVolumes(search: VolumeSearch): Promise<Survey> {
+export async function surveyVolumes(search: VolumeSearch): Promise<VolumeSurvey> {
   const found = await Promise.all(
     [search, ...(search.otherKeys ?? [])].map(({ key, links }) =>
       surveyOfKey({ ...search, key, links }, key === search.key ? {} : { owner: key.account.address }),
@@ -83,22 +83,23 @@ export async function surveyVolumes(search: VolumeSearch): Promise<Survey> {
   };
 }
 
-export const historyIn = ({ copies, runs }: Survey, name: VolumeName): History =>
+export const historyFromSurvey = ({ copies, runs }: VolumeSurvey, name: VolumeName): VolumeHistory =>
   historyOf(
     copies.flatMap(({ volume, saves }) => (saves && isSameVolume(volume, name) ? [saves] : [])),
     runs,
   );
 
 /** Marks outdated copies, merges and conflicts. Reads indexes only for volumes that have several heads or have had a conflict. */
-export async function volumesOf(search: VolumeSearch, survey: Survey): Promise<Volume[]> {
-  const ageOf = ({ taskId, node }: Copy["volume"]) =>
+export async function volumesFromSurvey(search: VolumeSearch, survey: VolumeSurvey): Promise<Volume[]> {
+  const ageOf = ({ taskId, node }: VolumeCopy["volume"]) =>
     survey.runs.findIndex((run) => run.taskId === taskId && run.leases.some((lease) => lease.node === node));
   const known = survey.copies.map(({ volume }) => volume).filter((volume) => ageOf(volume) >= 0);
   const volumes: Volume[] = [];
   const byName = Map.groupBy(known, ({ project, kind, name }) => JSON.stringify([project, kind, name]));
   for (const copies of byName.values()) {
     const [first] = copies;
-    const { sides, ...more } = first?.kind === "named" ? await stateOf(search, historyIn(survey, first)) : {};
+    const { sides, ...more } =
+      first?.kind === "named" ? await mergeStateOf(search, historyFromSurvey(survey, first)) : {};
     for (const copy of copies) {
       const isOutdated = sides?.every(({ id }) => id !== copy.id) ?? false;
       volumes.push({ ...copy, isOutdated, ...(!isOutdated && more) });
@@ -110,17 +111,17 @@ export async function volumesOf(search: VolumeSearch, survey: Survey): Promise<V
 }
 
 /** Finds a volume's pending merge and conflicts. Drops heads that add nothing, such as that of a run that only read. */
-async function stateOf(
+async function mergeStateOf(
   search: VolumeSearch,
-  { sides }: History,
-): Promise<Partial<Pick<History, "sides"> & Pick<Volume, "merge" | "conflicts">>> {
+  { sides }: VolumeHistory,
+): Promise<Partial<Pick<VolumeHistory, "sides"> & Pick<Volume, "merge" | "conflicts">>> {
   if (search.links.get === undefined || (sides.length < 2 && !sides[0]?.hasConflicts)) return { sides };
   // A volume that cannot be read must still be listed, so that it can be removed.
-  const merge = await mergeOf(search as Readers, sides).catch(() => search.signal?.throwIfAborted());
+  const merge = await mergeHeads(search as VolumeReaders, sides).catch(() => search.signal?.throwIfAborted());
   if (!merge) return { sides };
   const { index } = merge.tree();
   const conflicts = conflictsIn(index);
-  const bytes = contentsOf(index, Promise.reject).reduce((sum, { size }) => sum + size, 0);
+  const bytes = contentChunksOf(index, Promise.reject).reduce((sum, { size }) => sum + size, 0);
   return {
     ...(merge.equals.length > 0 ? { sides: merge.equals } : { sides, merge: { saves: sides.length, bytes } }),
     ...(conflicts.length > 0 && { conflicts }),
@@ -130,14 +131,14 @@ async function stateOf(
 const isSameVolume = (one: VolumeName, other: VolumeName): boolean =>
   one.project === other.project && one.kind === other.kind && one.name === other.name;
 
-async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): Promise<Survey> {
+async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): Promise<VolumeSurvey> {
   const runs = await search.market.runs(search.key.account.address);
   const nodes = [...new Set(runs.flatMap(({ leases }) => leases.map(({ node }) => node)))].slice(
     0,
     MAX_NODES,
   );
   const ask = (node: Address) =>
-    copiesAt(search, { node, ...owner }).catch((error: unknown) => {
+    listCopiesAtNode(search, { node, ...owner }).catch((error: unknown) => {
       search.signal?.throwIfAborted();
       return isDekuperError(error, "VERSION_UNSUPPORTED") ? [] : undefined;
     });
@@ -151,14 +152,22 @@ async function surveyOfKey(search: VolumeSearch, owner: Pick<Volume, "owner">): 
   };
 }
 
-async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">): Promise<Copy[]> {
+async function listCopiesAtNode(
+  search: VolumeSearch,
+  at: Pick<Volume, "node" | "owner">,
+): Promise<VolumeCopy[]> {
   const { links, key, only, signal } = search;
   const ids = only?.map((name) => volumeKeyOf(key, at.node, name).salt);
-  const found: Copy[] = [];
+  const found: VolumeCopy[] = [];
   let after: Hex | undefined;
   for (let page = 0; page < MAX_PAGES; page++) {
     const request = { ...(ids && { ids }), ...(after && { after }) };
-    const { volumes, hasMore } = await links.ask(at.node, "volumes", request, timeoutSignal(PAGE_MS, signal));
+    const { volumes, hasMore } = await links.ask(
+      at.node,
+      "volumes",
+      request,
+      timeoutSignal(PAGE_TIMEOUT_MS, signal),
+    );
     for (const { label, replica, ...kept } of volumes) {
       const name = await volumeNameOf(key, at.node, { ...kept, label });
       if (name === undefined) continue;
@@ -170,7 +179,7 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
       else
         found.push({
           volume,
-          saves: replica ? await savesAt(search, { ...place, replica }) : releasedReplica(place, kept),
+          saves: replica ? await fetchReplica(search, { ...place, replica }) : legacyReplica(place, kept),
         });
     }
     after = volumes.at(-1)?.id;
@@ -180,7 +189,7 @@ async function copiesAt(search: VolumeSearch, at: Pick<Volume, "node" | "owner">
 }
 
 /** Lists a replica's snapshots. Pages follow run order and only a later run can supersede a snapshot, so paging misses none. */
-async function savesAt(
+async function fetchReplica(
   { links, signal }: VolumeSearch,
   place: Omit<Replica, "lines" | "saves">,
 ): Promise<Replica> {
@@ -188,7 +197,7 @@ async function savesAt(
   let lines: number | undefined;
   for (let page = 0; page < MAX_PAGES; page++) {
     const request = { id: place.id, after: saves.at(-1)?.line ?? 0 };
-    const answer = await links.ask(place.node, "saves", request, timeoutSignal(PAGE_MS, signal));
+    const answer = await links.ask(place.node, "saves", request, timeoutSignal(PAGE_TIMEOUT_MS, signal));
     saves.push(...answer.saves);
     lines ??= answer.lines;
     if (!answer.hasMore) return { ...place, lines, saves };

@@ -17,47 +17,50 @@ import {
 import type { Hex } from "viem";
 import type { TreeEntry } from "../saved-tree.ts";
 import { conflictName } from "./conflicts.ts";
-import type { Save } from "./history.ts";
+import type { VolumeSnapshot } from "./history.ts";
 
 /** One head's version of an entry. */
-interface Version {
+interface EntryVersion {
   readonly entry: TreeEntry;
   readonly by: string;
   readonly taskId: Hex;
   /** The snapshot that stores the entry's content. A file's chunk numbers are indexes into `parts`. */
-  readonly save: Save;
+  readonly save: VolumeSnapshot;
   readonly parts: readonly Digest[];
 }
 
 export interface MergedTree {
   readonly index: TreeIndex;
   /** For each chunk in the index, a snapshot that stores it. */
-  readonly sources: readonly Save[];
+  readonly sources: readonly VolumeSnapshot[];
 }
 
 const isFile = (entry: TreeEntry): entry is TreeFile => "size" in entry;
 const isLink = (entry: TreeEntry): entry is TreeIndex["links"][number] => "target" in entry;
-const isFolder = ({ entry }: Version): boolean => !isFile(entry) && !isLink(entry);
-const dateOf = ({ entry }: Version): number => (isFile(entry) ? entry.mtime : 0);
+const isFolder = ({ entry }: EntryVersion): boolean => !isFile(entry) && !isLink(entry);
+const mtimeOf = ({ entry }: EntryVersion): number => (isFile(entry) ? entry.mtime : 0);
 
-function* versionsOf(save: Save, { files, links, folders, parts }: TreeIndex): Iterable<Version> {
+function* versionsOf(
+  save: VolumeSnapshot,
+  { files, links, folders, parts }: TreeIndex,
+): Iterable<EntryVersion> {
   const own = stampOf(save);
   for (const entries of [files, links, folders])
     for (const entry of entries) yield { entry, by: entry.by ?? own, taskId: save.taskId, save, parts };
 }
 
 /** Merges heads one at a time, so that only the result and one other index are in memory. */
-export class Merge {
+export class VolumeMerger {
   /** The heads that are identical to the merged result. */
-  equals: readonly Save[] = [];
-  #versions = new Map<string, readonly Version[]>();
+  equals: readonly VolumeSnapshot[] = [];
+  #versions = new Map<string, readonly EntryVersion[]>();
   #lineage: Lineage = {};
 
-  add(save: Save, index: TreeIndex): void {
+  add(save: VolumeSnapshot, index: TreeIndex): void {
     const lineage = lineageOf(save);
-    const merged = new Map<string, readonly Version[]>();
+    const merged = new Map<string, readonly EntryVersion[]>();
     let [isAsBefore, isAsSide] = [true, true];
-    const settle = (path: string, before: readonly Version[], own?: Version): void => {
+    const settle = (path: string, before: readonly EntryVersion[], own?: EntryVersion): void => {
       const isShared = before.some(({ by }) => by === own?.by);
       const staying = before.filter(({ by }) => by === own?.by || !hasStamp(lineage, by));
       const isKept = staying.length === before.length;
@@ -78,12 +81,12 @@ export class Merge {
   }
 
   /** Points unchanged files at the chunks of an older snapshot, so that its node does not have to fetch them again. */
-  borrow(save: Save, index: TreeIndex): void {
+  borrow(save: VolumeSnapshot, index: TreeIndex): void {
     for (const old of versionsOf(save, index)) {
       const { entry } = old;
       const versions = this.#versions.get(entry.path);
       if (versions === undefined || !isFile(entry)) continue;
-      const lent = (now: Version): Version =>
+      const lent = (now: EntryVersion): EntryVersion =>
         now.by === old.by && isFile(now.entry) && now.entry.size === entry.size
           ? { ...now, save, parts: old.parts, entry: { ...now.entry, parts: entry.parts } }
           : now;
@@ -93,12 +96,12 @@ export class Merge {
 
   /** Builds the merged tree. In a conflict, a folder keeps the path, or else the newest file does. The others are renamed. */
   tree(): MergedTree {
-    const folders = foldersOf(this.#versions.keys());
+    const folders = parentFoldersOf(this.#versions.keys());
     const copies = new Set<string>();
     const isTaken = (path: string) => this.#versions.has(path) || folders.has(path) || copies.has(path);
     const tree = new TreeBuilder();
     for (const [path, all] of this.#versions) {
-      for (const [at, version] of distinct(all).entries()) {
+      for (const [at, version] of distinctVersions(all).entries()) {
         if (at === 0 && (isFolder(version) || !folders.has(path))) {
           tree.add(version, { path, by: version.by });
           continue;
@@ -118,15 +121,15 @@ export class Merge {
  * Removes versions with duplicate content, and puts the one that keeps the path first. The choice among duplicates is
  * deterministic, because otherwise two merges could each drop the version that the other kept.
  */
-function distinct(versions: readonly Version[]): readonly Version[] {
+function distinctVersions(versions: readonly EntryVersion[]): readonly EntryVersion[] {
   if (versions.length === 1) return versions;
   const sorted = versions.toSorted((one, other) => (one.by < other.by ? 1 : -1));
   return sorted
-    .filter((one, at) => sorted.findIndex(({ entry }) => isSame(entry, one.entry)) === at)
-    .sort((one, other) => Number(isFolder(other)) - Number(isFolder(one)) || dateOf(other) - dateOf(one));
+    .filter((one, at) => sorted.findIndex(({ entry }) => hasSameContent(entry, one.entry)) === at)
+    .sort((one, other) => Number(isFolder(other)) - Number(isFolder(one)) || mtimeOf(other) - mtimeOf(one));
 }
 
-function isSame(one: TreeEntry, other: TreeEntry): boolean {
+function hasSameContent(one: TreeEntry, other: TreeEntry): boolean {
   if (isFile(one) && isFile(other)) {
     const isEqual = one.sum && other.sum ? one.sum === other.sum : one.mtime === other.mtime;
     return one.size === other.size && (one.size === 0 || isEqual);
@@ -135,7 +138,7 @@ function isSame(one: TreeEntry, other: TreeEntry): boolean {
   return ![one, other].some((entry) => isFile(entry) || isLink(entry));
 }
 
-function foldersOf(paths: Iterable<string>): Set<string> {
+function parentFoldersOf(paths: Iterable<string>): Set<string> {
   const folders = new Set<string>();
   for (const path of paths)
     for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {
@@ -148,9 +151,9 @@ function foldersOf(paths: Iterable<string>): Set<string> {
 class TreeBuilder {
   readonly #entries: Pick<TreeIndex, "files" | "links" | "folders"> = { files: [], links: [], folders: [] };
   readonly #numbers = new Map<Digest, number>();
-  readonly #sources: Save[] = [];
+  readonly #sources: VolumeSnapshot[] = [];
 
-  add({ entry, save, parts: names }: Version, place: Pick<TreeEntry, "path" | "by">): void {
+  add({ entry, save, parts: names }: EntryVersion, place: Pick<TreeEntry, "path" | "by">): void {
     const { files, links, folders } = this.#entries;
     if (isLink(entry)) links.push({ ...entry, ...place });
     else if (!isFile(entry)) folders.push({ ...entry, ...place });

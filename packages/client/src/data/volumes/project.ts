@@ -14,7 +14,7 @@ import {
   volumeKeyOf,
 } from "../../model/volume-keys.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { surveyVolumes, type Volume, type VolumeSearch, volumesOf } from "./list.ts";
+import { surveyVolumes, type Volume, type VolumeSearch, volumesFromSurvey } from "./list.ts";
 
 /** The caches and volumes that a task shares with the other runs of its project. */
 export interface Project {
@@ -38,7 +38,7 @@ export interface Project {
   inputsAt(node: Address): { readonly id: Hex; readonly tree: FolderTree } | undefined;
 }
 
-/** `treeOf` encrypts the task's inputs, and is undefined if there are none. */
+/** `readSnapshotTree` encrypts the task's inputs, and is undefined if there are none. */
 export function projectOf(
   name: string,
   { cache = true, volumes = {} }: Pick<TaskFile, "cache" | "volumes">,
@@ -65,11 +65,11 @@ export function projectOf(
   };
 }
 
-export const namesOf = ({ name: project, named }: Pick<Project, "name" | "named">): VolumeName[] =>
+export const namedVolumesOf = ({ name: project, named }: Pick<Project, "name" | "named">): VolumeName[] =>
   named.map(({ name }) => ({ project, kind: "named", name }));
 
 /** Returns the volumes that a task would use on an offer's node, if any. `sendProject` adds their initial contents. */
-export function volumesAt(
+export function volumesForOffer(
   project: Project | undefined,
   { volumeSeconds }: Pick<FoundOffer, "volumeSeconds">,
 ): LeaseVolumes | undefined {
@@ -80,7 +80,7 @@ export function volumesAt(
 }
 
 /** Checks whether a kept machine would miss a newer snapshot. Nodes of release 0.2.0 fill a pod's volumes only once. */
-export function lacksSaves(
+export function hasStaleVolumes(
   { taskId, features, volumes }: OrderedLease,
   project: Project | undefined,
 ): boolean {
@@ -91,9 +91,12 @@ export function lacksSaves(
 }
 
 /** Returns the encrypted size of a volume's initial contents, in bytes. */
-export const bytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
+export const volumeBytesOf = (newest: Volume | undefined): number => (newest?.merge ?? newest)?.bytes ?? 0;
 
-export const silentVolume = (name: string, { node, provider }: Pick<OrderedLease, "node" | "provider">) =>
+export const unreachableVolumeError = (
+  name: string,
+  { node, provider }: Pick<OrderedLease, "node" | "provider">,
+) =>
   new DekuperError(
     "INPUT_MISSING",
     msg`${subject("volumes")}${name} was last at ${provider}, which does not answer.`,
@@ -120,13 +123,13 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
 ): Promise<Task> {
   const { project, spec } = task;
   if (project === undefined || project.named.length === 0) return task;
-  const only = namesOf(project);
+  const only = namedVolumesOf(project);
   const [survey, records] = await Promise.all([
     surveyVolumes({ ...search, only }),
     search.runs ? readableRuns(search.runs) : [],
   ]);
   const { silent, runs } = survey;
-  const volumes = await volumesOf(search, survey);
+  const volumes = await volumesFromSurvey(search, survey);
   const leases = records
     .flatMap(({ leases }) => leases)
     .sort((one, other) => other.orderBefore - one.orderBefore);
@@ -141,9 +144,9 @@ export async function locateVolumes<Task extends SizedTask & { readonly project?
     const isGivenUp = last.node === search.lost || state === "stopped" || state === "left";
     if (!silent.includes(last.node)) return { ...found, holders: [...found.holders, last.node] };
     if (isGivenUp) return { ...found, missed: last.provider };
-    throw silentVolume(name, last);
+    throw unreachableVolumeError(name, last);
   });
-  const bytes = named.reduce((sum, { newest }) => sum + bytesOf(newest), 0);
+  const bytes = named.reduce((sum, { newest }) => sum + volumeBytesOf(newest), 0);
   const mib = Math.ceil((bytes + spec.inputBytes) / 2 ** 20);
   if (mib > spec.resources.storageMiB && !isStorageAutoSized(task))
     throw new DekuperError(

@@ -3,21 +3,21 @@ import type { Digest, TaskKey, TreeIndex } from "@dekuper/protocol";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { openTree, type SavedTree } from "../saved-tree.ts";
-import type { Save, VolumePlace } from "./history.ts";
-import { Merge } from "./merge.ts";
+import type { VolumeLocation, VolumeSnapshot } from "./history.ts";
+import { VolumeMerger } from "./merge.ts";
 
-interface Reader {
+interface VolumeReader {
   readonly key: SpendingKey;
   readonly links: Pick<PeerConnections, "get">;
 }
 
 /** The keys of an account, each with its connections. */
-export interface Readers extends Reader {
-  readonly otherKeys?: readonly Reader[] | undefined;
+export interface VolumeReaders extends VolumeReader {
+  readonly otherKeys?: readonly VolumeReader[] | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-const EMPTY: TreeIndex = {
+const EMPTY_INDEX: TreeIndex = {
   version: 1,
   parts: [],
   files: [],
@@ -27,27 +27,37 @@ const EMPTY: TreeIndex = {
   unnamed: 0,
 };
 
-const readerOf = (readers: Readers, { owner }: VolumePlace): Reader =>
+const readerOf = (readers: VolumeReaders, { owner }: VolumeLocation): VolumeReader =>
   readers.otherKeys?.find(({ key }) => key.account.address === owner) ?? readers;
 
-export const keyAt = (readers: Readers, place: VolumePlace): TaskKey =>
+export const volumeKeyAt = (readers: VolumeReaders, place: VolumeLocation): TaskKey =>
   taskKeyOf(readerOf(readers, place).key, place.id);
 
-export const chunkAt = (readers: Readers, place: VolumePlace, name: Digest): Promise<Uint8Array> =>
-  readerOf(readers, place).links.get(place.node, name, readers.signal);
+export const readVolumeChunk = (
+  readers: VolumeReaders,
+  place: VolumeLocation,
+  name: Digest,
+): Promise<Uint8Array> => readerOf(readers, place).links.get(place.node, name, readers.signal);
 
 /** Returns undefined for an empty snapshot. Throws `BLOB_NOT_FOUND` if its run has since replaced it with a newer one. */
-export async function treeOf(readers: Readers, save: Save): Promise<SavedTree | undefined> {
+export async function readSnapshotTree(
+  readers: VolumeReaders,
+  save: VolumeSnapshot,
+): Promise<SavedTree | undefined> {
   return (
-    save.root && openTree(keyAt(readers, save), save.root, (name) => chunkAt(readers, save, name), save.node)
+    save.root &&
+    openTree(volumeKeyAt(readers, save), save.root, (name) => readVolumeChunk(readers, save, name), save.node)
   );
 }
 
-export const indexOf = async (readers: Readers, save: Save): Promise<TreeIndex> =>
-  (await treeOf(readers, save))?.index ?? EMPTY;
+export const readSnapshotIndex = async (readers: VolumeReaders, save: VolumeSnapshot): Promise<TreeIndex> =>
+  (await readSnapshotTree(readers, save))?.index ?? EMPTY_INDEX;
 
-export async function mergeOf(readers: Readers, sides: readonly Save[]): Promise<Merge> {
-  const merge = new Merge();
-  for (const side of sides) merge.add(side, await indexOf(readers, side));
+export async function mergeHeads(
+  readers: VolumeReaders,
+  sides: readonly VolumeSnapshot[],
+): Promise<VolumeMerger> {
+  const merge = new VolumeMerger();
+  for (const side of sides) merge.add(side, await readSnapshotIndex(readers, side));
   return merge;
 }

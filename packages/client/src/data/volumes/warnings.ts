@@ -4,7 +4,7 @@ import type { OrderedLease } from "../../model/run.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { describeConflict } from "./conflicts.ts";
 import { listVolumes, type VolumeSearch } from "./list.ts";
-import { namesOf, type Project } from "./project.ts";
+import { namedVolumesOf, type Project } from "./project.ts";
 
 /** Warns that a run starts without a volume's latest data, because the provider that has it was lost. */
 export function missedVolumeWarning(name: string, provider: string, hasCopy: boolean): string {
@@ -29,7 +29,7 @@ export function volumeWarnings(
 }
 
 /** Describes conflicts in a finished run's volumes, if other runs overlapped with it. Queries only those runs' nodes. */
-export async function conflictsAfter(
+export async function conflictWarningsAfterRun(
   search: VolumeSearch,
   { taskId, volumes }: Pick<OrderedLease, "taskId" | "volumes">,
   { mounts }: Pick<TaskSpec, "mounts">,
@@ -41,7 +41,7 @@ export async function conflictsAfter(
   if (beside.length < 2) return [];
   const nodesOf = (some: typeof runs) => some.flatMap(({ leases }) => leases.map(({ node }) => node));
   const asked = new Set(nodesOf(beside));
-  const only = namesOf({ name: volumes.project, named: volumes.named });
+  const only = namedVolumesOf({ name: volumes.project, named: volumes.named });
   const unasked = nodesOf(runs).filter((node) => !asked.has(node));
   const found = await listVolumes({ ...search, otherKeys: [], only, unasked });
   return only.flatMap(({ name }, at) => {

@@ -1,6 +1,6 @@
 import { DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { withRestore } from "../../data/restore.ts";
+import { withRestoreFeatures } from "../../data/restore.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { fitted, type PreparedTask, sealedWork } from "../../task/task.ts";
 import { findOffers } from "../order/find.ts";
@@ -25,7 +25,7 @@ export async function prepareDestination(
       hint: "The run stays where it is.",
     });
   const choice = to === undefined ? limits.choice : { ...limits.choice, only: [to] };
-  const work = await sealedWork(key, withRestore(spec, true, checkpoint?.size), options.task.prepaid);
+  const work = await sealedWork(key, withRestoreFeatures(spec, true, checkpoint?.size), options.task.prepaid);
   const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / leaseOf(options).workers;
   const wanted = withStorageFor(
     { ...options.task, ...work, ...limits, choice, restore: undefined },

@@ -12,7 +12,7 @@ import { endedBecause, inTaskFile, msg, restartOutputOf } from "@dekuper/protoco
 import type { Address } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
-import type { Restore } from "../../data/restore.ts";
+import type { RestoreData } from "../../data/restore.ts";
 import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { taskKeyOf } from "../../model/keys.ts";
@@ -150,7 +150,7 @@ async function successionNow(options: MoveOptions): Promise<Succession> {
 }
 
 /** Reads the file indexes of the old node's snapshot. Throws if the snapshot omits files because they were too large. */
-async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore> {
+async function stateOf(options: MoveOptions, status: RunStatus): Promise<RestoreData> {
   const { checkpoint, fallback } = status;
   const { links, run, site = 0, signal } = options;
   const { node } = leaseOf(options);
@@ -168,7 +168,7 @@ async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore
       { hint: "Delete some with `dekuper shell`." },
     );
   const [first = 0] = ranksOfSite(run.spec, site);
-  const atSite = (checkpoint: SavedTrees, output: SavedTrees): NonNullable<Restore["fallback"]> => ({
+  const atSite = (checkpoint: SavedTrees, output: SavedTrees): NonNullable<RestoreData["fallback"]> => ({
     checkpoints: run.leases.map((_, at) => (at === site ? checkpoint : [])),
     outputs: [...Array<undefined>(first), ...output],
   });

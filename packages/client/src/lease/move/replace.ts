@@ -2,10 +2,10 @@ import { type DekuperError, isDekuperError, ranksOfSite } from "@dekuper/protoco
 import type { Checkpoints } from "../../data/checkpoint.ts";
 import {
   checkpointBytesOf,
-  type Restore,
+  type RestoreData,
   restoresFiles,
   savedBytesOf,
-  withRestore,
+  withRestoreFeatures,
 } from "../../data/restore.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import type { Run } from "../../model/run.ts";
@@ -62,7 +62,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     const sendsFiles = hasFiles && refusal === undefined;
     const work = await sealedWork(
       key,
-      withRestore(spec, sendsFiles, checkpointBytesOf(restore)),
+      withRestoreFeatures(spec, sendsFiles, checkpointBytesOf(restore)),
       task.prepaid,
     );
     const next = withStorageFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
@@ -89,7 +89,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
 async function restoreOf(
   task: ReplaceOptions["task"],
   saved: SavedWork | undefined,
-): Promise<Restore | undefined> {
+): Promise<RestoreData | undefined> {
   if (saved === undefined) return task.restore;
   const { outputs } = await guessPlaces(saved, task);
   const hasCheckpoint = saved.checkpoints.flat().some(Boolean);

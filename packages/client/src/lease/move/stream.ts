@@ -1,5 +1,5 @@
 import { pause } from "../../base/clock.ts";
-import { NodeCopy } from "../../data/copy.ts";
+import { NodeToNodeCopier } from "../../data/copy.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Preparation } from "../order/prepare.ts";
@@ -17,7 +17,7 @@ export async function streamSave(
   isSaved: () => boolean,
   signal: AbortSignal,
 ): Promise<void> {
-  const copy = new NodeCopy(links, destination.offer.node, destination.lease);
+  const copy = new NodeToNodeCopier(links, destination.offer.node, destination.lease);
   try {
     for (let offset = 0; !isSaved(); ) {
       const { parts } = await links.ask(node, "saving", { taskId, index, offset }, signal);

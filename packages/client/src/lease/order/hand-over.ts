@@ -8,7 +8,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { backoff, retry } from "../../base/polling.ts";
-import { grantBucket } from "../../data/bucket-checkpoints.ts";
+import { grantBucketAccess } from "../../data/bucket-checkpoints.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type NodeLeaseRef, type OrderedLease, peersOfSite, type Run } from "../../model/run.ts";
 import { type OtherKeys, volumeKeysOf } from "../../model/volume-keys.ts";
@@ -49,7 +49,7 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
       const bucket = options.task?.bucket;
       // `watchRun` retries this, and reports any failure.
       if (bucket !== undefined)
-        await grantBucket({ ...options, bucket }, { taskId, index, node }).catch(() => undefined);
+        await grantBucketAccess({ ...options, bucket }, { taskId, index, node }).catch(() => undefined);
     }),
   );
 }

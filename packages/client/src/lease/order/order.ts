@@ -19,8 +19,8 @@ import { retry } from "../../base/polling.ts";
 import { type Commitments, readCommitments, shortfallOf } from "../../chain/balance.ts";
 import type { Market } from "../../chain/market.ts";
 import { withSharedReads } from "../../chain/shared-reads.ts";
-import { type LeaseData, leaseDataOf } from "../../data/restore.ts";
-import { bytesOf } from "../../data/volumes/project.ts";
+import { type LeaseRestoreData, restoreDataForLease } from "../../data/restore.ts";
+import { volumeBytesOf } from "../../data/volumes/project.ts";
 import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import { workerLayoutsOf } from "../../model/spread.ts";
 import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
@@ -80,7 +80,7 @@ export async function orderLeases(
       const taskId = taskIdOf(deployment, key.account.address, task.order);
       const leases = await Promise.all(
         agreed.map(async (each, index) =>
-          leaseOf(task, each, { taskId, index }, await leaseDataOf(task, index)),
+          leaseOf(task, each, { taskId, index }, await restoreDataForLease(task, index)),
         ),
       );
       const run = await runWith(task, leases as [OrderedLease, ...OrderedLease[]]);
@@ -129,12 +129,12 @@ async function leaseOf(
   task: PreparedTask,
   { offer, quote, volumes }: Agreed,
   lease: { readonly taskId: Hex; readonly index: number },
-  { checkpoint, output, reached, fallback, parts }: LeaseData,
+  { checkpoint, output, reached, fallback, parts }: LeaseRestoreData,
 ): Promise<OrderedLease> {
   const { spec, sealedSpec, project } = task;
   const { node, provider, workers, features, fit, keptBytes = 0 } = offer;
   const inputs = project && (await inputsFor(task, { node, volumes })?.sealed())?.root;
-  const moved = project?.named.map(({ newest }) => bytesOf(newest)) ?? [];
+  const moved = project?.named.map(({ newest }) => volumeBytesOf(newest)) ?? [];
   const restoredBytes = [...parts.map(({ size }) => size), ...moved].reduce(
     (sum, size) => sum + size,
     keptBytes,

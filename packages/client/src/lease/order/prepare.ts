@@ -23,7 +23,7 @@ import {
   withoutSubject,
 } from "@dekuper/protocol/internal";
 import { pause } from "../../base/clock.ts";
-import { volumesAt } from "../../data/volumes/project.ts";
+import { volumesForOffer } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
@@ -139,7 +139,7 @@ class Upload {
         onProgress?.({ step: "sending", node, provider, sent, total });
       },
     };
-    const volumes = volumesAt(task.project, offer);
+    const volumes = volumesForOffer(task.project, offer);
     if (volumes === undefined || key === undefined) await sendTask(links, node, lease, task, options);
     else this.volumes = await sendProject({ ...this.from, node, features, volumes } as Sending, options);
   }

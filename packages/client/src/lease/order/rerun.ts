@@ -13,7 +13,7 @@ import { msg, setting } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { maxOrderCostOf } from "../../chain/runs.ts";
-import { lacksSaves } from "../../data/volumes/project.ts";
+import { hasStaleVolumes } from "../../data/volumes/project.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import {
   initialDataMiBOf,
@@ -73,7 +73,7 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
       ? undefined
       : "need for a newer release") ??
     (isSameProject ? undefined : "project") ??
-    (lacksSaves(lease, project) ? "volumes" : undefined) ??
+    (hasStaleVolumes(lease, project) ? "volumes" : undefined) ??
     (JSON.stringify(choice) === JSON.stringify(run.choice) ? undefined : "choice of providers") ??
     (rateCap === undefined || lease.ratePerHour <= rateCap ? undefined : "rate")
   );

@@ -1,7 +1,7 @@
 import type { Address, Hex } from "viem";
 import type { FundingNeed, Shortfall } from "../../chain/balance.ts";
 import type { Market } from "../../chain/market.ts";
-import type { Restoring } from "../../data/restore.ts";
+import type { ResumableTask } from "../../data/restore.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
@@ -40,7 +40,7 @@ export interface StartOptions {
   readonly key: SpendingKey;
   readonly store: RunStore;
   /** The result of `prepareTask`, or of `resumeTask` to resume an earlier run. */
-  readonly task: PreparedTask & Restoring;
+  readonly task: PreparedTask & ResumableTask;
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;

@@ -8,7 +8,7 @@ import { inTaskFile, msg, setting } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { maxOrderCostOf, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { allowedSecondsOf, commandDeadlineOf } from "../../chain/time-limit.ts";
-import type { Restoring } from "../../data/restore.ts";
+import type { ResumableTask } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import { buildSize } from "../../model/default-resources.ts";
 import type { DeclinedOffer } from "../../model/offer.ts";
@@ -38,7 +38,7 @@ export interface SuccessorOptions extends Omit<StartOptions, "offers"> {
   /** The site whose provider changes. Default: 0. */
   readonly site?: number | undefined;
   /** The run's task. If it is prepared again after a restart, it needs the run's salt: see `prepareTask`. */
-  readonly task: PreparedTask & Restoring;
+  readonly task: PreparedTask & ResumableTask;
 }
 
 /** The spec and the remaining limits for the next provider of one site. */

@@ -1,7 +1,7 @@
 import { DekuperError } from "@dekuper/protocol";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { Checkpoints } from "../../data/checkpoint.ts";
-import { commitDownload, type Delivered, type SiteBundle } from "../../data/download.ts";
+import { type DownloadSummary, downloadAndCommit, type SiteBundle } from "../../data/download.ts";
 import type { fetchRun } from "../../data/fetch-result.ts";
 import { SnapshotList } from "./snapshot-list.ts";
 import { pickCheckpoint } from "./snapshot-picks.ts";
@@ -19,7 +19,7 @@ type Options = Omit<Parameters<typeof fetchRun>[0], "market"> & {
  * Downloads each provider's newest checkpoint into a sink, during or after the run. Throws `NOT_FOUND` if the run has no
  * such checkpoint.
  */
-export async function fetchCheckpoint(options: Options): Promise<Delivered> {
+export async function fetchCheckpoint(options: Options): Promise<DownloadSummary> {
   const { key, run, sink, previous, onProgress } = options;
   const bundles = new Map<number, SiteBundle>();
   for (const site of run.leases.keys()) {
@@ -34,5 +34,5 @@ export async function fetchCheckpoint(options: Options): Promise<Delivered> {
         : "The run has saved nothing in $CHECKPOINT_DIR.",
     );
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
-  return commitDownload({ key, sink, bundles, spec, onProgress });
+  return downloadAndCommit({ key, sink, bundles, spec, onProgress });
 }

@@ -1,6 +1,6 @@
 import { DekuperError } from "@dekuper/protocol";
-import { type Delivered, download, type SiteBundle } from "../../data/download.ts";
-import { isOwnDiskFull, sinkBelow } from "../../data/sink.ts";
+import { type DownloadSummary, download, type SiteBundle } from "../../data/download.ts";
+import { isLocalDiskFull, subfolderSink } from "../../data/sink.ts";
 import type { KnownRun } from "../../model/run.ts";
 import type { fetchCheckpoint } from "./fetch-checkpoint.ts";
 import { SnapshotList } from "./snapshot-list.ts";
@@ -15,9 +15,9 @@ export interface EarlierSave {
   /** The last training step in the run's log at that time, if the log shows steps. */
   readonly step?: number | undefined;
   /** The working folder and /output, in the sink's `output/`. */
-  readonly output?: Delivered | undefined;
+  readonly output?: DownloadSummary | undefined;
   /** CHECKPOINT_DIR, in the sink's `checkpoint/`. */
-  readonly checkpoint?: Delivered | undefined;
+  readonly checkpoint?: DownloadSummary | undefined;
 }
 
 /**
@@ -49,19 +49,19 @@ async function fetchPick(
   const { key, run, sink, onProgress } = options;
   const sites = await Promise.all(run.leases.map((_, site) => pick(new SnapshotList(options, site))));
   const spec = run.spec && { ...run.spec, output: { maxBytes: run.spec.resources.storageMiB * 2 ** 20 } };
-  const saved: { output?: Delivered; checkpoint?: Delivered } = {};
+  const saved: { output?: DownloadSummary; checkpoint?: DownloadSummary } = {};
   try {
     for (const folder of ["output", "checkpoint"] as const) {
       const bundles = new Map<number, SiteBundle>();
       for (const [site, found] of sites.entries())
         if (found?.[folder]) bundles.set(site, { bundle: found[folder], read: found.read });
-      const to = folder === "output" ? sink : sinkBelow("checkpoint/", sink, saved.output !== undefined);
+      const to = folder === "output" ? sink : subfolderSink("checkpoint/", sink, saved.output !== undefined);
       if (bundles.size > 0) saved[folder] = await download({ key, sink: to, bundles, spec, onProgress });
     }
     if ((saved.output ?? saved.checkpoint) === undefined) throw noneError();
     await sink.commit();
   } catch (error) {
-    if (isOwnDiskFull(error)) await sink.abort();
+    if (isLocalDiskFull(error)) await sink.abort();
     throw error;
   }
   return { ...saved, step: sites.find((found) => found?.step !== undefined)?.step };

@@ -1,5 +1,5 @@
 import { type Digest, ranksOfSite } from "@dekuper/protocol";
-import { commitDownload, type Delivered, type SiteBundle } from "../../data/download.ts";
+import { type DownloadSummary, downloadAndCommit, type SiteBundle } from "../../data/download.ts";
 import { bundleOf } from "../../data/saved-tree.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import { findWork, type SavedWorkOptions } from "./find-saved.ts";
@@ -15,7 +15,7 @@ export async function fetchLastOutput(
     /** Called with the bytes downloaded so far and the total. */
     readonly onProgress?: ((done: number, total: number) => void) | undefined;
   },
-): Promise<Delivered | undefined> {
+): Promise<DownloadSummary | undefined> {
   const { key, run, sink, onProgress } = options;
   const saved = await findWork(options, true);
   if (saved === undefined || !saved.outputs.some(Boolean)) return undefined;
@@ -31,5 +31,5 @@ export async function fetchLastOutput(
   }
   // The sink may have files that this copy lacks, or that a person has changed since.
   await sink.preserve?.({ id: `${run.taskId} last`, isRestored: true });
-  return commitDownload({ key, sink, bundles, spec: run.spec, onProgress });
+  return downloadAndCommit({ key, sink, bundles, spec: run.spec, onProgress });
 }

@@ -2,8 +2,8 @@ import { type Digest, isDekuperError, type Reached, workersOfSite } from "@dekup
 import type { Hex } from "viem";
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import { type Checkpoints, saltOf } from "../../data/checkpoint.ts";
-import { sealCopy } from "../../data/output-copy.ts";
-import type { Restore } from "../../data/restore.ts";
+import { encryptOutputCopy } from "../../data/output-copy.ts";
+import type { RestoreData } from "../../data/restore.ts";
 import { openTrees, type SavedTree, type SavedTrees } from "../../data/saved-tree.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
@@ -14,7 +14,7 @@ import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
 import { forRestart, pickEarlier } from "./snapshot-picks.ts";
 
 /** The checkpoints and files that a run has saved. */
-export interface SavedWork extends Restore {
+export interface SavedWork extends RestoreData {
   readonly run: KnownRun;
   /** A task that resumes from this data must be prepared with this salt. */
   readonly salt: Hex;
@@ -79,7 +79,9 @@ export async function findWork(
     workers: run.spec?.workers ?? each * sites.length,
     isWanted: (rank: number) => lacks(sites.length === 1 ? 0 : Math.floor(rank / each)),
   };
-  const outputs: (SavedTree | undefined)[] = copy ? [...(await sealCopy(taskKey, copy, ranks, signal))] : [];
+  const outputs: (SavedTree | undefined)[] = copy
+    ? [...(await encryptOutputCopy(taskKey, copy, ranks, signal))]
+    : [];
   for (const [site, at] of sites.entries())
     for (const [place, tree] of at?.output?.entries() ?? []) outputs[site * each + place] = tree;
   const checkpoints = sites.map((at) => at?.checkpoint ?? []);

@@ -1,5 +1,5 @@
 import { restoresFiles } from "../../data/restore.ts";
-import { changeTree, entriesOf, type SavedTrees } from "../../data/saved-tree.ts";
+import { entriesOf, mapTreeEntries, type SavedTrees } from "../../data/saved-tree.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { SavedWork } from "./find-saved.ts";
 
@@ -23,7 +23,9 @@ export async function guessPlaces(
   if (isRecorded || entries.length === 0 || entries.some(({ work }) => work))
     return { outputs, isUnsure: false };
   if (await namesOutput(task)) return { outputs, isUnsure: true };
-  const marked = outputs.map((tree) => tree && changeTree(key, tree, (entry) => ({ ...entry, work: true })));
+  const marked = outputs.map(
+    (tree) => tree && mapTreeEntries(key, tree, (entry) => ({ ...entry, work: true })),
+  );
   return { outputs: await Promise.all(marked), isUnsure: false };
 }
 

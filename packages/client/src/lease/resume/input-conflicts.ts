@@ -1,7 +1,7 @@
 /** Decides which file wins when a changed input has the same path as a saved entry of the working folder. */
 import type { SourceFile, TaskKey } from "@dekuper/protocol";
 import { parentsOf } from "../../base/paths.ts";
-import { changeTree, entriesOf, type SavedTrees, type TreeEntry } from "../../data/saved-tree.ts";
+import { entriesOf, mapTreeEntries, type SavedTrees, type TreeEntry } from "../../data/saved-tree.ts";
 
 export interface InputChanges {
   /** The inputs that are new or have changed since the earlier run. */
@@ -38,7 +38,7 @@ export async function resolveConflicts(
   const unlessReplaced = <Entry extends TreeEntry>(entry: Entry): Entry | undefined =>
     entry.work && hitsInput(entry.path, !hasContent(entry)) ? undefined : entry;
   return {
-    outputs: await Promise.all(trees.map((tree) => tree && changeTree(key, tree, unlessReplaced))),
+    outputs: await Promise.all(trees.map((tree) => tree && mapTreeEntries(key, tree, unlessReplaced))),
     changedInputs,
     replacedFiles: savedFiles.filter((path) => hitsInput(path)).sort(),
     olderInputs: paths.filter(givesWay),

@@ -4,10 +4,10 @@ import type { Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import {
   checkpointBytesOf,
-  type Restoring,
+  type ResumableTask,
   restoresFiles,
   savedBytesOf,
-  withRestore,
+  withRestoreFeatures,
 } from "../../data/restore.ts";
 import type { SavedTrees } from "../../data/saved-tree.ts";
 import type { SpendingKey } from "../../model/keys.ts";
@@ -68,7 +68,7 @@ export interface ResumeOptions {
  */
 export async function resumeTask(
   options: ResumeOptions,
-): Promise<{ readonly task: PreparedTask & Restoring; readonly facts: ResumeFacts }> {
+): Promise<{ readonly task: PreparedTask & ResumableTask; readonly facts: ResumeFacts }> {
   const { key, task, saved, after = saved.run.taskId, signal } = options;
   if (task.spec.salt !== saved.salt)
     throw new DekuperError("USAGE", "The task was not prepared with the salt of the saved data.", {
@@ -94,7 +94,7 @@ export async function resumeTask(
     choice: mergeProviderChoices(options.saved.run.choice, task.choice),
     ...(await sealedWork(
       key,
-      withRestore(
+      withRestoreFeatures(
         withTorchOf({ ...task.spec, after }, saved.run.leases),
         outputs.some(Boolean),
         checkpointBytesOf(saved),

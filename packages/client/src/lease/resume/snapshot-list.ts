@@ -9,9 +9,9 @@ import { restartOutputOf, type SnapshotInfo } from "@dekuper/protocol/internal";
 import {
   type BucketCheckpoint,
   type CheckpointBucket,
-  checkpointsIn,
+  listBucketCheckpoints,
 } from "../../data/bucket-checkpoints.ts";
-import type { Checkpoints, HeldCheckpoint } from "../../data/checkpoint.ts";
+import type { Checkpoints, StoredCheckpoint } from "../../data/checkpoint.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import { type KnownRun, leaseHistoryAt, type NodeLeaseRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
@@ -135,7 +135,7 @@ export class SnapshotList {
   async #inBucket(): Promise<Snapshot[]> {
     const { bucket, key, run } = this.sources;
     if (bucket === undefined || run.spec === undefined) return [];
-    const uploaded = await checkpointsIn(bucket, taskKeyOf(key, run.spec.salt), run, this.#site);
+    const uploaded = await listBucketCheckpoints(bucket, taskKeyOf(key, run.spec.salt), run, this.#site);
     return uploaded.map(({ digest, takenAt, snapshot, read, link }) => ({
       role: "latest",
       place: "bucket",
@@ -152,7 +152,7 @@ export class SnapshotList {
   async #here(): Promise<Snapshot[]> {
     const store = this.sources.checkpoints?.(this.#site);
     if (store === undefined) return [];
-    const entry = (role: Snapshot["role"], held: HeldCheckpoint | undefined): Snapshot[] =>
+    const entry = (role: Snapshot["role"], held: StoredCheckpoint | undefined): Snapshot[] =>
       held === undefined
         ? []
         : [

@@ -17,8 +17,8 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { PARALLEL_TRANSFERS } from "../../base/prefetch.ts";
-import { NodeCopy, type RemoteChunk } from "../../data/copy.ts";
-import { leaseDataOf, type Restoring } from "../../data/restore.ts";
+import { NodeToNodeCopier, type RemoteChunk } from "../../data/copy.ts";
+import { type ResumableTask, restoreDataForLease } from "../../data/restore.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
@@ -41,11 +41,11 @@ export async function sendTask(
   lease: LeaseRef,
   task: Pick<PreparedTask, "sealedSpec" | "inputs" | "borrowed"> &
     Partial<Pick<PreparedTask, "spec">> &
-    Restoring,
+    ResumableTask,
   options: SendOptions & { readonly more?: readonly UnnamedPart[] | undefined } = {},
 ): Promise<void> {
   const { sealedSpec, inputs, borrowed = [] } = task;
-  const saved = await leaseDataOf(task, lease.index);
+  const saved = await restoreDataForLease(task, lease.index);
   await uploadChunks(
     links,
     node,
@@ -152,7 +152,7 @@ export async function uploadChunks(
     const far = named.filter(
       (part): part is TreePart & RemoteChunk => part.at !== undefined && !sent.has(part.name),
     );
-    await new NodeCopy(asking, node, lease).copy(far, note, signal);
+    await new NodeToNodeCopier(asking, node, lease).copy(far, note, signal);
   }
   const rest = parts.filter((part) => "named" in part || !sent.has(part.name));
   await inParallel(rest, PARALLEL_TRANSFERS, (part) =>

@@ -13,11 +13,18 @@ import {
   type UnnamedPart,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { contentsOf } from "../../data/saved-tree.ts";
+import { contentChunksOf } from "../../data/saved-tree.ts";
 import { conflictsIn } from "../../data/volumes/conflicts.ts";
-import type { History, Save } from "../../data/volumes/history.ts";
+import type { VolumeHistory, VolumeSnapshot } from "../../data/volumes/history.ts";
 import type { MergedTree } from "../../data/volumes/merge.ts";
-import { chunkAt, indexOf, keyAt, mergeOf, type Readers, treeOf } from "../../data/volumes/sides.ts";
+import {
+  mergeHeads,
+  readSnapshotIndex,
+  readSnapshotTree,
+  readVolumeChunk,
+  type VolumeReaders,
+  volumeKeyAt,
+} from "../../data/volumes/sides.ts";
 import type { VolumeStart } from "../../model/volume-keys.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { type SendOptions, uploadChunks } from "./inputs.ts";
@@ -32,35 +39,38 @@ export interface Destination {
   readonly hasSaves: boolean;
 }
 
-type Beginning = Destination & Readers & SendOptions;
+type Beginning = Destination & VolumeReaders & SendOptions;
 
 /**
  * Gives a node the newest state of a volume. Only missing chunks are transferred, directly between nodes. Throws
  * `BLOB_NOT_FOUND` if a snapshot has been superseded since the history was read.
  */
-export async function beginVolume(to: Beginning, { sides, saves, parents }: History): Promise<VolumeStart> {
-  const isHere = ({ id }: Save) => id === to.id;
+export async function beginVolume(
+  to: Beginning,
+  { sides, saves, parents }: VolumeHistory,
+): Promise<VolumeStart> {
+  const isHere = ({ id }: VolumeSnapshot) => id === to.id;
   const told = to.hasSaves ? { parents } : {};
   const [only] = sides;
   if (only === undefined) return told;
   const older = to.hasSaves && saves.find((save) => isHere(save) && hasStamp(parents, stampOf(save)));
   if (sides.length === 1 && !only.hasConflicts && (isHere(only) || !older))
     return { ...told, ...(await beginWithSave(to, only)) };
-  const merge = await mergeOf(to, sides);
+  const merge = await mergeHeads(to, sides);
   const same = merge.equals.find(isHere) ?? (older ? undefined : merge.equals[0]);
-  if (older && !same) merge.borrow(older, await indexOf(to, older));
+  if (older && !same) merge.borrow(older, await readSnapshotIndex(to, older));
   const tree = merge.tree();
   const start = await (same ? beginWithSave(to, same) : beginWithMerge(to, tree));
   return { ...told, ...start, ...(conflictsIn(tree.index).length > 0 && { hasConflicts: true }) };
 }
 
-const keyName = ({ id, owner }: Save) => ({ id, ...(owner && { owner }) });
+const keyName = ({ id, owner }: VolumeSnapshot) => ({ id, ...(owner && { owner }) });
 
-async function beginWithSave(to: Beginning, save: Save): Promise<VolumeStart> {
+async function beginWithSave(to: Beginning, save: VolumeSnapshot): Promise<VolumeStart> {
   const { links, node, lease, id, hasSaves, signal } = to;
   const { root } = save;
   if (root === undefined) return {};
-  if (save.id !== id) await send(to, (await treeOf(to, save))?.parts ?? []);
+  if (save.id !== id) await send(to, (await readSnapshotTree(to, save))?.parts ?? []);
   else {
     const request = { ...lease, id, ...(hasSaves && { root, isStart: true }) };
     const { has } = await links.ask(node, "reuse", request, signal);
@@ -79,19 +89,21 @@ async function beginWithMerge(to: Beginning, { index, sources }: MergedTree): Pr
   const byKey = [...Map.groupBy(sources, ({ id }) => id).values()].sort(
     (one, other) => other.length - one.length,
   );
-  const keys = byKey.slice(0, to.hasSaves ? MAX_MERGED_KEYS : 1).map(([save]) => keyName(save as Save));
+  const keys = byKey
+    .slice(0, to.hasSaves ? MAX_MERGED_KEYS : 1)
+    .map(([save]) => keyName(save as VolumeSnapshot));
   const [main = { id: to.id }, ...others] = keys;
-  const key = keyAt(to, { ...main, node: to.node });
+  const key = volumeKeyAt(to, { ...main, node: to.node });
   const numbers = new Map(index.parts.map((name, number) => [name, number]));
-  const sourceOf = (name: Digest) => sources[numbers.get(name) as number] as Save;
+  const sourceOf = (name: Digest) => sources[numbers.get(name) as number] as VolumeSnapshot;
   const names = [...index.parts];
-  const contents = contentsOf(index, (name) => chunkAt(to, sourceOf(name), name)).map(
+  const contents = contentChunksOf(index, (name) => readVolumeChunk(to, sourceOf(name), name)).map(
     (part): TreePart | UnnamedPart => {
       const source = sourceOf(part.name);
       if (keys.some(({ id }) => id === source.id))
         return { ...part, at: { node: source.node, tree: source.root as Digest } };
       const named = async () => {
-        const sealed = await key.seal(await keyAt(to, source).open(await part.seal()));
+        const sealed = await key.seal(await volumeKeyAt(to, source).open(await part.seal()));
         names[numbers.get(part.name) as number] = sealed.name;
         return partOf(sealed);
       };

@@ -1,7 +1,7 @@
 import { type Digest, isDekuperError, type LeaseRef, type UnnamedPart } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { historyIn, surveyVolumes, type VolumeSearch } from "../../data/volumes/list.ts";
-import { namesOf, type Project, silentVolume } from "../../data/volumes/project.ts";
+import { historyFromSurvey, surveyVolumes, type VolumeSearch } from "../../data/volumes/list.ts";
+import { namedVolumesOf, type Project, unreachableVolumeError } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { type LeaseVolumes, volumeFoldersOf, volumeKeyOf } from "../../model/volume-keys.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -87,15 +87,15 @@ async function sendNamed(
   options: SendOptions,
 ): Promise<LeaseVolumes["named"]> {
   const { key, node, features } = sending;
-  const only = namesOf(project);
+  const only = namedVolumesOf(project);
   const unasked = project.silent?.filter((silent) => silent !== node);
   const survey = await surveyVolumes({ ...sending, only, unasked, signal: options.signal });
   const named: LeaseVolumes["named"][number][] = [];
   for (const [at, volume] of only.entries()) {
     const { holders = [], missed } = project.named[at] ?? {};
     const gone = holders.find((holder) => survey.silent.includes(holder));
-    if (gone !== undefined) throw silentVolume(volume.name, { node: gone, provider: gone });
-    const history = historyIn(survey, volume);
+    if (gone !== undefined) throw unreachableVolumeError(volume.name, { node: gone, provider: gone });
+    const history = historyFromSurvey(survey, volume);
     const id = volumeKeyOf(key, node, volume).salt;
     const hasSaves = features?.includes("saves") === true;
     const start = await beginVolume({ ...sending, ...options, id, hasSaves }, history);

@@ -1,5 +1,5 @@
 import type { RunStatus } from "@dekuper/protocol";
-import { grantBucket } from "../../data/bucket-checkpoints.ts";
+import { grantBucketAccess } from "../../data/bucket-checkpoints.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { WatchOptions } from "./watch-options.ts";
 
@@ -29,7 +29,7 @@ export class BucketWatch {
     const isDue = state === undefined || state.problem !== undefined || now > state.grantedAt + RENEW_SECONDS;
     if (isDue && now > this.triedAt + RETRY_SECONDS) {
       this.triedAt = now;
-      await grantBucket({ ...this.options, bucket }, lease, extendedSeconds).catch((error: Error) =>
+      await grantBucketAccess({ ...this.options, bucket }, lease, extendedSeconds).catch((error: Error) =>
         state?.problem
           ? undefined
           : this.tell(`The provider got no new presigned URLs for the bucket: ${error.message}`),

@@ -15,8 +15,8 @@ import {
 import { isFallbackBetter, restartOutputOf } from "@dekuper/protocol/internal";
 import { type Checkpoints, stageCheckpoint } from "../../data/checkpoint.ts";
 import { download, type SiteBundle } from "../../data/download.ts";
-import type { NewStart, ResultSink } from "../../data/sink.ts";
-import { isOwnDiskFull } from "../../data/sink.ts";
+import type { NewPodStart, ResultSink } from "../../data/sink.ts";
+import { isLocalDiskFull } from "../../data/sink.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
@@ -134,7 +134,7 @@ export class Copies {
   }
 
   /** Protects the output copied so far, because new pods may start without it. */
-  async preserve(start?: NewStart): Promise<void> {
+  async preserve(start?: NewPodStart): Promise<void> {
     while (this.busy.has("output")) await this.busy.get("output");
     const preserving = Promise.resolve(this.options.output?.preserve?.(start))
       .catch((error: unknown) => this.fail("output", error))
@@ -170,7 +170,7 @@ export class Copies {
   }
 
   private async fail(what: string, error: unknown): Promise<void> {
-    if (isOwnDiskFull(error) && !this.signal.aborted) {
+    if (isLocalDiskFull(error) && !this.signal.aborted) {
       const isNews = !this.fullAt.has(what);
       this.fullAt.set(what, Date.now());
       if (what === "output") await this.options.output?.abort().catch(() => undefined); // frees the partial download
@@ -219,7 +219,7 @@ export class Copies {
    */
   private unpair(site: number, error: unknown): undefined {
     this.paired.delete(site);
-    if (isOwnDiskFull(error) || !isDekuperError(error) || error.code === "WRONG_STATE")
+    if (isLocalDiskFull(error) || !isDekuperError(error) || error.code === "WRONG_STATE")
       return void this.unpaired.add(site);
     const before = this.shown.get(site);
     if (before === undefined) this.outputs.delete(site);

@@ -1,7 +1,7 @@
 import { HAND_OVER_SECONDS, isDekuperError } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
-import { OUTPUT, type ResultSink } from "../../data/sink.ts";
+import { OUTPUT_PREFIX, type ResultSink } from "../../data/sink.ts";
 import { isClockStopped } from "../../lease/order/stop.ts";
 import type { Account } from "../account.ts";
 import { type RunRecord, stopOf } from "../record.ts";
@@ -44,7 +44,7 @@ export async function inheritCopies(
   if (record === undefined || lease === undefined || isHere || isInherited || !files.inherit) return false;
   if (!(await untilControllerEnds(account, record, signal))) return false;
   const access = account.access(record.parent);
-  const prefix = `${OUTPUT}${PLACES.held(record.id)}/`;
+  const prefix = `${OUTPUT_PREFIX}${PLACES.held(record.id)}/`;
   const isOwn = (path: string) => path.startsWith(prefix);
   const run = { taskId: lease.taskId, leases: [lease] };
   const fetch = async (sink: ResultSink): Promise<string> => {

@@ -1,6 +1,6 @@
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
-import type { CheckpointStore, HeldCheckpoint } from "../../data/checkpoint.ts";
-import { type MemorySink, memorySink, OUTPUT } from "../../data/sink.ts";
+import type { CheckpointStore, StoredCheckpoint } from "../../data/checkpoint.ts";
+import { type MemorySink, memorySink, OUTPUT_PREFIX } from "../../data/sink.ts";
 import { mayHoldMetrics } from "../read/metrics.ts";
 
 /** The maximum size of one run's files that a page keeps in memory. */
@@ -51,8 +51,8 @@ export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): 
     },
     has: async (file) => {
       const { size = 0 } = file;
-      const path = file.path.slice(OUTPUT.length);
-      if (file.path.startsWith(OUTPUT)) next.listing.push({ path, size });
+      const path = file.path.slice(OUTPUT_PREFIX.length);
+      if (file.path.startsWith(OUTPUT_PREFIX)) next.listing.push({ path, size });
       const isTaken = size <= next.room && (wantsAll() || mayHoldMetrics(path));
       next.isWhole &&= isTaken;
       next.room -= isTaken ? size : 0;
@@ -69,7 +69,7 @@ export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): 
 /** Holds one site's newest checkpoint in memory. It rejects further chunks once `fits` returns false. */
 function memoryCheckpoints(fits: () => boolean): CheckpointStore {
   const parts = new Map<Digest, Uint8Array>();
-  let newest: HeldCheckpoint | undefined;
+  let newest: StoredCheckpoint | undefined;
   return {
     size: async (name) => parts.get(name)?.length,
     read: async (name) => parts.get(name) ?? new Uint8Array(),

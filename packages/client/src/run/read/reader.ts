@@ -10,7 +10,7 @@ import { DekuperError, isDekuperError, type RunStatus } from "@dekuper/protocol"
 import type { RunNote } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
-import type { Delivered } from "../../data/download.ts";
+import type { DownloadSummary } from "../../data/download.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
@@ -170,7 +170,7 @@ export class RunReader {
     status: RunStatus | undefined,
     sink: ResultSink,
     onProgress?: (done: number, total: number) => void,
-  ): Promise<Delivered | undefined> {
+  ): Promise<DownloadSummary | undefined> {
     const options = {
       ...this.access,
       run: await this.current(),

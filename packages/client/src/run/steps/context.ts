@@ -1,5 +1,5 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import type { Restoring } from "../../data/restore.ts";
+import type { ResumableTask } from "../../data/restore.ts";
 import type { StartOptions } from "../../lease/order/start-options.ts";
 import type { RunWatch } from "../../lease/watch/run-watch.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -19,7 +19,7 @@ export interface Questions extends Pick<StartOptions, "confirmRate"> {
 
 /** The task as the user has just submitted it, and the offers that the user has seen. */
 export interface Submitted {
-  readonly task: PreparedTask & Restoring;
+  readonly task: PreparedTask & ResumableTask;
   readonly offers?: readonly FoundOffer[] | undefined;
 }
 

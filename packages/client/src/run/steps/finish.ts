@@ -2,8 +2,8 @@ import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekupe
 import { timeoutSignal } from "../../base/clock.ts";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
-import { isOwnDiskFull } from "../../data/sink.ts";
-import { conflictsAfter } from "../../data/volumes/warnings.ts";
+import { isLocalDiskFull } from "../../data/sink.ts";
+import { conflictWarningsAfterRun } from "../../data/volumes/warnings.ts";
 import type { RunEvent } from "../../lease/watch/watch-options.ts";
 import { describeEnd, describeStop } from "../../model/end-messages.ts";
 import { END_RULES, endKindOf, endRuleOf, kindOfReason } from "../../model/ends.ts";
@@ -149,7 +149,7 @@ const FETCHING = "fetching the result";
  * time.
  */
 function withWayOn(error: unknown, { taskId }: KnownRun): unknown {
-  if (!isOwnDiskFull(error)) return error;
+  if (!isLocalDiskFull(error)) return error;
   const fetch = `dekuper fetch ${taskId.slice(0, 10)}`;
   return new DekuperError("DISK_FULL", error.message, {
     details: error.details,
@@ -194,7 +194,7 @@ async function tellConflicts(context: StepContext): Promise<void> {
   const [lease] = record.run?.leases ?? [];
   if (!record.run || !lease?.volumes?.named.length) return;
   const search = { ...access, signal: timeoutSignal(CONFLICTS_MS, signal) };
-  for (const words of await conflictsAfter(search, lease, record.run.spec).catch(() => []))
+  for (const words of await conflictWarningsAfterRun(search, lease, record.run.spec).catch(() => []))
     say(context, words, true);
 }
 

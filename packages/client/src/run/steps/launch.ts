@@ -1,7 +1,7 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import { readMinedOrders } from "../../chain/runs.ts";
-import type { Restoring } from "../../data/restore.ts";
+import type { ResumableTask } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import { findOffers } from "../../lease/order/find.ts";
 import { rateOfAll } from "../../lease/order/limits.ts";
@@ -55,7 +55,10 @@ export async function launch(
 }
 
 /** Attaches the saved work to the task of a resumed run. Throws `INPUT_MISSING` if that work is gone. */
-export async function resumed(context: StepContext, task: PreparedTask): Promise<PreparedTask & Restoring> {
+export async function resumed(
+  context: StepContext,
+  task: PreparedTask,
+): Promise<PreparedTask & ResumableTask> {
   const { account, access, record, signal } = context;
   if (record.resumes === undefined) return task;
   const saved = await savedById(account, record.resumes, { earlier: record.terms?.isEarlier, signal });

@@ -9,7 +9,7 @@
 import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
 import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import { baseNameOf, below } from "../../base/paths.ts";
-import { OWN_FOLDER } from "../../data/sink.ts";
+import { METADATA_FOLDER } from "../../data/sink.ts";
 import { contains, type FileInfo, type ProjectFileSystem, slashPath } from "./file-system.ts";
 import type { FolderRules } from "./ignore-rules.ts";
 import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
@@ -19,9 +19,9 @@ import { isLfsPointer, mayBeLfsPointer } from "./lfs.ts";
 /** The default folder mode. A non-empty folder with this mode needs no entry of its own in the uploaded tree. */
 const FOLDER_MODE = 0o755;
 /** Version control data and installed packages, which are uploaded only if the task file lists them explicitly. */
-const TOOLS = [".git", "node_modules", OWN_FOLDER];
+const TOOLS = [".git", "node_modules", METADATA_FOLDER];
 /** Files that identify a virtual environment or the result of an earlier run. */
-const MADE_HERE = ["pyvenv.cfg", "conda-meta", OWN_FOLDER];
+const MADE_HERE = ["pyvenv.cfg", "conda-meta", METADATA_FOLDER];
 const BATCH = 4_096;
 const RENAME = "Rename it, or name it in .dekuperignore.";
 
@@ -252,7 +252,7 @@ class Walk {
 /** Finds result folders by their default names without listing them, because a project accumulates one for every run. */
 function resultsAmong(fs: ProjectFileSystem, folder: string, names: readonly string[]): Set<string> {
   const named = names.filter((name) => /-[0-9a-f]{8}(-\d+)?$/.test(name));
-  return new Set(named.filter((name) => fs.exists?.(`${folder}/${name}/${OWN_FOLDER}`)).sort());
+  return new Set(named.filter((name) => fs.exists?.(`${folder}/${name}/${METADATA_FOLDER}`)).sort());
 }
 
 /** Yields a folder's entries in batches, because a folder may have millions. */

@@ -19,9 +19,9 @@ import { listRuns, type NamedRun } from "../../chain/list-runs.ts";
 import type { Market } from "../../chain/market.ts";
 import { saltOf } from "../../data/checkpoint.ts";
 import { checkOnChain, signedResults } from "../../data/fetch-result.ts";
-import { layoutOf, type PlacedFile, type WorkerData } from "../../data/layout.ts";
-import { contentsOf } from "../../data/saved-tree.ts";
-import { OUTPUT } from "../../data/sink.ts";
+import { type ChunkedFile, layoutOf, type WorkerData } from "../../data/layout.ts";
+import { contentChunksOf } from "../../data/saved-tree.ts";
+import { OUTPUT_PREFIX } from "../../data/sink.ts";
 import { type SpendingKey, taskKeyOf } from "../../model/keys.ts";
 import type { RunStore } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -155,14 +155,15 @@ async function outputOf(
     for (const [number, { tree }] of workers.entries()) {
       if (tree === undefined) continue;
       const index = await openIndex(taskKey, await openRoot(taskKey, tree, read), read);
-      for (const part of contentsOf(index, read, { node: lease.node, tree })) contents.set(part.name, part);
+      for (const part of contentChunksOf(index, read, { node: lease.node, tree }))
+        contents.set(part.name, part);
       data.push({ rank: site * workers.length + number, index });
     }
   }
   if (taskKey === undefined) return undefined;
   const place = to || path.split("/").at(-1) || run.name;
   const placed = (at: string): string | undefined => {
-    const below = at.slice(OUTPUT.length);
+    const below = at.slice(OUTPUT_PREFIX.length);
     if (path === "" || below === path) return path === "" ? `${place}/${below}` : place;
     return below.startsWith(`${path}/`) ? place + below.slice(path.length) : undefined;
   };
@@ -194,7 +195,7 @@ function indexOf(
       const path = placed(entry.path);
       return path === undefined ? [] : [{ ...entry, path }];
     });
-  const piecesOf = ({ pieces }: PlacedFile) =>
+  const piecesOf = ({ pieces }: ChunkedFile) =>
     pieces.map(({ name, offset, length = 0 }): [number, number, number] => [numberOf(name), offset, length]);
   const found = moved(files).map((file) => ({
     path: file.path,
