@@ -1,17 +1,17 @@
 /** What a script's command line changes in a task file that the user has edited, for one run. */
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import {
-  ignoredWarnings,
+  gitIgnoredInputWarnings,
+  interpreterPrefixFor,
   quotedArgument,
-  scriptStarter,
+  resolveCommandPaths,
   splitAtArguments,
-  typedPathsOf,
 } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
 import { DekuperError, isListOfLines, type TaskFile } from "@dekuper/protocol";
 import { quoted } from "../invocation.ts";
 
-/** What `scriptStarter` returns, at the beginning of a saved command. */
+/** What `interpreterPrefixFor` returns, at the beginning of a saved command. */
 const STARTER = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*)(?= \S+$| '[^']*'$)/;
 /** Bytes of a shell script that decide which program starts it. */
 const SEARCHED_BYTES = 256 * 1024;
@@ -44,7 +44,7 @@ export async function editedTask(file: TaskFile, typed: Typed): Promise<TaskFile
   const source = script.endsWith(".sh")
     ? await projectFiles(dirname(script)).read(basename(script), SEARCHED_BYTES)
     : undefined;
-  const starter = source && scriptStarter(new TextDecoder().decode(source));
+  const starter = source && interpreterPrefixFor(new TextDecoder().decode(source));
   const whole = file.inputs?.find(({ from, to }) => to === "" || (from === "." && to === undefined));
   const root = resolve(dirname(path), whole?.from ?? ".");
   const quote = (words: readonly string[] | undefined) => words?.map((one) => quotedArgument(one, variables));
@@ -53,14 +53,14 @@ export async function editedTask(file: TaskFile, typed: Typed): Promise<TaskFile
   const folder = within(root, here);
   const start = /^cd (.*?) && /.exec(textOf(file))?.[1] ?? "";
   const isElsewhere = start !== (folder && quoted(folder));
-  const paths = await typedPathsOf(projectFiles(root), ["", ...args], folder, isElsewhere);
+  const paths = await resolveCommandPaths(projectFiles(root), ["", ...args], folder, isElsewhere);
   const ignored = paths.named
     .filter((one) => one.isIgnored)
     .map((one) => ({ from: relative(dirname(path), resolve(root, one.path)), to: one.path }));
   return {
     ...withArguments(file, typed, quote(paths.words.slice(1)), starter),
     inputs: [...(file.inputs ?? []), ...ignored],
-    inferred: { hasFile: true, warnings: [...paths.warnings, ...ignoredWarnings(paths)] },
+    inferred: { hasFile: true, warnings: [...paths.warnings, ...gitIgnoredInputWarnings(paths)] },
   };
 }
 

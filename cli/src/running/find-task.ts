@@ -2,7 +2,7 @@
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, parse, relative, resolve } from "node:path";
 import { inferTask } from "@dekuper/client";
-import { SCRIPT, splitAtArguments, type TaskRequest } from "@dekuper/client/internal";
+import { SCRIPT_EXTENSION, splitAtArguments, type TaskRequest } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
 import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
 import { DekuperError, parseGpu, type TaskFile } from "@dekuper/protocol";
@@ -35,7 +35,7 @@ export async function findTask(
   withFlagName("--gpu", () => parseGpu(options.gpu ?? 0));
   const mayBeCommand = options.afterDashes === words.length;
   const facts = await stat(resolve(here, named)).catch(() => undefined);
-  if (SCRIPT.test(named) && (facts !== undefined || !mayBeCommand || !/\s/.test(named)))
+  if (SCRIPT_EXTENSION.test(named) && (facts !== undefined || !mayBeCommand || !/\s/.test(named)))
     return scriptTask(words, options, here);
   const isFile =
     facts !== undefined &&

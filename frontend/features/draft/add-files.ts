@@ -1,6 +1,6 @@
 /** Turns added files into a draft's project, inputs and script. */
 
-import { isKeyPath, type PickedEntry, SCRIPT } from "@dekuper/client/internal";
+import { isKeyPath, type PickedEntry, SCRIPT_EXTENSION } from "@dekuper/client/internal";
 import { type Draft, isTaskFile, sourceOf, TASK_FILE, topOf } from "./draft.ts";
 import { commandOf, fieldOf, interactiveKindOfDraft, listOf, withFields, withItems } from "./edit.ts";
 import { EXAMPLES, isExampleText } from "./examples.ts";
@@ -58,10 +58,10 @@ const onlyOne = (paths: readonly string[]): string | undefined => (paths.length 
 async function isProjectFor(draft: Draft, folder: Picked): Promise<boolean> {
   if ((await topLevelOf(folder)).some(([name]) => PROJECT.test(name))) return true;
   const hasOwnScript = Object.entries(draft.texts).some(
-    ([path, text]) => SCRIPT.test(path) && !isExampleText(text),
+    ([path, text]) => SCRIPT_EXTENSION.test(path) && !isExampleText(text),
   );
   if (hasOwnScript || startsOf(draft).length > 0) return false;
-  return (await selectionOf(folder, true)).kept.some(({ path }) => SCRIPT.test(path));
+  return (await selectionOf(folder, true)).kept.some(({ path }) => SCRIPT_EXTENSION.test(path));
 }
 
 /** A project takes the place of the last one, of an example's files, and of added files with the same names. */
@@ -85,7 +85,8 @@ function wantsScript(draft: Draft, isNewProject: boolean): boolean {
   if (isNewProject) return isExample || draft.start !== undefined || commandOf(draft) === "";
   if (draft.start !== undefined) return draft.start === "" && commandOf(draft) === "";
   return (
-    isExample && Object.entries(draft.texts).some(([path, text]) => SCRIPT.test(path) && isExampleText(text))
+    isExample &&
+    Object.entries(draft.texts).some(([path, text]) => SCRIPT_EXTENSION.test(path) && isExampleText(text))
   );
 }
 
@@ -96,7 +97,7 @@ export function startsOf(draft: Draft): string[] {
   const rankOf = (path: string): number =>
     isTaskFile(path) ? 0 : USUAL_START.test(path) ? 1 : 1 + path.split("/").length;
   return [...paths]
-    .filter((path) => isTaskFile(path) || (SCRIPT.test(path) && !NO_START.test(path)))
+    .filter((path) => isTaskFile(path) || (SCRIPT_EXTENSION.test(path) && !NO_START.test(path)))
     .filter((path) => sourceOf(draft, path) !== undefined)
     .sort((one, other) => rankOf(one) - rankOf(other) || one.localeCompare(other));
 }

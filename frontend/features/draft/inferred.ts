@@ -1,6 +1,6 @@
 /** Lets a draft's task follow its files, as the command's task does: both come from `inferTask`. */
 import { inferTask } from "@dekuper/client";
-import { NOTEBOOK_TASK, pickedProject, SCRIPT, type TaskRequest } from "@dekuper/client/internal";
+import { NOTEBOOK_TASK, pickedProject, SCRIPT_EXTENSION, type TaskRequest } from "@dekuper/client/internal";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import { allFilesOf, type Draft, isTaskFile } from "./draft.ts";
 import {
@@ -30,7 +30,7 @@ export async function withInferred(draft: Draft, images?: readonly string[]): Pr
   const known = String(before.command ?? "");
   // Arguments behind our command are the user's.
   const followsScript =
-    SCRIPT.test(start) && (typed === known || (known !== "" && typed.startsWith(`${known} `)));
+    SCRIPT_EXTENSION.test(start) && (typed === known || (known !== "" && typed.startsWith(`${known} `)));
   const isImageFit = fieldOf(draft, "template") !== "batch" || followsScript;
   if ((sources.length === 0 && inferred === undefined) || (typed === "" && !followsScript) || !isImageFit)
     return draft;
@@ -63,7 +63,7 @@ export async function withInferred(draft: Draft, images?: readonly string[]): Pr
   const changes = changesOf(draft, before, fields);
   if (followsScript && fields.command !== known)
     changes.command = `${fields.command}${typed.slice(known.length)}`;
-  const sized = SCRIPT.test(start) || interactiveKindOfDraft(draft) ? withSize(draft, file) : draft;
+  const sized = SCRIPT_EXTENSION.test(start) || interactiveKindOfDraft(draft) ? withSize(draft, file) : draft;
   const next = {
     ...(Object.keys(changes).length > 0 ? withFields(sized, changes) : sized),
     inferred: { fields, warnings: followsSetup ? (file.inferred?.warnings ?? []) : [] },

@@ -1,6 +1,6 @@
 /** Keeps a draft's files in step with the files and folders that the user has added. */
 import type { PickedFile } from "@dekuper/client";
-import { isKeyPath, type PickedSelection, SCRIPT } from "@dekuper/client/internal";
+import { isKeyPath, type PickedSelection, SCRIPT_EXTENSION } from "@dekuper/client/internal";
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
 import { decodeBlob } from "@dekuper/protocol/internal";
 import { sha256, stringToBytes } from "viem";
@@ -64,7 +64,7 @@ async function copiesOf(files: readonly PickedFile[]): Promise<PickedFile[]> {
   const copies = files.map(async (file) => {
     const { size, lastModified } = file.blob as File;
     // Scripts are what people edit, so data does not take their room.
-    if (size > COPIED.fileBytes || (size > room && !SCRIPT.test(file.path))) {
+    if (size > COPIED.fileBytes || (size > room && !SCRIPT_EXTENSION.test(file.path))) {
       onDisk.add(file.blob);
       return file;
     }

@@ -1,7 +1,7 @@
-import type { RunNews } from "@dekuper/client/internal";
+import type { RunNotification } from "@dekuper/client/internal";
 
 /** Shows a system notification, if the user has granted permission. */
-export function showNotification({ name, words }: RunNews): void {
+export function showNotification({ name, words }: RunNotification): void {
   try {
     if (Notification.permission === "granted") new Notification(name, { body: words });
   } catch {

@@ -104,14 +104,14 @@ export { RunReader, requireAtProvider } from "./run/read/reader.ts";
 export { type RunRecord, stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
-export { scriptStarter } from "./task/command/interpreter.ts";
+export { interpreterPrefixFor } from "./task/command/interpreter.ts";
 export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";
-export { SCRIPT } from "./task/command/script-search.ts";
+export { SCRIPT_EXTENSION } from "./task/command/script-search.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
 export { isKeyPath } from "./task/inputs/key-files.ts";
 export { layOutPicked, pickedProject } from "./task/inputs/picked.ts";
 export type { PickedEntry, PickedSelection } from "./task/inputs/picked-folder.ts";
-export { exclusionsIn, folderOfFiles, selectFiles } from "./task/inputs/picked-folder.ts";
+export { createExclusionMatcher, folderOfFiles, selectFiles } from "./task/inputs/picked-folder.ts";
 export { describeCommand, describeSetup, warningsOf } from "./task/preview.ts";
 export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
 export type { TaskRequest } from "./task/project/infer-task.ts";
@@ -122,10 +122,10 @@ export {
   notebookTokenOf,
   SHELL_TASK,
 } from "./task/project/interactive.ts";
-export { ignoredWarnings, typedPathsOf } from "./task/project/typed-paths.ts";
+export { gitIgnoredInputWarnings, resolveCommandPaths } from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
 export { runInputsOf } from "./task/sources/run-inputs.ts";
 export type { PreparedTask } from "./task/task.ts";
 export { describeTrial, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";
-export type { RunNews } from "./task/webhook.ts";
+export type { RunNotification } from "./task/webhook.ts";
 export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";

@@ -143,20 +143,20 @@ export { type Shortage as Lack, shortageInLog as lackOf } from "./run/read/log-c
 export { type RunRecord, stopOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
-export { scriptStarter } from "./task/command/interpreter.ts";
-export { pythonStarter } from "./task/command/launcher.ts";
+export { interpreterPrefixFor as scriptStarter } from "./task/command/interpreter.ts";
+export { choosePythonLauncher as pythonStarter } from "./task/command/launcher.ts";
 export {
   describeMissingNetwork as networkWords,
   type MissingNetwork,
   missingNetworkOf,
 } from "./task/command/missing-network.ts";
-export { SCRIPT } from "./task/command/script-search.ts";
+export { SCRIPT_EXTENSION as SCRIPT } from "./task/command/script-search.ts";
 export { hasSecretName, isSecret, tokensIn } from "./task/env/is-secret.ts";
 export type { EnvFiles } from "./task/env/task-variables.ts";
-export { hiringTask } from "./task/hiring-task.ts";
+export { cliTaskSettings as hiringTask } from "./task/hiring-task.ts";
 export { isKeyPath } from "./task/inputs/key-files.ts";
 export { layOutPicked, pickedProject } from "./task/inputs/picked.ts";
-export { exclusionsIn } from "./task/inputs/picked-folder.ts";
+export { createExclusionMatcher as exclusionsIn } from "./task/inputs/picked-folder.ts";
 export type { ProjectFiles } from "./task/inputs/project-files.ts";
 export { describeCommand as commandWords, describeSetup as setupWords, warningsOf } from "./task/preview.ts";
 export { quotedArgument, splitAtArguments } from "./task/project/command-text.ts";
@@ -168,9 +168,12 @@ export {
   notebookTokenOf,
   SHELL_TASK,
 } from "./task/project/interactive.ts";
-export { ignoredWarnings, typedPathsOf } from "./task/project/typed-paths.ts";
+export {
+  gitIgnoredInputWarnings as ignoredWarnings,
+  resolveCommandPaths as typedPathsOf,
+} from "./task/project/typed-paths.ts";
 export { goalOf, rankTrials } from "./task/ranking.ts";
-export type { ReleasedWork } from "./task/released-work.ts";
+export type { LegacyWork as ReleasedWork } from "./task/released-work.ts";
 export { isSameWork, type Work } from "./task/same-work.ts";
 export { type EarlierRuns, type RunInputs, runInputsOf } from "./task/sources/run-inputs.ts";
 export { imageNameOf, imageOf, type PreparedTask, prepareTask } from "./task/task.ts";
@@ -181,7 +184,7 @@ export {
   taskOfTrial,
   trialsOf,
 } from "./task/trials.ts";
-export { callWebhook, type RunNews } from "./task/webhook.ts";
+export { callWebhook, type RunNotification as RunNews } from "./task/webhook.ts";
 export {
   type ConnectionOptions as LinksOptions,
   createConnections as createLinks,

@@ -6,7 +6,7 @@ import { delimiter, join } from "node:path";
 import { describe, it } from "node:test";
 import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { scriptStarter } from "../src/task/command/interpreter.ts";
+import { interpreterPrefixFor } from "../src/task/command/interpreter.ts";
 import { needsBash } from "../src/task/command/needs-bash.ts";
 import { prepared } from "./prepared.ts";
 
@@ -157,7 +157,11 @@ for (const sh of ["dash", "bash", "busybox"])
 
     it("a script file gets the shell that it names or needs", () => {
       const start = (image: ReturnType<typeof anImage>, script: string) =>
-        run(image, ["sh", "-c", `${scriptStarter(script)} ${join(scratchFolder({ a: script }), "a")} b`]);
+        run(image, [
+          "sh",
+          "-c",
+          `${interpreterPrefixFor(script)} ${join(scratchFolder({ a: script }), "a")} b`,
+        ]);
       deepEqual(start(withBash(), "#!/usr/bin/env bash\necho {1..2} $1"), [0, "1 2 b"]);
       deepEqual(start(withBash(), "echo {1..2} $1"), [0, "1 2 b"]);
       deepEqual(start(anImage(sh), "#!/usr/bin/env bash\necho $1"), [0, "b"]);

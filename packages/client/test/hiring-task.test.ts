@@ -3,14 +3,14 @@ import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
 import type { Network } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { hiringTask } from "../src/task/hiring-task.ts";
+import { cliTaskSettings } from "../src/task/hiring-task.ts";
 import { aNetwork } from "./builders.ts";
 
 const images = { dekuper: "registry.example.org/node@sha256:00" };
 
 /** Returns the task's hosts, and what its command finds after the prelude. */
 function seenBy(market: Network) {
-  const { network, prelude } = hiringTask(market, `${scratchFolder()}/it's`);
+  const { network, prelude } = cliTaskSettings(market, `${scratchFolder()}/it's`);
   const script = `${prelude}\necho "$DEKUPER_LOOPBACK"; cat "$DEKUPER_NETWORK"`;
   const [loopback, file = ""] = execFileSync("sh", ["-ec", script], { encoding: "utf8" }).split("\n");
   return { network, loopback, file: JSON.parse(file) };
@@ -39,7 +39,7 @@ describe("a task that hires", () => {
   });
 
   it("is refused on a market without the image", () => {
-    assert.throws(() => hiringTask(aNetwork(), "/state"), {
+    assert.throws(() => cliTaskSettings(aNetwork(), "/state"), {
       code: "CONFIG_INVALID",
       message: /no image with the command/,
     });

@@ -7,8 +7,8 @@ import { zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
 import { resultFiles } from "../src/node/result-files.ts";
-import { requireDistinct } from "../src/task/checks.ts";
-import { MAX_EMPTY } from "../src/task/inputs/empty-folders.ts";
+import { requireDistinctPaths } from "../src/task/checks.ts";
+import { MAX_EMPTY_FOLDERS } from "../src/task/inputs/empty-folders.ts";
 import { layOutPicked } from "../src/task/inputs/picked.ts";
 import { choosePicked } from "../src/task/inputs/picked-folder.ts";
 import { newHome, Project, pathsOf } from "./project-folder.ts";
@@ -73,7 +73,7 @@ describe("folders that git ignores", () => {
       { from: "train.py", to: "out" },
       { from: "hf://a/b", to: "data" },
     ]);
-    requireDistinct(found);
+    requireDistinctPaths(found);
     deepEqual(foldersOf(found), ["saves/best"]);
   });
 
@@ -93,7 +93,7 @@ describe("folders that git ignores", () => {
       for (const other of names.slice(1))
         mkdirSync(join(project.folder, "tree", one, other), { recursive: true });
     const folders = foldersOf(await project.read(["."]));
-    deepEqual([folders.length, ...folders.slice(0, 2)], [MAX_EMPTY, "classes", "tree"]);
+    deepEqual([folders.length, ...folders.slice(0, 2)], [MAX_EMPTY_FOLDERS, "classes", "tree"]);
   });
 });
 

@@ -5,13 +5,13 @@ import { describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { bytesFile } from "../src/data/sources.ts";
 import { projectFiles } from "../src/node/project-files.ts";
-import { sourcesFrom } from "../src/task/command/script-search.ts";
-import { listedFiles } from "../src/task/inputs/project-files.ts";
+import { findReachableSources } from "../src/task/command/script-search.ts";
+import { projectFromFileList } from "../src/task/inputs/project-files.ts";
 import { excludedPathWarnings } from "../src/task/project/excluded-paths.ts";
 import { inferTask, type TaskRequest } from "../src/task/project/infer-task.ts";
 
 const picked = (texts: Record<string, string>) =>
-  listedFiles(
+  projectFromFileList(
     Object.entries(texts).map(([path, text]) => ({ path, text })),
     async ({ text }) => new TextEncoder().encode(text),
   );
@@ -119,7 +119,7 @@ describe("the code of a command", () => {
       "src/pkg/d.py": "",
       "src/pkg/unused.py": "",
     });
-    const found = (await sourcesFrom(files, "bash scripts/go.sh", "")).map(({ path }) => path);
+    const found = (await findReachableSources(files, "bash scripts/go.sh", "")).map(({ path }) => path);
     const modules = ["__init__", "a", "b", "deep/c", "d"].map((name) => `src/pkg/${name}.py`);
     assert.deepEqual(found, ["scripts/go.sh", "scripts/env.sh", "tools/run.py", ...modules]);
   });

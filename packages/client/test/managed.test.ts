@@ -29,7 +29,7 @@ import { overviewOf } from "../src/run/overview.ts";
 import { newRecord } from "../src/run/phase.ts";
 import { planRequest, planRun } from "../src/run/plan.ts";
 import type { RunRecord, RunRequest } from "../src/run/record.ts";
-import { type PreparedTask, sealedWork } from "../src/task/task.ts";
+import { encryptSpecForOrder, type PreparedTask } from "../src/task/task.ts";
 import { address, aNetwork, aRun, aSpec, busybox } from "./builders.ts";
 
 const [NOW, HOUR] = [1_000, 3_600];
@@ -99,7 +99,7 @@ describe("a controller's size", () => {
     };
     const ask = async (node: Hex) => ({ workers: 1, ratePerHour: 36_000n * BigInt(node), hasImage: true });
     const spec = aSpec({ duration, resources: { ...aSpec().resources, storageMiB: 2 ** 20 } });
-    const task = aTask(await sealedWork(key, spec, HOUR));
+    const task = aTask(await encryptSpecForOrder(key, spec, HOUR));
     const signer = { key, market, links: { ask, isSilent: () => false } } as never;
     return proposeManaged(signer, task, {}, async (own) => {
       const offers = nodes.flatMap(({ address: node }) =>

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { missingNetworkOf, type Searched } from "../src/task/command/missing-network.ts";
+import { missingNetworkOf, type ScannedTask } from "../src/task/command/missing-network.ts";
 import { possibleNetworkIn } from "../src/task/command/possible-network.ts";
-import { sourcesOf } from "../src/task/command/sources.ts";
+import { readCommandSources } from "../src/task/command/sources.ts";
 import { folderOf } from "./bundle-builder.ts";
 
 type Files = Record<string, string>;
-const missing = (command: string, files: Files = {}, task: Partial<Searched> = {}) =>
+const missing = (command: string, files: Files = {}, task: Partial<ScannedTask> = {}) =>
   missingNetworkOf({ command: ["sh", "-c", command], env: {}, ...task }, folderOf(files));
 const added = async (...from: Parameters<typeof missing>) => (await missing(...from))?.add;
-const addedFor = (code: string, task?: Partial<Searched>) => added("python3 a.py", { "a.py": code }, task);
+const addedFor = (code: string, task?: Partial<ScannedTask>) => added("python3 a.py", { "a.py": code }, task);
 
 describe("a task without the network that it needs", () => {
   it("is recognised by its command, its setup, and the scripts that they start", async () => {
@@ -100,7 +100,10 @@ describe("a task without the network that it needs", () => {
 describe("the hosts that a task may need", () => {
   const possible = async (code: string, network: string[] = []) => {
     const inputs = folderOf({ "train.py": "import data", "data.py": code, "unused.py": "import wandb" });
-    return possibleNetworkIn(await sourcesOf({ text: "python3 train.py", words: [] }, inputs), network);
+    return possibleNetworkIn(
+      await readCommandSources({ text: "python3 train.py", words: [] }, inputs),
+      network,
+    );
   };
 
   it("are found in the modules that it imports, also under a condition", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { ranked } from "../src/lease/order/ranking.ts";
 import type { FoundOffer } from "../src/model/offer.ts";
-import { neededHosts, unreachableWarning, usedIndexesOf } from "../src/task/needed-hosts.ts";
+import { neededHosts, packageIndexHostsOf, unreachableWarning } from "../src/task/needed-hosts.ts";
 import { folderOf } from "./bundle-builder.ts";
 
 const USUAL = "index.example.org";
@@ -11,7 +11,7 @@ const files = folderOf({
   "offline.txt": "--no-index\nnumpy\n",
 });
 const indexes = (script: string, env: Record<string, string> = {}, network = ["*"]) =>
-  usedIndexesOf({ script, env, network }, files, async () => [USUAL]);
+  packageIndexHostsOf({ script, env, network }, files, async () => [USUAL]);
 
 describe("the hosts that providers check for a task", () => {
   it("are the names in its network and its indexes, and no sets or patterns", () => {

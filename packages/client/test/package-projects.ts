@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { needsBash } from "../src/task/command/needs-bash.ts";
-import { listedFiles } from "../src/task/inputs/project-files.ts";
-import { installationOf, type PackageSearch } from "../src/task/project/packages/installation.ts";
+import { projectFromFileList } from "../src/task/inputs/project-files.ts";
+import { type InstallationOptions, planInstallation } from "../src/task/project/packages/installation.ts";
 import { unusedPackageFilesOf } from "../src/task/project/packages/unused-files.ts";
 
 export type Files = Readonly<Record<string, string | Uint8Array>>;
@@ -12,9 +12,9 @@ export const INDEX = ["index.example.org", "files.example.org"];
 const entriesOf = (files: Files) =>
   Object.entries(files).map(([path, content]) => ({ path, bytes: Buffer.from(content) }));
 
-export async function install(files: Files, more: Partial<PackageSearch> = {}) {
-  const { setup = "", ...rest } = await installationOf({
-    files: listedFiles(entriesOf(files), async ({ bytes }, most) => bytes.subarray(0, most)),
+export async function install(files: Files, more: Partial<InstallationOptions> = {}) {
+  const { setup = "", ...rest } = await planInstallation({
+    files: projectFromFileList(entriesOf(files), async ({ bytes }, most) => bytes.subarray(0, most)),
     ...{ folders: [""], script: "train.py", command: "python3 train.py", extra: [], gpus: 1 },
     indexHosts: async () => INDEX,
     ...more,
@@ -25,7 +25,7 @@ export async function install(files: Files, more: Partial<PackageSearch> = {}) {
   return { ...rest, setup, title, said: rest.warnings.map(({ message }) => message).join("\n") };
 }
 
-export const required = (text: string | Uint8Array, more?: Partial<PackageSearch>) =>
+export const required = (text: string | Uint8Array, more?: Partial<InstallationOptions>) =>
   install({ "requirements.txt": text }, more);
 
 export function unused(script: string, files: Files): Promise<string[]> {
@@ -54,5 +54,5 @@ export const uvLock = (edges: string, packages: Record<string, string>, python =
       return `[[package]]\nname = "${name}"\nversion = "${version}"\n${more}`;
     }),
   ].join("\n");
-export const locked = (lock: string, files: Files = {}, more?: Partial<PackageSearch>) =>
+export const locked = (lock: string, files: Files = {}, more?: Partial<InstallationOptions>) =>
   install({ "pyproject.toml": PROJECT, "uv.lock": lock, ...files }, more);

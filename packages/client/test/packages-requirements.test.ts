@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { allows } from "../src/task/project/packages/versions.ts";
+import { allowsVersion } from "../src/task/project/packages/versions.ts";
 import { type Files, install, required, SETUP } from "./package-projects.ts";
 
 /** Returns the lines that pip gets from a setup's repaired copy. */
@@ -81,7 +81,7 @@ describe("requirements that pip would refuse", () => {
 it("does not allow a version that != excludes", () => {
   const ranges = ["!=2.6.0", ">=2,!=2.6.*", "!=2.5.1", "!=2.6.0rc1"];
   assert.deepEqual(
-    ranges.map((range) => allows(range, "2.6.0")),
+    ranges.map((range) => allowsVersion(range, "2.6.0")),
     [false, false, true, true],
   );
 });

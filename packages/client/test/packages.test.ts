@@ -6,7 +6,7 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { indexHostsOf } from "../src/node/package-index.ts";
 import { projectFiles } from "../src/node/project-files.ts";
 import { inferTask } from "../src/task/project/infer-task.ts";
-import type { PackageSearch } from "../src/task/project/packages/installation.ts";
+import type { InstallationOptions } from "../src/task/project/packages/installation.ts";
 import {
   BUILT,
   CONDA,
@@ -23,7 +23,7 @@ import {
 } from "./package-projects.ts";
 
 describe("the choice among package files", () => {
-  const CHOICES: readonly (readonly [Files, string, Partial<PackageSearch>?])[] = [
+  const CHOICES: readonly (readonly [Files, string, Partial<InstallationOptions>?])[] = [
     [{ "requirements.txt": "a", "requirements-dev.txt": "b" }, "requirements.txt"],
     [{ "requirements.txt": "a", "pyproject.toml": "[tool.ruff]" }, "requirements.txt"],
     [{ "requirements.txt": "a", "setup.py": "download_data()" }, "requirements.txt"],

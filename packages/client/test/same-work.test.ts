@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { bytesFile, isSameWork, newSpendingKey, type PreparedTask, prepareTask } from "@dekuper/client";
 import { parseTaskFile, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
 import { zeroHash } from "viem";
-import { taskOfRun } from "../src/task/same-work.ts";
+import { withInputLayoutOfRun } from "../src/task/same-work.ts";
 import { aNetwork } from "./builders.ts";
 
 const settings = { network: aNetwork(), token: { symbol: "dUSD", decimals: 6 }, key: newSpendingKey() };
@@ -37,7 +37,7 @@ describe("the same work", () => {
     const moved = (text: string) => ({ ...folderOf("data/x", text), asReleased: folderOf("x", text) });
     const task = await taskOf("command: ls", moved("1"));
     equal(await isSameWork(run, task), true);
-    equal((await (await taskOfRun(run, task)).inputs?.sealed())?.content, run.inputs?.content);
+    equal((await (await withInputLayoutOfRun(run, task)).inputs?.sealed())?.content, run.inputs?.content);
     equal(await isSameWork(run, await taskOf("command: ls", moved("2"))), false);
   });
 

@@ -2,12 +2,12 @@ import { deepEqual, match } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { taskOfTrial } from "@dekuper/client";
 import { parseTaskFile } from "@dekuper/protocol";
-import { slipsIn } from "../src/task/project/mistakes.ts";
+import { findMistakes } from "../src/task/project/mistakes.ts";
 import { folderOf } from "./bundle-builder.ts";
 
 async function slips(fields: object, files: Record<string, string> = {}, values = {}): Promise<string[]> {
   const file = parseTaskFile(JSON.stringify({ template: "pytorch", duration: "1m", ...fields }));
-  const found = await slipsIn(
+  const found = await findMistakes(
     taskOfTrial(file, 1, values),
     folderOf({ "train.py": "", ...files }),
     () => false,

@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { zeroAddress, zeroHash } from "viem";
-import { withTorchOf } from "../src/task/torch-needs.ts";
+import { withCompatibleTorch } from "../src/task/torch-needs.ts";
 import { prepared } from "./prepared.ts";
 
 const IMPORT = "import dekuper.torch\n";
@@ -24,8 +24,8 @@ describe("a task with dekuper.torch", () => {
 
   it("does not take a checkpoint of today's library to a provider with the earlier one", async () => {
     const [spec, today] = [await specOf(IMPORT), [leaseWith("torch", "torch-shards")]];
-    deepEqual(withTorchOf(withTorchOf(spec, today), today).needs, ["torch", "torch-shards"]);
-    deepEqual(withTorchOf(spec, [leaseWith("torch")]).needs, ["torch"]);
-    deepEqual(withTorchOf(await specOf(""), today).needs, undefined);
+    deepEqual(withCompatibleTorch(withCompatibleTorch(spec, today), today).needs, ["torch", "torch-shards"]);
+    deepEqual(withCompatibleTorch(spec, [leaseWith("torch")]).needs, ["torch"]);
+    deepEqual(withCompatibleTorch(await specOf(""), today).needs, undefined);
   });
 });

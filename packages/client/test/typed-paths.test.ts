@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { projectFiles } from "../src/node/project-files.ts";
 import { inferTask } from "../src/task/project/infer-task.ts";
-import { typedPathsOf } from "../src/task/project/typed-paths.ts";
+import { resolveCommandPaths } from "../src/task/project/typed-paths.ts";
 
 const OVERRIDES = [
   "~callbacks.stop",
@@ -26,7 +26,7 @@ describe("the rewriting of arguments", () => {
   const root = scratchFolder({ "src/a.yaml": "1", "src/~b.yaml": "1" });
   const files = projectFiles(root);
   const rewritten = async (words: readonly string[], startsElsewhere = false): Promise<readonly string[]> =>
-    (await typedPathsOf(files, words, "src", startsElsewhere)).words;
+    (await resolveCommandPaths(files, words, "src", startsElsewhere)).words;
 
   it("passes Hydra's overrides to the program as typed, without a warning", async () => {
     const { file, warnings } = await inferTask({ files, command: ["printf", "%s|", ...OVERRIDES] });

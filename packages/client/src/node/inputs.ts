@@ -5,11 +5,11 @@ import { below } from "../base/paths.ts";
 import type { InputSummary } from "../model/input-facts.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { placeholdersFor, withEmptyFolders } from "../task/inputs/empty-folders.ts";
-import { type Input, layOut } from "../task/inputs/layout.ts";
+import { type LocalInput, layOutInputs } from "../task/inputs/layout.ts";
 import { lfsPointersError } from "../task/inputs/lfs.ts";
-import { ranksOf, sharesOf } from "../task/inputs/split.ts";
-import { commandNames, usesOf } from "../task/inputs/uses.ts";
-import { type WalkContext, type Walked, walk } from "../task/inputs/walk.ts";
+import { assignFilesToRanks, sharesOf } from "../task/inputs/split.ts";
+import { detectPathUsage, fileNamesInCommand } from "../task/inputs/uses.ts";
+import { type WalkContext, type WalkResult, walk } from "../task/inputs/walk.ts";
 import { disk, requireHeap } from "./inputs/disk.ts";
 import { folderRulesOf, type RulesContext, unreadRulesOf } from "./inputs/folder-rules.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
@@ -51,7 +51,7 @@ export async function readInputs(
     project: await real(folder),
     taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
     tool: file.translated?.tool,
-    command: commandNames(file),
+    command: fileNamesInCommand(file),
     warn: (warning) => {
       if (!warnings.some(({ message }) => message === warning.message)) warnings.push(warning);
     },
@@ -64,7 +64,7 @@ export async function readInputs(
     signal,
   };
   const written = file.inputs ?? [];
-  const inputs: (Walked & Pick<Input, "split">)[] = [];
+  const inputs: (WalkResult & Pick<LocalInput, "split">)[] = [];
   for (const input of written.filter(({ from }) => !isRemote(from)))
     for (const named of await namedBy(input, folder, context.project))
       inputs.push({ ...(await walk(named, context)), split: input.split ? input : undefined });
@@ -90,7 +90,12 @@ export async function readInputs(
     disk,
     inputs.flatMap(({ leftOut }) => leftOut),
   );
-  const sent = layOut(inputs, remote, await usesOf(file, inputs), ranksOf(file, inputs));
+  const sent = layOutInputs(
+    inputs,
+    remote,
+    await detectPathUsage(file, inputs),
+    assignFilesToRanks(file, inputs),
+  );
   const layout = withEmptyFolders(sent, empty, remote);
   return {
     ...layout,
@@ -119,7 +124,10 @@ export function factsOf({ files, leftOut, commits }: FoundInputs): InputSummary 
  * Warns if an explicitly listed folder mixes git-ignored files with others, since the user may not expect them to be
  * uploaded.
  */
-async function warnOfIgnored(inputs: readonly Walked[], context: WalkContext & RulesContext): Promise<void> {
+async function warnOfIgnored(
+  inputs: readonly WalkResult[],
+  context: WalkContext & RulesContext,
+): Promise<void> {
   const paths = new Set<string>();
   for (const { kind, root, own, place, entries } of inputs) {
     const files = entries.filter(

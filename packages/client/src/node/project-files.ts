@@ -2,7 +2,7 @@ import { open, readdir, realpath, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { dekuperRules, type GitRules } from "../task/inputs/ignore-rules.ts";
-import type { Location, ProjectFiles } from "../task/inputs/project-files.ts";
+import type { ProjectFiles, ResolvedPath } from "../task/inputs/project-files.ts";
 import { disk, isWithin } from "./inputs/disk.ts";
 import { gitRulesOf } from "./inputs/git-rules.ts";
 import { indexHostsOf } from "./package-index.ts";
@@ -22,7 +22,7 @@ export function projectFiles(folder: string): ProjectFiles {
     list: (path) => readdir(join(root, path)).catch(() => []),
     indexHosts: () => indexHostsOf(process.env),
     read: (path, maxBytes) => beginningOf(join(root, path), maxBytes).catch(() => undefined),
-    locate: async (typed, from): Promise<Location> => {
+    locate: async (typed, from): Promise<ResolvedPath> => {
       const named = resolve(root, from, typed.replace(/^~(?=$|\/)/, homedir()));
       const facts = await stat(named).catch(() => undefined);
       const isFolder = facts?.isDirectory() === true;

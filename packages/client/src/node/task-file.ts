@@ -29,7 +29,7 @@ import { variablesOf } from "../task/env/task-variables.ts";
 import { cudaInConfig, cudaOfImage } from "../task/image-cuda.ts";
 import { requireAvailableImage } from "../task/light-market.ts";
 import { excludedPathWarnings } from "../task/project/excluded-paths.ts";
-import { slipsIn } from "../task/project/mistakes.ts";
+import { findMistakes } from "../task/project/mistakes.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import { imageNameOf, imageOf, type PreparedTask, prepareTask } from "../task/task.ts";
 import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts";
@@ -154,7 +154,7 @@ export async function loadTask(from: {
         ...(task.warnings ?? []),
         ...(inputs.warnings ?? []),
         ...(project?.warnings ?? []),
-        ...(await slipsIn(read, inputs, (script) => existsSync(resolve(folder, script)))),
+        ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)))),
         ...(read.inferred
           ? await excludedPathWarnings(String(read.command), inputs, typedIn(read, folder))
           : []),

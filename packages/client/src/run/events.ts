@@ -1,6 +1,6 @@
 import type { StartProgress } from "../lease/order/start-options.ts";
 import type { RunEvent } from "../lease/watch/watch-options.ts";
-import type { RunNews } from "../task/webhook.ts";
+import type { RunNotification } from "../task/webhook.ts";
 import type { Phase } from "./record.ts";
 
 /**
@@ -18,4 +18,4 @@ export type SupervisorEvent =
   | { readonly kind: "activity"; readonly doing: string; readonly detail?: string | undefined }
   | { readonly kind: "message"; readonly words: string; readonly isWarning: boolean }
   /** A notification for the task's webhook. Only the run's supervisor emits it. */
-  | { readonly kind: "news"; readonly news: RunNews };
+  | { readonly kind: "news"; readonly news: RunNotification };

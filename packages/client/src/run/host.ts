@@ -13,7 +13,7 @@ import type { Checkpoints } from "../data/checkpoint.ts";
 import type { FetchedRun } from "../data/fetch-result.ts";
 import type { ResultSink } from "../data/sink.ts";
 import type { Run } from "../model/run.ts";
-import type { Sealing } from "../task/input-trees.ts";
+import type { InputEncryptionOptions } from "../task/input-trees.ts";
 import type { FetchedInputs } from "../task/sources/pin.ts";
 import type { EarlierRuns } from "../task/sources/run-inputs.ts";
 import type { SourceContext } from "../task/sources/source.ts";
@@ -100,7 +100,7 @@ export interface Delivering {
 }
 
 /** Local storage for the inputs, outputs, checkpoints and logs of runs. */
-export interface Files extends Sealing {
+export interface Files extends InputEncryptionOptions {
   /** True if processes do not share their copies, so even a process that only watches a run must make its own. */
   readonly arePrivate?: boolean;
   /** Returns the result folder to use if the user has not chosen one. */

@@ -11,7 +11,7 @@ import type { ResumeFacts } from "../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import { leaseAt } from "../model/run.ts";
 import { commonSize, withSize } from "../model/sizing.ts";
-import { type PreparedTask, resized } from "../task/task.ts";
+import { type PreparedTask, withWorkerSize } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
 import type { Access, Account } from "./account.ts";
@@ -100,7 +100,7 @@ export async function proposeOrder(
   const ratePerHour = rateOfAll(
     candidates.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour)).slice(0, found.hires),
   );
-  const sized = await resized(access.key, task, commonSize(found.offers.slice(0, found.hires)));
+  const sized = await withWorkerSize(access.key, task, commonSize(found.offers.slice(0, found.hires)));
   const proposal = { ...found, ...money, task: sized, stopped, trials, isWaiting };
   if (found.offers.length === 0) return { ...proposal, problem: noProvider(task, found.declined) };
   const prepaid = costOf(rateOfAll(found.offers.slice(0, found.hires)), task.order.prepaid);
@@ -130,7 +130,7 @@ export async function proposeRerun(
   return {
     ...found,
     ...money,
-    task: await resized(access.key, task, keptSize(launched)),
+    task: await withWorkerSize(access.key, task, keptSize(launched)),
     stopped: [],
     trials: 1,
     isWaiting: false,

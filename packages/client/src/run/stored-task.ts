@@ -2,9 +2,9 @@ import { DekuperError, needsLinks, PREPAID_SECONDS, type TaskFile } from "@dekup
 import type { Hex } from "viem";
 import type { Run } from "../model/run.ts";
 import { pickClientSettings } from "../task/client-settings.ts";
-import { inputsOf } from "../task/input-trees.ts";
-import { taskOfRun } from "../task/same-work.ts";
-import { type PreparedTask, sealedWork } from "../task/task.ts";
+import { createInputTrees } from "../task/input-trees.ts";
+import { withInputLayoutOfRun } from "../task/same-work.ts";
+import { encryptSpecForOrder, type PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 import { isConcealed } from "./secrets.ts";
@@ -37,7 +37,7 @@ export async function adoptTask(
 ): Promise<RunRecord> {
   const { id, run } = record;
   if (run === undefined) return record;
-  const task = await taskOfRun(run, given);
+  const task = await withInputLayoutOfRun(run, given);
   if (task.inputs !== undefined)
     await account.host.files.saveInputs(id, task.inputs.folder).catch(() => undefined);
   const stored = storedTaskOf({ ...task, spec: { ...task.spec, salt: run.spec.salt } }, id);
@@ -109,7 +109,7 @@ export async function restoreTask(
   const folder = copy && (await files.loadInputs({ ...record, task: stored }));
   if (copy !== undefined && folder === undefined) throw lacks("the files of its inputs");
   const volumes = Object.fromEntries((spec.volumes ?? []).map((name, at) => [name, spec.mounts?.[at] ?? ""]));
-  const { inputs, project } = inputsOf(
+  const { inputs, project } = createInputTrees(
     {
       sealer: files.sealer,
       memoOf: files.memoOf,
@@ -134,7 +134,7 @@ export async function restoreTask(
     });
   return {
     ...settings,
-    ...(await sealedWork(access.key, spec, stored.prepaid)),
+    ...(await encryptSpecForOrder(access.key, spec, stored.prepaid)),
     inputs,
     project,
     sources,

@@ -10,7 +10,7 @@ import { parentsOf } from "../base/paths.ts";
 import { invalidFieldError } from "../model/task-problems.ts";
 
 /** Maps fields of the spec to their names in the task file, for error messages. */
-const fieldOfSpec: Readonly<Record<string, string>> = {
+const TASK_FILE_FIELD_NAMES: Readonly<Record<string, string>> = {
   mounts: "volumes",
   "resources.shmMiB": "resources.shm",
   "resources.memoryMiB": "resources.memory",
@@ -18,9 +18,9 @@ const fieldOfSpec: Readonly<Record<string, string>> = {
 };
 
 /** Checks a spec against its schema. Every node would refuse a spec that fails here. */
-export function checked(unchecked: unknown): TaskSpec {
+export function validateSpec(unchecked: unknown): TaskSpec {
   const parsed = taskSpecSchema.safeParse(unchecked);
-  if (parsed.success) return withPassableTexts(parsed.data);
+  if (parsed.success) return requireEncodableStrings(parsed.data);
   const issue = parsed.error.issues[0];
   const field = issue?.path.join(".").replace(/^command\.\d+$/, "command") ?? "(whole file)";
   if (issue?.code === "too_big" && issue.origin === "string")
@@ -30,11 +30,11 @@ export function checked(unchecked: unknown): TaskSpec {
       `at most ${issue.maximum} characters; move it into a file in inputs`,
     );
   const expected = issue?.message.replace(/^expected /, "") ?? "another";
-  throw invalidFieldError(fieldOfSpec[field] ?? field, "a value that nodes refuse", expected);
+  throw invalidFieldError(TASK_FILE_FIELD_NAMES[field] ?? field, "a value that nodes refuse", expected);
 }
 
 /** Rejects zero bytes and lone surrogates, because programs receive arguments and variables as null-terminated UTF-8. */
-function withPassableTexts(spec: TaskSpec): TaskSpec {
+function requireEncodableStrings(spec: TaskSpec): TaskSpec {
   const texts = [
     ["command", spec.command.join(" ")],
     ["setup", spec.setup ?? ""],
@@ -50,7 +50,7 @@ function withPassableTexts(spec: TaskSpec): TaskSpec {
 }
 
 /** Checks that the paths in `places` overlap neither each other nor the local files. */
-export function requireApart(places: readonly string[], files: SourceFolder["files"]): void {
+export function requireNoOverlap(places: readonly string[], files: SourceFolder["files"]): void {
   const isWithin = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
   for (const [number, place] of places.entries()) {
     const overlaps = (path: string) => isWithin(path, place) || isWithin(place, path);
@@ -66,7 +66,7 @@ export function requireApart(places: readonly string[], files: SourceFolder["fil
   }
 }
 
-export function requireDistinct({ files, links = [], folders = [] }: SourceFolder): void {
+export function requireDistinctPaths({ files, links = [], folders = [] }: SourceFolder): void {
   const entries = [...files, ...links, ...folders];
   const paths = new Set<string>();
   for (const { path } of entries) {

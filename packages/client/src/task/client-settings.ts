@@ -7,7 +7,7 @@
 
 import type { TaskFile } from "@dekuper/protocol";
 import { type ProviderChoice, providerChoiceOf } from "../model/provider-choice.ts";
-import { webhookOf } from "./webhook.ts";
+import { resolveWebhookUrl } from "./webhook.ts";
 
 export interface ClientSettings {
   /** Which providers may run the task. Default: all. */
@@ -25,18 +25,18 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export const copyTargetOf = ({ output }: TaskFile): string | undefined =>
   output?.to?.replace(/(?<!\/)\/+$/, "");
 
-const READERS: {
+const SETTING_READERS: {
   readonly [Name in keyof ClientSettings]-?: (file: TaskFile, env?: Environment) => ClientSettings[Name];
 } = {
   choice: (file) => providerChoiceOf(file),
   copyTo: copyTargetOf,
   publicLog: ({ output }) => output?.publicLog,
-  notify: ({ notify }, env) => (notify === undefined ? undefined : webhookOf(notify, env)),
+  notify: ({ notify }, env) => (notify === undefined ? undefined : resolveWebhookUrl(notify, env)),
 };
 
 export const readClientSettings = (file: TaskFile, env?: Environment): ClientSettings =>
-  Object.fromEntries(Object.entries(READERS).map(([name, read]) => [name, read(file, env)]));
+  Object.fromEntries(Object.entries(SETTING_READERS).map(([name, read]) => [name, read(file, env)]));
 
 /** Returns a task's client settings without its other fields. */
 export const pickClientSettings = (task: ClientSettings): ClientSettings =>
-  Object.fromEntries(Object.entries(task).filter(([name]) => Object.hasOwn(READERS, name)));
+  Object.fromEntries(Object.entries(task).filter(([name]) => Object.hasOwn(SETTING_READERS, name)));

@@ -6,11 +6,11 @@ import type { Sizing } from "../model/sizing.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { taskWarning } from "../model/task-problems.ts";
 
-const list = new Intl.ListFormat("en");
+const listFormat = new Intl.ListFormat("en");
 
 /** Formats resource amounts in task file syntax, such as `memory: 8Gi`. */
-const settings = (size: Partial<WorkerSize>, kinds: readonly (keyof WorkerSize)[]): Message =>
-  list.formatToParts(kinds).map(({ type, value }) => {
+const formatResourceSettings = (size: Partial<WorkerSize>, kinds: readonly (keyof WorkerSize)[]): Message =>
+  listFormat.formatToParts(kinds).map(({ type, value }) => {
     if (type === "literal") return value;
     const kind = value as keyof WorkerSize;
     const amount = kind === "vCpus" ? `${size[kind] ?? 0}` : formatMiB(size[kind] ?? 0);
@@ -31,7 +31,7 @@ export function fitWarnings(
     warnings.push(
       taskWarning(
         "raised-price",
-        msg`With ${settings(size, dear)} you pay for ${Number(excess.gpus.toFixed(2))} GPUs at ${provider}, ${gpus === 0 ? msg`which has no machine without them. Up to ${settings(excess.within, dear)} pays for one.` : msg`not ${gpus}. Up to ${settings(excess.within, dear)} costs the list price.`}`,
+        msg`With ${formatResourceSettings(size, dear)} you pay for ${Number(excess.gpus.toFixed(2))} GPUs at ${provider}, ${gpus === 0 ? msg`which has no machine without them. Up to ${formatResourceSettings(excess.within, dear)} pays for one.` : msg`not ${gpus}. Up to ${formatResourceSettings(excess.within, dear)} costs the list price.`}`,
       ),
     );
   const open = SIZE_KINDS.filter((kind) => sizing?.open[kind] !== undefined);
@@ -39,14 +39,14 @@ export function fitWarnings(
     warnings.push(
       taskWarning(
         "small-machine",
-        msg`${inTaskFile("`rate`")} or ${setting("budget")} leaves only ${settings(size, ["vCpus"])} for ${gpus === 1 ? "the GPU, which" : `${gpus} GPUs, which`} may wait for data.`,
+        msg`${inTaskFile("`rate`")} or ${setting("budget")} leaves only ${formatResourceSettings(size, ["vCpus"])} for ${gpus === 1 ? "the GPU, which" : `${gpus} GPUs, which`} may wait for data.`,
       ),
     );
   else if (cramped !== undefined)
     warnings.push(
       taskWarning(
         "small-machine",
-        msg`${provider} has room for only ${settings(size, open)}. Set what the task needs, so that no provider gives less.`,
+        msg`${provider} has room for only ${formatResourceSettings(size, open)}. Set what the task needs, so that no provider gives less.`,
       ),
     );
   if (oldCuda !== undefined)

@@ -1,10 +1,10 @@
 import { DekuperError, LOCAL_MARKET, type Network } from "@dekuper/protocol";
 
 /** The network file's name for the image with the `dekuper` command. */
-const IMAGE = "dekuper";
+const CLI_IMAGE = "dekuper";
 
 /** The settings a task needs in order to launch other runs with the `dekuper` CLI. */
-export interface HiringTask {
+export interface CliTaskSettings {
   /** The task file's `image`. */
   readonly image: string;
   /** The task's egress allowlist. It has to be a wildcard, because nodes can announce any address. */
@@ -17,10 +17,10 @@ export interface HiringTask {
  * Returns everything except a key that a task needs to launch other runs on this market. `stateFolder` is where the CLI
  * keeps its records in the pod. Throws `CONFIG_INVALID` if the network file lists no CLI image.
  */
-export function hiringTask(network: Network, stateFolder: string): HiringTask {
-  if (!Object.hasOwn(network.images, IMAGE))
+export function cliTaskSettings(network: Network, stateFolder: string): CliTaskSettings {
+  if (!Object.hasOwn(network.images, CLI_IMAGE))
     throw new DekuperError("CONFIG_INVALID", `The market ${network.name} names no image with the command.`, {
-      details: { key: `images.${IMAGE}` },
+      details: { key: `images.${CLI_IMAGE}` },
       hint: network.local
         ? "Stop the local market with `dekuper down`, and start it again."
         : "Its founder makes the daemon's image public, and adds it with `npm run deploy`. Then join the market again.",
@@ -30,15 +30,19 @@ export function hiringTask(network: Network, stateFolder: string): HiringTask {
     isLocal ? url.replace(LOOPBACK, `$1${LOCAL_MARKET.host}`) : url,
   );
   const prelude = [
-    `export DEKUPER_STATE=${quoted(stateFolder)}`,
+    `export DEKUPER_STATE=${singleQuoted(stateFolder)}`,
     'export DEKUPER_NETWORK="$DEKUPER_STATE/network.json"',
     ...(isLocal ? [`export DEKUPER_LOOPBACK=${LOCAL_MARKET.host}`] : []),
     'mkdir -p "$DEKUPER_STATE"',
-    `printf %s ${quoted(JSON.stringify({ ...network, rpcUrls }))} > "$DEKUPER_NETWORK"`,
+    `printf %s ${singleQuoted(JSON.stringify({ ...network, rpcUrls }))} > "$DEKUPER_NETWORK"`,
   ];
-  return { image: IMAGE, network: isLocal ? ["*", LOCAL_MARKET.host] : ["*"], prelude: prelude.join("\n") };
+  return {
+    image: CLI_IMAGE,
+    network: isLocal ? ["*", LOCAL_MARKET.host] : ["*"],
+    prelude: prelude.join("\n"),
+  };
 }
 
 const LOOPBACK = /^(https?:\/\/)(?:127\.0\.0\.1|localhost)(?=[:/]|$)/;
 
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+const singleQuoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;

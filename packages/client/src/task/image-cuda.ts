@@ -1,7 +1,7 @@
 import type { Network } from "@dekuper/protocol";
 
 /** Matches the CUDA version in tags like `2.7.1-cuda12.8-cudnn9`, `nvidia/cuda:12.4.1-base` and `2.5.1-gpu-py311-cu124`. */
-const IN_TAG = /(?:[:_.-]cuda-?|\/cuda:)(1\d)(?:\.(\d+))?(?!\d)|[:_.-]cu(?:da)?(1\d)(\d)(?!\d)/;
+const CUDA_VERSION_IN_TAG = /(?:[:_.-]cuda-?|\/cuda:)(1\d)(?:\.(\d+))?(?!\d)|[:_.-]cu(?:da)?(1\d)(\d)(?!\d)/;
 
 /** Returns an image's CUDA version from the network file or the image tag, if known. `named` is the task file's `image`. */
 export function cudaOfImage(
@@ -9,7 +9,7 @@ export function cudaOfImage(
   { imageCuda = {} }: Pick<Network, "imageCuda">,
 ): string | undefined {
   if (Object.hasOwn(imageCuda, named)) return imageCuda[named];
-  const found = IN_TAG.exec(named.replace(/@.*$/, "").replace(/^.*(?=\/)/, ""));
+  const found = CUDA_VERSION_IN_TAG.exec(named.replace(/@.*$/, "").replace(/^.*(?=\/)/, ""));
   return found === null ? undefined : `${found[1] ?? found[3]}.${found[2] ?? found[4] ?? 0}`;
 }
 

@@ -11,9 +11,9 @@ import {
   utf8Length,
 } from "@dekuper/protocol";
 import { invalidFieldError } from "../model/task-problems.ts";
-import { sharesOf, splitAmong } from "./inputs/split.ts";
+import { sharesOf, splitWorkerCount } from "./inputs/split.ts";
 
-const counted = (count: number): string => count.toLocaleString("en");
+const formatCount = (count: number): string => count.toLocaleString("en");
 
 /**
  * Returns the spec fields for inputs that are split among workers or have very many files. Throws `TASK_FILE_INVALID` if
@@ -27,7 +27,7 @@ export function inputSizesOf(
   if (inputs === undefined) return {};
   const { files, links = [], folders = [] } = inputs.folder;
   const shares = sharesOf(files).length;
-  const workers = shares > 0 || file.inputs?.some(({ split }) => split) ? splitAmong(file) : 1;
+  const workers = shares > 0 || file.inputs?.some(({ split }) => split) ? splitWorkerCount(file) : 1;
   if (Math.max(1, shares) !== workers)
     throw invalidFieldError(
       "inputs",
@@ -38,8 +38,8 @@ export function inputSizesOf(
   if (entries > MAX_TREE_ENTRIES)
     throw invalidFieldError(
       "inputs",
-      `${counted(entries)} files`,
-      `at most ${counted(MAX_TREE_ENTRIES)}; pack them into archives`,
+      `${formatCount(entries)} files`,
+      `at most ${formatCount(MAX_TREE_ENTRIES)}; pack them into archives`,
     );
   let pathBytes = links.reduce((sum, { target }) => sum + utf8Length(target), 0);
   for (const some of [files, links, folders]) for (const { path } of some) pathBytes += utf8Length(path);
@@ -54,7 +54,7 @@ export function inputSizesOf(
     throw invalidFieldError(
       "resources.memory",
       formatMiB(memoryMiB),
-      `at least ${neededGiB}Gi for the list of ${counted(entries)} input files`,
+      `at least ${neededGiB}Gi for the list of ${formatCount(entries)} input files`,
     );
   return {
     ...(inputs.shareRoom > 0 && { shareBytes: inputs.shareRoom }),

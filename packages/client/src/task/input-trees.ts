@@ -11,7 +11,7 @@ import { projectOf } from "../data/volumes/project.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 
 /** Platform-specific hooks for encrypting inputs. */
-export interface Sealing {
+export interface InputEncryptionOptions {
   /** Returns a cache of the chunks of unchanged files. Without it, every file is read. */
   readonly memoOf?: ((key: TaskKey) => TreeOptions["memo"]) | undefined;
   /** Returns the function that encrypts the inputs. By default, encryption runs on the current thread. */
@@ -19,8 +19,8 @@ export interface Sealing {
 }
 
 /** Creates the Merkle trees in which inputs are uploaded, for the task itself and for its project's cache. Reads no files. */
-export function inputsOf(
-  from: Sealing & {
+export function createInputTrees(
+  from: InputEncryptionOptions & {
     readonly key: SpendingKey;
     readonly salt: Hex;
     readonly inputs?: SourceFolder | undefined;

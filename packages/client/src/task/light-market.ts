@@ -3,7 +3,7 @@ import { DekuperError, type Network, type TaskSpec } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import type { TaskWarning } from "../model/task-problems.ts";
 
-const WITH_KUBERNETES = "start the market with --kubernetes, which needs Debian and root";
+const KUBERNETES_HINT = "start the market with --kubernetes, which needs Debian and root";
 /** Matches an unconditional `apt install`: not indented, as it would be inside an `if`, and with no `||` fallback. */
 const ALWAYS_CALLS_APT = /^(sudo )?apt(-get)? [^|\n]*\binstall\b[^|\n]*$/m;
 
@@ -15,7 +15,7 @@ export function requireAvailableImage(image: string, { light, images }: Network)
     msg`${subject("image")}a light market cannot run ${image}, because its pods are local processes.`,
     {
       details: { got: image },
-      hint: `Use \`template: pytorch\` or \`batch\` in place of the image, or ${WITH_KUBERNETES}.`,
+      hint: `Use \`template: pytorch\` or \`batch\` in place of the image, or ${KUBERNETES_HINT}.`,
     },
   );
 }
@@ -34,7 +34,7 @@ export function reviewForLightMarket(
   const warnings: TaskWarning[] = [];
   const shellText = [spec.setup ?? "", spec.command.join(" ")].join("\n");
   const noApt = "a light market has no system of its own for apt to install into.";
-  const hint = `Tasks see the programs in your /usr. For others, ${WITH_KUBERNETES}.`;
+  const hint = `Tasks see the programs in your /usr. For others, ${KUBERNETES_HINT}.`;
   if (ALWAYS_CALLS_APT.test(spec.setup ?? ""))
     throw new DekuperError("TASK_FILE_INVALID", msg`${subject("setup")}${noApt}`, {
       details: { field: "setup" },
@@ -48,7 +48,7 @@ export function reviewForLightMarket(
     throw new DekuperError(
       "TASK_FILE_INVALID",
       msg`${subject("providers")}this light market cannot connect workers at several providers, because it has no user namespaces.`,
-      { details: { field: "providers" }, hint: `Use one provider, or ${WITH_KUBERNETES}.` },
+      { details: { field: "providers" }, hint: `Use one provider, or ${KUBERNETES_HINT}.` },
     );
   warnings.push({
     kind: "not-isolated",

@@ -3,18 +3,18 @@ import type { FoundOffer } from "../model/offer.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 
 /** Matches a package installation, except after `||`, where it may only run if the image lacks the package. */
-const INSTALLS = /(?<!\|\| (?:python3? -m )?)\b(?:pip3?|uv) (?:install|download|sync|add)\b/;
-const OFFLINE = /--no-index\b|--offline\b|\b(?:PIP_NO_INDEX|UV_OFFLINE)=/;
+const INSTALL_COMMAND = /(?<!\|\| (?:python3? -m )?)\b(?:pip3?|uv) (?:install|download|sync|add)\b/;
+const OFFLINE_FLAGS = /--no-index\b|--offline\b|\b(?:PIP_NO_INDEX|UV_OFFLINE)=/;
 /** Matches an option or variable that sets a package index. An `extra` index is used in addition to the default one. */
-const INDEX =
+const INDEX_URL_OPTION =
   /(?:(extra[-_])?index[-_]url|default[-_]index|(?<!\S)-i)[= ]\s*["']?https?:\/\/(?:[^@/\s]*@)?([a-z0-9_.-]+)/gi;
-const REQUIREMENTS = /(?:-r|--requirement)[= ]\s*["']?(?:\.\/)?([^\s"';&|]+)/g;
+const REQUIREMENTS_OPTION = /(?:-r|--requirement)[= ]\s*["']?(?:\.\/)?([^\s"';&|]+)/g;
 const HOST = /^([a-z0-9_-]+\.)+[a-z][a-z0-9-]*$/;
 const MAX_HOST_LENGTH = 253;
 /** How much of a requirements file to search. Index options appear at the top. */
 const HEAD_BYTES = 16 * 1024;
 
-interface Installing {
+interface InstallContext {
   /** The task's setup and its command. */
   readonly script: string;
   readonly env: Readonly<Record<string, string>>;
@@ -25,8 +25,8 @@ interface Installing {
  * Returns the hosts of the Python package indexes that a task uses, if its `network` has wildcards or host sets that might
  * cover them. `defaultIndex` returns the hosts that pip uses by default.
  */
-export async function usedIndexesOf(
-  { script, env, network = [] }: Installing,
+export async function packageIndexHostsOf(
+  { script, env, network = [] }: InstallContext,
   inputs: SourceFolder | undefined,
   defaultIndex?: () => Promise<readonly string[] | undefined>,
 ): Promise<string[]> {
@@ -35,14 +35,14 @@ export async function usedIndexesOf(
   // These settings apply to every install command.
   const settings = [
     ...Object.entries(env).map(([name, value]) => `${name}=${value}`),
-    ...lines.filter((line) => !INSTALLS.test(line)),
+    ...lines.filter((line) => !INSTALL_COMMAND.test(line)),
   ].filter((line) => /^\s*(export )?(PIP|UV)_|\bpip3? config set\b/.test(line));
   const hosts = new Set<string>();
   let asksDefault = false;
-  for (const line of lines.filter((each) => INSTALLS.test(each))) {
+  for (const line of lines.filter((each) => INSTALL_COMMAND.test(each))) {
     const text = [...settings, line, ...(await requirementsOf(line, inputs))].join("\n");
-    if (OFFLINE.test(text)) continue;
-    const indexes = [...text.matchAll(INDEX)];
+    if (OFFLINE_FLAGS.test(text)) continue;
+    const indexes = [...text.matchAll(INDEX_URL_OPTION)];
     for (const [, , host = ""] of indexes) hosts.add(host.toLowerCase());
     asksDefault ||= indexes.every(([, extra]) => extra !== undefined);
   }
@@ -82,7 +82,7 @@ export function unreachableWarning(
 
 async function requirementsOf(line: string, inputs: SourceFolder | undefined): Promise<string[]> {
   const texts = [];
-  for (const [, path] of line.matchAll(REQUIREMENTS)) {
+  for (const [, path] of line.matchAll(REQUIREMENTS_OPTION)) {
     const files = inputs?.files ?? [];
     const file = files.find((one) => one.path === path) ?? files.find((one) => one.path.endsWith(`/${path}`));
     if (file) texts.push(new TextDecoder().decode(await file.read(0, Math.min(file.size, HEAD_BYTES))));

@@ -9,29 +9,32 @@ import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
 
 /** Shorter values occur too often in ordinary text to be masked. */
-const MIN_SECRET = 6;
+const MIN_SECRET_LENGTH = 6;
 
-type Previewed = Pick<
+type PreviewTask = Pick<
   PreparedTask,
   "spec" | "commandText" | "setupText" | "secrets" | "warnings" | "project" | "sizing"
 >;
 
 /** Formats a task's command for display, with secrets masked and control characters escaped. */
-export function describeCommand(task: Previewed): string {
+export function describeCommand(task: PreviewTask): string {
   const { command } = task.spec;
   const isScript = command.length === 3 && command[0] === "sh" && command[1] === "-c";
-  return shown(task, task.commandText ?? (isScript ? (command[2] ?? "") : command.map(quoted).join(" ")));
+  return sanitizeForDisplay(
+    task,
+    task.commandText ?? (isScript ? (command[2] ?? "") : command.map(quoteIfNeeded).join(" ")),
+  );
 }
 
 /** Formats a task's setup like `describeCommand`. Returns undefined if the task has no setup. */
-export function describeSetup(task: Previewed): string | undefined {
+export function describeSetup(task: PreviewTask): string | undefined {
   const text = task.setupText ?? task.spec.setup;
-  return text === undefined ? undefined : shown(task, text);
+  return text === undefined ? undefined : sanitizeForDisplay(task, text);
 }
 
 /** Returns the warnings to show before a task is ordered from these providers. */
 export function warningsOf(
-  task: Previewed,
+  task: PreviewTask,
   hired: readonly Pick<FoundOffer, "provider" | "features" | "files" | "unreachable" | "fit">[],
 ): TaskWarning[] {
   const own = [
@@ -39,8 +42,8 @@ export function warningsOf(
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
-    ...hired.flatMap(slowFiles),
-    ...hired.flatMap((offer) => bucketLimit(task, offer)),
+    ...hired.flatMap(slowTransferWarnings),
+    ...hired.flatMap((offer) => bucketLimitWarnings(task, offer)),
   ];
   const unmasked = hired.filter(({ features }) => missingFeatures(["mask-secrets"], features).length > 0);
   if (!task.secrets?.length || unmasked.length === 0) return own;
@@ -51,12 +54,12 @@ export function warningsOf(
 }
 
 /** Masks secrets in a warning. If there were any, its structured fields are dropped, because they would reveal them. */
-function maskedWarning(task: Previewed, warning: TaskWarning): TaskWarning {
-  const message = shown(task, warning.message);
+function maskedWarning(task: PreviewTask, warning: TaskWarning): TaskWarning {
+  const message = sanitizeForDisplay(task, warning.message);
   return message === warning.message ? warning : { kind: warning.kind, message };
 }
 
-function slowFiles({ provider, files }: Pick<FoundOffer, "provider" | "files">): TaskWarning[] {
+function slowTransferWarnings({ provider, files }: Pick<FoundOffer, "provider" | "files">): TaskWarning[] {
   if (files === undefined) return [];
   const how =
     files.kind === "relay"
@@ -68,8 +71,8 @@ function slowFiles({ provider, files }: Pick<FoundOffer, "provider" | "files">):
 }
 
 /** Only a warning, because the size of a task's checkpoints is not known in advance. */
-function bucketLimit(
-  { spec }: Previewed,
+function bucketLimitWarnings(
+  { spec }: PreviewTask,
   { provider, features }: Pick<FoundOffer, "provider" | "features">,
 ): TaskWarning[] {
   const most = features?.includes("large-checkpoints")
@@ -80,15 +83,15 @@ function bucketLimit(
   return [{ kind: "bucket-limit", message }];
 }
 
-function shown({ spec, secrets = [] }: Previewed, text: string): string {
+function sanitizeForDisplay({ spec, secrets = [] }: PreviewTask, text: string): string {
   return secrets
     .map((name) => spec.env[name] ?? "")
-    .filter((value) => value.length >= MIN_SECRET)
+    .filter((value) => value.length >= MIN_SECRET_LENGTH)
     .sort((one, other) => other.length - one.length)
     .reduce((rest, value) => rest.replaceAll(value, "***"), text)
     .trimEnd()
     .replace(/[^\P{Cc}\n\t]/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }
 
-const quoted = (word: string): string =>
+const quoteIfNeeded = (word: string): string =>
   /^[\w@%+=:,./~-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

@@ -2,27 +2,27 @@ import { curveNamed, DekuperError, type MetricPoint } from "@dekuper/protocol";
 import type { TrialValues } from "./trials.ts";
 
 /** A metric, and whether to minimize or maximize it. */
-export interface Goal {
+export interface MetricGoal {
   readonly metric: string;
   /** Undefined if the user gave no direction and none can be inferred from the metric's name. */
   readonly direction: "min" | "max" | undefined;
 }
 
 /** Builds a pattern that matches any of these words in a metric name, including forms like `valloss`, `rouge2` and `mAP50`. */
-const oneOf = (words: string): RegExp =>
+const metricNamePattern = (words: string): RegExp =>
   new RegExp(`(^| )(train|val|eval|test|macro|micro|mean)?(${words.trim().split(/\s+/).join("|")})\\d*( |$)`);
 
 /** The first match wins, so `reward_loss` is minimized and `reward_std` has no direction. */
-const DIRECTIONS: readonly (readonly [RegExp, Goal["direction"]])[] = [
+const DIRECTIONS: readonly (readonly [RegExp, MetricGoal["direction"]])[] = [
   [/(^| )(per ?(s|sec|second)|explained variance|exact ?match|win ?rate|pass( at)? \d+)( |$)/, "max"],
-  [oneOf("std stddev var variance scale weight coef len length"), undefined],
+  [metricNamePattern("std stddev var variance scale weight coef len length"), undefined],
   [
-    oneOf(`\\w*loss losses errors? err perplexity ppl nll bpb bpc bpd ce bce xent mse rmse rmsle mae mape smape wer cer
+    metricNamePattern(`\\w*loss losses errors? err perplexity ppl nll bpb bpc bpd ce bce xent mse rmse rmsle mae mape smape wer cer
       ter eer fid kid fvd lpips ece brier regret latency time seconds`),
     "min",
   ],
   [
-    oneOf(`acc accuracy auc auroc auprc f1 fbeta \\w*score rewards? returns? precision recall sensitivity specificity
+    metricNamePattern(`acc accuracy auc auroc auprc f1 fbeta \\w*score rewards? returns? precision recall sensitivity specificity
       (sacre)?bleu rouge(l|lsum)? meteor chrf cider map ap m?iou jaccard dice psnr ssim sdr pesq top r2 em mrr ndcg mcc
       kappa pearsonr? spearmanr? correlation success throughput fps mfu`),
     "max",
@@ -30,7 +30,7 @@ const DIRECTIONS: readonly (readonly [RegExp, Goal["direction"]])[] = [
 ];
 
 /** Infers the direction from a metric's name. In a name like `losses/explained_variance`, the last segment takes priority. */
-function directionOf(metric: string): Goal["direction"] {
+function directionOf(metric: string): MetricGoal["direction"] {
   for (const part of metric.split("/").reverse()) {
     const spellings = [part, part.replace(/([a-z])([A-Z])/g, "$1 $2")].map((name) =>
       name.toLowerCase().replace(/[^a-z\d]+/g, " "),
@@ -41,13 +41,13 @@ function directionOf(metric: string): Goal["direction"] {
   return undefined;
 }
 
-function readGoal(text: string): Goal {
+function readGoal(text: string): MetricGoal {
   const [, metric = "", given] = /^(.*?)(?::(min|max))?$/is.exec(text) ?? [];
-  return { metric, direction: (given?.toLowerCase() as Goal["direction"]) ?? directionOf(metric) };
+  return { metric, direction: (given?.toLowerCase() as MetricGoal["direction"]) ?? directionOf(metric) };
 }
 
 /** Parses a goal such as `loss` or `NAME:max`. Throws `USAGE` if the direction is neither given nor clear from the name. */
-export function goalOf(text: string): Goal {
+export function goalOf(text: string): MetricGoal {
   const goal = readGoal(text);
   const { metric, direction } = goal;
   if (metric === "" || /:(m[ai]\w*|asc|desc|high\w*|low\w*)?$/i.test(metric))
@@ -64,7 +64,7 @@ export function goalOf(text: string): Goal {
 
 type Curves = ReadonlyMap<string, readonly MetricPoint[]>;
 
-interface Measured {
+interface TrialMetrics {
   readonly values: TrialValues;
   readonly figures: Curves;
   /** How the trial ended. Undefined while it is running. */
@@ -72,29 +72,29 @@ interface Measured {
 }
 
 /** A trial with its last value of the metric, which may be NaN or infinite. */
-export type Ranked<Trial> = Trial & {
+export type RankedTrial<Trial> = Trial & {
   readonly value: number | undefined;
   readonly isDiverged: boolean;
   readonly isFailed: boolean;
 };
 
 /** Early endings that the user chose, and that do not mean the trial's parameters were bad. */
-const CUT_SHORT = ["time-limit", "stopped"];
+const EARLY_STOP_KINDS = ["time-limit", "stopped"];
 
 /**
  * Ranks trials by the last value of a metric, best first. Trials that were stopped early come after those that finished.
  * Failed and diverged trials come last and are never `best`. `wanted` uses the syntax of `goalOf`, and defaults to the
  * first metric with a known direction.
  */
-export function rankTrials<Trial extends Measured>(
+export function rankTrials<Trial extends TrialMetrics>(
   trials: readonly Trial[],
   wanted?: string,
-): Goal & {
+): MetricGoal & {
   readonly isHigherBetter: boolean;
   /** The names of all metrics that the trials reported. */
   readonly metrics: readonly string[];
-  readonly ranked: Ranked<Trial>[];
-  readonly best: Ranked<Trial> | undefined;
+  readonly ranked: RankedTrial<Trial>[];
+  readonly best: RankedTrial<Trial> | undefined;
 } {
   const metrics = [...new Set(trials.flatMap(({ figures }) => [...figures.keys()]))];
   const swept = new Set(
@@ -104,16 +104,16 @@ export function rankTrials<Trial extends Measured>(
   const goal = readGoal(wanted ?? results.find(directionOf) ?? results[0] ?? "");
   const metric = curveNamed(metrics, goal.metric) ?? goal.metric;
   const isHigherBetter = goal.direction === "max";
-  const tierOf = ({ value, isDiverged, isFailed, endKind = "" }: Ranked<Trial>): number =>
-    isDiverged ? 4 : isFailed ? 3 : value === undefined ? 2 : CUT_SHORT.includes(endKind) ? 1 : 0;
-  const costOf = ({ value = Number.NaN }: Ranked<Trial>): number =>
+  const tierOf = ({ value, isDiverged, isFailed, endKind = "" }: RankedTrial<Trial>): number =>
+    isDiverged ? 4 : isFailed ? 3 : value === undefined ? 2 : EARLY_STOP_KINDS.includes(endKind) ? 1 : 0;
+  const costOf = ({ value = Number.NaN }: RankedTrial<Trial>): number =>
     Number.isFinite(value) ? (isHigherBetter ? -value : value) : Number.MAX_VALUE;
   const ranked = trials
     .map((trial) => ({
       ...trial,
       value: trial.figures.get(metric)?.at(-1)?.value,
       isDiverged: hasDiverged(trial.figures, metric),
-      isFailed: !["succeeded", ...CUT_SHORT].includes(trial.endKind ?? "succeeded"),
+      isFailed: !["succeeded", ...EARLY_STOP_KINDS].includes(trial.endKind ?? "succeeded"),
     }))
     .sort((one, other) => tierOf(one) - tierOf(other) || costOf(one) - costOf(other));
   const best = goal.direction && ranked.find((trial) => tierOf(trial) <= 1);

@@ -47,24 +47,24 @@ import { type OfferedSize, readWorkerSize, type Sizing, specAsWritten, withSize 
 import { readWorkerSpread, withWorkerLayout } from "../model/spread.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { invalidFieldError } from "../model/task-problems.ts";
-import { checked, requireApart, requireDistinct } from "./checks.ts";
+import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.ts";
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
 import { scriptSetup } from "./command/interpreter.ts";
-import { missingLauncher } from "./command/launcher.ts";
+import { missingLauncherWarnings } from "./command/launcher.ts";
 import { type MissingNetwork, missingNetworkOf } from "./command/missing-network.ts";
-import { sourcesOf } from "./command/sources.ts";
+import { readCommandSources } from "./command/sources.ts";
 import { commandOf, restartCommandOf } from "./command/task-command.ts";
 import { commandWarnings } from "./command/warnings.ts";
 import { type EnvFiles, reviewVariables, variablesOf } from "./env/task-variables.ts";
 import { cudaOfImage } from "./image-cuda.ts";
 import { inputSizesOf } from "./input-sizes.ts";
-import { inputsOf, type Sealing } from "./input-trees.ts";
+import { createInputTrees, type InputEncryptionOptions } from "./input-trees.ts";
 import { reviewForLightMarket } from "./light-market.ts";
-import { usedIndexesOf } from "./needed-hosts.ts";
+import { packageIndexHostsOf } from "./needed-hosts.ts";
 import { unusedPackageFilesOf } from "./project/packages/unused-files.ts";
-import { type ReleasedWork, releasedWorkOf } from "./released-work.ts";
+import { type LegacyWork, legacyWorkOf } from "./released-work.ts";
 import type { RunInputs } from "./sources/run-inputs.ts";
-import { torchNeeds } from "./torch-needs.ts";
+import { requiredTorchFeatures } from "./torch-needs.ts";
 
 /** A task that is ready to be ordered. Its spec and inputs are uploaded to nodes only in encrypted form. */
 export interface PreparedTask extends ClientSettings {
@@ -98,7 +98,7 @@ export interface PreparedTask extends ClientSettings {
   /** @internal Hosts of the package indexes that the task uses without naming them in `network`. */
   readonly indexHosts?: readonly string[] | undefined;
   /** The spec and inputs that release 0.1.0 builds from the same task file. See `isSameWork`. */
-  readonly asReleased?: ReleasedWork | undefined;
+  readonly asReleased?: LegacyWork | undefined;
   /** Warnings to show the user before ordering. */
   readonly warnings?: readonly TaskWarning[] | undefined;
   /** The command as its author wrote it, for display. */
@@ -119,7 +119,7 @@ const DEFAULT_GRACE_SECONDS = 30;
  * both).
  */
 export async function prepareTask(
-  from: Sealing & {
+  from: InputEncryptionOptions & {
     readonly file: TaskFile;
     readonly network: Network;
     readonly token: Pick<TokenInfo, "symbol" | "decimals">;
@@ -151,13 +151,13 @@ export async function prepareTask(
   },
 ): Promise<PreparedTask> {
   const { file, network, token, key, inputs: folder } = from;
-  if (folder !== undefined) requireDistinct(folder);
+  if (folder !== undefined) requireDistinctPaths(folder);
   const elsewhere = [...(from.remoteInputs ?? []), ...(from.runInputs?.inputs ?? [])].map(({ to }) => to);
-  requireApart(elsewhere, folder?.files ?? []);
+  requireNoOverlap(elsewhere, folder?.files ?? []);
   const salt = from.salt ?? bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
   const mounts = Object.entries(file.volumes ?? {});
   const name = file.project ?? from.project ?? (mounts.length > 0 ? file.name : undefined);
-  const { inputs, project, treeOf, isSteady } = inputsOf({ ...from, salt, project: name }, file);
+  const { inputs, project, treeOf, isSteady } = createInputTrees({ ...from, salt, project: name }, file);
   const gpu = parseGpu(file.resources.gpu ?? 0);
   const template = templates[file.template ?? "container"];
   const image = from.image ?? imageOf(file, network);
@@ -168,16 +168,16 @@ export async function prepareTask(
   const inputBytes = (inputs?.room ?? 0) + (from.runInputs?.size ?? 0) + privateBytesOf(from.remoteInputs);
   const imageCuda = from.imageCuda ?? cudaOfImage(file.image ?? template.image ?? "", network);
   const { size, sizing } = readWorkerSize(file, { gpus: gpu.count, inputBytes, imageCuda });
-  const { needs, ...hardware } = hardwareOf(file.resources, gpu.count);
+  const { needs, ...hardware } = hardwareRequirementsOf(file.resources, gpu.count);
   if (mounts.length > 0) needs.push("volumes");
   if (file.keep !== undefined) needs.push("keep");
   if (from.remoteInputs?.some(({ select }) => select !== undefined)) needs.push("hub-paths");
-  const scripts = await sourcesOf(command, folder);
-  needs.push(...torchNeeds(scripts, (file.providers ?? 1) !== 1));
+  const scripts = await readCommandSources(command, folder);
+  needs.push(...requiredTorchFeatures(scripts, (file.providers ?? 1) !== 1));
   const restartCommand = restartCommandOf(file);
   if (restartCommand !== undefined) needs.push("on-restart");
   if (file.shards === "own") needs.push("shards");
-  const grace = orDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
+  const grace = parseOrDefault(file.grace, parseSeconds, DEFAULT_GRACE_SECONDS);
   if (grace > MAX_GRACE_SECONDS) needs.push("long-grace");
   const sizes = inputSizesOf(inputs, file, size.memoryMiB);
   if (sizes.shareBytes !== undefined) needs.push("split");
@@ -192,7 +192,7 @@ export async function prepareTask(
     );
   if (checkpoints !== undefined && file.keep !== undefined)
     throw invalidFieldError("keep", `${file.keep}`, "none in a task with `checkpoints`");
-  const spec = checked({
+  const spec = validateSpec({
     version: 1,
     salt,
     name: file.name,
@@ -207,7 +207,7 @@ export async function prepareTask(
       gpus: gpu.count,
       gpuModel: gpu.model,
       ...size,
-      shmMiB: orDefault(file.resources.shm, parseMiB, 0),
+      shmMiB: parseOrDefault(file.resources.shm, parseMiB, 0),
       isolation: file.resources.isolation ?? "container",
       ...hardware,
     },
@@ -222,17 +222,21 @@ export async function prepareTask(
     ...(checkpoints !== undefined && { checkpoints, bucketHost: from.bucketHost }),
     grace: Math.min(grace, MAX_GRACE_SECONDS),
     ...(grace > MAX_GRACE_SECONDS && { longGrace: grace }),
-    idle: orDefault(file.idle, parseSeconds, 0),
+    idle: parseOrDefault(file.idle, parseSeconds, 0),
     inputBytes,
     ...sizes,
     ...(file.network === undefined ? {} : { network: file.network }),
     ...(from.remoteInputs?.length ? { remoteInputs: from.remoteInputs } : {}),
     ...(from.runInputs?.inputs.length ? { runInputs: from.runInputs.inputs } : {}),
-    output: { maxBytes: orDefault(file.output?.maxSize, parseBytes, size.storageMiB * 2 ** 20) },
+    output: { maxBytes: parseOrDefault(file.output?.maxSize, parseBytes, size.storageMiB * 2 ** 20) },
   });
   // When funds run out, a node reserves at most a quarter of the prepaid time for saving, so prepay four times the save time.
-  const prepaid = orDefault(file.prepaid, parseSeconds, Math.max(PREPAID_SECONDS, 4 * savingSeconds(spec)));
-  const work = await sealedWork(key, spec, prepaid);
+  const prepaid = parseOrDefault(
+    file.prepaid,
+    parseSeconds,
+    Math.max(PREPAID_SECONDS, 4 * savingSeconds(spec)),
+  );
+  const work = await encryptSpecForOrder(key, spec, prepaid);
   const { secrets, warnings } = reviewVariables(file, from.env, from.envFiles);
   return {
     ...work,
@@ -241,7 +245,7 @@ export async function prepareTask(
       { ...spec, command: [command.script ?? spec.command.join(" ")], setup },
       folder,
     ),
-    indexHosts: await usedIndexesOf(
+    indexHosts: await packageIndexHostsOf(
       { ...spec, script: `${setup ?? ""}\n${command.script ?? spec.command.join(" ")}` },
       folder,
       from.defaultIndex,
@@ -252,13 +256,13 @@ export async function prepareTask(
       ...(file.inferred?.warnings ?? []),
       ...(file.translated?.notes.map((message) => ({ kind: "translated", message })) ??
         (await commandWarnings(command, spec, folder))),
-      ...(await missingLauncher(file.translated?.commandText ?? command.text, spec, folder)),
+      ...(await missingLauncherWarnings(file.translated?.commandText ?? command.text, spec, folder)),
       ...warnings,
       ...reviewForLightMarket(spec, scripts, network),
     ],
     secrets,
     unusedPackageFiles: await unusedPackageFilesOf(`${setup ?? ""}\n${command.text}`, folder),
-    asReleased: releasedWorkOf({ file, spec: specAsWritten({ spec, sizing }), folder, treeOf, isSteady }),
+    asReleased: legacyWorkOf({ file, spec: specAsWritten({ spec, sizing }), folder, treeOf, isSteady }),
     inputs,
     ...(project && { project }),
     borrowed: from.runInputs?.parts,
@@ -267,17 +271,17 @@ export async function prepareTask(
       ...(from.runInputs?.pinned ?? []),
     ],
     ...readClientSettings(file, from.env),
-    ...limitsOf(file, token),
+    ...priceLimitsOf(file, token),
   };
 }
 
-function limitsOf(
+function priceLimitsOf(
   file: TaskFile,
   token: Pick<TokenInfo, "symbol" | "decimals">,
 ): Pick<PreparedTask, "rateCap" | "budget"> {
   const amountOf = (field: "rate" | "budget") => {
     try {
-      return orDefault(file[field], (text) => parseAmount(text, token), undefined);
+      return parseOrDefault(file[field], (text) => parseAmount(text, token), undefined);
     } catch (error) {
       const { got, expected } = (error as DekuperError).details;
       throw invalidFieldError(field, String(got), String(expected));
@@ -287,7 +291,7 @@ function limitsOf(
 }
 
 /** Encrypts a spec and creates its order. `prepaid` is the time to pay for in advance, in seconds. */
-export async function sealedWork(
+export async function encryptSpecForOrder(
   key: SpendingKey,
   spec: TaskSpec,
   prepaid: number,
@@ -309,7 +313,7 @@ export async function sealedWork(
 }
 
 /** Returns the task spread over this many providers, with `each` workers of the given `size` per provider. */
-export function fitted(
+export function fitToProviders(
   key: SpendingKey,
   task: PreparedTask,
   providers: number,
@@ -320,12 +324,15 @@ export function fitted(
 }
 
 /** Returns the same task with workers of this size. */
-export const resized = (key: SpendingKey, task: PreparedTask, size?: OfferedSize): Promise<PreparedTask> =>
-  withSpec(key, task, withSize(task, size));
+export const withWorkerSize = (
+  key: SpendingKey,
+  task: PreparedTask,
+  size?: OfferedSize,
+): Promise<PreparedTask> => withSpec(key, task, withSize(task, size));
 
 async function withSpec(key: SpendingKey, task: PreparedTask, spec: TaskSpec): Promise<PreparedTask> {
   if (specDigest(spec) === specDigest(task.spec)) return task;
-  return { ...task, ...(await sealedWork(key, spec, task.prepaid)) };
+  return { ...task, ...(await encryptSpecForOrder(key, spec, task.prepaid)) };
 }
 
 /** Returns the task file's or template's image, pinned by digest. Throws `IMAGE_INVALID` if only a tag is known. */
@@ -365,7 +372,7 @@ export function imageNameOf(file: TaskFile): string {
   );
 }
 
-function orDefault<Value, Read, Fallback>(
+function parseOrDefault<Value, Read, Fallback>(
   value: Value | undefined,
   read: (value: Value) => Read,
   fallback: Fallback,
@@ -374,7 +381,7 @@ function orDefault<Value, Read, Fallback>(
 }
 
 /** Returns a task's CUDA and interconnect requirements, and the node features needed to enforce them. */
-function hardwareOf({ cuda, interconnect }: TaskFile["resources"], gpus: number) {
+function hardwareRequirementsOf({ cuda, interconnect }: TaskFile["resources"], gpus: number) {
   if (gpus === 0 && (cuda ?? interconnect) !== undefined)
     throw invalidFieldError(
       "resources.gpu",

@@ -6,24 +6,26 @@ import type { Feature, TaskSpec } from "@dekuper/protocol";
 import type { NodeLeaseRef, OrderedLease } from "../model/run.ts";
 import { importsDekuperTorch } from "./command/sources.ts";
 
-const TODAYS: Feature = "torch-shards";
+const CURRENT_TORCH_FEATURE: Feature = "torch-shards";
 /** Matches usage that release 0.2.0 of the library does not support. */
-const NEWER_USE = /\bfully_shard\b|\bfsdp\w*\s*=|\bModelParallelStrategy\b|\.epochs\(/;
+const NEWER_API_USAGE = /\bfully_shard\b|\bfsdp\w*\s*=|\bModelParallelStrategy\b|\.epochs\(/;
 
 /** Returns the `dekuper.torch` features that a task's scripts need. `isSpread` is true if it may run at several providers. */
-export function torchNeeds(sources: readonly string[], isSpread: boolean): Feature[] {
+export function requiredTorchFeatures(sources: readonly string[], isSpread: boolean): Feature[] {
   if (!sources.some(importsDekuperTorch)) return [];
-  return isSpread || sources.some((source) => NEWER_USE.test(source)) ? ["torch", TODAYS] : ["torch"];
+  return isSpread || sources.some((source) => NEWER_API_USAGE.test(source))
+    ? ["torch", CURRENT_TORCH_FEATURE]
+    : ["torch"];
 }
 
 /** Restricts a spec to nodes whose `dekuper.torch` can read the checkpoints saved under these leases. */
-export function withTorchOf(
+export function withCompatibleTorch(
   spec: TaskSpec,
   leases: readonly (NodeLeaseRef & Pick<OrderedLease, "features">)[],
 ): TaskSpec {
   const { needs = [] } = spec;
-  const isLacking = needs.includes("torch") && !needs.includes(TODAYS);
-  return isLacking && leases.some(({ features }) => features?.includes(TODAYS))
-    ? { ...spec, needs: [...needs, TODAYS] }
+  const isLacking = needs.includes("torch") && !needs.includes(CURRENT_TORCH_FEATURE);
+  return isLacking && leases.some(({ features }) => features?.includes(CURRENT_TORCH_FEATURE))
+    ? { ...spec, needs: [...needs, CURRENT_TORCH_FEATURE] }
     : spec;
 }

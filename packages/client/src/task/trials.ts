@@ -7,7 +7,7 @@ export type TrialValues = Readonly<Record<string, string>>;
 
 /** Maximum number of trials in a sweep. */
 const MAX_TRIALS = 256;
-const SWEEP = /^(\+{0,2}[A-Za-z_]\w*|\+{0,2}[A-Za-z_][\w-]*(?:[./@][\w-]+)+)=(.+)$/s;
+const SWEEP_ARGUMENT = /^(\+{0,2}[A-Za-z_]\w*|\+{0,2}[A-Za-z_][\w-]*(?:[./@][\w-]+)+)=(.+)$/s;
 /** In an override, commas between brackets belong to one value. */
 const OVERRIDE_VALUE = /(?:\[(?:[^[\]]|\[[^[\]]*\])*\]|\{[^{}]*\}|[^,])+/g;
 
@@ -18,16 +18,16 @@ export const isOverride = (name: string): boolean => /[+./@]/.test(name);
 export function trialsOf(sweeps: readonly string[]): readonly TrialValues[] {
   let trials: readonly TrialValues[] = [{}];
   for (const sweep of sweeps) {
-    const [, name = "", list = ""] = SWEEP.exec(sweep) ?? [];
+    const [, name = "", list = ""] = SWEEP_ARGUMENT.exec(sweep) ?? [];
     const values = list.match(isOverride(name) ? OVERRIDE_VALUE : /[^,]+/g) ?? [];
-    if (values.length === 0) throw wrongSweep(JSON.stringify(sweep), "lr=1e-3,1e-4");
+    if (values.length === 0) throw invalidSweepError(JSON.stringify(sweep), "lr=1e-3,1e-4");
     trials = trials.flatMap((trial) => values.map((value) => ({ ...trial, [name]: value })));
   }
   if (trials.length <= MAX_TRIALS) return trials;
-  throw wrongSweep(`${trials.length} trials`, `at most ${MAX_TRIALS}`);
+  throw invalidSweepError(`${trials.length} trials`, `at most ${MAX_TRIALS}`);
 }
 
-const wrongSweep = (got: string, expected: string): DekuperError =>
+const invalidSweepError = (got: string, expected: string): DekuperError =>
   new DekuperError("USAGE", `--sweep: got ${got}, expected ${expected}.`, {
     details: { field: "sweep", got, expected },
   });

@@ -4,7 +4,7 @@ import { timeoutSignal } from "../base/clock.ts";
 import { poll } from "../base/polling.ts";
 
 /** The payload sent to a webhook. */
-export interface RunNews {
+export interface RunNotification {
   readonly event: "ended" | "failed" | "money-short";
   readonly name: string;
   readonly taskId: Hex;
@@ -12,12 +12,15 @@ export interface RunNews {
   readonly words: string;
 }
 
-const TRIES = 3;
-const CALL_MS = 10_000;
-const WAIT_MS = 1_000;
+const MAX_ATTEMPTS = 3;
+const REQUEST_TIMEOUT_MS = 10_000;
+const RETRY_DELAY_MS = 1_000;
 
 /** Resolves a task file's `notify` to a URL. Throws `ENV_MISSING` if it names a variable that does not contain a URL. */
-export function webhookOf(notify: string, env: Readonly<Record<string, string | undefined>> = {}): string {
+export function resolveWebhookUrl(
+  notify: string,
+  env: Readonly<Record<string, string | undefined>> = {},
+): string {
   const url = notify.startsWith("$") ? (env[notify.slice(1)] ?? "") : notify;
   if (/^https?:/.test(url) && URL.canParse(url)) return url;
   const details = { field: "notify" };
@@ -31,7 +34,7 @@ export function webhookOf(notify: string, env: Readonly<Record<string, string | 
  * Posts a notification as JSON, with `text` for Slack and `content` for Discord. On failure, returns the reason, which
  * omits the URL because it is a secret.
  */
-export async function callWebhook(url: string, news: RunNews): Promise<string | undefined> {
+export async function callWebhook(url: string, news: RunNotification): Promise<string | undefined> {
   // A provider controls part of the message, so insert zero-width spaces to prevent mentions in the chat.
   const text = `${news.name}: ${news.words}`.replace(/[<@]/g, "$&\u200b");
   const request = {
@@ -42,16 +45,18 @@ export async function callWebhook(url: string, news: RunNews): Promise<string | 
   let tries = 0;
   const call = async () => {
     let ofProxy: string | undefined;
-    const answer = await fetch(url, { ...request, signal: timeoutSignal(CALL_MS) }).catch((error) => {
-      if (error?.cause?.proxy) ofProxy = error.message.replace(/^The/, "the");
-      return undefined;
-    });
+    const answer = await fetch(url, { ...request, signal: timeoutSignal(REQUEST_TIMEOUT_MS) }).catch(
+      (error) => {
+        if (error?.cause?.proxy) ofProxy = error.message.replace(/^The/, "the");
+        return undefined;
+      },
+    );
     await answer?.body?.cancel();
     if (answer?.ok) return {};
     const mayPass = answer === undefined || answer.status === 429 || answer.status >= 500;
     const problem =
       ofProxy ?? `${new URL(url).host} ${answer ? `answered ${answer.status}` : "does not answer"}`;
-    return (!mayPass || ++tries === TRIES) && { problem };
+    return (!mayPass || ++tries === MAX_ATTEMPTS) && { problem };
   };
-  return (await poll<{ problem?: string }>(call, { everyMs: (tries) => tries * WAIT_MS }))?.problem;
+  return (await poll<{ problem?: string }>(call, { everyMs: (tries) => tries * RETRY_DELAY_MS }))?.problem;
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { callWebhook, webhookOf } from "../../src/task/webhook.ts";
+import { callWebhook, resolveWebhookUrl } from "../../src/task/webhook.ts";
 import { startWebhook } from "../webhook-server.ts";
 
 const news = {
@@ -25,7 +25,7 @@ describe("a webhook", () => {
   });
 
   it("may be in a variable, which must be set before the order", () => {
-    assert.equal(webhookOf("$HOOK", { HOOK: "https://example.org/a" }), "https://example.org/a");
-    assert.throws(() => webhookOf("$HOOK", {}), { code: "ENV_MISSING", message: /variable HOOK/ });
+    assert.equal(resolveWebhookUrl("$HOOK", { HOOK: "https://example.org/a" }), "https://example.org/a");
+    assert.throws(() => resolveWebhookUrl("$HOOK", {}), { code: "ENV_MISSING", message: /variable HOOK/ });
   });
 });

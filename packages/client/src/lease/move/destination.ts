@@ -2,7 +2,7 @@ import { DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper
 import type { Address } from "viem";
 import { withRestoreFeatures } from "../../data/restore.ts";
 import { withStorageFor } from "../../model/sizing.ts";
-import { fitted, type PreparedTask, sealedWork } from "../../task/task.ts";
+import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { findOffers } from "../order/find.ts";
 import { type Preparation, prepareNode, reasonOf } from "../order/prepare.ts";
 import { leaseOf, noSuccessor, type Succession, type SuccessorOptions } from "../order/successor.ts";
@@ -25,7 +25,11 @@ export async function prepareDestination(
       hint: "The run stays where it is.",
     });
   const choice = to === undefined ? limits.choice : { ...limits.choice, only: [to] };
-  const work = await sealedWork(key, withRestoreFeatures(spec, true, checkpoint?.size), options.task.prepaid);
+  const work = await encryptSpecForOrder(
+    key,
+    withRestoreFeatures(spec, true, checkpoint?.size),
+    options.task.prepaid,
+  );
   const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / leaseOf(options).workers;
   const wanted = withStorageFor(
     { ...options.task, ...work, ...limits, choice, restore: undefined },
@@ -35,7 +39,7 @@ export async function prepareDestination(
   const declined = [...found.declined];
   for (const offer of found.offers) {
     await options.confirmProvider?.(offer);
-    const task = await fitted(key, wanted, 1, offer.workers, offer.fit?.size);
+    const task = await fitToProviders(key, wanted, 1, offer.workers, offer.fit?.size);
     await options.fund?.({ ...task.order, ratePerHour: offer.ratePerHour });
     const lease = { taskId: taskIdOf(market.network.deployment, key.account.address, task.order), index: 0 };
     const preparation = { market, links, key, otherKeys, offer, lease, task, onProgress, signal };

@@ -10,7 +10,7 @@ import {
 import type { ResultSink } from "../../data/sink.ts";
 import type { Run } from "../../model/run.ts";
 import { withStorageFor } from "../../model/sizing.ts";
-import { sealedWork } from "../../task/task.ts";
+import { encryptSpecForOrder } from "../../task/task.ts";
 import { split } from "../order/asking.ts";
 import { findOffers } from "../order/find.ts";
 import { handOver } from "../order/hand-over.ts";
@@ -60,7 +60,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */
   const hire = async (refusal?: DekuperError): Promise<Run> => {
     const sendsFiles = hasFiles && refusal === undefined;
-    const work = await sealedWork(
+    const work = await encryptSpecForOrder(
       key,
       withRestoreFeatures(spec, sendsFiles, checkpointBytesOf(restore)),
       task.prepaid,

@@ -20,7 +20,7 @@ import type { Run } from "../../model/run.ts";
 import { commonSize } from "../../model/sizing.ts";
 import { workerLayoutsOf } from "../../model/spread.ts";
 import type { LeaseVolumes } from "../../model/volume-keys.ts";
-import { fitted, type PreparedTask } from "../../task/task.ts";
+import { fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { rateOfAll, tooDear } from "./limits.ts";
@@ -99,7 +99,7 @@ export async function agree(options: AgreeOptions): Promise<Run> {
         accepted.set(node, rate);
     }
     for (const offer of seats) if (!before.includes(offer)) await options.confirmProvider?.(offer);
-    const task = await fitted(key, options.task, seats.length, each, commonSize(seats));
+    const task = await fitToProviders(key, options.task, seats.length, each, commonSize(seats));
     try {
       const agreed = await quotesOf({ ...options, task }, seats, accepted);
       return await options.order(task, agreed).catch((error: unknown) => {

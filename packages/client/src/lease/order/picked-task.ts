@@ -8,10 +8,10 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { RunStore } from "../../model/run.ts";
 import { parseEnvFiles } from "../../task/env/env-files.ts";
 import { variablesOf } from "../../task/env/task-variables.ts";
-import { layOutPicked, notPicked } from "../../task/inputs/picked.ts";
+import { layOutPicked, notPickedError } from "../../task/inputs/picked.ts";
 import type { PickedFile } from "../../task/inputs/picked-folder.ts";
 import { excludedPathWarnings } from "../../task/project/excluded-paths.ts";
-import { slipsIn } from "../../task/project/mistakes.ts";
+import { findMistakes } from "../../task/project/mistakes.ts";
 import { earlierRunSource } from "../../task/sources/earlier-run.ts";
 import { hubSource } from "../../task/sources/hub.ts";
 import { pinInputs } from "../../task/sources/pin.ts";
@@ -58,7 +58,7 @@ export async function loadPickedTask(from: {
     });
   const textOf = async (name: string): Promise<string> => {
     const picked = files.find(({ path }) => path === normalizePath(name));
-    if (picked === undefined) throw notPicked("envFile", name);
+    if (picked === undefined) throw notPickedError("envFile", name);
     return decodeBlob(picked.blob);
   };
   const envFiles = await parseEnvFiles(file, textOf, env);
@@ -91,7 +91,9 @@ export async function loadPickedTask(from: {
     warnings: [
       ...(task.warnings ?? []),
       ...warnings,
-      ...(await slipsIn(file, inputs, (script) => files.some(({ path }) => path === normalizePath(script)))),
+      ...(await findMistakes(file, inputs, (script) =>
+        files.some(({ path }) => path === normalizePath(script)),
+      )),
       ...(file.inferred ? await excludedPathWarnings(String(file.command), { ...inputs, leftOut }) : []),
     ],
   };

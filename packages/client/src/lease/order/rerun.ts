@@ -23,7 +23,7 @@ import {
   withSize,
 } from "../../model/sizing.ts";
 import { isPackageFile } from "../../task/project/packages/unused-files.ts";
-import { fitted, type PreparedTask } from "../../task/task.ts";
+import { fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { sendTask } from "../upload/inputs.ts";
@@ -95,7 +95,7 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   const [kept] = run.leases;
   const problem = whyNotKept(run, options.task);
   if (problem !== undefined || kept === undefined) throw declined({ reason: "other-pods", has: problem });
-  const task = await fitted(key, options.task, 1, run.spec.workers, keptSize(run));
+  const task = await fitToProviders(key, options.task, 1, run.spec.workers, keptSize(run));
   const { node, provider, features, taskId, index } = kept;
   const lease = { taskId, index };
   const sending = {

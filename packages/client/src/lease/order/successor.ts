@@ -16,9 +16,9 @@ import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
 import { savedProgressOf } from "../../model/steps.ts";
-import { taskOfRun } from "../../task/same-work.ts";
+import { withInputLayoutOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import { withTorchOf } from "../../task/torch-needs.ts";
+import { withCompatibleTorch } from "../../task/torch-needs.ts";
 import { rateOfAll } from "./limits.ts";
 import type { StartOptions } from "./start-options.ts";
 import { isClockStopped } from "./stop.ts";
@@ -65,7 +65,7 @@ export async function sameTask(options: SuccessorOptions, lost?: Address): Promi
   const runs = { all: async () => [run] };
   const unasked = lost && options.links.isSilent(lost) ? [lost] : [];
   const search = { ...options, runs, lost, unasked };
-  const task = await locateVolumes(await taskOfRun(run, options.task, signal), search);
+  const task = await locateVolumes(await withInputLayoutOfRun(run, options.task, signal), search);
   const tree = await task.inputs?.sealed(signal);
   const isSame = tree?.content === run.inputs?.content && placesOf(task) === placesOf(run);
   if (task.spec.salt === run.spec.salt && isSame) return task;
@@ -129,7 +129,7 @@ export async function successionOf(
   // The successor's workers must not be larger than in the first order, because download limits are based on that size.
   const before = { ...buildSize((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
   return {
-    spec: withTorchOf({ ...spread, duration, after: old.taskId }, run.leases),
+    spec: withCompatibleTorch({ ...spread, duration, after: old.taskId }, run.leases),
     limits: {
       budget,
       rateCap: restOf(mostRate, rateOfAll(going)),

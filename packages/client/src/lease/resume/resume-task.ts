@@ -13,8 +13,8 @@ import type { SavedTrees } from "../../data/saved-tree.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { isStorageAutoSized, withStorageFor } from "../../model/sizing.ts";
-import { type PreparedTask, sealedWork } from "../../task/task.ts";
-import { withTorchOf } from "../../task/torch-needs.ts";
+import { encryptSpecForOrder, type PreparedTask } from "../../task/task.ts";
+import { withCompatibleTorch } from "../../task/torch-needs.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { findOffers } from "../order/find.ts";
 import { changedInputs } from "../upload/changed-inputs.ts";
@@ -92,10 +92,10 @@ export async function resumeTask(
   const taskWith = async (outputs: SavedTrees) => ({
     ...withStorageFor(task, savedBytesOf({ ...saved, outputs })),
     choice: mergeProviderChoices(options.saved.run.choice, task.choice),
-    ...(await sealedWork(
+    ...(await encryptSpecForOrder(
       key,
       withRestoreFeatures(
-        withTorchOf({ ...task.spec, after }, saved.run.leases),
+        withCompatibleTorch({ ...task.spec, after }, saved.run.leases),
         outputs.some(Boolean),
         checkpointBytesOf(saved),
       ),

@@ -1,6 +1,6 @@
 import type { Digest, FolderTree, TaskSpec } from "@dekuper/protocol";
 import type { InputDigests, KnownRun } from "../../model/run.ts";
-import { taskOfRun } from "../../task/same-work.ts";
+import { withInputLayoutOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 /** Limits on the input digests in a run's record: the number of files, and the bytes that are reread to hash them. */
@@ -39,7 +39,8 @@ export async function changedInputs(
   const before = earlier.spec && fetchedOf(earlier.spec);
   const changed = [...fetchedOf(spec)].flatMap(([to, from]) => (before && before.get(to) !== from ? to : []));
   if (inputs === undefined) return changed;
-  const same = earlier.spec && (await taskOfRun({ ...earlier, spec: earlier.spec }, task, signal)).inputs;
+  const same =
+    earlier.spec && (await withInputLayoutOfRun({ ...earlier, spec: earlier.spec }, task, signal)).inputs;
   if (same && (await same.sealed(signal)).content === earlier.inputs?.content) return changed;
   const hadNone = earlier.spec !== undefined && earlier.inputs === undefined;
   const { digests = [], isComplete = hadNone } = earlier.inputs?.files ?? {};

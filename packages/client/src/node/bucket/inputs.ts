@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { DekuperError, MAX_LINK_BYTES, pathProblem } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
-import type { PinnedInput, WrittenInput } from "../../task/sources/source.ts";
+import type { PinnedInput, TaskFileInput } from "../../task/sources/source.ts";
 import { encodeKey } from "./address.ts";
 import type { Bucket } from "./bucket.ts";
 import type { BucketFile } from "./listing.ts";
@@ -19,7 +19,7 @@ const LINK_BYTES = 150;
  * `INPUT_MISSING` if nothing is there. `lister` is the command that the error's hint suggests, such as `aws s3 ls`.
  */
 export async function pinBucketInput(
-  { from: address, to }: WrittenInput,
+  { from: address, to }: TaskFileInput,
   bucket: LinkingStore,
   { name, path, lister }: { readonly name: string; readonly path: string; readonly lister: string },
 ): Promise<PinnedInput> {

@@ -6,7 +6,7 @@ import { basename, dirname, join, relative, sep } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
-import { contains, type ProjectFileSystem } from "../../task/inputs/file-system.ts";
+import { folderContains, type ProjectFileSystem } from "../../task/inputs/file-system.ts";
 import { fileOn, readNow, scriptMode } from "../source-file.ts";
 
 export const disk: ProjectFileSystem = {
@@ -44,7 +44,7 @@ export function foldersAbove(folder: string, top: string): string[] {
 }
 
 /** Tells whether an absolute path is `folder` itself or inside it. */
-export const isWithin = (path: string, folder: string): boolean => contains(disk, folder, path);
+export const isWithin = (path: string, folder: string): boolean => folderContains(disk, folder, path);
 
 /** Estimated heap bytes needed to list, encrypt and upload one entry. */
 const ENTRY_HEAP_BYTES = 1_536;

@@ -4,14 +4,14 @@ import { existsSync } from "node:fs";
 import { join, parse } from "node:path";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import {
-  both,
+  combineRules,
   dekuperRules,
   dstackRules,
   type FolderRules,
-  type OwnRules,
   skyPilotRules,
+  type UploadRules,
 } from "../../task/inputs/ignore-rules.ts";
-import type { Named } from "../../task/inputs/walk.ts";
+import type { InputRoot } from "../../task/inputs/walk.ts";
 import { disk, foldersAbove } from "./disk.ts";
 import { type GitContext, gitRulesOf, gitRulesOfData } from "./git-rules.ts";
 
@@ -27,7 +27,7 @@ export interface RulesContext extends GitContext {
 /** Returns the rules at the top of an input, or of a folder that one of its symlinks leads to. */
 export async function folderRulesOf(
   folder: string,
-  kind: Named["kind"],
+  kind: InputRoot["kind"],
   isLinked: boolean,
   context: RulesContext,
 ): Promise<FolderRules> {
@@ -51,13 +51,13 @@ export async function folderRulesOf(
 async function toolRulesOf(
   tool: string,
   folder: string,
-  ours: OwnRules,
+  ours: UploadRules,
   context: GitContext,
 ): Promise<FolderRules> {
   if (tool === "SkyPilot") {
     if (!existsSync(join(folder, FILES.SkyPilot)))
       return { own: ours, git: await gitRulesOfData(folder, context) };
-    return { own: both(ours, await skyPilotRules(disk).enter(folder)) };
+    return { own: combineRules(ours, await skyPilotRules(disk).enter(folder)) };
   }
   let theirs = dstackRules(disk);
   for (const holder of [...foldersAbove(folder, parse(folder).root), folder])
@@ -65,7 +65,7 @@ async function toolRulesOf(
   const warn: GitContext["warn"] = (warning) => {
     if (warning.kind !== "folder-ignored") context.warn(warning);
   };
-  return { own: both(ours, theirs), git: await gitRulesOf(folder, { ...context, warn }) };
+  return { own: combineRules(ours, theirs), git: await gitRulesOf(folder, { ...context, warn }) };
 }
 
 /** Returns a warning for each ignore file of another tool that is at the top of a folder but is not applied. */

@@ -1,7 +1,7 @@
 import { join, relative, sep } from "node:path";
 import { parentsOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { type GitRules, gitRulesFromFiles, RuleFiles } from "../../task/inputs/ignore-rules.ts";
+import { type GitRules, gitRulesFromFiles, IgnoreFileStack } from "../../task/inputs/ignore-rules.ts";
 import { GitError, runGit } from "../run-git.ts";
 import { disk, foldersAbove } from "./disk.ts";
 import { gitFolderOf, readGitSettings, topOf } from "./git-settings.ts";
@@ -105,18 +105,19 @@ class AskedRules implements GitRules {
   }
 }
 
-const withoutGit = (folder: string, rules: RuleFiles, context: GitContext): GitRules =>
+const withoutGit = (folder: string, rules: IgnoreFileStack, context: GitContext): GitRules =>
   gitRulesFromFiles(disk, folder, rules, async (inner) =>
     (await gitFolderOf(inner)) === undefined ? undefined : gitRulesOf(inner, context),
   );
 
-const noRules = (ignoresCase = false): RuleFiles => new RuleFiles(disk, ".gitignore", ignoresCase);
+const noRules = (ignoresCase = false): IgnoreFileStack =>
+  new IgnoreFileStack(disk, ".gitignore", ignoresCase);
 
 /** Reads the rules that a folder inherits in its repository, and tells whether they ignore the folder or an ancestor. */
 async function rulesAbove(
   folder: string,
   top: string,
-): Promise<{ readonly above: RuleFiles; readonly isIgnored: boolean }> {
+): Promise<{ readonly above: IgnoreFileStack; readonly isIgnored: boolean }> {
   const { ruleFiles, ignoresCase } = await readGitSettings(top);
   let above = noRules(ignoresCase);
   for (const path of ruleFiles) above = await above.withFile(path, top);

@@ -1,13 +1,13 @@
 import { readdir, realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { below } from "../../base/paths.ts";
-import type { LeftOut, Walked } from "../../task/inputs/walk.ts";
+import type { ExcludedEntry, WalkResult } from "../../task/inputs/walk.ts";
 
 /**
  * Lists the paths excluded from the upload, as the task would see them. A path that one input excludes and another uploads
  * is not listed. For a partly uploaded folder, the remaining entries are listed.
  */
-export async function leftOutOf(inputs: readonly Walked[]): Promise<string[]> {
+export async function leftOutOf(inputs: readonly WalkResult[]): Promise<string[]> {
   const sent = new Set<string>();
   const holders = new Set<string>();
   for (const { root, entries } of inputs) {
@@ -17,7 +17,7 @@ export async function leftOutOf(inputs: readonly Walked[]): Promise<string[]> {
   }
   const roots = new Set(inputs.filter(({ entries }) => entries.length > 0).map(({ root }) => root));
   const paths = new Set<string>();
-  const add = async ({ path, absolute, isLink }: LeftOut): Promise<void> => {
+  const add = async ({ path, absolute, isLink }: ExcludedEntry): Promise<void> => {
     const real = isLink ? await realpath(absolute).catch(() => absolute) : absolute;
     if (sent.has(absolute) || roots.has(real)) return;
     // A symlink to an ancestor of an input, such as the home folder, is listed as a single entry.

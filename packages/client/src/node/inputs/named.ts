@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, pathProblem } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
-import type { Named } from "../../task/inputs/walk.ts";
+import type { InputRoot } from "../../task/inputs/walk.ts";
 import { isWithin } from "./disk.ts";
 
 /**
@@ -15,8 +15,8 @@ export async function namedBy(
   { from, to }: { readonly from: string; readonly to?: string | undefined },
   folder: string,
   project: string,
-): Promise<Named[]> {
-  const describe = (named: string, root: string, place: string, kind: Named["kind"]): Named => {
+): Promise<InputRoot[]> {
+  const describe = (named: string, root: string, place: string, kind: InputRoot["kind"]): InputRoot => {
     const base = [resolve(folder), project].find((one) => isWithin(named, one));
     const own = base === undefined || to !== undefined ? "" : relative(base, named).split(sep).join("/");
     const isProject = isWithin(project, root) || isWithin(resolve(folder), named);

@@ -6,7 +6,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import { invalidFieldError } from "../../model/task-problems.ts";
 import { isLfsPointer, lfsPointersError, mayBeLfsPointer } from "../../task/inputs/lfs.ts";
-import type { Checkout, SentSource } from "../../task/sources/source.ts";
+import type { Checkout, ClientFetchedSource } from "../../task/sources/source.ts";
 import { GitError, runGit } from "../run-git.ts";
 import { readNow } from "../source-file.ts";
 
@@ -28,7 +28,7 @@ const NOT_TRACKED =
   "git-lfs did not replace them: see .gitattributes and `lfs.fetchexclude`. Or clone the repository and name its folder.";
 
 /** A git repository at a commit, such as `git+https://host/org/name@v1`. */
-export const gitSource: SentSource = {
+export const gitSource: ClientFetchedSource = {
   pattern: /^git(\+\w+)?:\/\//,
   usage: "git+https://HOST/REPOSITORY",
   checkOut,

@@ -1,14 +1,19 @@
 import { earlierRunSource } from "../../task/sources/earlier-run.ts";
 import { hubSource } from "../../task/sources/hub.ts";
 import { type FetchedInputs, pinInputs } from "../../task/sources/pin.ts";
-import type { FetchedSource, InputSource, SourceContext, WrittenInput } from "../../task/sources/source.ts";
+import type {
+  InputSource,
+  ProviderFetchedSource,
+  SourceContext,
+  TaskFileInput,
+} from "../../task/sources/source.ts";
 import { webSource } from "../../task/sources/web.ts";
 import { parseBucketAddress } from "../bucket/address.ts";
 import { pinBucketInput } from "../bucket/inputs.ts";
 import { gitSource } from "./git.ts";
 
 /** A folder or file in S3 or a compatible store. Credentials stay on this machine, and providers get presigned URLs. */
-const s3Source: FetchedSource = {
+const s3Source: ProviderFetchedSource = {
   pattern: /^s3:\/\//,
   usage: "s3://BUCKET/FOLDER",
   pin: async (input, { env, signal }) => {
@@ -37,7 +42,7 @@ export function fetchedInputsOf(context: SourceContext): Promise<FetchedInputs> 
 }
 
 /** Returns the path below /input for an input that the provider downloads itself. Does not contact the source. */
-export function fetchedPlaceOf({ from, to }: WrittenInput): string {
+export function fetchedPlaceOf({ from, to }: TaskFileInput): string {
   const source = sourceOf(from);
   const suffix = source !== undefined && "pin" in source ? source.suffix : undefined;
   return to || ((suffix ? from.replace(suffix, "") : from).split("/").findLast(Boolean) ?? "");

@@ -6,7 +6,7 @@ import type { Network, SourceFile, SourceFolder, TaskFile } from "@dekuper/proto
 import { type Address, type Hex, stringToBytes } from "viem";
 import { bytesFile } from "../../data/sources.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
-import { hiringTask } from "../../task/hiring-task.ts";
+import { cliTaskSettings } from "../../task/hiring-task.ts";
 
 export interface Brief {
   /** The allowance's name. `key` is its secret key. */
@@ -85,7 +85,7 @@ export interface ControllerSize {
 
 /** Returns a controller's task file. Throws `CONFIG_INVALID` if the market names no image that contains the CLI. */
 export function controllerFile(network: Network, name: string, size: ControllerSize): TaskFile {
-  const { prelude, ...task } = hiringTask(network, `/input/${PLACES.state}`);
+  const { prelude, ...task } = cliTaskSettings(network, `/input/${PLACES.state}`);
   const { seconds, memoryMiB, storageMiB } = size;
   return {
     ...task,

@@ -4,7 +4,7 @@ import { bytesToHex, type Hex } from "viem";
 import { startRun } from "../../lease/order/order.ts";
 import type { Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
-import { type PreparedTask, prepareTask, sealedWork } from "../../task/task.ts";
+import { encryptSpecForOrder, type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { Release } from "../host.ts";
@@ -56,7 +56,7 @@ export async function delegate(
       // No later run will use this key, so nodes do not need to cache anything.
       task: {
         ...task,
-        ...(await sealedWork(access.key, task.spec, task.prepaid)),
+        ...(await encryptSpecForOrder(access.key, task.spec, task.prepaid)),
         project: task.project && { ...task.project, isCached: false },
         choice: { ...task.choice, never: [...new Set([...(task.choice?.never ?? []), proposal.node])] },
       },

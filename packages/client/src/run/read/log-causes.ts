@@ -1,5 +1,5 @@
 import { closedTo, type TaskSpec } from "@dekuper/protocol";
-import { setOf } from "../../task/command/network-signs.ts";
+import { allowlistEntryFor } from "../../task/command/network-signs.ts";
 import { distributionOf } from "../../task/project/packages/import-names.ts";
 
 /** What a failed command was missing, according to its log. */
@@ -46,7 +46,7 @@ export function shortageInLog(
       if (refused === undefined && (network.length > 0 || /\b403\b/.test(line))) continue;
       const named = [line, log].map((text) => [...text.matchAll(HOST)].at(-1)?.[1]).find(Boolean);
       const isPackage = /\bpip\b|\/simple\//.test(log) && refused === undefined;
-      const host = isPackage ? "*" : setOf(refused ?? named ?? "*");
+      const host = isPackage ? "*" : allowlistEntryFor(refused ?? named ?? "*");
       if (isClosed(host)) return { kind: "host", host };
     }
     if (NO_FILE.test(line)) return setup ?? { kind: "file", words: wordsOf(line) };

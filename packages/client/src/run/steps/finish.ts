@@ -9,7 +9,7 @@ import { describeEnd, describeStop } from "../../model/end-messages.ts";
 import { END_RULES, endKindOf, endRuleOf, kindOfReason } from "../../model/ends.ts";
 import { type KnownRun, leaseKey } from "../../model/run.ts";
 import { savedProgressOf } from "../../model/steps.ts";
-import { callWebhook, type RunNews } from "../../task/webhook.ts";
+import { callWebhook, type RunNotification } from "../../task/webhook.ts";
 import type { Delivery } from "../host.ts";
 import {
   type RecordAt,
@@ -178,7 +178,7 @@ function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
 /** Calls the task's webhook. A failure only produces a warning. */
 export async function notify(
   context: Pick<StepContext, "account" | "record" | "emit">,
-  news: Pick<RunNews, "event" | "words">,
+  news: Pick<RunNotification, "event" | "words">,
 ): Promise<void> {
   const { account, record } = context;
   const whole = { ...news, name: record.name, taskId: runOf(record)?.taskId ?? record.id };

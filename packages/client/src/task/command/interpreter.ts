@@ -43,14 +43,14 @@ function interpreterOf(script: string): Interpreter | undefined {
 }
 
 /** Returns the programs to look for in the image, in order of preference. */
-function candidatesOf({ program, name, isShell }: Interpreter): string[] {
+function interpreterCandidates({ program, name, isShell }: Interpreter): string[] {
   const similar = /^[kz]sh$/.test(name) ? ["bash"] : name === "python" ? ["python3"] : [];
   return [...new Set([program, name, ...similar, ...(isShell ? [SH.program] : [])])];
 }
 
 /** Returns shell code that starts the first candidate interpreter found in the image. */
-function starterOf(interpreter: Interpreter): string {
-  const candidates = candidatesOf(interpreter).map(shellQuoted);
+function interpreterInvocation(interpreter: Interpreter): string {
+  const candidates = interpreterCandidates(interpreter).map(shellQuoted);
   const last = candidates.pop();
   const found = [...candidates.map((one) => `command -v ${one}`), `echo ${last}`].join(" || ");
   const program = candidates.length === 0 ? last : `"$(${found})"`;
@@ -62,8 +62,8 @@ function starterOf(interpreter: Interpreter): string {
  * and its exit code becomes the task's. A `setup` shell script also stops at the first failure, and lets the agent record
  * the variables it exports.
  */
-function launcherOf(interpreter: Interpreter, isSetup = false): string {
-  const starter = starterOf(interpreter);
+function wrapperScriptOf(interpreter: Interpreter, isSetup = false): string {
+  const starter = interpreterInvocation(interpreter);
   if (interpreter.isShell)
     return isSetup ? `exec ${starter} -e -c "\${DEKUPER_SETUP_HOOK-}$1"` : `exec ${starter} -c "$1"`;
   return [
@@ -82,7 +82,7 @@ export function scriptCommand(script: string): readonly string[] {
   const interpreter = interpreterOf(script);
   return interpreter === undefined
     ? ["sh", "-c", script]
-    : ["sh", "-c", launcherOf(interpreter), "sh", script];
+    : ["sh", "-c", wrapperScriptOf(interpreter), "sh", script];
 }
 
 /** Returns a spec's `setup` for a script. Agents run it with `sh -e -c`. */
@@ -90,13 +90,13 @@ export function scriptSetup(script: string): string {
   const interpreter = interpreterOf(script);
   return interpreter === undefined
     ? script
-    : `set -- ${shellQuoted(script)}\n${launcherOf(interpreter, true)}`;
+    : `set -- ${shellQuoted(script)}\n${wrapperScriptOf(interpreter, true)}`;
 }
 
 /**
  * Returns the shell code to put before the file name of a script with this content: either `sh`, or a lookup of the
  * interpreter that the script names or needs.
  */
-export function scriptStarter(script: string): string {
-  return starterOf(interpreterOf(script) ?? SH);
+export function interpreterPrefixFor(script: string): string {
+  return interpreterInvocation(interpreterOf(script) ?? SH);
 }

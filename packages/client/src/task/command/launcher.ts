@@ -6,56 +6,57 @@
 import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { namedScripts } from "./missing-network.ts";
-import { importsDekuperTorch, sourcesOf } from "./sources.ts";
+import { readReferencedScripts } from "./missing-network.ts";
+import { importsDekuperTorch, readCommandSources } from "./sources.ts";
 
 /** Strips comment lines and docstrings from a script. They often contain usage examples that would match by mistake. */
-export const codeOf = (script: string): string =>
+export const withoutCommentLines = (script: string): string =>
   script.replace(/^[ \t]*(?:#.*|r?("""|''')[\s\S]*?\1)/gm, "");
 
-const importing = (names: string): RegExp =>
+const importPattern = (names: string): RegExp =>
   new RegExp(`^[ \\t]*(?:from|import)[ \\t]+(?:[\\w.]+(?: as \\w+)?, *)*(?:${names})\\b`, "m");
 
-const TORCH = importing("torch|transformers|accelerate|trl");
-const LIGHTNING = importing("lightning|pytorch_lightning|lightning_fabric");
-const HUGGING_FACE = importing("transformers|trl");
-const SPAWNS =
+const TORCH_IMPORT = importPattern("torch|transformers|accelerate|trl");
+const LIGHTNING_IMPORT = importPattern("lightning|pytorch_lightning|lightning_fabric");
+const HUGGING_FACE_IMPORT = importPattern("transformers|trl");
+const SPAWNS_PROCESSES =
   /\b(?:mp|multiprocessing)\.(?:spawn|start_processes)\b|^\s*from torch\.multiprocessing import .*\bspawn\b|\b(?:notebook_launcher|elastic_launch|TorchTrainer|ray\.init)\(|\bdevice_map["']?\s*[=:]\s*["'](?:auto|balanced)/m;
 
 /** Tells whether a script starts its own processes, or spreads one model over all GPUs. */
-export const startsItself = (code: string): boolean =>
-  SPAWNS.test(code) || (LIGHTNING.test(code) && /Trainer\b|\bFabric\(|\bLightningCLI\b/.test(code));
+export const parallelizesItself = (code: string): boolean =>
+  SPAWNS_PROCESSES.test(code) ||
+  (LIGHTNING_IMPORT.test(code) && /Trainer\b|\bFabric\(|\bLightningCLI\b/.test(code));
 /** Returns true if a script joins a process group, and so expects a launcher such as `torchrun`. */
-export const joinsAGroup = (code: string): boolean =>
+export const joinsProcessGroup = (code: string): boolean =>
   /\b(?:init_process_group|init_device_mesh|deepspeed\.initialize)\(/.test(code);
-const hasTrainer = (code: string): boolean => HUGGING_FACE.test(code) && /Trainer\(/.test(code);
+const hasTrainer = (code: string): boolean => HUGGING_FACE_IMPORT.test(code) && /Trainer\(/.test(code);
 /** Returns true if a script can run either as a single process or under a distributed launcher. */
-export const mayJoinAGroup = (code: string): boolean =>
+export const mayJoinProcessGroup = (code: string): boolean =>
   /\bAccelerator\(/.test(code) || hasTrainer(code) || importsDekuperTorch(code);
 
 const LAUNCHER =
   /\b(?:torchrun|torch\.distributed\.(?:run|launch)|accelerate[ .-](?:commands\.)?launch|mpirun|mpiexec|horovodrun)\b/;
 /** Matches imports of libraries that can use several GPUs or workers without a launcher. */
-const SPREADS = importing(
+const MULTI_GPU_LIBRARY_IMPORT = importPattern(
   "lightning|pytorch_lightning|lightning_fabric|jax|flax|ray|tensorflow|keras|vllm|sglang|ultralytics|detectron2|fastai|composer|ignite|dask|submitit|monarch",
 );
 /** Signs that a script without a process group uses more than its first GPU. */
-const PICKS_GPUS =
+const SELECTS_GPUS =
   /\bdevice_map\b|\bdevice_count\(|\bset_device\(|cuda:(?!0\b)|\.(?:cuda|to)\([1-9]|\.cuda\([a-z]|["']cuda["'], *[1-9a-z]|\bdevice_ids\b|\bdata_parallel\(|\b(?:subprocess\.|os\.system\(|Process\(|Pool\(|PoolExecutor\()/;
-const SHARES_GPUS = /\bDataParallel\(|\bProcess\(/;
+const USES_MULTIPLE_GPUS = /\bDataParallel\(|\bProcess\(/;
 /** Signs that the code divides the work among the workers by rank. */
-const KNOWS_RANK = /NODE_RANK|NODE_IPS|NNODES|DEKUPER_PROVIDER|\bgethostname\(/;
+const READS_NODE_RANK = /NODE_RANK|NODE_IPS|NNODES|DEKUPER_PROVIDER|\bgethostname\(/;
 
-const WRAPPER = /^(?:exec|time|env|nice|\w+=.*)$/;
+const COMMAND_PREFIX = /^(?:exec|time|env|nice|\w+=.*)$/;
 /** Programs that do no GPU computation. */
-const HARMLESS =
+const NON_GPU_PROGRAMS =
   /^(?:cd|set|export|source|\.|echo|printf|mkdir|cp|mv|rm|ln|ls|cat|tee|tar|unzip|wget|curl|git|pip3?|nvidia-smi|date|pwd|true|test|\[|fi|done|\})$/;
 
 /**
  * Warns if a task orders several GPUs or workers but would only use one. There is no warning unless every script that the
  * command starts could be read. `text` is the command as its author wrote it.
  */
-export async function missingLauncher(
+export async function missingLauncherWarnings(
   text: string,
   spec: Pick<TaskSpec, "resources" | "workers" | "providers" | "shareBytes">,
   inputs: SourceFolder | undefined,
@@ -63,19 +64,24 @@ export async function missingLauncher(
   const { workers, providers = 1, shareBytes } = spec;
   const { gpus } = spec.resources;
   if (gpus < 2 && workers < 2) return [];
-  const shellScripts = (await namedScripts(text, inputs)).filter(({ path }) => path.endsWith(".sh"));
-  const shell = [text, ...shellScripts.map((script) => script.text)].map(codeOf).join("\n");
-  const sent = (await sourcesOf({ text, words: [] }, inputs)).map(codeOf);
+  const shellScripts = (await readReferencedScripts(text, inputs)).filter(({ path }) => path.endsWith(".sh"));
+  const shell = [text, ...shellScripts.map((script) => script.text)].map(withoutCommentLines).join("\n");
+  const sent = (await readCommandSources({ text, words: [] }, inputs)).map(withoutCommentLines);
   const code = sent.join("\n");
-  if (!runsOnlyOwnPython(shell, inputs?.files ?? [], shellScripts) || !TORCH.test(code)) return [];
-  if (LAUNCHER.test(code) || SPREADS.test(code) || startsItself(code)) return [];
-  const canJoin = joinsAGroup(code) || mayJoinAGroup(code);
+  if (!runsOnlyOwnPython(shell, inputs?.files ?? [], shellScripts) || !TORCH_IMPORT.test(code)) return [];
+  if (LAUNCHER.test(code) || MULTI_GPU_LIBRARY_IMPORT.test(code) || parallelizesItself(code)) return [];
+  const canJoin = joinsProcessGroup(code) || mayJoinProcessGroup(code);
   // Without a launcher, Hugging Face's Trainer uses DataParallel.
   const usesAllGpus =
-    SHARES_GPUS.test(code) || hasTrainer(code) || (!joinsAGroup(code) && PICKS_GPUS.test(code));
+    USES_MULTIPLE_GPUS.test(code) ||
+    hasTrainer(code) ||
+    (!joinsProcessGroup(code) && SELECTS_GPUS.test(code));
   const isIdle = gpus > 1 && !usesAllGpus;
   const isRepeated =
-    workers > 1 && shareBytes === undefined && !KNOWS_RANK.test(shell + code) && !importsDekuperTorch(code);
+    workers > 1 &&
+    shareBytes === undefined &&
+    !READS_NODE_RANK.test(shell + code) &&
+    !importsDekuperTorch(code);
   if (!isIdle && !isRepeated) return [];
   if (isRepeated && providers > 1) {
     const remedy = `\`dekuper.torch\` joins them in two lines${isIdle || workers > providers ? ", with `torchrun` for each provider's processes" : ""}.`;
@@ -107,9 +113,11 @@ function runsOnlyOwnPython(
   return parseShell(shell).commands.every((command) => {
     const all = argumentsOf(command).map(({ text }) => text);
     const start = /^(?:uv|poetry)$/.test(all[0] ?? "") && all[1] === "run" ? all.slice(2) : all;
-    const [program, ...rest] = start.filter((_, at) => !start.slice(0, at + 1).every((w) => WRAPPER.test(w)));
+    const [program, ...rest] = start.filter(
+      (_, at) => !start.slice(0, at + 1).every((w) => COMMAND_PREFIX.test(w)),
+    );
     if (command.end === "&") return false;
-    if (program === undefined || HARMLESS.test(program)) return true;
+    if (program === undefined || NON_GPU_PROGRAMS.test(program)) return true;
     const first = rest.find((word) => !word.startsWith("-"));
     if (/^(?:ba)?sh$/.test(program)) return has(shellScripts, first);
     if (!/(?:^|\/)python[\d.]*$/.test(program))
@@ -121,8 +129,8 @@ function runsOnlyOwnPython(
 }
 
 /** Chooses the program that starts a Python script on `gpus` GPUs. `script` may include the source of imported modules. */
-export function pythonStarter(script: string, gpus: number): "python3" | "torchrun" {
-  const code = codeOf(script);
-  const isDistributed = (gpus > 0 && joinsAGroup(code)) || (gpus > 1 && mayJoinAGroup(code));
-  return isDistributed && !startsItself(code) ? "torchrun" : "python3";
+export function choosePythonLauncher(script: string, gpus: number): "python3" | "torchrun" {
+  const code = withoutCommentLines(script);
+  const isDistributed = (gpus > 0 && joinsProcessGroup(code)) || (gpus > 1 && mayJoinProcessGroup(code));
+  return isDistributed && !parallelizesItself(code) ? "torchrun" : "python3";
 }

@@ -1,6 +1,12 @@
 import { closedTo, destinationSets, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
 import { type Message, msg, plainText, setting } from "@dekuper/protocol/internal";
-import { certainCommands, PACKAGES, pythonSigns, type Surroundings, shellSigns } from "./network-signs.ts";
+import {
+  ANY_PACKAGE_HOST,
+  networkUsesInPython,
+  networkUsesInShell,
+  type ScanContext,
+  unconditionalCommands,
+} from "./network-signs.ts";
 
 /** Evidence that a task needs Internet access that its task file does not allow. */
 export interface MissingNetwork {
@@ -24,7 +30,7 @@ export function networkMessage({ place, sign, add }: MissingNetwork): Message {
 /** Maximum size of a script to search, in bytes. */
 const MAX_SCRIPT_BYTES = 256 * 1024;
 
-export interface Searched extends Pick<TaskSpec, "command" | "env"> {
+export interface ScannedTask extends Pick<TaskSpec, "command" | "env"> {
   readonly setup?: string | undefined;
   readonly network?: readonly string[] | undefined;
   /** @internal */
@@ -40,7 +46,7 @@ export interface Searched extends Pick<TaskSpec, "command" | "env"> {
  * undefined if the task's `network` allowlist covers them all.
  */
 export async function missingNetworkOf(
-  task: Searched,
+  task: ScannedTask,
   inputs: SourceFolder | undefined,
 ): Promise<MissingNetwork | undefined> {
   const { command, setup = "", env, network = [] } = task;
@@ -54,35 +60,38 @@ export async function missingNetworkOf(
   for (const [place, text] of texts) {
     const own = place.endsWith(".py")
       ? []
-      : certainCommands(text).filter(([first]) => STARTS.test(first ?? ""));
+      : unconditionalCommands(text).filter(([first]) => SCRIPT_RUNNERS.test(first ?? ""));
     words.push(...own.flat());
     for (const script of await startedScripts(own.flat(), inputs)) texts.set(script.path, script.text);
-    if (/^python[\d.]*$/.test(own[0]?.[0] ?? "") && own[0]?.[1] === "-c") texts.set(INLINE, own[0][2] ?? "");
+    if (/^python[\d.]*$/.test(own[0]?.[0] ?? "") && own[0]?.[1] === "-c")
+      texts.set(INLINE_SCRIPT_NAME, own[0][2] ?? "");
   }
-  const around = await surroundingsOf(task, inputs, [
+  const around = await scanContextOf(task, inputs, [
     ...Object.entries(env).map((pair) => pair.join("=")),
     ...texts.values(),
   ]);
   const missing = [...texts]
     .flatMap(([place, text]) =>
-      (place.endsWith(".py") ? pythonSigns : shellSigns)(text, { ...around, words }).map((sign) => ({
-        place,
-        ...sign,
-      })),
+      (place.endsWith(".py") ? networkUsesInPython : networkUsesInShell)(text, { ...around, words }).map(
+        (sign) => ({
+          place,
+          ...sign,
+        }),
+      ),
     )
-    .filter(({ needs }) => isMissing(needs, network));
+    .filter(({ needs }) => isMissingFromAllowlist(needs, network));
   const [first] = missing;
   if (first === undefined) return undefined;
   const needed = new Set(missing.map(({ needs }) => needs));
-  const place = first.place === INLINE ? "command" : first.place;
+  const place = first.place === INLINE_SCRIPT_NAME ? "command" : first.place;
   return { place, sign: first.sign, add: needed.has("*") ? ["*"] : [...needed] };
 }
 
 /** Programs that run a script passed as an argument. */
-const STARTS =
+const SCRIPT_RUNNERS =
   /(^|\/)(python[\d.]*|(ba)?sh|source|\.|exec|torchrun|accelerate|deepspeed|uv|mpirun)$|\.(py|sh)$|^\$/;
 /** A placeholder file name for code passed to `python -c`. */
-const INLINE = "-c.py";
+const INLINE_SCRIPT_NAME = "-c.py";
 
 /** Reads the scripts named in a command's arguments. If several files match a name, only an exact path match counts. */
 async function startedScripts(words: readonly string[], inputs: SourceFolder | undefined) {
@@ -90,18 +99,18 @@ async function startedScripts(words: readonly string[], inputs: SourceFolder | u
     .filter((word) => /\.(py|sh)$/.test(word))
     .map((word) => word.replace(/^(\.|\/input)\//, ""));
   if (named.length === 0) return [];
-  const scripts = await namedScripts(named.join(" "), inputs);
+  const scripts = await readReferencedScripts(named.join(" "), inputs);
   return named.flatMap((word) => {
     const like = scripts.filter(({ path }) => `/${path}`.endsWith(`/${word}`));
     return like.length === 1 ? like : like.filter(({ path }) => path === word);
   });
 }
 
-async function surroundingsOf(
-  { remoteInputs = [], runInputs = [], mounts = [] }: Searched,
+async function scanContextOf(
+  { remoteInputs = [], runInputs = [], mounts = [] }: ScannedTask,
   inputs: SourceFolder | undefined,
   texts: readonly string[],
-): Promise<Omit<Surroundings, "words">> {
+): Promise<Omit<ScanContext, "words">> {
   const { files = [], links = [] } = inputs ?? {};
   const all = texts.join("\n");
   const isRead = ({ path, size }: SourceFolder["files"][number]): boolean =>
@@ -118,7 +127,7 @@ async function surroundingsOf(
 }
 
 /** Reads the Python and shell scripts among the inputs whose names occur in a command. */
-export async function namedScripts(
+export async function readReferencedScripts(
   command: string,
   inputs: SourceFolder | undefined,
 ): Promise<{ readonly path: string; readonly text: string }[]> {
@@ -132,8 +141,8 @@ export async function namedScripts(
 }
 
 /** Returns true if the allowlist does not cover `needs`. For packages, any custom entry is assumed to be a mirror. */
-export function isMissing(needs: string, network: readonly string[]): boolean {
-  if (needs === PACKAGES) return network.every((word) => Object.hasOwn(destinationSets, word));
+export function isMissingFromAllowlist(needs: string, network: readonly string[]): boolean {
+  if (needs === ANY_PACKAGE_HOST) return network.every((word) => Object.hasOwn(destinationSets, word));
   return closedTo([needs], network) !== undefined;
 }
 

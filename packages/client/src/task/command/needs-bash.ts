@@ -1,11 +1,11 @@
 import { argumentsOf, parseShell, type SimpleCommand } from "../../base/shell-syntax.ts";
 
 /** Builtins and keywords that POSIX lacks. */
-const BUILTINS =
+const BASH_BUILTINS =
   /^(source|\[\[|function|declare|typeset|let|shopt|pushd|popd|mapfile|readarray|disown|select|coproc|compgen|builtin)$/;
 
 /** Arguments that only bash's version of a command understands. */
-const ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
+const BASH_ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
   ["set", /^(pipefail|errtrace|-[a-z]*E[a-z]*)$/],
   ["[", /^==$/],
   ["test", /^==$/],
@@ -17,7 +17,7 @@ const ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
 ]);
 
 /** Arguments that require bash only when they come first. */
-const FIRST_ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
+const BASH_FIRST_ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
   ["echo", /^-n?en?$/],
   ["printf", /^-v$|%q/],
   ["exec", /^-a$/],
@@ -25,10 +25,11 @@ const FIRST_ARGUMENTS: ReadonlyMap<string, RegExp> = new Map([
   ...["conda", "mamba", "micromamba"].map((name) => [name, /^((de)?activate|shell\.bash)$/] as const),
 ]);
 
-const RANGE = /\{(?:-?\d+\.\.-?\d+|[a-z]\.\.[a-z])(?:\.\.-?\d+)?\}/i;
-const ALTERNATIVES = /\{[\w./*-]*,[\w./*,-]*\}/;
+const BRACE_RANGE = /\{(?:-?\d+\.\.-?\d+|[a-z]\.\.[a-z])(?:\.\.-?\d+)?\}/i;
+const BRACE_LIST = /\{[\w./*-]*,[\w./*,-]*\}/;
 /** Commands that rely on the shell to expand braces. Others may expand them, as WebDataset does in `shard-{000..999}.tar`. */
-const TAKES_NAMES = /^(for|echo|printf|mkdir|touch|cp|mv|rm|ln|ls|cat|chmod|tar|wget|du|wc|head|tail)$/;
+const BRACE_EXPANSION_COMMANDS =
+  /^(for|echo|printf|mkdir|touch|cp|mv|rm|ln|ls|cat|chmod|tar|wget|du|wc|head|tail)$/;
 
 /** Tells whether a script uses anything that bash has and a POSIX shell such as dash lacks. */
 export function needsBash(script: string): boolean {
@@ -41,16 +42,16 @@ function isBashCommand(command: SimpleCommand): boolean {
   if (first === undefined) return false;
   const program = first.bare;
   // A lone word followed by `)` is a `case` pattern, not a command.
-  if (BUILTINS.test(program)) return rest.length > 0 || (program === "popd" && command.end !== ")");
+  if (BASH_BUILTINS.test(program)) return rest.length > 0 || (program === "popd" && command.end !== ")");
   if (/^\w+(\+|\[[^\]]*\]\+?)=/.test(program)) return true;
-  if (FIRST_ARGUMENTS.get(program)?.test(rest[0]?.text ?? "")) return true;
-  const takesNames = TAKES_NAMES.test(program);
+  if (BASH_FIRST_ARGUMENTS.get(program)?.test(rest[0]?.text ?? "")) return true;
+  const takesNames = BRACE_EXPANSION_COMMANDS.test(program);
   return rest.some(
     ({ text, bare }) =>
-      ARGUMENTS.get(program)?.test(text) ||
-      (takesNames ? RANGE.test(bare) || hasAlternatives(bare) : RANGE.exec(bare)?.[0] === bare),
+      BASH_ARGUMENTS.get(program)?.test(text) ||
+      (takesNames ? BRACE_RANGE.test(bare) || hasBraceList(bare) : BRACE_RANGE.exec(bare)?.[0] === bare),
   );
 }
 
-const hasAlternatives = (word: string): boolean =>
-  (word.match(/\{[^{}]*\}/g) ?? []).some((braces) => braces.length < 1024 && ALTERNATIVES.test(braces));
+const hasBraceList = (word: string): boolean =>
+  (word.match(/\{[^{}]*\}/g) ?? []).some((braces) => braces.length < 1024 && BRACE_LIST.test(braces));

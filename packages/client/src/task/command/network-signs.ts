@@ -6,15 +6,15 @@ import { closedTo, destinationSets } from "@dekuper/protocol";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import { statementsOf, withoutStrings } from "./python-statements.ts";
 
-export interface Sign {
+export interface NetworkUse {
   /** The command or call that was found, such as `pip install`. */
   readonly sign: string;
-  /** The allowlist entry it requires: a host, the name of a host set, or `PACKAGES`. */
+  /** The allowlist entry it requires: a host, the name of a host set, or `ANY_PACKAGE_HOST`. */
   readonly needs: string;
 }
 
 /** What is known about the task apart from the script being searched. */
-export interface Surroundings {
+export interface ScanContext {
   /** The text of the task's variables, command, setup, scripts and requirements, any of which may disable a download. */
   readonly settings: string;
   /** The arguments of the commands that start the task's scripts. */
@@ -24,34 +24,36 @@ export interface Surroundings {
 }
 
 /** Installing packages needs the wildcard, because they come from many hosts or from a provider's own mirror. */
-export const PACKAGES = "*";
+export const ANY_PACKAGE_HOST = "*";
 
-const NO_INDEX =
+const OFFLINE_INSTALL_SETTINGS =
   /(?:PIP_NO_INDEX|PIP_FIND_LINKS|UV_OFFLINE|UV_NO_INDEX|CONDA_OFFLINE)\b|^--no-index|no-index +true/m;
-const NO_HUB = /\b(?:HF_(?:HUB|DATASETS)_OFFLINE|TRANSFORMERS_OFFLINE|HF_ENDPOINT)\b/;
-const NO_WANDB =
+const HUB_OFFLINE_SETTINGS = /\b(?:HF_(?:HUB|DATASETS)_OFFLINE|TRANSFORMERS_OFFLINE|HF_ENDPOINT)\b/;
+const WANDB_OFFLINE_SETTINGS =
   /\bWANDB_(?:MODE\b(?!=online)|DISABLED|BASE_URL)|\bwandb (?:offline|disabled)|\bwandb\.setup\b/;
 
-const INSTALLS =
+const INSTALL_COMMAND =
   /^(?:python[\d.]* -m )?((?:uv )?pip3? (?:install|download)|uv (?:sync|add)|(?:conda|(?:micro)?mamba) (?:install|create|env create)|apt(?:-get)? (?:install|update)|npm (?:install|ci))\b(.*)/;
-const OFFLINE = /(?:^| )(?:--no-index|--offline|--find-links|-f|--no-build-isolation|--help|--use-local)\b/;
-const FETCHES = /^(?:curl|wget|git clone)\b.*?https?:\/\/(?:[^\s/]*@)?([a-z0-9.-]+\.[a-z]{2,})(?![\w$.-])/i;
-const PYTHON_FETCHES =
+const OFFLINE_FLAGS =
+  /(?:^| )(?:--no-index|--offline|--find-links|-f|--no-build-isolation|--help|--use-local)\b/;
+const DOWNLOAD_COMMAND =
+  /^(?:curl|wget|git clone)\b.*?https?:\/\/(?:[^\s/]*@)?([a-z0-9.-]+\.[a-z]{2,})(?![\w$.-])/i;
+const PYTHON_DOWNLOAD_CALL =
   /\b(?:urlopen|urlretrieve|requests\.(?:get|post)|load_state_dict_from_url|download_url_to_file)\(/;
-const LOADS = /\b(from_pretrained|load_dataset|hf_hub_download|snapshot_download)\(/;
+const HUB_LOAD_CALL = /\b(from_pretrained|load_dataset|hf_hub_download|snapshot_download)\(/;
 /** Dataset builders with which `load_dataset` reads local files. */
-const BUILDERS = /^(csv|json|text|parquet|arrow|pandas|sql|webdataset|\w+folder)$/;
+const LOCAL_DATASET_BUILDERS = /^(csv|json|text|parquet|arrow|pandas|sql|webdataset|\w+folder)$/;
 
 /** Returns the name of the predefined host set that contains a host, or else the host itself. */
-export function setOf(host: string): string {
+export function allowlistEntryFor(host: string): string {
   return Object.keys(destinationSets).find((set) => closedTo([host], [set]) === undefined) ?? host;
 }
 
 /** Returns true for host names that do not resolve on the public Internet. */
-export const isInternal = (host: string): boolean => /\.(local|localhost|internal|svc)$/.test(host);
+export const isInternalHost = (host: string): boolean => /\.(local|localhost|internal|svc)$/.test(host);
 
 /** Returns the argument list of each command that runs unconditionally and has no `||` fallback. */
-export function certainCommands(script: string): string[][] {
+export function unconditionalCommands(script: string): string[][] {
   const certain: string[][] = [];
   let [depth, before] = [0, ""];
   for (const command of parseShell(script).commands) {
@@ -69,54 +71,63 @@ export function certainCommands(script: string): string[][] {
   return certain;
 }
 
-export function shellSigns(script: string, { settings }: Surroundings): Sign[] {
-  return certainCommands(script).flatMap((words): Sign[] => {
+export function networkUsesInShell(script: string, { settings }: ScanContext): NetworkUse[] {
+  return unconditionalCommands(script).flatMap((words): NetworkUse[] => {
     const line = words.join(" ").replace(/^\S*\//, "");
-    const [, install, rest = ""] = INSTALLS.exec(line) ?? [];
+    const [, install, rest = ""] = INSTALL_COMMAND.exec(line) ?? [];
     if (install !== undefined) {
       const names = rest.split(" ").filter((word) => word !== "" && !word.startsWith("-"));
       const areFiles = names.length > 0 && names.every((word) => /\.(whl|deb|conda)$/.test(word));
       const sign = install.replace(/^uv pip/, "pip");
-      return areFiles || OFFLINE.test(rest) || NO_INDEX.test(settings) ? [] : [{ sign, needs: PACKAGES }];
+      return areFiles || OFFLINE_FLAGS.test(rest) || OFFLINE_INSTALL_SETTINGS.test(settings)
+        ? []
+        : [{ sign, needs: ANY_PACKAGE_HOST }];
     }
     const [hub] = /^(?:hf|huggingface-cli) (?:download|upload)\b/.exec(line) ?? [];
-    if (hub !== undefined) return NO_HUB.test(settings) ? [] : [{ sign: hub, needs: "huggingface" }];
-    return hostSigns(FETCHES.exec(line)?.[1]);
+    if (hub !== undefined)
+      return HUB_OFFLINE_SETTINGS.test(settings) ? [] : [{ sign: hub, needs: "huggingface" }];
+    return networkUsesOfHost(DOWNLOAD_COMMAND.exec(line)?.[1]);
   });
 }
 
-function hostSigns(written: string | undefined): Sign[] {
+function networkUsesOfHost(written: string | undefined): NetworkUse[] {
   const host = written?.toLowerCase();
-  return host === undefined || isInternal(host) ? [] : [{ sign: host, needs: setOf(host) }];
+  return host === undefined || isInternalHost(host) ? [] : [{ sign: host, needs: allowlistEntryFor(host) }];
 }
 
-export function pythonSigns(source: string, around: Surroundings): Sign[] {
+export function networkUsesInPython(source: string, around: ScanContext): NetworkUse[] {
   const statements = statementsOf(source);
   const code = statements.map(({ text }) => text).join("\n");
-  return statements.flatMap(({ text, isCertain }): Sign[] => {
+  return statements.flatMap(({ text, isCertain }): NetworkUse[] => {
     if (!isCertain) return [];
     const bare = withoutStrings(text);
     const argumentOf = (call: RegExpExecArray | null): string =>
-      (call && valueAt(text.slice(call.index + call[0].length), code, around.words)) ?? "";
-    const load = LOADS.exec(bare);
+      (call && resolveFirstArgument(text.slice(call.index + call[0].length), code, around.words)) ?? "";
+    const load = HUB_LOAD_CALL.exec(bare);
     const name = argumentOf(load);
-    const isOnHub = /^\w[\w.-]*(\/[\w.-]+)?$/.test(name) && !BUILDERS.test(name) && !around.has(name);
+    const isOnHub =
+      /^\w[\w.-]*(\/[\w.-]+)?$/.test(name) && !LOCAL_DATASET_BUILDERS.test(name) && !around.has(name);
     const isCached =
       /local_files_only|cache_dir/.test(bare) || /\bHF_(HOME|HUB_CACHE)\b/.test(around.settings);
     // The name may refer to a local model that the script saved earlier.
-    if (isOnHub && !isCached && !NO_HUB.test(around.settings) && !isSaved(name, code))
+    if (isOnHub && !isCached && !HUB_OFFLINE_SETTINGS.test(around.settings) && !isSavedByScript(name, code))
       return [{ sign: `${load?.[1]}("${name}")`, needs: "huggingface" }];
-    if (/\bwandb\.init\((?!.*(\bmode\b|\*\*|\bsettings\b))/.test(bare) && !NO_WANDB.test(around.settings))
+    if (
+      /\bwandb\.init\((?!.*(\bmode\b|\*\*|\bsettings\b))/.test(bare) &&
+      !WANDB_OFFLINE_SETTINGS.test(around.settings)
+    )
       return [{ sign: "wandb.init", needs: "wandb" }];
     if (/\btorch\.hub\.load\((?!.*\bsource\b)/.test(bare) && !/TORCH_HOME|hub\.set_dir/.test(around.settings))
       return [{ sign: "torch.hub.load", needs: "github" }];
-    return hostSigns(
-      /^https?:\/\/([a-z0-9.-]+\.[a-z]{2,})(?![\w.-])/i.exec(argumentOf(PYTHON_FETCHES.exec(bare)))?.[1],
+    return networkUsesOfHost(
+      /^https?:\/\/([a-z0-9.-]+\.[a-z]{2,})(?![\w.-])/i.exec(
+        argumentOf(PYTHON_DOWNLOAD_CALL.exec(bare)),
+      )?.[1],
     );
   });
 }
 
-function isSaved(name: string, code: string): boolean {
+function isSavedByScript(name: string, code: string): boolean {
   const [top = ""] = name.split("/");
   return code
     .split("\n")
@@ -124,7 +135,7 @@ function isSaved(name: string, code: string): boolean {
 }
 
 /** Resolves a call's first argument if it is a string literal, a constant, or a command-line option (given or default). */
-function valueAt(rest: string, code: string, words: readonly string[]): string | undefined {
+function resolveFirstArgument(rest: string, code: string, words: readonly string[]): string | undefined {
   const [, literal, owner, name] =
     /^\s*(?:\w+\s*=\s*)?(?:["']([^"']*)["']|(\w+\.)?(\w+))\s*[,)]/.exec(rest) ?? [];
   if (name === undefined) return literal;

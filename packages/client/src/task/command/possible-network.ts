@@ -1,12 +1,12 @@
 import { destinationSchema, MAX_DESTINATIONS } from "@dekuper/protocol";
-import { isMissing } from "./missing-network.ts";
-import { isInternal, PACKAGES, setOf } from "./network-signs.ts";
+import { isMissingFromAllowlist } from "./missing-network.ts";
+import { ANY_PACKAGE_HOST, allowlistEntryFor, isInternalHost } from "./network-signs.ts";
 import { statementsOf } from "./python-statements.ts";
 
-const ALL = "*";
+const ALL_HOSTS = "*";
 
 /** Patterns of code that may download something, each with the hosts it would contact. */
-const SIGNS: readonly (readonly [RegExp, ...string[]])[] = [
+const DOWNLOAD_PATTERNS: readonly (readonly [RegExp, ...string[]])[] = [
   [/\b(?:from_pretrained|load_dataset)\((?!\s*["'][./])/, "huggingface"],
   [/\b(?:huggingface_hub|hf_hub_download|push_to_hub|huggingface-cli|hf download|hf:\/\/)/, "huggingface"],
   [
@@ -24,50 +24,50 @@ const SIGNS: readonly (readonly [RegExp, ...string[]])[] = [
   [/\bnltk\.download\(|\bspacy download\b|\b(?:from|import) ultralytics\b/, "github"],
   [/\bkeras\.(?:datasets|applications)\b/, "storage.googleapis.com"],
 ];
-const INSTALLS = /\b(?:pip3?|conda|mamba|apt(?:-get)?|npm) install\b(?!.*--(?:no-index|offline))/;
+const INSTALL_COMMAND = /\b(?:pip3?|conda|mamba|apt(?:-get)?|npm) install\b(?!.*--(?:no-index|offline))/;
 const DOWNLOADS_DATA = /\bdownload\s*=\s*(?!False|None)\w/;
 /** The hosts of well-known torchvision datasets. Other datasets could be hosted anywhere. */
-const DATA_SETS: readonly (readonly [RegExp, ...string[]])[] = [
+const DATASET_HOSTS: readonly (readonly [RegExp, ...string[]])[] = [
   [/\bMNIST\b/, "ossci-datasets.s3.amazonaws.com", "yann.lecun.com"],
   [/\bFashionMNIST\b/, "fashion-mnist.s3-website.eu-central-1.amazonaws.com"],
   [/\bCIFAR100?\b/, "*.toronto.edu"],
   [/\b(?:SVHN|STL10)\b/, "*.stanford.edu"],
 ];
-const FETCHES =
+const DOWNLOAD_CALL =
   /\b(?:curl|wget|git clone|urlopen|urlretrieve|requests\.\w+|httpx|read_csv|\w*download\w*(?![\w ]*=)|\w+_from_url)\b/;
-const ADDRESS = /\bhttps?:\/\/(?:[^\s/"']*@)?([a-z0-9.-]+\.[a-z]{2,})(?![\w.-])/gi;
+const URL_HOST = /\bhttps?:\/\/(?:[^\s/"']*@)?([a-z0-9.-]+\.[a-z]{2,})(?![\w.-])/gi;
 
 /**
  * Returns the hosts and host sets that the given commands, scripts or notebooks might need and `network` does not allow.
  * It errs on the side of listing too many.
  */
 export function possibleNetworkIn(texts: readonly string[], network: readonly string[] = []): string[] {
-  const hosts = [...new Set(texts.flatMap(hostsIn))].filter((host) => isMissing(host, network));
-  return hosts.includes(ALL) || hosts.length + network.length > MAX_DESTINATIONS ? [ALL] : hosts;
+  const hosts = [...new Set(texts.flatMap(hostsIn))].filter((host) => isMissingFromAllowlist(host, network));
+  return hosts.includes(ALL_HOSTS) || hosts.length + network.length > MAX_DESTINATIONS ? [ALL_HOSTS] : hosts;
 }
 
 function hostsIn(source: string): string[] {
-  const lines = statementsOf(codeOf(source)).map(({ text }) => text);
-  const hostsOf = (table: typeof SIGNS) =>
+  const lines = statementsOf(extractNotebookCode(source)).map(({ text }) => text);
+  const hostsOf = (table: typeof DOWNLOAD_PATTERNS) =>
     table.flatMap(([sign, ...hosts]) => (lines.some((line) => sign.test(line)) ? hosts : []));
   const has = (sign: RegExp): boolean => lines.some((line) => sign.test(line));
-  const data = hostsOf(DATA_SETS);
+  const data = hostsOf(DATASET_HOSTS);
   const code = lines.filter((line) => !/^(raise|print|assert|echo|logg\w+|warnings)\b|\bhelp *=/.test(line));
-  const addresses = has(FETCHES) ? code.flatMap((line) => [...line.matchAll(ADDRESS)]) : [];
+  const addresses = has(DOWNLOAD_CALL) ? code.flatMap((line) => [...line.matchAll(URL_HOST)]) : [];
   return [
-    ...hostsOf(SIGNS),
+    ...hostsOf(DOWNLOAD_PATTERNS),
     // Ignore quoted text: in a Python string, `pip install` is only advice to the user.
-    ...(code.some((line) => INSTALLS.test(line.replace(/["'].*/, ""))) ? [PACKAGES] : []),
-    ...(has(DOWNLOADS_DATA) ? (data.length > 0 ? data : [ALL]) : []),
+    ...(code.some((line) => INSTALL_COMMAND.test(line.replace(/["'].*/, ""))) ? [ANY_PACKAGE_HOST] : []),
+    ...(has(DOWNLOADS_DATA) ? (data.length > 0 ? data : [ALL_HOSTS]) : []),
     ...addresses
       .map(([, host = ""]) => host.toLowerCase())
-      .filter((host) => !isInternal(host) && destinationSchema.safeParse(host).success)
-      .map(setOf),
+      .filter((host) => !isInternalHost(host) && destinationSchema.safeParse(host).success)
+      .map(allowlistEntryFor),
   ];
 }
 
 /** Returns a notebook's code cells, or any other source unchanged. A truncated notebook is searched as plain text. */
-function codeOf(source: string): string {
+function extractNotebookCode(source: string): string {
   if (!/^\s*\{/.test(source)) return source;
   try {
     const { cells } = JSON.parse(source) as { cells: { cell_type: string; source: string | string[] }[] };

@@ -8,8 +8,8 @@ export interface Statement {
 /** Matches one token: a comment, a string, a bracket, a line break, or a run of other characters. */
 const TOKEN =
   /#.*|"""[\s\S]*?(?:"""|$)|'''[\s\S]*?(?:'''|$)|"(?:[^"\\\n]|\\[\s\S])*"?|'(?:[^'\\\n]|\\[\s\S])*'?|\\\r?\n|[()[\]{}\n]|[^#"'\\()[\]{}\n]+|\\/g;
-const ALWAYS = /^(with\b|if __name__\b|def main\()/;
-const CONDITION = /\b(if|else|elif|lambda|and|or|for|while|try|except|def)\b/;
+const UNCONDITIONAL_BLOCK = /^(with\b|if __name__\b|def main\()/;
+const CONDITIONAL_KEYWORD = /\b(if|else|elif|lambda|and|or|for|while|try|except|def)\b/;
 /** Statements are truncated to this length, because searching them takes quadratic time. */
 const MAX_LENGTH = 4_096;
 
@@ -24,8 +24,8 @@ export function statementsOf(source: string): Statement[] {
     if (text === "") return;
     while ((blocks.at(-1)?.indent ?? -1) >= indent) blocks.pop();
     const isReached = blocks.at(-1)?.isCertain ?? true;
-    statements.push({ text, isCertain: isReached && !CONDITION.test(withoutStrings(text)) });
-    if (text.endsWith(":")) blocks.push({ indent, isCertain: isReached && ALWAYS.test(text) });
+    statements.push({ text, isCertain: isReached && !CONDITIONAL_KEYWORD.test(withoutStrings(text)) });
+    if (text.endsWith(":")) blocks.push({ indent, isCertain: isReached && UNCONDITIONAL_BLOCK.test(text) });
   };
   for (const [token] of source.matchAll(TOKEN)) {
     if ("([{".includes(token)) depth++;

@@ -3,12 +3,12 @@ import { parseShell } from "../../base/shell-syntax.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 
 /** A script, a notebook or a module of a project. */
-export interface Source {
+export interface ProjectSource {
   readonly path: string;
   readonly text: string;
 }
 
-export const SCRIPT = /\.(py|sh|ipynb)$/;
+export const SCRIPT_EXTENSION = /\.(py|sh|ipynb)$/;
 /** Limits on how much of each file, and how many files, the search reads. */
 export const MAX_SOURCE_BYTES = 256 * 1024;
 const MAX_SOURCES = 150;
@@ -21,15 +21,15 @@ const IMPORT =
  * Finds the project code that a command runs, breadth first: the scripts and modules it names, then those that they start
  * or import. `folder` is the command's working folder, and `known` lists additional paths to start from.
  */
-export async function sourcesFrom(
+export async function findReachableSources(
   files: ProjectFiles,
   command: string,
   folder: string,
   known: readonly string[] = [],
-): Promise<Source[]> {
-  const search = new Search(files, folder);
+): Promise<ProjectSource[]> {
+  const search = new ScriptResolver(files, folder);
   const paths = new Set([...known, ...(await search.startedBy(command, folder))]);
-  const sources: Source[] = [];
+  const sources: ProjectSource[] = [];
   for (const path of paths) {
     if (sources.length === MAX_SOURCES) break;
     const bytes = await files.read(path, MAX_SOURCE_BYTES);
@@ -44,7 +44,7 @@ export async function sourcesFrom(
   return sources;
 }
 
-class Search {
+class ScriptResolver {
   private readonly files: ProjectFiles;
   /** The possible working folders, which also serve as Python's module search path. */
   private readonly folders: Set<string>;
@@ -62,7 +62,7 @@ class Search {
       for (const [at, { text }] of words.entries()) {
         const before = words[at - 1]?.text ?? "";
         if (before === "cd") for (const one of await this.find(text, own)) this.folders.add(one);
-        else if (SCRIPT.test(text)) {
+        else if (SCRIPT_EXTENSION.test(text)) {
           const [path] = await this.find(text, own);
           if (path === undefined) continue;
           found.push(path);

@@ -19,38 +19,39 @@ export interface TaskCommand {
   readonly script?: string;
 }
 
-type WithCommand = Pick<TaskFile, "command" | "template" | "onRestart">;
+type CommandFields = Pick<TaskFile, "command" | "template" | "onRestart">;
 
-const PLACE = /"\$ON_RESTART"|\$ON_RESTART\b|\$\{ON_RESTART\}/g;
-const SWEEP_PLACE = /(["'])\$SWEEP_ARGS\1|\$SWEEP_ARGS\b|\$\{SWEEP_ARGS\}/g;
+const RESTART_PLACEHOLDER = /"\$ON_RESTART"|\$ON_RESTART\b|\$\{ON_RESTART\}/g;
+const SWEEP_PLACEHOLDER = /(["'])\$SWEEP_ARGS\1|\$SWEEP_ARGS\b|\$\{SWEEP_ARGS\}/g;
 /** Utilities that often follow the training step in a script, and would receive appended arguments by mistake. */
-const TOOLS =
+const SHELL_UTILITIES =
   /^(echo|printf|cp|mv|rm|ls|cat|tar|zip|touch|mkdir|rsync|sleep|true|exit|date|du|aws|nvidia-smi)$/;
 /** Matches a last line to which arguments cannot be appended: it has a pipe or a comment, or closes a block or heredoc. */
-const CLOSED_END = /(?:^|\s)#|(?<!\|)\|(?!\|)|(?:[;&)}]|\b(?:done|fi|esac|EOF|wait))$/;
+const NON_APPENDABLE_LINE = /(?:^|\s)#|(?<!\|)\|(?!\|)|(?:[;&)}]|\b(?:done|fi|esac|EOF|wait))$/;
 
 /** Returns the command of a task file or its template, or undefined if neither has one. */
-export function commandOf(file: WithCommand): TaskCommand | undefined {
+export function commandOf(file: CommandFields): TaskCommand | undefined {
   const command = file.command ?? templates[file.template ?? "container"].command;
   if (command === undefined) return undefined;
   return file.onRestart === undefined
-    ? formsOf(command)
-    : { ...formsOf(placed(command, [], "")), text: formsOf(command).text };
+    ? toTaskCommand(command)
+    : { ...toTaskCommand(fillPlaceholder(command, [], "")), text: toTaskCommand(command).text };
 }
 
 /** Returns the command with the `onRestart` arguments added. Throws `TASK_FILE_INVALID` if there is nowhere to put them. */
-export function restartCommandOf(file: WithCommand): readonly string[] | undefined {
+export function restartCommandOf(file: CommandFields): readonly string[] | undefined {
   const { onRestart, command = templates[file.template ?? "container"].command } = file;
   if (onRestart === undefined || command === undefined) return undefined;
   const text = typeof onRestart === "string" ? onRestart.trim() : onRestart.map(shellQuoted).join(" ");
-  const { script, words } = formsOf(command);
+  const { script, words } = toTaskCommand(command);
   if (script === undefined && typeof onRestart === "string" && /["'\\$]/.test(text))
-    throw misplaced("a list of arguments, as `command` is one");
+    throw onRestartError("a list of arguments, as `command` is one");
   const more = typeof onRestart === "string" ? text.split(/\s+/) : onRestart;
-  if (hasPlace(command, PLACE)) return formsOf(placed(command, more, text)).words;
+  if (hasPlaceholder(command, RESTART_PLACEHOLDER))
+    return toTaskCommand(fillPlaceholder(command, more, text)).words;
   if (script === undefined) return [...words, ...more];
-  if (!hasOpenEnd(script))
-    throw misplaced(
+  if (!canAppendArguments(script))
+    throw onRestartError(
       "`$ON_RESTART` in `command`, as in `python3 train.py $ON_RESTART | tee log`, because arguments cannot follow its last line",
     );
   return scriptCommand(`${script.trimEnd()} ${text}`);
@@ -64,8 +65,8 @@ export function withOverrides(file: TaskFile, words: readonly string[]): TaskFil
   if (words.length === 0) return file;
   const { translated, command = templates[file.template ?? "container"].command ?? "" } = file;
   const text = words.map(shellQuoted).join(" ");
-  const { script, words: own } = formsOf(command);
-  const isPlaced = hasPlace(command, SWEEP_PLACE);
+  const { script, words: own } = toTaskCommand(command);
+  const isPlaced = hasPlaceholder(command, SWEEP_PLACEHOLDER);
   if (!isPlaced && !takesArguments(script, own))
     throw new DekuperError(
       "USAGE",
@@ -75,10 +76,10 @@ export function withOverrides(file: TaskFile, words: readonly string[]): TaskFil
       },
     );
   const extended = (lines: string): string =>
-    isPlaced ? lines.replace(SWEEP_PLACE, () => text) : `${lines.trimEnd()} ${text}`;
+    isPlaced ? lines.replace(SWEEP_PLACEHOLDER, () => text) : `${lines.trimEnd()} ${text}`;
   const withWords = (): string | string[] => {
     if (typeof command === "string") return extended(command);
-    if (isPlaced) return [...placed(command, words, text, SWEEP_PLACE)];
+    if (isPlaced) return [...fillPlaceholder(command, words, text, SWEEP_PLACEHOLDER)];
     return script === undefined ? [...command, ...words] : command.with(-1, extended(command.at(-1) ?? ""));
   };
   return {
@@ -90,28 +91,33 @@ export function withOverrides(file: TaskFile, words: readonly string[]): TaskFil
 
 /** Returns true if arguments appended to the command would reach the user's program. */
 function takesArguments(script: string | undefined, words: readonly string[]): boolean {
-  if (script !== undefined && !hasOpenEnd(script)) return false;
+  if (script !== undefined && !canAppendArguments(script)) return false;
   const commands = parseShell(script ?? "").commands.filter(({ isNested, words }) => !isNested && words[0]);
   const last = commands.at(-1);
   const all = script === undefined ? words : last ? argumentsOf(last).map(({ text }) => text) : [];
   const isShellText = /(^|[ /])(ba|da|z)?sh( -\w+)* -\w*c /.test(all.join(" "));
-  return all[0] !== undefined && !TOOLS.test(all[0]) && !isShellText && commands.at(-2)?.end !== "||";
+  return (
+    all[0] !== undefined && !SHELL_UTILITIES.test(all[0]) && !isShellText && commands.at(-2)?.end !== "||"
+  );
 }
 
-function hasOpenEnd(script: string): boolean {
+function canAppendArguments(script: string): boolean {
   const lastLine = script.trimEnd().split("\n").at(-1) ?? "";
-  return !CLOSED_END.test(lastLine.replace(/"[^"]*"|'[^']*'/g, "")) && shebangOf(script)?.isShell !== false;
+  return (
+    !NON_APPENDABLE_LINE.test(lastLine.replace(/"[^"]*"|'[^']*'/g, "")) &&
+    shebangOf(script)?.isShell !== false
+  );
 }
 
-const hasPlace = (command: string | readonly string[], place: RegExp): boolean =>
+const hasPlaceholder = (command: string | readonly string[], place: RegExp): boolean =>
   [command].flat().some((part) => part.search(place) >= 0);
 
 /** Replaces a placeholder, `$ON_RESTART` by default, with `words` in an argument list or with `text` in a script. */
-function placed(
+function fillPlaceholder(
   command: string | readonly string[],
   words: readonly string[],
   text: string,
-  place = PLACE,
+  place = RESTART_PLACEHOLDER,
 ): string | readonly string[] {
   if (typeof command === "string") return command.replace(place, () => text);
   if (isListOfLines(command)) return command.map((line) => line.replace(place, () => text));
@@ -120,20 +126,20 @@ function placed(
   );
 }
 
-const misplaced = (expected: string): DekuperError =>
+const onRestartError = (expected: string): DekuperError =>
   new DekuperError("TASK_FILE_INVALID", msg`${subject("onRestart")}expected ${expected}.`, {
     details: { field: "onRestart", expected },
   });
 
-function formsOf(command: string | readonly string[]): TaskCommand {
+function toTaskCommand(command: string | readonly string[]): TaskCommand {
   if (typeof command === "string")
     return { words: scriptCommand(command), text: command.trimEnd(), script: command };
   if (!isListOfLines(command)) return { words: command, text: command.map(shellQuoted).join(" ") };
-  const script = endingAtFailure(command).join("\n");
+  const script = withExitOnError(command).join("\n");
   return { words: scriptCommand(script), text: command.join("\n"), script };
 }
 
-function endingAtFailure(lines: readonly string[]): readonly string[] {
+function withExitOnError(lines: readonly string[]): readonly string[] {
   const [first = "", ...rest] = lines;
   const interpreter = shebangOf(first);
   if (interpreter === undefined) return ["set -e", ...lines];

@@ -2,8 +2,8 @@ import type { SourceFolder, TaskSpec } from "@dekuper/protocol";
 import { argumentsOf, parseShell, type SimpleCommand } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { shebangOf } from "./interpreter.ts";
-import { namedScripts } from "./missing-network.ts";
-import { importsDekuperTorch, sourcesOf } from "./sources.ts";
+import { readReferencedScripts } from "./missing-network.ts";
+import { importsDekuperTorch, readCommandSources } from "./sources.ts";
 import type { TaskCommand } from "./task-command.ts";
 
 /** Returns warnings about behaviour of a command that its author probably does not expect. */
@@ -13,9 +13,9 @@ export async function commandWarnings(
   inputs: SourceFolder | undefined,
 ): Promise<TaskWarning[]> {
   const warnings = [
-    hiddenFailure(command),
-    hiddenLines(command),
-    await separateModels(command, spec, inputs),
+    missingErrexitWarning(command),
+    ambiguousListWarning(command),
+    await separateModelsWarning(command, spec, inputs),
   ];
   return warnings.filter((warning) => warning !== undefined);
 }
@@ -37,16 +37,16 @@ function shellScriptOf({
   return { script: words[at + 1] ?? "", options: words.slice(1, at + 1) };
 }
 
-const CLOSES = /^(fi|done|esac|\})$/;
+const BLOCK_END = /^(fi|done|esac|\})$/;
 
 /** Returns true if a command only prints, sets variables or tests a condition. */
-function isHarmless(command: SimpleCommand): boolean {
+function isTrivialCommand(command: SimpleCommand): boolean {
   const [program] = argumentsOf(command);
   const isCondition = /^(if|elif|while|until|for)$/.test(command.words[0]?.bare ?? "");
   return isCondition || program === undefined || /^(export|unset|echo|printf|true|:)$/.test(program.text);
 }
 
-function hiddenFailure(command: TaskCommand): TaskWarning | undefined {
+function missingErrexitWarning(command: TaskCommand): TaskWarning | undefined {
   const shell = shellScriptOf(command);
   if (shell === undefined || shell.options.some(isErrexit)) return undefined;
   const commands = parseShell(shell.script).commands.filter(({ isNested }) => !isNested);
@@ -56,8 +56,10 @@ function hiddenFailure(command: TaskCommand): TaskWarning | undefined {
   const isChecked = (line: readonly SimpleCommand[]) =>
     line.some(({ end }) => end === "||") && line.some((one) => argumentsOf(one)[0]?.text === "exit");
   const work = commands.filter((one) => argumentsOf(one)[0]?.text !== "set" || one.end !== "\n");
-  const mayFail = (line: readonly SimpleCommand[]) => !isChecked(line) && !line.every(isHarmless);
-  const lines = linesOf(work).filter((line) => !line.every(({ words }) => CLOSES.test(words[0]?.bare ?? "")));
+  const mayFail = (line: readonly SimpleCommand[]) => !isChecked(line) && !line.every(isTrivialCommand);
+  const lines = linesOf(work).filter(
+    (line) => !line.every(({ words }) => BLOCK_END.test(words[0]?.bare ?? "")),
+  );
   if (setsErrexit || !lines.slice(0, -1).some(mayFail)) return undefined;
   return {
     kind: "no-set-e",
@@ -82,7 +84,7 @@ function linesOf(commands: readonly SimpleCommand[]): SimpleCommand[][] {
 }
 
 /** Warns about a list such as `[echo, sh train.sh]`, which runs as one command but may be meant as two. */
-function hiddenLines({ script, words }: TaskCommand): TaskWarning | undefined {
+function ambiguousListWarning({ script, words }: TaskCommand): TaskWarning | undefined {
   if (script !== undefined || words.some((word) => word.startsWith("-"))) return undefined;
   if (!/\s/.test(words[1] ?? "") || /^(python[\d.]*|(ba)?sh|torchrun)$/.test(words[0] ?? ""))
     return undefined;
@@ -93,18 +95,19 @@ function hiddenLines({ script, words }: TaskCommand): TaskWarning | undefined {
 }
 
 /** Signs that a script itself synchronizes training across providers. */
-const JOINS_PROVIDERS = /\bDEKUPER_PROVIDERS?\b|\btorchft/;
+const SYNCS_ACROSS_PROVIDERS = /\bDEKUPER_PROVIDERS?\b|\btorchft/;
 
-async function separateModels(
+async function separateModelsWarning(
   command: TaskCommand,
   { workers, providers, minProviders }: Pick<TaskSpec, "workers" | "providers" | "minProviders">,
   inputs: SourceFolder | undefined,
 ): Promise<TaskWarning | undefined> {
   const isAny = providers === undefined && minProviders !== undefined && workers > 1;
   if (providers === undefined && !isAny) return undefined;
-  const scripts = await namedScripts(command.text, inputs);
-  const sources = await sourcesOf(command, inputs);
-  if (sources.some((text) => JOINS_PROVIDERS.test(text) || importsDekuperTorch(text))) return undefined;
+  const scripts = await readReferencedScripts(command.text, inputs);
+  const sources = await readCommandSources(command, inputs);
+  if (sources.some((text) => SYNCS_ACROSS_PROVIDERS.test(text) || importsDekuperTorch(text)))
+    return undefined;
   const texts = [
     shellScriptOf(command)?.script ?? command.text,
     ...scripts.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text),

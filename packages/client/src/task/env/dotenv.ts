@@ -10,15 +10,15 @@ export type Statement =
 
 /** The characters that Python treats as whitespace, excluding line breaks. */
 const BLANK = "\\t\\v\\f\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000";
-const sticky = (source: string): RegExp => new RegExp(source, "y");
+const stickyRegExp = (source: string): RegExp => new RegExp(source, "y");
 
-const GAP = sticky(`[\\n${BLANK}]*`);
-const BLANKS = sticky(`[${BLANK}]*`);
-const EXPORT = sticky(`export[${BLANK}]+`);
-const NAME = sticky(`'([^']+)'|([^'=#\\n${BLANK}][^=#\\n${BLANK}]*)`);
-const END = sticky(`[${BLANK}]*(?:#[^\\n]*)?(?:\\n|$)`);
+const BLANKS_AND_NEWLINES = stickyRegExp(`[\\n${BLANK}]*`);
+const BLANKS = stickyRegExp(`[${BLANK}]*`);
+const EXPORT = stickyRegExp(`export[${BLANK}]+`);
+const NAME = stickyRegExp(`'([^']+)'|([^'=#\\n${BLANK}][^=#\\n${BLANK}]*)`);
+const LINE_END = stickyRegExp(`[${BLANK}]*(?:#[^\\n]*)?(?:\\n|$)`);
 const COMMENT = new RegExp(`[${BLANK}]#`);
-const LAST_BLANKS = new RegExp(`(?<![${BLANK}])[${BLANK}]+$`);
+const TRAILING_BLANKS = new RegExp(`(?<![${BLANK}])[${BLANK}]+$`);
 
 const ESCAPES: Readonly<Record<string, string>> = {
   a: "\x07",
@@ -53,7 +53,7 @@ export function readDotenv(file: string): Statement[] {
     const quote = text[at];
     if (hasBlanks && quote === "#") return "";
     if (quote !== '"' && quote !== "'")
-      return (take(/[^\n]*/y)?.[0].split(COMMENT, 1)[0] ?? "").replace(LAST_BLANKS, "");
+      return (take(/[^\n]*/y)?.[0].split(COMMENT, 1)[0] ?? "").replace(TRAILING_BLANKS, "");
     let end = at + 1;
     while (end < text.length && text[end] !== quote) end += text[end] === "\\" ? 2 : 1;
     if (end >= text.length) return null;
@@ -65,14 +65,14 @@ export function readDotenv(file: string): Statement[] {
     );
   };
   const statements: Statement[] = [];
-  for (take(GAP); at < text.length; take(GAP)) {
+  for (take(BLANKS_AND_NEWLINES); at < text.length; take(BLANKS_AND_NEWLINES)) {
     const first = line;
     take(EXPORT);
     if (take(/#[^\n]*/y)) continue;
     const [, quoted, name = quoted] = take(NAME) ?? [];
     take(BLANKS);
     const value = name !== undefined && take(/=/y) ? takeValue() : undefined;
-    if (name !== undefined && value !== null && take(END)) statements.push({ line: first, name, value });
+    if (name !== undefined && value !== null && take(LINE_END)) statements.push({ line: first, name, value });
     else {
       take(/[^\n]*/y);
       statements.push({ line: first });
@@ -82,7 +82,7 @@ export function readDotenv(file: string): Statement[] {
 }
 
 /** Expands each `${NAME}` and `${NAME:-default}` in a value. A `$` without braces is left alone. */
-export function expand(
+export function expandVariables(
   value: string,
   valueFor: (name: string, fallback: string | undefined) => string,
 ): string {

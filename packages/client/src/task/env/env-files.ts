@@ -7,15 +7,15 @@ import {
 } from "@dekuper/protocol";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { invalidFieldError } from "../../model/task-problems.ts";
-import { expand, readDotenv } from "./dotenv.ts";
+import { expandVariables, readDotenv } from "./dotenv.ts";
 import { isSecret } from "./is-secret.ts";
 import type { EnvFiles } from "./task-variables.ts";
 
 const MAX_ENV_FILES = 64;
 /** Limits the characters added by all `${NAME}` expansions. Thirty lines that each double a value would exhaust memory. */
-const MAX_EXPANDED = MAX_TASK_FILE_BYTES;
+const MAX_EXPANDED_LENGTH = MAX_TASK_FILE_BYTES;
 /** Maximum number of warnings of one kind. */
-const SHOWN = 5;
+const MAX_WARNINGS_PER_KIND = 5;
 
 interface Variable {
   /** Undefined for a name without `=`, which sets nothing. */
@@ -56,9 +56,9 @@ export async function parseEnvFiles(
         own.set(statement.name, { value: undefined, holdsSecret: false });
         continue;
       }
-      requireName(statement.name, file, statement.line);
+      requireVariableName(statement.name, file, statement.line);
       let holdsSecret = false;
-      const value = expand(statement.value, (name, fallback) => {
+      const value = expandVariables(statement.value, (name, fallback) => {
         const known = own.get(name) ?? variables.get(name);
         const found = known ? (known.value ?? "") : Object.hasOwn(shell, name) ? shell[name] : undefined;
         if (found === undefined && fallback === undefined) {
@@ -70,8 +70,8 @@ export async function parseEnvFiles(
         }
         if (found === undefined) return fallback ?? "";
         expanded += found.length;
-        if (expanded > MAX_EXPANDED)
-          throw refusal(
+        if (expanded > MAX_EXPANDED_LENGTH)
+          throw envFileError(
             file,
             statement.line,
             "the values grow beyond 1 MB when their references are replaced",
@@ -86,23 +86,25 @@ export async function parseEnvFiles(
   return {
     values: Object.fromEntries([...variables].map(([name, { value = "" }]) => [name, value])),
     derivedSecrets: new Set([...variables].flatMap(([name, { holdsSecret }]) => (holdsSecret ? [name] : []))),
-    warnings: [...notes].flatMap(([kind, messages]) => firstOf(kind, messages)),
+    warnings: [...notes].flatMap(([kind, messages]) => truncateWarnings(kind, messages)),
   };
 }
 
-function firstOf(kind: string, messages: readonly string[]): TaskWarning[] {
+function truncateWarnings(kind: string, messages: readonly string[]): TaskWarning[] {
   const more =
-    messages.length > SHOWN ? [`envFile: the same holds in ${messages.length - SHOWN} more places.`] : [];
-  return [...messages.slice(0, SHOWN), ...more].map((message) => ({ kind, message }));
+    messages.length > MAX_WARNINGS_PER_KIND
+      ? [`envFile: the same holds in ${messages.length - MAX_WARNINGS_PER_KIND} more places.`]
+      : [];
+  return [...messages.slice(0, MAX_WARNINGS_PER_KIND), ...more].map((message) => ({ kind, message }));
 }
 
-function requireName(name: string, file: string, line: number): void {
+function requireVariableName(name: string, file: string, line: number): void {
   if (!isVariableName(name))
-    throw refusal(file, line, "expected a variable name of letters, digits and _ before the =");
-  if (RESERVED_ENV.test(name)) throw refusal(file, line, `Dekuper sets ${name} itself`);
+    throw envFileError(file, line, "expected a variable name of letters, digits and _ before the =");
+  if (RESERVED_ENV.test(name)) throw envFileError(file, line, `Dekuper sets ${name} itself`);
 }
 
-function refusal(file: string, line: number, why: string): DekuperError {
+function envFileError(file: string, line: number, why: string): DekuperError {
   return new DekuperError("TASK_FILE_INVALID", `${file}:${line}: ${why}.`, {
     details: { field: "envFile", path: file, line },
   });

@@ -20,7 +20,7 @@ const CREDENTIAL =
 const NAMED_CREDENTIAL =
   /(password|passwd|pwd|secret|(?<!(eos|bos|pad|unk)_)token|(api|access|account|private|secret)[-_]?key)["']? ?[=:] ?["']?[^\s"']{4}|[?&](key|sig|auth|code|[\w-]{0,20}signature)=/i;
 
-const SWITCH = /^(true|false|yes|no|on|off|none|null|enabled|disabled|required|optional|default)$/i;
+const TOGGLE_VALUE = /^(true|false|yes|no|on|off|none|null|enabled|disabled|required|optional|default)$/i;
 const NUMBERS = /^[-+]?[\d.][\d.,;:eE +-]*$/;
 const PATH = /^(~|\.{1,2})?\/|^[A-Za-z]:\\/;
 const URL = /^[a-z][a-z0-9+.:-]{0,30}:\/\/([^/]*)(.*)$/is;
@@ -31,9 +31,9 @@ const URL = /^[a-z][a-z0-9+.:-]{0,30}:\/\/([^/]*)(.*)$/is;
  */
 export function isSecret(name: string, value: string): boolean {
   const text = value.trim();
-  if (text.length < MIN_PASSWORD_LENGTH || SWITCH.test(text)) return false;
-  if (CREDENTIAL.test(text) || NAMED_CREDENTIAL.test(text) || hasLogin(text)) return true;
-  const words = inCapitals(name);
+  if (text.length < MIN_PASSWORD_LENGTH || TOGGLE_VALUE.test(text)) return false;
+  if (CREDENTIAL.test(text) || NAMED_CREDENTIAL.test(text) || hasUrlCredentials(text)) return true;
+  const words = toUpperSnakeCase(name);
   const [, host, path = ""] = URL.exec(text) ?? [];
   if (host !== undefined)
     return hasSecretName(name) && !/_UR[LI]$/.test(words) ? true : isSecretUrl(words, text, path);
@@ -41,20 +41,27 @@ export function isSecret(name: string, value: string): boolean {
   // A key in Base64 may begin with a slash.
   const isPath =
     PATH.test(text) &&
-    !(/^[\w+/=]{16,}$/.test(text) && partsOf(text).some((part) => /[A-Z]/.test(part) && isRandom(part)));
+    !(
+      /^[\w+/=]{16,}$/.test(text) &&
+      alphanumericParts(text).some((part) => /[A-Z]/.test(part) && looksRandom(part))
+    );
   if (SECRET_NAME.test(words)) return !(isPath && /^.+\/|\.\w{2,5}$/s.test(text) && !/[!#$%^&*]/.test(text));
   if (text.length < MIN_SECRET_LENGTH || isPath || NUMBERS.test(text)) return false;
-  return partsOf(text).some(isRandom) || /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-/i.test(text) || isLikePassword(text);
+  return (
+    alphanumericParts(text).some(looksRandom) ||
+    /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-/i.test(text) ||
+    isLikePassword(text)
+  );
 }
 
 /** Tells whether the name alone says that a variable is secret. */
 export function hasSecretName(name: string): boolean {
-  const words = inCapitals(name);
+  const words = toUpperSnakeCase(name);
   return SECRET_NAME.test(words) && !SETTING_NAME.test(words);
 }
 
 /** Matches `user:password@host` and `https://TOKEN@host`, but not `ssh://git@host`. */
-function hasLogin(text: string): boolean {
+function hasUrlCredentials(text: string): boolean {
   return /:\/\/[^\s/:@]*:(?!\d+\/)[^\s@]{1,256}@|https?:\/\/[^\s/:@]{16,}@|^[\w.-]+:[^\s/@]+@[\w.-]/.test(
     text,
   );
@@ -63,17 +70,17 @@ function hasLogin(text: string): boolean {
 /** Detects URLs with a secret in their path, such as webhooks. A commit hash does not count as a secret. */
 function isSecretUrl(name: string, url: string, path: string): boolean {
   if (name.includes("WEBHOOK")) return true;
-  const isToken = (part: string) => part.length >= 20 && isRandom(part) && !/^[0-9a-f]{40}$/.test(part);
-  return /^(http|ws)/i.test(url) && partsOf(path).some(isToken);
+  const isToken = (part: string) => part.length >= 20 && looksRandom(part) && !/^[0-9a-f]{40}$/.test(part);
+  return /^(http|ws)/i.test(url) && alphanumericParts(path).some(isToken);
 }
 
 /** Converts `apiKey` to `API_KEY`. */
-const inCapitals = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
+const toUpperSnakeCase = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase();
 
-const partsOf = (text: string): string[] => text.split(/[^A-Za-z0-9]+/);
+const alphanumericParts = (text: string): string[] => text.split(/[^A-Za-z0-9]+/);
 
 /** Random tokens switch between letters, digits and cases far more often than names like `resnet50` or `TinyLlama`. */
-function isRandom(part: string): boolean {
+function looksRandom(part: string): boolean {
   if (part.length < MIN_SECRET_LENGTH) return false;
   const digitChanges = part.match(/[A-Za-z](?=\d)|\d(?=[A-Za-z])/g)?.length ?? 0;
   const caseChanges = part.match(/[a-z](?=[A-Z])/g)?.length ?? 0;

@@ -2,7 +2,7 @@ import { environmentOf, MAX_SECRETS, type TaskFile } from "@dekuper/protocol";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { hasSecretName, isSecret } from "./is-secret.ts";
 
-type Shell = Readonly<Record<string, string | undefined>>;
+type ShellEnvironment = Readonly<Record<string, string | undefined>>;
 
 /** The parsed contents of the files listed in `envFile`. */
 export interface EnvFiles {
@@ -15,12 +15,12 @@ export interface EnvFiles {
 export const NO_ENV_FILES: EnvFiles = { values: {}, derivedSecrets: new Set(), warnings: [] };
 
 /** Maximum number of names in one warning. */
-const SHOWN = 3;
+const MAX_NAMES_PER_WARNING = 3;
 
 /** Returns all environment variables of a task. Those in `env` override those from `envFile`. */
 export function variablesOf(
   file: Pick<TaskFile, "env">,
-  shell: Shell = {},
+  shell: ShellEnvironment = {},
   { values }: EnvFiles = NO_ENV_FILES,
 ): Record<string, string> {
   return { ...values, ...environmentOf(file, { ...shell, ...values }) };
@@ -29,7 +29,7 @@ export function variablesOf(
 /** Finds the variables to mask in the log, and values that are probably not what their author means. */
 export function reviewVariables(
   file: Pick<TaskFile, "env">,
-  shell: Shell = {},
+  shell: ShellEnvironment = {},
   files: EnvFiles = NO_ENV_FILES,
 ): { readonly secrets: readonly string[]; readonly warnings: readonly TaskWarning[] } {
   const written = writtenValues(file);
@@ -43,8 +43,10 @@ export function reviewVariables(
   const unset = [...written].filter(([name, value]) => value === undefined && !isSet(name));
   const warnings = [
     ...files.warnings,
-    ...[...written].flatMap(([name, value]) => unexpanded(name, value ?? "")).slice(0, SHOWN),
-    ...(unset.length === 0 ? [] : [emptyWarning(unset.map(([name]) => name))]),
+    ...[...written]
+      .flatMap(([name, value]) => unexpandedWarnings(name, value ?? ""))
+      .slice(0, MAX_NAMES_PER_WARNING),
+    ...(unset.length === 0 ? [] : [unsetVariablesWarning(unset.map(([name]) => name))]),
     ...(names.length > MAX_SECRETS ? [unmaskedWarning(names.slice(MAX_SECRETS))] : []),
   ];
   return { secrets: names.slice(0, MAX_SECRETS), warnings };
@@ -72,11 +74,11 @@ function mostSecretFirst(variables: readonly (readonly [string, string])[]): (re
 }
 
 /** Matches `${name}` anywhere, upper-case `$NAME`, or `$name` as a whole word, but not a password such as `pa$sword`. */
-const REFERENCE =
+const VARIABLE_REFERENCE =
   /\$\{([A-Za-z_]\w{0,127})[}:-]|\$([A-Z_][A-Z0-9_]{0,127})\b|(?<![^\s/:=])\$([a-z]\w{0,127})(?![^\s/:])/;
 
-function unexpanded(name: string, value: string): TaskWarning[] {
-  const [, braced, capitals, word] = REFERENCE.exec(value) ?? [];
+function unexpandedWarnings(name: string, value: string): TaskWarning[] {
+  const [, braced, capitals, word] = VARIABLE_REFERENCE.exec(value) ?? [];
   const other = braced ?? capitals ?? word;
   if (other === undefined) return [];
   const reference = braced === undefined ? `$${other}` : `\${${other}}`;
@@ -94,21 +96,21 @@ function unexpanded(name: string, value: string): TaskWarning[] {
   ];
 }
 
-function emptyWarning(names: readonly string[]): TaskWarning {
+function unsetVariablesWarning(names: readonly string[]): TaskWarning {
   return {
     kind: "env-not-set",
-    message: `env: your shell does not set ${listed(names)}, so the task gets an empty value. Export it, or write "" if you mean that.`,
+    message: `env: your shell does not set ${formatNames(names)}, so the task gets an empty value. Export it, or write "" if you mean that.`,
   };
 }
 
 function unmaskedWarning(names: readonly string[]): TaskWarning {
   return {
     kind: "secrets-not-masked",
-    message: `env: logs mask at most ${MAX_SECRETS} secrets, so they can show ${listed(names)}. Pass only the variables that the task needs.`,
+    message: `env: logs mask at most ${MAX_SECRETS} secrets, so they can show ${formatNames(names)}. Pass only the variables that the task needs.`,
   };
 }
 
-function listed(names: readonly string[]): string {
-  const more = names.length > SHOWN ? [`${names.length - SHOWN} more`] : [];
-  return new Intl.ListFormat("en").format([...names.slice(0, SHOWN), ...more]);
+function formatNames(names: readonly string[]): string {
+  const more = names.length > MAX_NAMES_PER_WARNING ? [`${names.length - MAX_NAMES_PER_WARNING} more`] : [];
+  return new Intl.ListFormat("en").format([...names.slice(0, MAX_NAMES_PER_WARNING), ...more]);
 }

@@ -4,53 +4,53 @@ import { pathProblem } from "@dekuper/protocol";
 import { below, parentsOf } from "../../base/paths.ts";
 import type { FolderListing, ProjectFileSystem } from "./file-system.ts";
 import { isKeyPath } from "./key-files.ts";
-import type { Layout } from "./layout.ts";
-import type { LeftOut } from "./walk.ts";
+import type { InputLayout } from "./layout.ts";
+import type { ExcludedEntry } from "./walk.ts";
 
 /** How many levels of an ignored folder to recreate, counting the folder itself. */
-const EMPTY_LEVELS = 3;
+const MAX_EMPTY_FOLDER_DEPTH = 3;
 /** A folder with more subfolders than this probably holds a dataset or many runs, so none of them are recreated. */
 const MAX_SUBFOLDERS = 32;
 /** Maximum number of empty folders in a task. */
-export const MAX_EMPTY = 1_000;
-const MODE = 0o755;
+export const MAX_EMPTY_FOLDERS = 1_000;
+const FOLDER_MODE = 0o755;
 
 /**
  * Folders owned by tools are skipped: a tool would mistake an empty one for a valid one, and `wandb` would shadow the
  * package.
  */
-const OF_A_TOOL =
+const TOOL_FOLDER_NAME =
   /^(\.?venv|\.env|node_modules|__pycache__|site-packages|build|dist|wandb|.+\.(egg|dist)-info|\.(git|dekuper|eggs|tox|nox|idea|vscode|pixi|conda|ipynb_checkpoints|\w+_cache))$/;
 /** Entries that identify a folder as a virtual environment, a repository, a Python package or a run's result. */
-const MARKS = ["pyvenv.cfg", "conda-meta", ".git", "__init__.py", ".dekuper"];
+const MARKER_FILES = ["pyvenv.cfg", "conda-meta", ".git", "__init__.py", ".dekuper"];
 /**
  * Folders created by a single run are skipped. A script would try to resume from an empty `checkpoint-500`, and every
  * local run would change the task's inputs.
  */
-const OF_ONE_RUN = /^\d+$|\d{6}|\d\d-\d\d-\d\d|(checkpoint|ckpt|step|epoch|iter|version)[-_=]?\d+$/i;
+const PER_RUN_FOLDER_NAME = /^\d+$|\d{6}|\d\d-\d\d-\d\d|(checkpoint|ckpt|step|epoch|iter|version)[-_=]?\d+$/i;
 
 /** Limits on the entries read from one folder, which may have millions, and from the whole tree under an ignored folder. */
 const MAX_ENTRIES = 1_024;
-const MAX_ENTRIES_BELOW = 16_384;
+const MAX_ENTRIES_PER_TREE = 16_384;
 
 /** Returns the paths of the empty folders to create in place of git-ignored ones. Does not descend into symlinks. */
 export async function placeholdersFor(
   fs: ProjectFileSystem,
-  excluded: readonly LeftOut[],
+  excluded: readonly ExcludedEntry[],
 ): Promise<string[]> {
   const ignored = excluded.filter(({ isIgnored, isFolder, isLink }) => isIgnored && (isFolder || isLink));
   const paths: string[] = [];
-  for (const { path, absolute, isLink } of ignored.slice(0, MAX_EMPTY)) {
+  for (const { path, absolute, isLink } of ignored.slice(0, MAX_EMPTY_FOLDERS)) {
     let read = 0;
     const list = async (inner: string): Promise<FolderListing | undefined> => {
-      if (read > MAX_ENTRIES_BELOW || pathProblem(inner) !== undefined) return undefined;
+      if (read > MAX_ENTRIES_PER_TREE || pathProblem(inner) !== undefined) return undefined;
       const entries = await fs
         .peek(fs.path.join(absolute, inner.slice(path.length + 1)), MAX_ENTRIES)
         .catch(() => undefined);
       read += entries?.length ?? 0;
       return entries;
     };
-    paths.push(...(await emptyFoldersOf(path, list, isLink ? 1 : EMPTY_LEVELS)));
+    paths.push(...(await emptyFoldersOf(path, list, isLink ? 1 : MAX_EMPTY_FOLDER_DEPTH)));
   }
   return paths;
 }
@@ -59,12 +59,12 @@ export async function placeholdersFor(
 async function emptyFoldersOf(
   path: string,
   list: (path: string) => Promise<FolderListing | undefined>,
-  levels = EMPTY_LEVELS,
+  levels = MAX_EMPTY_FOLDER_DEPTH,
 ): Promise<string[]> {
   const name = path.slice(path.lastIndexOf("/") + 1);
-  if (OF_A_TOOL.test(name) || OF_ONE_RUN.test(name) || isKeyPath(path, true)) return [];
+  if (TOOL_FOLDER_NAME.test(name) || PER_RUN_FOLDER_NAME.test(name) || isKeyPath(path, true)) return [];
   const entries = await list(path);
-  if (entries === undefined || entries.some((entry) => MARKS.includes(entry.name))) return [];
+  if (entries === undefined || entries.some((entry) => MARKER_FILES.includes(entry.name))) return [];
   const names = entries.flatMap((entry) => (entry.isFolder ? entry.name : [])).sort();
   const paths = [path];
   if (levels > 1 && names.length <= MAX_SUBFOLDERS)
@@ -77,14 +77,16 @@ async function emptyFoldersOf(
  * of the inputs that the provider downloads.
  */
 export function withEmptyFolders(
-  layout: Layout,
+  layout: InputLayout,
   paths: readonly string[],
   remote: readonly string[],
-): Layout {
+): InputLayout {
   if (paths.length === 0) return layout;
   const { files, links, folders } = layout;
   const wanted = new Set(
-    paths.toSorted((one, other) => parentsOf(one).length - parentsOf(other).length).slice(0, MAX_EMPTY),
+    paths
+      .toSorted((one, other) => parentsOf(one).length - parentsOf(other).length)
+      .slice(0, MAX_EMPTY_FOLDERS),
   );
   const above = new Set([...wanted].flatMap(parentsOf));
   const taken = new Set(remote);
@@ -95,7 +97,7 @@ export function withEmptyFolders(
   return {
     ...layout,
     // Each folder is listed after its subfolders.
-    folders: [...free.reverse().map((path) => ({ path, mode: MODE })), ...folders],
+    folders: [...free.reverse().map((path) => ({ path, mode: FOLDER_MODE })), ...folders],
     asReleased: layout.asReleased ?? { files, links, folders },
   };
 }

@@ -43,9 +43,9 @@ export interface ProjectFileSystem {
 }
 
 /** Returns true if a path is the folder itself or is inside it. */
-export const contains = ({ path: { sep } }: ProjectFileSystem, folder: string, path: string): boolean =>
+export const folderContains = ({ path: { sep } }: ProjectFileSystem, folder: string, path: string): boolean =>
   path === folder || path.startsWith(folder.endsWith(sep) ? folder : folder + sep);
 
 /** Returns the path from a folder to an entry below it, with forward slashes. */
-export const slashPath = ({ path }: ProjectFileSystem, folder: string, entry: string): string =>
+export const relativePosixPath = ({ path }: ProjectFileSystem, folder: string, entry: string): string =>
   path.relative(folder, entry).split(path.sep).join("/");

@@ -3,22 +3,22 @@
 import { DekuperError } from "@dekuper/protocol";
 import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import ignore, { type Ignore } from "ignore";
-import { contains, type ProjectFileSystem, slashPath } from "./file-system.ts";
+import { folderContains, type ProjectFileSystem, relativePosixPath } from "./file-system.ts";
 
 /** The rules from one ignore file, which apply to everything under `base`. */
-interface Layer {
+interface IgnoreFile {
   readonly base: string;
   readonly lines: readonly string[];
   readonly rules: Ignore;
 }
 
 /** The stack of ignore files that apply in one folder. Files in deeper folders take precedence. */
-export class RuleFiles {
+export class IgnoreFileStack {
   /** The name of the ignore files, such as `.gitignore`. */
   readonly name: string;
   private readonly fs: ProjectFileSystem;
   private readonly ignoresCase: boolean;
-  private readonly layers: readonly Layer[];
+  private readonly layers: readonly IgnoreFile[];
   /** Splits the text of an ignore file into rules. */
   private readonly linesOf: (text: string) => string[];
 
@@ -26,7 +26,7 @@ export class RuleFiles {
     fs: ProjectFileSystem,
     name: string,
     ignoresCase: boolean,
-    layers: readonly Layer[] = [],
+    layers: readonly IgnoreFile[] = [],
     linesOf = (text: string): string[] => text.split(/\r?\n/),
   ) {
     this.linesOf = linesOf;
@@ -37,7 +37,7 @@ export class RuleFiles {
   }
 
   /** Adds the rules of a file, if it exists. Throws `PATH_INVALID` if it cannot be read. */
-  async withFile(path: string, base: string): Promise<RuleFiles> {
+  async withFile(path: string, base: string): Promise<IgnoreFileStack> {
     const bytes = await this.fs.read(path).catch((cause: unknown) => {
       throw new DekuperError("PATH_INVALID", msg`${subject("inputs")}the rules in ${path} cannot be read.`, {
         details: { field: "inputs", path },
@@ -50,7 +50,7 @@ export class RuleFiles {
   }
 
   /** Returns the rules for a subfolder's entries. A rule that names the subfolder itself does not hide them. */
-  enter(folder: string): Promise<RuleFiles> {
+  enter(folder: string): Promise<IgnoreFileStack> {
     const layers = this.layers.map((layer) => {
       const path = this.asRule(layer.base, folder, true);
       if (path === "/" || !layer.rules.ignores(path)) return layer;
@@ -60,7 +60,7 @@ export class RuleFiles {
   }
 
   /** Returns a copy without the rules that exclude this path or one of its parent folders. */
-  without(absolute: string, isFolder: boolean): RuleFiles {
+  without(absolute: string, isFolder: boolean): IgnoreFileStack {
     return this.of(
       this.layers.map(({ base, lines }) => {
         const path = this.asRule(base, absolute, isFolder);
@@ -73,7 +73,7 @@ export class RuleFiles {
   /** Returns true if an entry is excluded, false if a `!` rule re-includes it, and undefined if no rule matches. */
   ignores(absolute: string, isFolder: boolean): boolean | undefined {
     for (const { base, rules } of this.layers.toReversed()) {
-      if (!contains(this.fs, base, this.fs.path.dirname(absolute))) continue;
+      if (!folderContains(this.fs, base, this.fs.path.dirname(absolute))) continue;
       const { ignored, unignored } = rules.test(this.asRule(base, absolute, isFolder));
       if (ignored || unignored) return ignored;
     }
@@ -82,14 +82,14 @@ export class RuleFiles {
 
   /** Formats a path for the `ignore` package: relative, NFC-normalized, and with a trailing slash for a folder. */
   private asRule(base: string, absolute: string, isFolder: boolean): string {
-    return slashPath(this.fs, base, absolute).normalize() + (isFolder ? "/" : "");
+    return relativePosixPath(this.fs, base, absolute).normalize() + (isFolder ? "/" : "");
   }
 
-  private of(layers: readonly Layer[]): RuleFiles {
-    return new RuleFiles(this.fs, this.name, this.ignoresCase, layers, this.linesOf);
+  private of(layers: readonly IgnoreFile[]): IgnoreFileStack {
+    return new IgnoreFileStack(this.fs, this.name, this.ignoresCase, layers, this.linesOf);
   }
 
-  private layer(base: string, lines: readonly string[]): Layer {
+  private layer(base: string, lines: readonly string[]): IgnoreFile {
     const rules = ignore({ ignorecase: this.ignoresCase, allowRelativePaths: true }).add(lines);
     return { base, lines, rules };
   }
@@ -107,14 +107,14 @@ export interface GitRules {
 }
 
 /** Rules that the user has written for the upload. They take precedence over git's. */
-export interface OwnRules {
-  readonly ignores: RuleFiles["ignores"];
-  enter(folder: string): Promise<OwnRules>;
+export interface UploadRules {
+  readonly ignores: IgnoreFileStack["ignores"];
+  enter(folder: string): Promise<UploadRules>;
 }
 
-export const both = (first: OwnRules, second: OwnRules): OwnRules => ({
+export const combineRules = (first: UploadRules, second: UploadRules): UploadRules => ({
   ignores: (absolute, isFolder) => first.ignores(absolute, isFolder) ?? second.ignores(absolute, isFolder),
-  enter: async (folder) => both(await first.enter(folder), await second.enter(folder)),
+  enter: async (folder) => combineRules(await first.enter(folder), await second.enter(folder)),
 });
 
 /**
@@ -130,14 +130,16 @@ function skyRulesOf(text: string): string[] {
 }
 
 /** `.dekuperignore` ignores case, so that `*.csv` also keeps `PATIENTS.CSV` private. */
-export const dekuperRules = (fs: ProjectFileSystem): RuleFiles => new RuleFiles(fs, ".dekuperignore", true);
-export const dstackRules = (fs: ProjectFileSystem): RuleFiles => new RuleFiles(fs, ".dstackignore", false);
-export const skyPilotRules = (fs: ProjectFileSystem): RuleFiles =>
-  new RuleFiles(fs, ".skyignore", false, [], skyRulesOf);
+export const dekuperRules = (fs: ProjectFileSystem): IgnoreFileStack =>
+  new IgnoreFileStack(fs, ".dekuperignore", true);
+export const dstackRules = (fs: ProjectFileSystem): IgnoreFileStack =>
+  new IgnoreFileStack(fs, ".dstackignore", false);
+export const skyPilotRules = (fs: ProjectFileSystem): IgnoreFileStack =>
+  new IgnoreFileStack(fs, ".skyignore", false, [], skyRulesOf);
 
 /** The rules that apply to the entries of one folder. */
 export interface FolderRules {
-  readonly own?: OwnRules | undefined;
+  readonly own?: UploadRules | undefined;
   readonly git?: GitRules | undefined;
 }
 
@@ -145,7 +147,7 @@ export interface FolderRules {
 export const gitRulesFromFiles = (
   fs: ProjectFileSystem,
   folder: string,
-  rules: RuleFiles,
+  rules: IgnoreFileStack,
   nested?: (folder: string) => Promise<GitRules | undefined>,
 ): GitRules => ({
   ignored: async (entries) =>

@@ -9,7 +9,7 @@ import { below, normalizePath, parentsOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 
 /** One item in an input. `path` is relative to the input. Entries with the same `source` refer to the same local file. */
-export type Entry = { readonly path: string; readonly source: string } & (
+export type InputEntry = { readonly path: string; readonly source: string } & (
   | { readonly kind: "file"; readonly file: SourceFile }
   | { readonly kind: "link"; readonly target: string }
   | { readonly kind: "folder"; readonly mode: number; readonly isListed: boolean }
@@ -17,11 +17,11 @@ export type Entry = { readonly path: string; readonly source: string } & (
 );
 
 /** An input and its two paths under /input: `own` is its project path (`data/text`) and `place` its short path (`text`). */
-export interface Input {
+export interface LocalInput {
   /** The input's base name, or the destination given by `to`. */
   readonly place: string;
   readonly own?: string | undefined;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly InputEntry[];
   /** The task file entry that splits this input among the workers. All matches of one glob share the same entry. */
   readonly split?: { readonly from: string } | undefined;
 }
@@ -30,9 +30,9 @@ export interface Input {
  * Which of an input's two paths the task uses. `moves` means that the task itself moves or copies the input from the short
  * path to the project path.
  */
-export type Use = "own" | "short" | "moves";
+export type PathUsage = "own" | "short" | "moves";
 
-export interface Layout extends Required<SourceFolder> {
+export interface InputLayout extends Required<SourceFolder> {
   readonly warnings: readonly TaskWarning[];
   /**
    * The layout that release 0.1.0 would upload, with short paths only. Undefined if it is no different, or if that release
@@ -44,7 +44,7 @@ export interface Layout extends Required<SourceFolder> {
 /** A larger folder is aliased by one symlink instead of one per file, because each symlink uses a block of the worker's disk. */
 export const MAX_LINKED_ENTRIES = 10_000;
 /** Maximum number of symlinks to follow when resolving a path, as in Linux. */
-const MAX_LINKS = 40;
+const MAX_SYMLINK_HOPS = 40;
 
 /**
  * Places each input at both its project path and its short path, unless another input is already there. The files are
@@ -53,32 +53,32 @@ const MAX_LINKS = 40;
  * @param remote the destination paths of the inputs that the provider downloads
  * @param ranks for each file of a split input, by `source`, the one worker that gets the file and its symlinks
  */
-export function layOut(
-  local: readonly Input[],
+export function layOutInputs(
+  local: readonly LocalInput[],
   remote: readonly string[],
-  useOf: (own: string, short: string) => Use,
+  useOf: (own: string, short: string) => PathUsage,
   ranks: ReadonlyMap<string, number> = new Map(),
-): Layout {
-  const inputs = throughLinks(local);
+): InputLayout {
+  const inputs = resolveInputSymlinks(local);
   const fetched = remote.map(
-    (place): Input => ({ place, entries: [{ kind: "remote", path: "", source: place }] }),
+    (place): LocalInput => ({ place, entries: [{ kind: "remote", path: "", source: place }] }),
   );
   const all = [...fetched, ...inputs];
-  const short = new Tree();
+  const short = new LayoutTree();
   for (const input of all) short.add(input, input.place);
   const movable = inputs.filter(
-    (input): input is Movable => input.own !== undefined && input.own !== input.place,
+    (input): input is InputWithTwoPaths => input.own !== undefined && input.own !== input.place,
   );
   if (movable.length === 0) return { ...short.folder(ranks), warnings: [] };
 
-  const isMovable = new Set<Input>(movable);
+  const isMovable = new Set<LocalInput>(movable);
   const fixed = all.filter((input) => !isMovable.has(input));
   const uses = new Map(movable.map((input) => [input, useOf(input.own, input.place)]));
-  const claims = new Tree();
+  const claims = new LayoutTree();
   for (const input of fixed) claims.add(input, input.place);
-  const claim = (some: readonly Movable[], key: "own" | "place"): Set<Input> => {
-    const placed = new Set<Input>();
-    const rivals: Input[] = [];
+  const claim = (some: readonly InputWithTwoPaths[], key: "own" | "place"): Set<LocalInput> => {
+    const placed = new Set<LocalInput>();
+    const rivals: LocalInput[] = [];
     for (const input of some) {
       const rival = claims.rivalOf(input, input[key]);
       // If two inputs have the same short path, neither gets it.
@@ -98,10 +98,10 @@ export function layOut(
   );
   const atShort = first ?? claim(movable, "place");
 
-  const tree = new Tree();
+  const tree = new LayoutTree();
   for (const input of fixed) tree.add(input, input.place);
   const warnings: TaskWarning[] = [];
-  const seconds: { readonly input: Input; readonly real: string; readonly second: string }[] = [];
+  const seconds: { readonly input: LocalInput; readonly real: string; readonly second: string }[] = [];
   for (const input of movable) {
     const { own, place } = input;
     const isShort = atShort.has(input) && (!atOwn.has(input) || uses.get(input) !== "own");
@@ -117,10 +117,15 @@ export function layOut(
   seconds.sort((one, other) => one.input.entries.length - other.input.entries.length);
   for (const { input, real, second } of seconds) {
     const isOneLink = input.entries.length > MAX_LINKED_ENTRIES && !tree.has(second);
-    const entries = (isOneLink ? input.entries.slice(0, 1) : input.entries).map((entry): Entry => {
+    const entries = (isOneLink ? input.entries.slice(0, 1) : input.entries).map((entry): InputEntry => {
       const { kind, path, source } = entry;
       if (kind !== "file" && !isOneLink) return entry;
-      return { kind: "link", path, source, target: targetOf(below(second, path), below(real, path)) };
+      return {
+        kind: "link",
+        path,
+        source,
+        target: relativeSymlinkTarget(below(second, path), below(real, path)),
+      };
     });
     tree.add({ place: second, entries }, second);
   }
@@ -128,11 +133,11 @@ export function layOut(
   return { ...tree.folder(ranks), warnings, ...(isReleased && { asReleased: short.folder(ranks) }) };
 }
 
-interface Movable extends Input {
+interface InputWithTwoPaths extends LocalInput {
   readonly own: string;
 }
 
-function targetOf(link: string, path: string): string {
+function relativeSymlinkTarget(link: string, path: string): string {
   const [from, to] = [link.split("/").slice(0, -1), path.split("/")];
   let shared = 0;
   while (shared < from.length && from[shared] === to[shared]) shared++;
@@ -140,7 +145,7 @@ function targetOf(link: string, path: string): string {
 }
 
 /** If an input's project path passes through a symlink uploaded by another input, moves the input to the symlink's target. */
-function throughLinks(inputs: readonly Input[]): Input[] {
+function resolveInputSymlinks(inputs: readonly LocalInput[]): LocalInput[] {
   const links = new Map<string, string>();
   for (const { own, place, entries } of inputs)
     if (own !== undefined || place === "")
@@ -148,7 +153,7 @@ function throughLinks(inputs: readonly Input[]): Input[] {
         if (entry.kind === "link") links.set(below(own ?? "", entry.path), entry.target);
   return inputs.map((input) => {
     let { own } = input;
-    for (let hops = 0; own !== undefined && hops < MAX_LINKS; hops++) {
+    for (let hops = 0; own !== undefined && hops < MAX_SYMLINK_HOPS; hops++) {
       const link: string | undefined = [...parentsOf(own), own].find((path) => links.has(path));
       if (link === undefined) break;
       const behind: string = `${link}/../${links.get(link)}/${own.slice(link.length)}`;
@@ -158,16 +163,16 @@ function throughLinks(inputs: readonly Input[]): Input[] {
   });
 }
 
-interface Placed {
-  readonly entry: Entry;
-  readonly input: Input;
+interface PlacedEntry {
+  readonly entry: InputEntry;
+  readonly input: LocalInput;
 }
 
 /** The entries under /input, keyed by path. */
-class Tree {
-  private readonly placed = new Map<string, Placed>();
+class LayoutTree {
+  private readonly placed = new Map<string, PlacedEntry>();
   /** Entries whose path was already taken. */
-  private readonly colliding: [string, Placed][] = [];
+  private readonly colliding: [string, PlacedEntry][] = [];
 
   get hasCollisions(): boolean {
     return this.colliding.length > 0;
@@ -182,7 +187,7 @@ class Tree {
   }
 
   /** Returns an existing input that `input` would collide with at the path `place`. */
-  rivalOf(input: Input, place: string): Input | undefined {
+  rivalOf(input: LocalInput, place: string): LocalInput | undefined {
     for (const [path, entry] of entriesAt(input, place)) {
       const other = this.placed.get(path);
       if (other !== undefined && collide(entry, other.entry)) return other.input;
@@ -190,19 +195,19 @@ class Tree {
     return undefined;
   }
 
-  add(input: Input, place: string): void {
+  add(input: LocalInput, place: string): void {
     for (const [path, entry] of entriesAt(input, place)) {
       const other = this.placed.get(path)?.entry;
       if (other !== undefined && collide(entry, other)) this.colliding.push([path, { entry, input }]);
-      else if (other === undefined || weightOf(entry) > weightOf(other))
+      else if (other === undefined || entryPriority(entry) > entryPriority(other))
         this.placed.set(path, { entry, input });
     }
   }
 
   folder(ranks: ReadonlyMap<string, number>): Required<SourceFolder> {
     const files: SourceFile[] = [];
-    const links: Layout["links"] & object = [];
-    const folders: Layout["folders"] & object = [];
+    const links: InputLayout["links"] & object = [];
+    const folders: InputLayout["folders"] & object = [];
     for (const entries of [this.placed, this.colliding])
       for (const [path, { entry }] of entries) {
         if (path === "") continue;
@@ -218,7 +223,7 @@ class Tree {
 }
 
 /** Yields the parent folders of `place`, then the input's entries under that path. */
-function* entriesAt({ entries }: Input, place: string): Generator<readonly [string, Entry]> {
+function* entriesAt({ entries }: LocalInput, place: string): Generator<readonly [string, InputEntry]> {
   if (entries.length === 0) return;
   for (const path of parentsOf(place))
     yield [path, { kind: "folder", path, source: "", mode: 0, isListed: false }];
@@ -226,9 +231,9 @@ function* entriesAt({ entries }: Input, place: string): Generator<readonly [stri
 }
 
 /** Two entries at one path do not collide if both are folders, which merge, or if both are the same local file. */
-const collide = (one: Entry, other: Entry): boolean =>
+const collide = (one: InputEntry, other: InputEntry): boolean =>
   one.source !== other.source && !(one.kind === "folder" && other.kind === "folder");
 
 /** Ranks entries that share a path: content beats a symlink to it, and a folder with a mode beats one without. */
-const weightOf = (entry: Entry): number =>
+const entryPriority = (entry: InputEntry): number =>
   entry.kind === "link" ? 0 : entry.kind === "folder" && entry.isListed ? 2 : 1;

@@ -6,14 +6,14 @@ import { blobFile } from "../../data/sources.ts";
 import { placeholdersFor } from "./empty-folders.ts";
 import type { FolderListing, ProjectFileSystem } from "./file-system.ts";
 import {
-  both,
+  combineRules,
   dekuperRules,
   dstackRules,
   type FolderRules,
   gitRulesFromFiles,
-  type OwnRules,
-  RuleFiles,
+  IgnoreFileStack,
   skyPilotRules,
+  type UploadRules,
 } from "./ignore-rules.ts";
 import { lfsPointersError } from "./lfs.ts";
 import { walk } from "./walk.ts";
@@ -66,7 +66,7 @@ export const choosePicked = (files: readonly PickedFile[], isProject: boolean): 
 export async function selectFiles(root: PickedFolder, isProject: boolean): Promise<PickedSelection> {
   const fs = pickedFileSystem(root);
   const rulesAt = async (folder: string): Promise<FolderRules> => ({
-    own: await uploadRules(fs).reduce<OwnRules>(both, NO_PYTHON_CACHE).enter(folder),
+    own: await uploadRules(fs).reduce<UploadRules>(combineRules, IGNORE_PYCACHE).enter(folder),
     git: isProject
       ? gitRulesFromFiles(fs, folder, await (await repositoryRules(fs)).enter(folder))
       : undefined,
@@ -102,7 +102,7 @@ export async function selectFiles(root: PickedFolder, isProject: boolean): Promi
 }
 
 /** Returns a predicate for the paths excluded by the ignore files among `files`. Pass folders with a trailing slash. */
-export async function exclusionsIn(
+export async function createExclusionMatcher(
   files: readonly PickedFile[],
   isProject: boolean,
 ): Promise<(path: string) => boolean> {
@@ -111,25 +111,25 @@ export async function exclusionsIn(
   let all = [...uploadRules(fs), ...(isProject ? [await repositoryRules(fs)] : [])];
   for (const folder of folders)
     all = await Promise.all(all.map((rules) => rules.withFile(`${folder}/${rules.name}`, folder)));
-  const rules = all.reduce<OwnRules>(both, NO_PYTHON_CACHE);
+  const rules = all.reduce<UploadRules>(combineRules, IGNORE_PYCACHE);
   return (path) =>
     TOOL_PATH.test(path) || rules.ignores(`${ROOT}/${path.replace(/\/$/, "")}`, path.endsWith("/")) === true;
 }
 
 /** A folder is picked before its task file is known, so the rules of SkyPilot and dstack always apply. */
-const uploadRules = (fs: ProjectFileSystem): RuleFiles[] => [
+const uploadRules = (fs: ProjectFileSystem): IgnoreFileStack[] => [
   dekuperRules(fs),
   dstackRules(fs),
   skyPilotRules(fs),
 ];
 
-const repositoryRules = (fs: ProjectFileSystem): Promise<RuleFiles> =>
-  new RuleFiles(fs, ".gitignore", false).withFile(`${ROOT}/.git/info/exclude`, ROOT);
+const repositoryRules = (fs: ProjectFileSystem): Promise<IgnoreFileStack> =>
+  new IgnoreFileStack(fs, ".gitignore", false).withFile(`${ROOT}/.git/info/exclude`, ROOT);
 
 /** Many people ignore Python's cache in their global git configuration, which a browser cannot read. */
-const NO_PYTHON_CACHE: OwnRules = {
+const IGNORE_PYCACHE: UploadRules = {
   ignores: (path) => baseNameOf(path) === "__pycache__" || undefined,
-  enter: async () => NO_PYTHON_CACHE,
+  enter: async () => IGNORE_PYCACHE,
 };
 
 /** Turns a flat list of files, such as that of an `<input>`, into a tree. */

@@ -3,22 +3,22 @@ import { msg, subject } from "@dekuper/protocol/internal";
 import ignore, { type Ignore } from "ignore";
 import { baseNameOf, below, joinPaths, normalizePath, parentsOf } from "../../base/paths.ts";
 import { blobFile } from "../../data/sources.ts";
-import type { WrittenInput } from "../sources/source.ts";
+import type { TaskFileInput } from "../sources/source.ts";
 import { withEmptyFolders } from "./empty-folders.ts";
 import { isKeyPath } from "./key-files.ts";
-import { type Input, type Layout, layOut } from "./layout.ts";
+import { type InputLayout, type LocalInput, layOutInputs } from "./layout.ts";
 import type { PickedFile } from "./picked-folder.ts";
-import { type Location, listedFiles, type ProjectFiles } from "./project-files.ts";
-import { ranksOf } from "./split.ts";
-import { commandNames, usesOf } from "./uses.ts";
+import { type ProjectFiles, projectFromFileList, type ResolvedPath } from "./project-files.ts";
+import { assignFilesToRanks } from "./split.ts";
+import { detectPathUsage, fileNamesInCommand } from "./uses.ts";
 
 /** Wraps files picked in a browser as the `ProjectFiles` that `inferTask` takes. */
 export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
-  const listed = listedFiles(
+  const listed = projectFromFileList(
     files.filter(({ path }) => !path.endsWith("/")),
     async ({ blob }, most) => new Uint8Array(await blob.slice(0, most).arrayBuffer()),
   );
-  const locate = async (typed: string, folder: string): Promise<Location> => {
+  const locate = async (typed: string, folder: string): Promise<ResolvedPath> => {
     const path = normalizePath(joinPaths(folder, typed));
     if (/^[/~]/.test(typed) || /^\.\.(\/|$)/.test(path))
       return { path: undefined, exists: false, isIgnored: false };
@@ -29,23 +29,23 @@ export function pickedProject(files: readonly PickedFile[]): ProjectFiles {
   return { ...listed, locate };
 }
 
-const matcher = (): Ignore => ignore({ ignorecase: false, allowRelativePaths: true });
+const createGlobMatcher = (): Ignore => ignore({ ignorecase: false, allowRelativePaths: true });
 
 /** Lays out the picked files that a task file lists as inputs. `remote` holds the destination paths of its other inputs. */
 export async function layOutPicked(
   file: TaskFile,
   picked: readonly PickedFile[],
   remote: readonly string[],
-): Promise<Layout> {
+): Promise<InputLayout> {
   const files = picked.filter(({ path }) => !path.endsWith("/"));
   // Browsers do not expose file modes, so shell scripts and files named in the command are made executable.
-  const started = commandNames({ command: [file.setup ?? [], file.command ?? []].flat() });
+  const started = fileNamesInCommand({ command: [file.setup ?? [], file.command ?? []].flat() });
   const sourceOf = ({ path, blob }: PickedFile) => ({
     ...blobFile(path, blob),
     ...((path.endsWith(".sh") || started.has(baseNameOf(path))) && { mode: 0o755 }),
   });
   const envFiles = file.envFile?.map(normalizePath) ?? [];
-  const inputOf = (root: string, place: string, written: WrittenInput): Input => ({
+  const inputOf = (root: string, place: string, written: TaskFileInput): LocalInput => ({
     place,
     split: written.split ? written : undefined,
     own: written.to === undefined && root !== "" ? root : undefined,
@@ -70,10 +70,10 @@ export async function layOutPicked(
     const root = normalizePath(from);
     const isFile = files.some(({ path }) => path === root);
     if (paths.has(root)) return inputOf(root, (isFile ? to || undefined : to) ?? baseNameOf(root), input);
-    const pattern = matcher().add(`/${root}`);
+    const pattern = createGlobMatcher().add(`/${root}`);
     const fits = (path: string): boolean => path !== "" && pattern.ignores(path);
     const matches = [...paths].filter((path) => fits(path) && !parentsOf(path).some(fits));
-    if (matches.length === 0) throw notPicked("inputs", from);
+    if (matches.length === 0) throw notPickedError("inputs", from);
     return matches.sort().map((match) => inputOf(match, below(to ?? "", baseNameOf(match)), input));
   });
   const empty = local
@@ -82,13 +82,13 @@ export async function layOutPicked(
       picked.flatMap(({ path }) => (path.endsWith("/") ? below(to, path.slice(0, -1)) : [])),
     );
   return withEmptyFolders(
-    layOut(inputs, remote, await usesOf(file, inputs), ranksOf(file, inputs)),
+    layOutInputs(inputs, remote, await detectPathUsage(file, inputs), assignFilesToRanks(file, inputs)),
     empty,
     remote,
   );
 }
 
-export const notPicked = (field: string, from: string): DekuperError =>
+export const notPickedError = (field: string, from: string): DekuperError =>
   new DekuperError(
     "INPUT_MISSING",
     msg`${subject(field)}${from} is not among the files that you have added.`,

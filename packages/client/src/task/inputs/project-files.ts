@@ -7,13 +7,13 @@ export interface ProjectFiles {
   /** Returns at most the first `maxBytes` of a file. Undefined if there is no such file. */
   read(path: string, maxBytes: number): Promise<Uint8Array | undefined>;
   /** @internal Resolves a path that the user typed while in `folder`. Omitted if all files are inside the project. */
-  locate?(typed: string, folder: string): Promise<Location>;
+  locate?(typed: string, folder: string): Promise<ResolvedPath>;
   /** @internal Returns the hosts of the user's package index. */
   indexHosts?(): Promise<readonly string[] | undefined>;
 }
 
 /** The result of resolving a path that the user typed. */
-export interface Location {
+export interface ResolvedPath {
   /** The path relative to the project root, or undefined if it is outside the project. */
   readonly path: string | undefined;
   /** False if nothing is there, or only an empty folder. */
@@ -23,7 +23,7 @@ export interface Location {
 }
 
 /** Builds a `ProjectFiles` from a flat list of files. */
-export function listedFiles<File extends { readonly path: string }>(
+export function projectFromFileList<File extends { readonly path: string }>(
   files: readonly File[],
   read: (file: File, maxBytes: number) => Promise<Uint8Array>,
 ): ProjectFiles {

@@ -3,10 +3,10 @@ import { below } from "../../base/paths.ts";
 import type { InputSummary } from "../../model/input-facts.ts";
 import { readWorkerSpread } from "../../model/spread.ts";
 import { invalidFieldError } from "../../model/task-problems.ts";
-import type { Input } from "./layout.ts";
+import type { LocalInput } from "./layout.ts";
 
 /** Returns the number of workers among which a task's inputs are split. Throws `TASK_FILE_INVALID` if it may vary. */
-export function splitAmong(file: Pick<TaskFile, "workers" | "providers">): number {
+export function splitWorkerCount(file: Pick<TaskFile, "workers" | "providers">): number {
   const { workers, minWorkers, providers = 0, minProviders = providers } = readWorkerSpread(file);
   const field = minWorkers !== undefined ? "workers" : minProviders < providers ? "providers" : undefined;
   if (field === undefined) return workers;
@@ -22,10 +22,10 @@ export function splitAmong(file: Pick<TaskFile, "workers" | "providers">): numbe
  * is also listed as a separate input goes to all workers. The assignment depends only on paths and sizes, so it is the
  * same on every machine.
  */
-export function ranksOf(file: TaskFile, inputs: readonly Input[]): Map<string, number> {
+export function assignFilesToRanks(file: TaskFile, inputs: readonly LocalInput[]): Map<string, number> {
   const ranks = new Map<string, number>();
   for (const [written, group] of Map.groupBy(inputs, ({ split }) => split)) {
-    const workers = written === undefined ? 1 : splitAmong(file);
+    const workers = written === undefined ? 1 : splitWorkerCount(file);
     if (workers === 1) continue;
     const files = new Map(group.flatMap(filesOf).map((one) => [one.source, one]));
     const named = inputs
@@ -50,7 +50,7 @@ export function ranksOf(file: TaskFile, inputs: readonly Input[]): Map<string, n
   return ranks;
 }
 
-const filesOf = ({ place, entries }: Input) =>
+const filesOf = ({ place, entries }: LocalInput) =>
   entries.flatMap((entry) =>
     entry.kind === "file"
       ? { path: below(place, entry.path), source: entry.source, size: entry.file.size }

@@ -10,23 +10,23 @@ import { DekuperError, pathProblem, staysInside } from "@dekuper/protocol";
 import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 import { baseNameOf, below } from "../../base/paths.ts";
 import { METADATA_FOLDER } from "../../data/sink.ts";
-import { contains, type FileInfo, type ProjectFileSystem, slashPath } from "./file-system.ts";
+import { type FileInfo, folderContains, type ProjectFileSystem, relativePosixPath } from "./file-system.ts";
 import type { FolderRules } from "./ignore-rules.ts";
 import { holdsKey, isKeyPath, mayHoldKey } from "./key-files.ts";
-import type { Entry } from "./layout.ts";
+import type { InputEntry } from "./layout.ts";
 import { isLfsPointer, mayBeLfsPointer } from "./lfs.ts";
 
 /** The default folder mode. A non-empty folder with this mode needs no entry of its own in the uploaded tree. */
 const FOLDER_MODE = 0o755;
 /** Version control data and installed packages, which are uploaded only if the task file lists them explicitly. */
-const TOOLS = [".git", "node_modules", METADATA_FOLDER];
+const TOOL_FOLDERS = [".git", "node_modules", METADATA_FOLDER];
 /** Files that identify a virtual environment or the result of an earlier run. */
-const MADE_HERE = ["pyvenv.cfg", "conda-meta", METADATA_FOLDER];
-const BATCH = 4_096;
-const RENAME = "Rename it, or name it in .dekuperignore.";
+const GENERATED_FOLDER_MARKERS = ["pyvenv.cfg", "conda-meta", METADATA_FOLDER];
+const BATCH_SIZE = 4_096;
+const RENAME_HINT = "Rename it, or name it in .dekuperignore.";
 
 /** An entry that is excluded from the upload. */
-export interface LeftOut {
+export interface ExcludedEntry {
   /** The path under /input at which the task would have seen the entry. */
   readonly path: string;
   readonly absolute: string;
@@ -37,10 +37,10 @@ export interface LeftOut {
 }
 
 /** The result of walking one input. */
-export interface Walked extends Named {
+export interface WalkResult extends InputRoot {
   /** Each folder comes before its entries. */
-  readonly entries: readonly Entry[];
-  readonly leftOut: readonly LeftOut[];
+  readonly entries: readonly InputEntry[];
+  readonly leftOut: readonly ExcludedEntry[];
   /** The paths under /input of any Git LFS pointer files. */
   readonly pointers: readonly string[];
 }
@@ -54,7 +54,7 @@ export interface WalkContext {
   /** The words of the task's command. */
   readonly command: ReadonlySet<string>;
   /** Returns the ignore rules for the root of an input, or for a folder reached through one of its symlinks. */
-  rulesAt(folder: string, kind: Named["kind"], isLinked: boolean): Promise<FolderRules>;
+  rulesAt(folder: string, kind: InputRoot["kind"], isLinked: boolean): Promise<FolderRules>;
   /** Called with the path of each symlink that is replaced by the folder it points to. */
   onLinkedFolder?(path: string): void;
   /** Called periodically with the number of entries found so far. It may throw to abort the walk. */
@@ -63,33 +63,33 @@ export interface WalkContext {
 }
 
 /** The state of the walk in the current folder. */
-interface Position extends FolderRules {
+interface WalkState extends FolderRules {
   /** The folders whose symlinks were followed on the way here, to detect loops. */
   readonly above: readonly string[];
 }
 
 /** Lists the files, symlinks and folders of an input. Throws `PATH_INVALID`. */
-export function walk(input: Named, context: WalkContext): Promise<Walked> {
-  return new Walk(input, context).run();
+export function walk(input: InputRoot, context: WalkContext): Promise<WalkResult> {
+  return new InputWalker(input, context).run();
 }
 
-class Walk {
-  private readonly input: Named;
+class InputWalker {
+  private readonly input: InputRoot;
   private readonly context: WalkContext;
   private readonly fs: ProjectFileSystem;
-  private readonly entries: Entry[] = [];
-  private readonly leftOut: LeftOut[] = [];
+  private readonly entries: InputEntry[] = [];
+  private readonly leftOut: ExcludedEntry[] = [];
   private readonly pointers: string[] = [];
   /** The absolute paths of excluded virtual environments, earlier results and symlinks. */
   private readonly madeHere = new Set<string>();
 
-  constructor(input: Named, context: WalkContext) {
+  constructor(input: InputRoot, context: WalkContext) {
     this.input = input;
     this.context = context;
     this.fs = context.fs;
   }
 
-  async run(): Promise<Walked> {
+  async run(): Promise<WalkResult> {
     const { input, entries, leftOut, pointers } = this;
     const { root, kind } = input;
     const { join, dirname, basename } = this.fs.path;
@@ -102,7 +102,7 @@ class Walk {
     return { ...input, entries, leftOut, pointers };
   }
 
-  private async start(folder: string, above: readonly string[]): Promise<Position> {
+  private async start(folder: string, above: readonly string[]): Promise<WalkState> {
     return { above, ...(await this.context.rulesAt(folder, this.input.kind, above.length > 0)) };
   }
 
@@ -111,11 +111,11 @@ class Walk {
     absolute: string,
     path: string,
     info: FileInfo,
-    inside: () => Promise<Position>,
+    inside: () => Promise<WalkState>,
   ): Promise<void> {
     const shown = this.shown(path);
     if (!info.isFile() && !info.isDirectory()) return void this.leftOut.push({ path: shown, absolute });
-    requireSendable(absolute, shown);
+    requireUploadablePath(absolute, shown);
     if (info.isDirectory()) return this.folder(absolute, path, info, inside);
     if (mayBeLfsPointer(info.size) && isLfsPointer(await this.readText(absolute, info)))
       this.pointers.push(shown);
@@ -128,21 +128,22 @@ class Walk {
     absolute: string,
     path: string,
     { mode }: FileInfo,
-    inside: () => Promise<Position>,
+    inside: () => Promise<WalkState>,
   ): Promise<void> {
     this.context.signal?.throwIfAborted();
     const { join, sep } = this.fs.path;
     const names = await this.fs
       .list(absolute)
-      .catch((cause: unknown) => Promise.reject(unreadable(absolute, cause)));
+      .catch((cause: unknown) => Promise.reject(unreadableError(absolute, cause)));
     const isCheckout = this.input.kind === "repository";
     const mayStay = path !== "" && !isCheckout;
-    if (mayStay && names.some((name) => MADE_HERE.includes(name))) return this.leave(absolute, path);
+    if (mayStay && names.some((name) => GENERATED_FOLDER_MARKERS.includes(name)))
+      return this.leave(absolute, path);
     if (isCheckout && names.length === 0) return this.leave(absolute, path); // git's only empty folders are submodules
     const position = await inside();
     const folder = { kind: "folder" as const, path, source: absolute, mode: mode & 0o777, isListed: false };
     const [entries, leftOut] = [this.entries.push(folder), this.leftOut.length];
-    const results = isCheckout ? new Set<string>() : resultsAmong(this.fs, absolute, names);
+    const results = isCheckout ? new Set<string>() : findResultFolders(this.fs, absolute, names);
     const others = names.sort().filter((name) => !results.has(name));
     for await (const children of childrenOf(this.fs, absolute, others, position)) {
       this.context.onProgress?.(this.entries.length);
@@ -183,24 +184,28 @@ class Walk {
    * a model cache. Symlinks to credentials are excluded, as are those that leave a cloned repository, which may be
    * untrusted.
    */
-  private async link(absolute: string, path: string, { above }: Position): Promise<void> {
+  private async link(absolute: string, path: string, { above }: WalkState): Promise<void> {
     const { root, kind } = this.input;
     const { dirname, basename } = this.fs.path;
     const { target = "", realPath: source } = (await this.fs.readLink?.(absolute)) ?? {};
-    if (above.length === 0 && staysInside(slashPath(this.fs, root, absolute), target)) {
-      requireSendable(absolute, this.shown(path));
+    if (above.length === 0 && staysInside(relativePosixPath(this.fs, root, absolute), target)) {
+      requireUploadablePath(absolute, this.shown(path));
       return void this.entries.push({ kind: "link", path, source: source ?? absolute, target });
     }
     if (kind === "repository") return this.leave(absolute, path);
     if (source === undefined) {
       const hint = "Restore what it points at, or name the link in .dekuperignore.";
-      throw refused(absolute, `is a link to ${target}, which does not exist`, hint);
+      throw invalidPathError(absolute, `is a link to ${target}, which does not exist`, hint);
     }
     const info = await this.fs.stat(source);
     const holders = [dirname(absolute), ...above];
     if (await this.hasKeys(source, info, basename(absolute))) return this.leave(absolute, path, true);
-    if (holders.some((holder) => contains(this.fs, source, holder)))
-      throw refused(absolute, `is a link to ${target}, which holds it`, "Name the link in .dekuperignore.");
+    if (holders.some((holder) => folderContains(this.fs, source, holder)))
+      throw invalidPathError(
+        absolute,
+        `is a link to ${target}, which holds it`,
+        "Name the link in .dekuperignore.",
+      );
     if (info.isDirectory()) this.context.onLinkedFolder?.(this.shown(path));
     await this.entry(source, path, info, () => this.start(source, holders));
   }
@@ -213,7 +218,7 @@ class Walk {
     // Every local run rewrites `__pycache__`, and .gitignore does not apply to a folder that is listed explicitly.
     return (
       absolute === this.context.taskFile ||
-      TOOLS.includes(name) ||
+      TOOL_FOLDERS.includes(name) ||
       (kind !== "project" && name === "__pycache__")
     );
   }
@@ -235,7 +240,7 @@ class Walk {
   private async readText(absolute: string, { size }: FileInfo): Promise<string> {
     const bytes = await this.fs
       .read(absolute, size)
-      .catch((cause: unknown) => Promise.reject(unreadable(absolute, cause)));
+      .catch((cause: unknown) => Promise.reject(unreadableError(absolute, cause)));
     return bytes === undefined ? "" : decodeText(bytes);
   }
 
@@ -250,7 +255,7 @@ class Walk {
 }
 
 /** Finds result folders by their default names without listing them, because a project accumulates one for every run. */
-function resultsAmong(fs: ProjectFileSystem, folder: string, names: readonly string[]): Set<string> {
+function findResultFolders(fs: ProjectFileSystem, folder: string, names: readonly string[]): Set<string> {
   const named = names.filter((name) => /-[0-9a-f]{8}(-\d+)?$/.test(name));
   return new Set(named.filter((name) => fs.exists?.(`${folder}/${name}/${METADATA_FOLDER}`)).sort());
 }
@@ -260,30 +265,35 @@ async function* childrenOf(
   fs: ProjectFileSystem,
   folder: string,
   names: readonly string[],
-  { git }: Position,
+  { git }: WalkState,
 ) {
-  for (let at = 0; at < names.length; at += BATCH) {
+  for (let at = 0; at < names.length; at += BATCH_SIZE) {
     const children = await Promise.all(
-      names.slice(at, at + BATCH).map(async (name) => {
+      names.slice(at, at + BATCH_SIZE).map(async (name) => {
         const info = await fs.stat(fs.path.join(folder, name));
         return { name, info, isFolder: info.isDirectory() };
       }),
     );
-    const ignored = await git?.ignored(children.filter(({ name }) => !TOOLS.includes(name)));
+    const ignored = await git?.ignored(children.filter(({ name }) => !TOOL_FOLDERS.includes(name)));
     yield children.map((child) => ({ ...child, isIgnored: ignored?.has(child.name) }));
   }
 }
 
-function requireSendable(absolute: string, path: string): void {
+function requireUploadablePath(absolute: string, path: string): void {
   const problem = path === "" ? undefined : pathProblem(path);
   if (problem !== undefined)
-    throw refused(JSON.stringify(absolute), `cannot be uploaded: ${problem}`, RENAME);
+    throw invalidPathError(JSON.stringify(absolute), `cannot be uploaded: ${problem}`, RENAME_HINT);
 }
 
-const unreadable = (absolute: string, cause: unknown): DekuperError =>
-  refused(absolute, "cannot be read", "Change its permissions, or name it in .dekuperignore.", cause);
+const unreadableError = (absolute: string, cause: unknown): DekuperError =>
+  invalidPathError(
+    absolute,
+    "cannot be read",
+    "Change its permissions, or name it in .dekuperignore.",
+    cause,
+  );
 
-function refused(path: string, why: string, hint: string, cause?: unknown): DekuperError {
+function invalidPathError(path: string, why: string, hint: string, cause?: unknown): DekuperError {
   return new DekuperError("PATH_INVALID", msg`${subject("inputs")}${path} ${why}.`, {
     details: { field: "inputs", path },
     hint,
@@ -292,7 +302,7 @@ function refused(path: string, why: string, hint: string, cause?: unknown): Deku
 }
 
 /** A local file or folder that the task file lists as an input. */
-export interface Named {
+export interface InputRoot {
   /** The absolute path, with symlinks resolved. */
   readonly root: string;
   /** The destination under /input: `to`, or else the base name. If empty, the folder's entries go directly into /input. */

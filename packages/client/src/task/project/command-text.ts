@@ -3,9 +3,9 @@
 import { baseNameOf } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 
-const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\[^\n]|\$\([^)]*\)|[^\s'"\\;&|<>()])+`;
+const SHELL_WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\[^\n]|\$\([^)]*\)|[^\s'"\\;&|<>()])+`;
 /** The words up to an operator, a redirection, a comment or the end of the line. */
-const ARGUMENTS = new RegExp(String.raw`^(?:(?:[ \t]|\\\n)+(?!\d*[<>]|#)${WORD})*`);
+const ARGUMENTS = new RegExp(String.raw`^(?:(?:[ \t]|\\\n)+(?!\d*[<>]|#)${SHELL_WORD})*`);
 
 /** papermill saves the notebook with its outputs after each cell. Parameters such as `-p lr 0.1` go after these options. */
 export const PAPERMILL_OPTIONS = "--log-output --no-progress-bar -k python3";
@@ -47,7 +47,7 @@ export function splitAtArguments(
   const isScript = ([word]: RegExpExecArray): boolean =>
     baseNameOf(word.replace(/'\\''|['"\\]/g, (mark) => (mark.length > 1 ? "'" : ""))) === baseNameOf(script);
   const code = command.replace(/(?<=^|\s)#.*/g, (comment) => " ".repeat(comment.length));
-  const last = [...code.matchAll(new RegExp(WORD, "g"))].findLast(isScript);
+  const last = [...code.matchAll(new RegExp(SHELL_WORD, "g"))].findLast(isScript);
   if (last === undefined) return undefined;
   const end = isNotebook
     ? command.lastIndexOf(PAPERMILL_OPTIONS) + PAPERMILL_OPTIONS.length

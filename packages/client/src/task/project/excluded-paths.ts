@@ -3,16 +3,16 @@ import { baseNameOf, folderAndAncestors, folderOf, normalizePath } from "../../b
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
-import { sourcesOf } from "../command/sources.ts";
+import { readCommandSources } from "../command/sources.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
-import { WRITES } from "./typed-paths.ts";
+import { OUTPUT_OPTION } from "./typed-paths.ts";
 
 /** Paths that are unlikely to be inputs: hidden folders, tool folders and typical output folders. */
-const NO_INPUT =
+const UNLIKELY_INPUT_PATH =
   /(^|\/)(\.[^/]*|__pycache__|v?env|node_modules|build|dist|wandb|mlruns|multirun|(\w+_)?(out(put)?s?|logs?|runs?|results?|saved?|te?mp|cache|checkpoints?|ckpts?))(\/|$)|\.(log|pyc|task\.yaml|egg-info)$/i;
 /** Matches a quoted string, a YAML value, or the value after an `=`. */
-const VALUES = /["']([^"'\s]{2,200})["']|(?:^[\w -]+: +|=)([\w./-]{2,200})(?=\s|$)/g;
-const SETTINGS = /\.(ya?ml|json|toml|cfg|ini|gin|data)$/;
+const STRING_VALUES = /["']([^"'\s]{2,200})["']|(?:^[\w -]+: +|=)([\w./-]{2,200})(?=\s|$)/g;
+const CONFIG_FILE_EXTENSION = /\.(ya?ml|json|toml|cfg|ini|gin|data)$/;
 const MAX_LINE_LENGTH = 1_000;
 
 /**
@@ -25,14 +25,17 @@ export async function excludedPathWarnings(
   inTerminal?: (path: string) => string,
 ): Promise<TaskWarning[]> {
   const typed = inTerminal ?? String;
-  const excluded = inputs.leftOut.filter((path) => !NO_INPUT.test(path) && !isKeyPath(path, false));
+  const excluded = inputs.leftOut.filter(
+    (path) => !UNLIKELY_INPUT_PATH.test(path) && !isKeyPath(path, false),
+  );
   if (excluded.length === 0) return [];
-  const code = [command, ...(await sourcesOf({ text: command, words: [] }, inputs))];
+  const code = [command, ...(await readCommandSources({ text: command, words: [] }, inputs))];
   const words = new Set(command.split(/[\s/"'=]+/));
   const mentioned = new Set(code.flatMap((text) => text.match(/[\w.-]{1,100}\.\w{3,4}\b/g) ?? []));
   const settings = inputs.files
     .filter(
-      ({ path, size }) => size <= MAX_SOURCE_BYTES && SETTINGS.test(path) && mentioned.has(baseNameOf(path)),
+      ({ path, size }) =>
+        size <= MAX_SOURCE_BYTES && CONFIG_FILE_EXTENSION.test(path) && mentioned.has(baseNameOf(path)),
     )
     .map(async (file) => new TextDecoder().decode(await file.read(0, file.size)));
   const lines = [...code, ...(await Promise.all(settings))]
@@ -40,12 +43,12 @@ export async function excludedPathWarnings(
     .filter((line) => line.length <= MAX_LINE_LENGTH && !/^\s*#/.test(line));
   const named = new Set<string>();
   for (const line of lines)
-    for (const { 1: quoted, 2: bare, index } of line.matchAll(VALUES)) {
+    for (const { 1: quoted, 2: bare, index } of line.matchAll(STRING_VALUES)) {
       const value = quoted ?? bare ?? "";
       // Skip dictionary keys such as `batch["data"]`, and paths that the code writes to.
       if (
         line[index - 1] === "[" ||
-        WRITES.test(line.slice(0, index + 1).replace(/\W+$/, "")) ||
+        OUTPUT_OPTION.test(line.slice(0, index + 1).replace(/\W+$/, "")) ||
         /\bsave\w*\(/.test(line)
       )
         continue;

@@ -16,14 +16,14 @@ import {
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import { suggestResources } from "../../model/default-resources.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
-import { scriptStarter } from "../command/interpreter.ts";
-import { pythonStarter } from "../command/launcher.ts";
+import { interpreterPrefixFor } from "../command/interpreter.ts";
+import { choosePythonLauncher } from "../command/launcher.ts";
 import { possibleNetworkIn } from "../command/possible-network.ts";
-import { SCRIPT, type Source, sourcesFrom } from "../command/script-search.ts";
+import { findReachableSources, type ProjectSource, SCRIPT_EXTENSION } from "../command/script-search.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text.ts";
-import { installationOf } from "./packages/installation.ts";
-import { ignoredWarnings, type TypedPaths, typedPathsOf } from "./typed-paths.ts";
+import { planInstallation } from "./packages/installation.ts";
+import { type CommandPaths, gitIgnoredInputWarnings, resolveCommandPaths } from "./typed-paths.ts";
 
 /** A project, and the command that the user would type to run it locally. */
 export interface TaskRequest {
@@ -74,17 +74,18 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   const [first = ""] = request.command;
   if (first.trim() === "") throw new DekuperError("USAGE", "The command is empty.");
   const wish = parseGpu(gpu ?? 0);
-  const script = SCRIPT.test(first) ? await scriptAt(request) : undefined;
+  const script = SCRIPT_EXTENSION.test(first) ? await resolveScript(request) : undefined;
   const typed =
     script === undefined ? request.command : request.command.with(0, relativePathFrom(folder, script));
-  const paths = await typedPathsOf(files, typed, folder);
+  const paths = await resolveCommandPaths(files, typed, folder);
   const text = commandTextOf(paths.words, variables);
-  const sources = await sourcesFrom(files, text, folder, script === undefined ? [] : [script]);
+  const sources = await findReachableSources(files, text, folder, script === undefined ? [] : [script]);
   const main = sources[0]?.path;
-  const command = script === undefined ? text : startOf(script, paths.words, sources, wish.count, request);
+  const command =
+    script === undefined ? text : startCommandOf(script, paths.words, sources, wish.count, request);
   const starts = [main === undefined ? folder : folderOf(main), folder];
   const isBare = request.images?.includes("torch") === false && script?.endsWith(".sh") === true;
-  const installation = await installationOf({
+  const installation = await planInstallation({
     files,
     folders: isBare
       ? []
@@ -109,23 +110,27 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
   const fields = {
     template: isBare ? "batch" : "pytorch",
     setup: installation.setup,
-    command: folder === "" ? command : inFolder(folder, command),
-    inputs: inputsOf(request, uploaded, sources),
+    command: folder === "" ? command : prefixWithCd(folder, command),
+    inputs: inferInputs(request, uploaded, sources),
     network: network.length > 0 ? network : undefined,
     resources: wish.count > 0 ? { gpu, cuda, duration: "1h" } : suggestResources(wish, []),
   };
   const warnings = [
     ...paths.warnings,
-    ...(request.isLoose ? [] : ignoredWarnings(uploaded)),
+    ...(request.isLoose ? [] : gitIgnoredInputWarnings(uploaded)),
     ...installation.warnings,
   ];
-  const file = parseTaskFile(JSON.stringify(fields), "the command", request.name ?? nameOf(main, typed));
+  const file = parseTaskFile(
+    JSON.stringify(fields),
+    "the command",
+    request.name ?? defaultTaskName(main, typed),
+  );
   return { file: { ...file, inferred: { hasFile: false, warnings } }, warnings };
 }
 
 const depthOf = (folder: string): number => folderAndAncestors(folder).length;
 
-async function scriptAt({
+async function resolveScript({
   files,
   command: [typed = ""],
   folder = "",
@@ -142,10 +147,10 @@ async function scriptAt({
 }
 
 /** Returns the command that starts a script or a notebook. */
-function startOf(
+function startCommandOf(
   script: string,
   words: readonly string[],
-  sources: readonly Source[],
+  sources: readonly ProjectSource[],
   gpus: number,
   { folder = "", workers = "1", variables = [] }: TaskRequest,
 ): string {
@@ -153,7 +158,7 @@ function startOf(
   const args = words.slice(1).map((word) => quotedArgument(word, variables));
   const start = (program: string, ...more: string[]): string =>
     [program, shellQuoted(relativePathFrom(folder, script)), ...more, ...args].join(" ");
-  if (script.endsWith(".sh")) return start(scriptStarter(text));
+  if (script.endsWith(".sh")) return start(interpreterPrefixFor(text));
   if (script.endsWith(".ipynb")) {
     // Jupyter starts a notebook in its own folder.
     const own =
@@ -163,20 +168,22 @@ function startOf(
   const pods = parseWorkers(workers).most;
   const processes = pods > 1 ? pods * Math.max(1, gpus) : gpus;
   // With a single process, a launcher is needed only if the main script itself joins a process group.
-  return start(pythonStarter(processes > 1 ? sources.map(({ text }) => text).join("\n") : text, processes));
+  return start(
+    choosePythonLauncher(processes > 1 ? sources.map(({ text }) => text).join("\n") : text, processes),
+  );
 }
 
-function inFolder(folder: string, command: string): string {
+function prefixWithCd(folder: string, command: string): string {
   const change = `cd ${shellQuoted(folder.startsWith("-") ? `./${folder}` : folder)}`;
   return /[\n;&]|\|\|/.test(command.replace(/'[^']*'|"[^"]*"/g, ""))
     ? `${change} || exit\n${command}`
     : `${change} && ${command}`;
 }
 
-function inputsOf(
+function inferInputs(
   { taskFolder = "", isLoose }: TaskRequest,
-  { named }: TypedPaths,
-  sources: readonly Source[],
+  { named }: CommandPaths,
+  sources: readonly ProjectSource[],
 ): unknown[] | undefined {
   // A package next to a standalone script is uploaded in full, including its data files.
   const own = folderOf(sources[0]?.path ?? "");
@@ -197,10 +204,11 @@ function inputsOf(
 }
 
 /** Words to skip when looking for the program's name: variable assignments, options and wrappers. */
-const NO_NAME = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
+const COMMAND_PREFIX = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
 
-function nameOf(main: string | undefined, words: readonly string[]): string {
-  const program = words.flatMap((word) => word.trim().split(/\s+/)).find((word) => !NO_NAME.test(word)) ?? "";
+function defaultTaskName(main: string | undefined, words: readonly string[]): string {
+  const program =
+    words.flatMap((word) => word.trim().split(/\s+/)).find((word) => !COMMAND_PREFIX.test(word)) ?? "";
   const path = main?.replace(/\/__(main|init)__\.py$/, "") ?? program;
-  return baseNameOf(path).replace(SCRIPT, "").slice(0, 48);
+  return baseNameOf(path).replace(SCRIPT_EXTENSION, "").slice(0, 48);
 }

@@ -9,12 +9,12 @@ import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { taskWarning } from "../../model/task-problems.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
-import { sourcesOf } from "../command/sources.ts";
+import { readCommandSources } from "../command/sources.ts";
 import { commandOf, type TaskCommand } from "../command/task-command.ts";
-import { isWellKnown } from "./packages/import-names.ts";
+import { isWellKnownPackage } from "./packages/import-names.ts";
 
 /** Returns a warning for each likely mistake. `isBeside` tells whether a file exists locally, uploaded or not. */
-export async function slipsIn(
+export async function findMistakes(
   file: TaskFile,
   inputs: SourceFolder,
   isBeside: (path: string) => boolean,
@@ -43,15 +43,15 @@ export async function slipsIn(
     ...(isMistyped
       ? [{ kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` }]
       : []),
-    ...packageAsProgram(setup),
-    ...(await unreadVariables(file.swept ?? [], command, setup, inputs)),
+    ...missingPipInstallWarnings(setup),
+    ...(await unusedSweepVariableWarnings(file.swept ?? [], command, setup, inputs)),
   ];
 }
 
 const SCRIPT_PATH = /^[\w.][\w./-]*\.(py|sh|ipynb)$/;
-const STARTER = /(^|\/)(python[\d.]*|torchrun|accelerate|deepspeed|papermill|(ba)?sh)$/;
+const SCRIPT_RUNNERS = /(^|\/)(python[\d.]*|torchrun|accelerate|deepspeed|papermill|(ba)?sh)$/;
 /** Programs that are not expected to create a script in the working folder. */
-const BRINGS_NOTHING = /^(set|export|echo|mkdir|nvidia-smi|pip3?|apt(-get)?)$/;
+const CREATES_NO_SCRIPTS = /^(set|export|echo|mkdir|nvidia-smi|pip3?|apt(-get)?)$/;
 
 /** Returns the first script that a task runs, or undefined if it could come from anywhere but the uploaded files. */
 function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): string | undefined {
@@ -61,8 +61,8 @@ function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): str
     const words = argumentsOf(one).map(({ text }) => text);
     const [program] = words;
     if (words.some((word) => word.includes(">"))) return undefined;
-    if (program === undefined || BRINGS_NOTHING.test(program) || words[2] === "pip") continue;
-    const isStarted = STARTER.test(program) && !words.some((word) => /^-[cm]$/.test(word));
+    if (program === undefined || CREATES_NO_SCRIPTS.test(program) || words[2] === "pip") continue;
+    const isStarted = SCRIPT_RUNNERS.test(program) && !words.some((word) => /^-[cm]$/.test(word));
     const script = (isStarted ? words : [program])
       .map((word) => word.replace(/^\/input\//, ""))
       .find((word) => /\.(py|sh|ipynb)$/.test(word));
@@ -77,13 +77,13 @@ function firstScriptOf(file: TaskFile, command: TaskCommand, setup: string): str
 const REQUIREMENT = /^([A-Za-z][\w.-]*)(\[[\w,-]+\])?([=>~<]=[\w.*]+)?,?$/;
 
 /** Warns if `setup` begins with package names or a requirements file, without `pip install`. */
-function packageAsProgram(setup: string): TaskWarning[] {
+function missingPipInstallWarnings(setup: string): TaskWarning[] {
   const line = setup.trim().split("\n")[0]?.trim() ?? "";
   const found = line.split(/\s+/).map((word) => REQUIREMENT.exec(word));
   const isList = /^\S*requirements\S*\.txt$/.test(line);
   // Every word must look like a package, because a line such as `wandb login` is a real command.
   const isPackages = found.every(
-    (one) => one !== null && (one[3] !== undefined || isWellKnown(one[1] ?? "")),
+    (one) => one !== null && (one[3] !== undefined || isWellKnownPackage(one[1] ?? "")),
   );
   if (!isList && !isPackages) return [];
   const wanted = isList ? `-r ${line}` : line.replace(/,(?= |$)/g, "").replace(/\S*[<>[]\S*/g, "'$&'");
@@ -92,11 +92,12 @@ function packageAsProgram(setup: string): TaskWarning[] {
 }
 
 /** Variables that libraries read by themselves. */
-const OF_A_LIBRARY = /^(CUDA|NCCL|GLOO|OMP|MKL|TORCH|PYTORCH|HF|WANDB|ACCELERATE|XLA|JAX|TF|VLLM)_|^PYTHON/;
-const MAY_READ = /\.(py|sh|ipynb|ya?ml|toml|json|gin)$|(^|\/)Makefile$/;
-const MAX_SEARCHED = 300;
+const LIBRARY_VARIABLE =
+  /^(CUDA|NCCL|GLOO|OMP|MKL|TORCH|PYTORCH|HF|WANDB|ACCELERATE|XLA|JAX|TF|VLLM)_|^PYTHON/;
+const CODE_OR_CONFIG_FILE = /\.(py|sh|ipynb|ya?ml|toml|json|gin)$|(^|\/)Makefile$/;
+const MAX_SEARCHED_FILES = 300;
 
-async function unreadVariables(
+async function unusedSweepVariableWarnings(
   swept: readonly string[],
   command: TaskCommand,
   setup: string,
@@ -109,11 +110,13 @@ async function unreadVariables(
     ).test(text);
   const unreadIn = (names: readonly string[], texts: readonly string[]): string[] =>
     names.filter((name) => !texts.some((text) => isReadIn(name, text)));
-  const own = swept.filter((name) => !OF_A_LIBRARY.test(name));
+  const own = swept.filter((name) => !LIBRARY_VARIABLE.test(name));
   let unread = unreadIn(own, [command.text, setup]);
-  if (unread.length > 0) unread = unreadIn(unread, await sourcesOf(command, inputs));
-  const others = inputs.files.filter(({ path, size }) => MAY_READ.test(path) && size <= MAX_SOURCE_BYTES);
-  for (const file of others.slice(0, MAX_SEARCHED))
+  if (unread.length > 0) unread = unreadIn(unread, await readCommandSources(command, inputs));
+  const others = inputs.files.filter(
+    ({ path, size }) => CODE_OR_CONFIG_FILE.test(path) && size <= MAX_SOURCE_BYTES,
+  );
+  for (const file of others.slice(0, MAX_SEARCHED_FILES))
     if (unread.length > 0)
       unread = unreadIn(unread, [new TextDecoder().decode(await file.read(0, file.size))]);
   return unread.map((name) => ({

@@ -1,32 +1,32 @@
 import { DekuperError, environmentOf, type Selection, selectedPath } from "@dekuper/protocol";
 import { inTaskFile, msg, subject } from "@dekuper/protocol/internal";
-import { type FetchedSource, lastNameOf, type PinnedInput } from "./source.ts";
-import { refusalOf } from "./web.ts";
+import { downloadNameOf, type PinnedInput, type ProviderFetchedSource } from "./source.ts";
+import { invalidInputUrlError } from "./web.ts";
 
 /** Matches Hugging Face's URL syntax, `hf://[TYPE/]ID[@REVISION][/PATH]`. */
-const HUB =
+const HUB_URL =
   /^hf:\/\/(?:models\/|(datasets\/))?([\w.-]+(?:\/[\w.-]+|(?=@|\/*$)))(?:@(refs\/(?:convert|pr)\/[\w.-]+|[\w.%~+-]+))?(?:\/(.*?)\/*)?$/;
 /** Matches the rest of a path, starting at the first segment that contains a wildcard. */
-const PATTERN = /(^|\/)[^/]*[*?].*/;
+const GLOB_SUFFIX = /(^|\/)[^/]*[*?].*/;
 const COMMIT = /^[0-9a-f]{40}$/;
-const ASK_MS = 20_000;
-const MAX_LISTED = 50_000;
+const REQUEST_TIMEOUT_MS = 20_000;
+const MAX_LISTED_FILES = 50_000;
 const TOKEN_HINT = msg`A private or gated one needs \`env: [HF_TOKEN]\` ${inTaskFile("in the task file")}. The run's provider gets that token.`;
 
 /**
  * Inputs from a Hugging Face repository. A branch is pinned to its latest commit. Throws `INPUT_MISSING` if the repository
  * does not exist, or needs an `HF_TOKEN` that the task does not have.
  */
-export const hubSource: FetchedSource = {
-  pattern: HUB,
+export const hubSource: ProviderFetchedSource = {
+  pattern: HUB_URL,
   usage: "hf://ORG/NAME, hf://datasets/ORG/NAME",
   suffix: /@(refs\/\w+\/)?[^/]*|\/[^/]*[*?].*/g,
   pin: async ({ from, to, include, exclude }, { file, env, signal, request = fetch }) => {
     if (/^hf:\/\/(buckets|spaces)\//.test(from))
-      throw refusalOf(from, "a model or a data set, not a bucket or a Space");
-    const [, kind = "", id = "", written = "main", rest = ""] = HUB.exec(from) ?? [];
+      throw invalidInputUrlError(from, "a model or a data set, not a bucket or a Space");
+    const [, kind = "", id = "", written = "main", rest = ""] = HUB_URL.exec(from) ?? [];
     const repository = kind + id;
-    const path = rest.replace(PATTERN, "");
+    const path = rest.replace(GLOB_SUFFIX, "");
     const patterns =
       rest === path ? include : [rest.slice(path.length).replace(/^\//, ""), ...(include ?? [])];
     const isPart = path !== "" || (patterns ?? exclude) !== undefined;
@@ -39,8 +39,8 @@ export const hubSource: FetchedSource = {
       const isFixed = COMMIT.test(revision) && !token && select === undefined;
       const { commit, ...size } = isFixed
         ? { commit: revision }
-        : await versionOf({ repository, revision, select }, token, signal, request);
-      const place = to || lastNameOf(select?.path || repository);
+        : await resolveRevision({ repository, revision, select }, token, signal, request);
+      const place = to || downloadNameOf(select?.path || repository);
       return {
         remote: { from: `hf://${repository}@${commit}`, to: place, ...(select && { select }), ...size },
       };
@@ -60,7 +60,7 @@ interface HubInfo {
   readonly siblings?: readonly { readonly rfilename?: string; readonly size?: number }[];
 }
 
-async function versionOf(
+async function resolveRevision(
   { repository, revision, select }: { repository: string; revision: string; select: Selection | undefined },
   token: string | undefined,
   signal: AbortSignal | undefined,
@@ -68,7 +68,7 @@ async function versionOf(
 ): Promise<{ readonly commit: string; readonly privateBytes?: number }> {
   const kind = repository.startsWith("datasets/") ? "" : "models/";
   const url = `https://huggingface.co/api/${kind}${repository}/revision/${encodeURIComponent(revision)}${token ? "?blobs=true" : ""}`;
-  const until = AbortSignal.any([AbortSignal.timeout(ASK_MS), ...(signal ? [signal] : [])]);
+  const until = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...(signal ? [signal] : [])]);
   const refuse = (why: string, cause?: unknown, hint = TOKEN_HINT) =>
     new DekuperError("INPUT_MISSING", msg`${subject("inputs")}hf://${repository}@${revision}: ${why}.`, {
       details: { field: "inputs", from: `hf://${repository}` },
@@ -89,7 +89,7 @@ async function versionOf(
     ({ rfilename = "" }) => select === undefined || selectedPath(rfilename, select) !== undefined,
   );
   // The Hub truncates the file list of a very large repository.
-  if (select !== undefined && files.length === 0 && siblings.length < MAX_LISTED)
+  if (select !== undefined && files.length === 0 && siblings.length < MAX_LISTED_FILES)
     throw refuse(
       `it has no file at ${[select.path, select.include?.join(" or ")].filter(Boolean).join("/") || "all"}${select.exclude ? " beside those of exclude" : ""}`,
       undefined,

@@ -1,14 +1,14 @@
 import { DekuperError, isRemote, needsLinks, type RemoteInput } from "@dekuper/protocol";
 import type { RunInputs } from "./run-inputs.ts";
-import type { InputSource, PinnedInput, SignLinks, SourceContext, WrittenInput } from "./source.ts";
-import { refusalOf } from "./web.ts";
+import type { InputSource, PinnedInput, PresignUrls, SourceContext, TaskFileInput } from "./source.ts";
+import { invalidInputUrlError } from "./web.ts";
 
 /** The inputs of a task that the provider downloads itself. */
 export interface FetchedInputs {
   readonly remoteInputs: readonly RemoteInput[];
   readonly runInputs: RunInputs;
   /** Creates presigned URLs. Undefined if no input needs them. */
-  readonly signInputs: SignLinks | undefined;
+  readonly signInputs: PresignUrls | undefined;
 }
 
 /**
@@ -23,7 +23,7 @@ export async function pinInputs(
   const pinned = (await Promise.all(written.map((input) => pin(sources, input, context)))).flat();
   const remote = pinned.filter((input) => "remote" in input);
   const earlier = pinned.flatMap((input) => ("earlier" in input ? input.earlier : []));
-  const signInputs: SignLinks = async (wanted) => {
+  const signInputs: PresignUrls = async (wanted) => {
     const sign = remote.find((input) => input.remote.from === wanted.from)?.sign;
     if (sign !== undefined) return sign(wanted);
     throw new DekuperError(
@@ -48,11 +48,11 @@ export async function pinInputs(
 
 async function pin(
   sources: readonly InputSource[],
-  input: WrittenInput,
+  input: TaskFileInput,
   context: SourceContext,
 ): Promise<PinnedInput[]> {
   const source = sources.find(({ pattern }) => pattern.test(input.from));
   if (source !== undefined) return "pin" in source ? [await source.pin(input, context)] : [];
   const usages = sources.map(({ usage }) => usage);
-  throw refusalOf(input.from, new Intl.ListFormat("en", { type: "disjunction" }).format(usages));
+  throw invalidInputUrlError(input.from, new Intl.ListFormat("en", { type: "disjunction" }).format(usages));
 }

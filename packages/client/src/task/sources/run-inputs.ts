@@ -60,7 +60,7 @@ interface EarlierRun extends Pick<NamedRun, "taskId" | "name" | "leases" | "cons
   readonly isSuperseded?: boolean;
 }
 
-const ADDRESS = /^run:\/\/([^/]+)\/?(.*?)\/*$/;
+const RUN_URL = /^run:\/\/([^/]+)\/?(.*?)\/*$/;
 
 /**
  * Resolves inputs such as `run://train-base/model`: a run's name or ID, followed by a path under its `output/`. Only the
@@ -77,23 +77,24 @@ export async function runInputsOf(
   let size = 0;
   for (const { from, to } of file.inputs ?? []) {
     if (!from.startsWith("run://")) continue;
-    const [, name = "", path = ""] = ADDRESS.exec(from) ?? [];
-    if (runs === undefined) throw missing(from, "the caller did not say where earlier runs are found");
+    const [, name = "", path = ""] = RUN_URL.exec(from) ?? [];
+    if (runs === undefined)
+      throw inputMissingError(from, "the caller did not say where earlier runs are found");
     const run = await findRun(from, name, runs, file.name);
     const owner = runs.signerOf?.(run.consumer) ?? runs;
-    const found = await outputOf(run, path, to, owner, signal).catch((error: unknown) => {
+    const found = await outputAsInput(run, path, to, owner, signal).catch((error: unknown) => {
       if (isDekuperError(error, "WRONG_STATE"))
-        throw missing(from, `run ${idOf(run)}: ${error.message.replace(/\.$/, "")}`, {
-          hint: BY_ID,
+        throw inputMissingError(from, `run ${shortIdOf(run)}: ${error.message.replace(/\.$/, "")}`, {
+          hint: USE_RUN_ID_HINT,
           cause: error,
         });
       if (!isDekuperError(error, "BLOB_NOT_FOUND") && !isDekuperError(error, "NOT_FOUND")) throw error;
-      throw missing(from, "its provider has deleted the output", {
+      throw inputMissingError(from, "its provider has deleted the output", {
         hint: "Providers keep it for 7 days, or for one day after you have it. Name your own copy: a folder beside the task file.",
         cause: error,
       });
     });
-    if (found === undefined) throw missing(from, `the run has written nothing at output/${path}`);
+    if (found === undefined) throw inputMissingError(from, `the run has written nothing at output/${path}`);
     inputs.push(found.input);
     for (const part of found.parts) parts.push(part);
     pinned.push({ from: `run://${run.id ?? run.taskId}/${path}`, to: found.input.to });
@@ -102,9 +103,9 @@ export async function runInputsOf(
   return { inputs, size, parts, pinned };
 }
 
-const BY_ID =
+const USE_RUN_ID_HINT =
   "To take an older run's output, write its id in the place of the name: `dekuper list` shows it.";
-const idOf = ({ taskId, id = taskId }: EarlierRun): string => id.slice(0, 10) + id.slice(66);
+const shortIdOf = ({ taskId, id = taskId }: EarlierRun): string => id.slice(0, 10) + id.slice(66);
 
 /** Returns the newest run with this name or ID prefix. If a task refers to its own name, the last completed run is preferred. */
 async function findRun(from: string, name: string, earlier: EarlierRuns, own?: string): Promise<EarlierRun> {
@@ -115,16 +116,24 @@ async function findRun(from: string, name: string, earlier: EarlierRuns, own?: s
   );
   const run = (name === own && matching.find(({ state }) => state === "completed")) || matching[0];
   if (run === undefined)
-    throw missing(from, `there is no run called ${name}`, { hint: "`dekuper list` shows your runs." });
-  if (run.isSuperseded)
-    throw missing(from, `a later run on the machine of run ${idOf(run)} has taken the place of its output`, {
-      hint: "Name your own copy: a folder beside the task file.",
+    throw inputMissingError(from, `there is no run called ${name}`, {
+      hint: "`dekuper list` shows your runs.",
     });
+  if (run.isSuperseded)
+    throw inputMissingError(
+      from,
+      `a later run on the machine of run ${shortIdOf(run)} has taken the place of its output`,
+      {
+        hint: "Name your own copy: a folder beside the task file.",
+      },
+    );
   if (run.leases.length > 0 && run.state !== "left") return run;
-  throw missing(from, `run ${idOf(run)} has no result${run.state === "left" ? "" : " yet"}`, { hint: BY_ID });
+  throw inputMissingError(from, `run ${shortIdOf(run)} has no result${run.state === "left" ? "" : " yet"}`, {
+    hint: USE_RUN_ID_HINT,
+  });
 }
 
-async function outputOf(
+async function outputAsInput(
   run: EarlierRun,
   path: string,
   to: string | undefined,
@@ -167,7 +176,7 @@ async function outputOf(
     if (path === "" || below === path) return path === "" ? `${place}/${below}` : place;
     return below.startsWith(`${path}/`) ? place + below.slice(path.length) : undefined;
   };
-  const { index, names } = indexOf(layoutOf(data), placed);
+  const { index, names } = buildRelocatedIndex(layoutOf(data), placed);
   if (index.files.length + index.links.length + index.folders.length === 0) return undefined;
   const sealed = await sealIndex(taskKey, index);
   const parts = [...names.flatMap((name) => contents.get(name) ?? []), ...sealed.parts.map(partOf)];
@@ -180,7 +189,7 @@ async function outputOf(
 }
 
 /** Builds the index of the files that `placed` maps to a new path, and lists the digests of their chunks. */
-function indexOf(
+function buildRelocatedIndex(
   { files, links, folders }: ReturnType<typeof layoutOf>,
   placed: (path: string) => string | undefined,
 ): { readonly index: TreeIndex; readonly names: readonly Digest[] } {
@@ -217,7 +226,7 @@ function indexOf(
   return { index, names };
 }
 
-const missing = (from: string, why: string, more: { hint?: string; cause?: unknown } = {}) =>
+const inputMissingError = (from: string, why: string, more: { hint?: string; cause?: unknown } = {}) =>
   new DekuperError("INPUT_MISSING", msg`${subject("inputs")}${from}: ${why}.`, {
     details: { field: "inputs", from },
     ...more,

@@ -1,6 +1,6 @@
 /**
- * The interface for inputs that are given as URLs. With a `FetchedSource`, the client only pins the input to a fixed
- * version and the provider downloads it. With a `SentSource`, the client downloads the files and uploads them like a local
+ * The interface for inputs that are given as URLs. With a `ProviderFetchedSource`, the client only pins the input to a fixed
+ * version and the provider downloads it. With a `ClientFetchedSource`, the client downloads the files and uploads them like a local
  * folder.
  */
 
@@ -8,7 +8,7 @@ import type { InputLinks, RemoteInput, TaskFile, WantedLinks } from "@dekuper/pr
 import type { EarlierRuns, RunInputs } from "./run-inputs.ts";
 
 /** One entry of a task file's `inputs`. */
-export interface WrittenInput {
+export interface TaskFileInput {
   readonly from: string;
   readonly to?: string | undefined;
   readonly include?: string[] | undefined;
@@ -28,12 +28,12 @@ export interface SourceContext {
 }
 
 /** Creates presigned URLs for as many files as fit into one request. They expire within an hour. */
-export type SignLinks = (wanted: WantedLinks) => Promise<InputLinks>;
+export type PresignUrls = (wanted: WantedLinks) => Promise<InputLinks>;
 
 /** An input pinned to a fixed version, in a form that providers understand. */
 export type PinnedInput =
   /** An input that the provider downloads. A private one needs `sign` to create presigned URLs. */
-  | { readonly remote: RemoteInput; readonly sign?: SignLinks }
+  | { readonly remote: RemoteInput; readonly sign?: PresignUrls }
   /** The output of an earlier run, which is copied between nodes. */
   | { readonly earlier: RunInputs };
 
@@ -47,7 +47,7 @@ export interface Checkout {
   readonly commit: string;
 }
 
-interface Addressed {
+interface UrlSource {
   /** Matches the URLs that this source handles. */
   readonly pattern: RegExp;
   /** An example of the URL syntax, for error messages. */
@@ -55,19 +55,19 @@ interface Addressed {
 }
 
 /** A source whose files the provider downloads. */
-export interface FetchedSource extends Addressed {
+export interface ProviderFetchedSource extends UrlSource {
   /** Matches the part of a URL that follows the input's name, such as a version. */
   readonly suffix?: RegExp;
-  pin(input: WrittenInput, context: SourceContext): Promise<PinnedInput>;
+  pin(input: TaskFileInput, context: SourceContext): Promise<PinnedInput>;
 }
 
 /** A source whose files the client downloads and then uploads like a local folder. */
-export interface SentSource extends Addressed {
+export interface ClientFetchedSource extends UrlSource {
   checkOut(from: string, signal?: AbortSignal): Promise<Checkout>;
 }
 
 /** A handler for one kind of input URL, such as `s3://`. */
-export type InputSource = FetchedSource | SentSource;
+export type InputSource = ProviderFetchedSource | ClientFetchedSource;
 
 /** Returns the last segment of a path, or `download` if there is none. */
-export const lastNameOf = (path: string): string => path.split("/").findLast(Boolean) ?? "download";
+export const downloadNameOf = (path: string): string => path.split("/").findLast(Boolean) ?? "download";

@@ -1,9 +1,9 @@
 import { DekuperError } from "@dekuper/protocol";
 import { msg, setting, subject } from "@dekuper/protocol/internal";
-import { type FetchedSource, lastNameOf } from "./source.ts";
+import { downloadNameOf, type ProviderFetchedSource } from "./source.ts";
 
 /** Creates the error for a URL that cannot be an input. A URL with credentials is never quoted in the message. */
-export function refusalOf(from: string, expected: string): DekuperError {
+export function invalidInputUrlError(from: string, expected: string): DekuperError {
   const url = URL.parse(from);
   if (url?.username || url?.password)
     return new DekuperError(
@@ -19,18 +19,21 @@ export function refusalOf(from: string, expected: string): DekuperError {
   });
 }
 
-const WITH_DIGEST = /^https?:\/\/[^\s#]+#sha256=[0-9a-f]{64}$/;
+const URL_WITH_DIGEST = /^https?:\/\/[^\s#]+#sha256=[0-9a-f]{64}$/;
 
 /** A public file on the web, pinned by its SHA-256 digest. */
-export const webSource: FetchedSource = {
+export const webSource: ProviderFetchedSource = {
   pattern: /^https?:\/\//,
   usage: "https://... with #sha256=<64 hex>",
   suffix: /[?#].*/,
   pin: async ({ from, to }) => {
     const url = URL.parse(from);
-    if (url && !url.username && !url.password && WITH_DIGEST.test(from))
-      return { remote: { from, to: to || lastNameOf(url.pathname) } };
+    if (url && !url.username && !url.password && URL_WITH_DIGEST.test(from))
+      return { remote: { from, to: to || downloadNameOf(url.pathname) } };
     const command = `curl -sL ${from.split("#")[0]} | sha256sum`;
-    throw refusalOf(from, `the file's digest at the end, #sha256=<64 hex>; \`${command}\` prints it`);
+    throw invalidInputUrlError(
+      from,
+      `the file's digest at the end, #sha256=<64 hex>; \`${command}\` prints it`,
+    );
   },
 };

@@ -2,7 +2,7 @@ import { closedTo, MAX_DESTINATIONS } from "@dekuper/protocol";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 
 /** The URL of a package index, repository or archive, and the file that mentions it. */
-export interface Address {
+export interface PackageUrl {
   readonly url: string;
   readonly file: string;
 }
@@ -10,25 +10,25 @@ export interface Address {
 /** An unknown index needs the wildcard, because it can refer to hosts that are not known in advance. */
 const ANY_HOST = "*";
 /** Host sets that cover all downloads from a package source. PyTorch's index also links to NVIDIA's. */
-const SETS = [["github"], ["pytorch", "nvidia"], ["nvidia"], ["conda"]];
+const PACKAGE_HOST_SETS = [["github"], ["pytorch", "nvidia"], ["nvidia"], ["conda"]];
 const URL = /(?:[a-z]+\+)?(?:https?|ssh|git):\/\/[^\s"',;]+|(?:git\+)?git@[\w.-]+:[^\s"',;]+/gi;
 
-export const addressesIn = (text: string, file: string): Address[] =>
+export const packageUrlsIn = (text: string, file: string): PackageUrl[] =>
   (text.match(URL) ?? []).map((url) => ({ url, file }));
 
 const hostOf = (url: string): string =>
   /^(?:[^/]*\/\/)?(?:[^/]*@)?([^/:?#]*)/.exec(url)?.[1]?.toLowerCase() ?? "";
 
-export const isGit = ({ url }: Address): boolean => /^(git[+@:]|ssh:)/i.test(url);
+export const isGit = ({ url }: PackageUrl): boolean => /^(git[+@:]|ssh:)/i.test(url);
 
 /** Returns the `network` allowlist for an installation. `isComplete` means the URLs cover every download, as in a lock file. */
-export function networkOf(
+export function allowlistForPackages(
   hosts: readonly string[] | undefined,
-  addresses: readonly Address[],
+  addresses: readonly PackageUrl[],
   isComplete: boolean,
 ): string[] {
   const named = [...new Set(addresses.map(({ url }) => hostOf(url)))].sort().flatMap((host) => {
-    const sets = SETS.find(([set = ""]) => closedTo([host], [set]) === undefined);
+    const sets = PACKAGE_HOST_SETS.find(([set = ""]) => closedTo([host], [set]) === undefined);
     const isKnown = isComplete || hosts?.includes(host);
     return sets ?? (isKnown && /^([\w-]+\.)+[a-z][a-z0-9-]*$/.test(host) ? host : ANY_HOST);
   });
@@ -37,7 +37,7 @@ export function networkOf(
 }
 
 /** Warns about URLs that need the user's credentials. The messages never include a password. */
-export function loginWarnings(addresses: readonly Address[]): TaskWarning[] {
+export function loginWarnings(addresses: readonly PackageUrl[]): TaskWarning[] {
   const messages = addresses.flatMap(({ url, file }) => {
     const host = hostOf(url);
     const variables = [...url.matchAll(/\$\{(\w+)\}/g)].map(([, name]) => name);
@@ -53,6 +53,6 @@ export function loginWarnings(addresses: readonly Address[]): TaskWarning[] {
 }
 
 /** Returns the hosts of the repositories that have SSH URLs. */
-export const sshHostsOf = (addresses: readonly Address[]): string[] => [
+export const sshHostsOf = (addresses: readonly PackageUrl[]): string[] => [
   ...new Set(addresses.flatMap(({ url }) => (/^(git\+)?(ssh:|git@)/i.test(url) ? hostOf(url) : []))),
 ];

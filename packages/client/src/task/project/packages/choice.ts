@@ -1,28 +1,28 @@
 import { folderAndAncestors, joinPaths } from "../../../base/paths.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
-import { CONDA_FILE, condaFileAt, condaRecipe } from "./conda-recipe.ts";
-import { type Project, projectIn, scriptDeclaration, tableIn } from "./declaration.ts";
+import { CONDA_FILE, condaRecipe, readCondaFile } from "./conda-recipe.ts";
+import { type PythonProject, parseTomlOrWarn, readInlineMetadata, readPythonProject } from "./declaration.ts";
 import { hasUvMember } from "./lock-files.ts";
 import { poetryRecipe, uvRecipe } from "./lock-recipe.ts";
 import { pipRecipe, type RequirementGroup, requirementGroupOf } from "./pip-recipe.ts";
-import type { PackageRequests } from "./requests.ts";
+import type { PackageUsage } from "./requests.ts";
 import { requirementFilesIn } from "./requirement-files.ts";
-import { GET_UV, type Recipe } from "./setup-script.ts";
+import { INSTALL_UV, type InstallRecipe } from "./setup-script.ts";
 import { readText, valueAt } from "./text.ts";
-import { cudaOf, isTorch } from "./torch.ts";
+import { isTorch, requiredCudaVersion } from "./torch.ts";
 
 /**
  * Chooses how to install a project's dependencies. A script's inline metadata takes priority. Otherwise the nearest folder
  * with package files decides. Within that folder, the tool that the command calls wins, followed by uv.lock, poetry.lock,
  * requirements files, environment.yml, and finally the dependencies in the project's metadata.
  */
-export async function recipeFor(
-  wishes: PackageRequests,
+export async function chooseRecipe(
+  wishes: PackageUsage,
   { folders, script: path }: { readonly folders: readonly string[]; readonly script?: string | undefined },
   warnings: TaskWarning[],
-): Promise<Recipe> {
+): Promise<InstallRecipe> {
   const runs = (...programs: string[]) => programs.some((one) => wishes.callsOf(one).length > 0);
-  const script = path === undefined ? undefined : await scriptDeclaration(wishes.files, path, warnings);
+  const script = path === undefined ? undefined : await readInlineMetadata(wishes.files, path, warnings);
   if (script !== undefined) {
     const isByUv = wishes
       .callsOf("uv")
@@ -34,17 +34,17 @@ export async function recipeFor(
     const torch = pin && { pin, isCertain: true };
     return {
       names: ["uv"],
-      lines: [GET_UV],
+      lines: [INSTALL_UV],
       paths: [],
       addresses,
       sets: ["github"],
       torch,
-      cuda: cudaOf(requirements, []),
+      cuda: requiredCudaVersion(requirements, []),
       warnings: [],
     };
   }
-  const projects: (Project | undefined)[] = [];
-  for (const folder of folders) projects.push(await projectIn(wishes, folder, warnings));
+  const projects: (PythonProject | undefined)[] = [];
+  for (const folder of folders) projects.push(await readPythonProject(wishes, folder, warnings));
   const project = projects.find((one) => one !== undefined);
   const groups: RequirementGroup[] = [];
   for (const [at, folder] of folders.entries()) {
@@ -55,7 +55,7 @@ export async function recipeFor(
       .toReversed();
     const [exported, conda] = await Promise.all(
       [paths[0], names[0] && joinPaths(folder, names[0])].map((file) =>
-        file ? condaFileAt(wishes, file, warnings) : undefined,
+        file ? readCondaFile(wishes, file, warnings) : undefined,
       ),
     );
     const group = exported ? undefined : await requirementGroupOf(wishes, folder, paths);
@@ -76,12 +76,13 @@ export async function recipeFor(
 }
 
 async function lockRecipe(
-  wishes: PackageRequests,
-  project: Project,
+  wishes: PackageUsage,
+  project: PythonProject,
   hasRequirements: boolean,
   warnings: TaskWarning[],
-): Promise<Recipe | undefined> {
-  const lockAt = async (path: string) => tableIn((await readText(wishes.files, path))?.text, path, warnings);
+): Promise<InstallRecipe | undefined> {
+  const lockAt = async (path: string) =>
+    parseTomlOrWarn((await readText(wishes.files, path))?.text, path, warnings);
   const poetry = await lockAt(joinPaths(project.folder, "poetry.lock"));
   if (poetry && wishes.callsOf("poetry").length > 0) return poetryRecipe(wishes, project, poetry);
   for (const folder of folderAndAncestors(project.folder)) {

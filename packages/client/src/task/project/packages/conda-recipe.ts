@@ -2,26 +2,26 @@ import { parse } from "yaml";
 import { folderOf } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
-import { addressesIn } from "./addresses.ts";
-import { buildOptions, type Project } from "./declaration.ts";
-import { type PackageRequests, valuesOf } from "./requests.ts";
+import { packageUrlsIn } from "./addresses.ts";
+import { buildOptions, type PythonProject } from "./declaration.ts";
+import { optionValuesIn, type PackageUsage } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import {
-  cleanUp,
-  IMAGE_TORCH,
-  NO_NEWER_TORCH,
-  PIP,
-  pathWord,
-  programsFor,
-  projectLines,
-  type Recipe,
-  say,
-  torchUnlessSeen,
+  ALLOW_OLDER_TORCH,
+  buildCleanupLines,
+  echoToStderr,
+  type InstallRecipe,
+  installTorchIfMissing,
+  PIP_INSTALL,
+  quotedRelativePath,
+  TORCH_CONSTRAINTS_FILE,
   unlistedTorch,
+  withPythonPathFallback,
+  wrapperScriptLines,
 } from "./setup-script.ts";
 import { readText, stringsOf, type Table, tableOf, tablesOf } from "./text.ts";
-import { cudaOf, isTorch, torchPinOf } from "./torch.ts";
-import { normalName, type Requirement } from "./versions.ts";
+import { isTorch, requiredCudaVersion, torchPinOf } from "./torch.ts";
+import { normalizePackageName, type Requirement } from "./versions.ts";
 
 /** A parsed conda environment file. */
 export interface CondaFile {
@@ -40,15 +40,15 @@ export interface CondaFile {
 
 export const CONDA_FILE = /^(environment|conda([-_]env)?)\.ya?ml$/;
 /** A line of `conda list --export`. */
-const EXPORTED = /^[\w.-]+=[^=\s]+=\S+$/gm;
+const CONDA_EXPORT_LINE = /^[\w.-]+=[^=\s]+=\S+$/gm;
 /** Packages that exist only on macOS or Windows. */
-const OF_OTHER_SYSTEMS =
+const NON_LINUX_PACKAGES =
   /^(vc|vc14-runtime|vs2015-runtime|ucrt|pywin32|wincertstore|win-inet-pton|m2w64-.*|appnope|libcxx)$/;
-const ROOT = "/tmp/conda";
+const CONDA_ROOT = "/tmp/conda";
 
 /** Parses a conda environment file or export. Returns undefined if it is invalid or lists no packages. */
-export async function condaFileAt(
-  { files }: PackageRequests,
+export async function readCondaFile(
+  { files }: PackageUsage,
   file: string,
   warnings: TaskWarning[],
 ): Promise<CondaFile | undefined> {
@@ -56,7 +56,7 @@ export async function condaFileAt(
   const reader = new RequirementReader(files, folderOf(file));
   const own = { file, encoding, pip: reader.list, isExport: file.endsWith(".txt") };
   if (own.isExport) {
-    const specs = text.match(EXPORTED);
+    const specs = text.match(CONDA_EXPORT_LINE);
     return specs ? { ...own, name: undefined, channels: [], specs, includesRequirements: false } : undefined;
   }
   let table: Table;
@@ -94,23 +94,23 @@ export async function condaFileAt(
  * version and does not install its own torch.
  */
 export async function condaRecipe(
-  wishes: PackageRequests,
+  wishes: PackageUsage,
   conda: CondaFile,
-  project: Project | undefined,
-): Promise<Recipe> {
+  project: PythonProject | undefined,
+): Promise<InstallRecipe> {
   const { files, callsOf, imports } = wishes;
   const { file, pip } = conda;
   const packages = conda.specs.map((spec): Requirement => {
     const [, name = "", versions = ""] = /^(?:.*::)?([\w.-]*)\s*([<>=!~]*[^=\s]*)/.exec(spec) ?? [];
-    return { name: normalName(name), versions: versions.replace(/^(?=\d)/, "="), file };
+    return { name: normalizePackageName(name), versions: versions.replace(/^(?=\d)/, "="), file };
   });
   const all = [...packages, ...pip.requirements];
   const pin = all.find(isTorch) ?? torchPinOf(all);
   const runners = ["conda", "mamba"].filter((program) => callsOf(program).length > 0);
-  const typed = valuesOf([...runners, "micromamba"].flatMap(callsOf), "-n", "--name");
+  const typed = optionValuesIn([...runners, "micromamba"].flatMap(callsOf), "-n", "--name");
   const name =
     [...typed, conda.name ?? ""].find((one) => /^\w[\w.-]*$/.test(one) && one !== "base") ?? "project";
-  const foreign = packages.filter((one) => OF_OTHER_SYSTEMS.test(one.name));
+  const foreign = packages.filter((one) => NON_LINUX_PACKAGES.test(one.name));
   const isForeign = foreign.length > 0 && conda.specs.some((spec) => /^[^=]+=[^=]+=/.test(spec));
   const own = project?.isPackage && !pip.locals.includes(project.folder) ? project : undefined;
   const lines = [
@@ -119,36 +119,41 @@ export async function condaRecipe(
       (program) => `command -v ${program} >/dev/null || conda_install /tmp/${program}-tool ${program}`,
     ),
     `export PATH="$PATH:${["micromamba", ...runners.map((program) => `${program}-tool`)].map((tool) => `/tmp/${tool}/bin`).join(":")}"`,
-    `export MAMBA_ROOT_PREFIX=${ROOT} CONDA_ENVS_PATH=${ROOT}/envs PYTHONNOUSERSITE=1`,
+    `export MAMBA_ROOT_PREFIX=${CONDA_ROOT} CONDA_ENVS_PATH=${CONDA_ROOT}/envs PYTHONNOUSERSITE=1`,
     ...(pin
-      ? [say(`${file} has its own torch, so the image's packages are not used.`), `: >${IMAGE_TORCH}`]
+      ? [
+          echoToStderr(`${file} has its own torch, so the image's packages are not used.`),
+          `: >${TORCH_CONSTRAINTS_FILE}`,
+        ]
       : [
           `image=$(python3 -I -c 'import sys; print(*sys.path, sep="\\n")')`,
           `site=$(python3 -c 'import sys; print("lib/python%d.%d/site-packages" % sys.version_info[:2])')`,
-          NO_NEWER_TORCH,
+          ALLOW_OLDER_TORCH,
         ]),
-    ...createLines(conda, name, isForeign ? foreign : undefined),
+    ...createEnvironmentLines(conda, name, isForeign ? foreign : undefined),
     `activation=$(micromamba run --name ${name} sh -c 'export -p')`,
     'eval "$activation"',
     "user=",
     ...(conda.isExport
-      ? [`sed -n 's/=\\(.*\\)=pypi_0/==\\1/p' /tmp/export.txt >/tmp/pip.txt && ${PIP} -r /tmp/pip.txt`]
+      ? [
+          `sed -n 's/=\\(.*\\)=pypi_0/==\\1/p' /tmp/export.txt >/tmp/pip.txt && ${PIP_INSTALL} -r /tmp/pip.txt`,
+        ]
       : []),
     ...(pin
       ? []
       : [
           `[ ! -d "$CONDA_PREFIX/$site" ] || echo "$image" >"$CONDA_PREFIX/$site/image.pth"`,
-          ...torchUnlessSeen(unlistedTorch(imports, all)),
-          ...programsFor("$CONDA_PREFIX"),
+          ...installTorchIfMissing(unlistedTorch(imports, all)),
+          ...wrapperScriptLines("$CONDA_PREFIX"),
         ]),
     ...(own
-      ? await projectLines(
+      ? await withPythonPathFallback(
           files,
           own.folder,
-          `${own.build.prefix}${PIP} -c ${IMAGE_TORCH} ${buildOptions(own.build.needsImage)} -e ${pathWord(own.folder)}`,
+          `${own.build.prefix}${PIP_INSTALL} -c ${TORCH_CONSTRAINTS_FILE} ${buildOptions(own.build.needsImage)} -e ${quotedRelativePath(own.folder)}`,
         )
       : []),
-    ...(await cleanUp(files, own?.folder, pip.locals)),
+    ...(await buildCleanupLines(files, own?.folder, pip.locals)),
   ];
   const versionOf = (names: RegExp) =>
     /\d+\.\d+/.exec(packages.find((one) => names.test(one.name))?.versions ?? "")?.[0];
@@ -158,12 +163,12 @@ export async function condaRecipe(
     names: [`${file} with micromamba`, ...(project?.isPackage ? ["the project"] : [])],
     lines,
     paths: [file, ...pip.paths],
-    addresses: [...addressesIn(conda.channels.join(" "), file), ...pip.addresses],
+    addresses: [...packageUrlsIn(conda.channels.join(" "), file), ...pip.addresses],
     torch: pin && { pin, isCertain: true },
     cuda: isForCpu
       ? "cpu"
       : (versionOf(/^(pytorch-cuda|cudatoolkit|cuda-version)$/) ??
-        cudaOf(
+        requiredCudaVersion(
           pip.requirements,
           pip.addresses.map(({ url }) => url),
         )),
@@ -172,14 +177,14 @@ export async function condaRecipe(
 }
 
 /** Returns the shell lines that create the environment. `foreign` lists packages to drop from a macOS or Windows export. */
-function createLines(
+function createEnvironmentLines(
   { file, encoding, isExport }: CondaFile,
   name: string,
   foreign: readonly Requirement[] | undefined,
 ): string[] {
   const create = (path: string, ...more: string[]) =>
     [
-      `PIP_CONSTRAINT=${IMAGE_TORCH} PIP_SRC=/tmp/src micromamba create --yes --name ${name} --file ${path}`,
+      `PIP_CONSTRAINT=${TORCH_CONSTRAINTS_FILE} PIP_SRC=/tmp/src micromamba create --yes --name ${name} --file ${path}`,
       ...more,
       "pip",
     ].join(" ");

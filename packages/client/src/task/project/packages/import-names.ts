@@ -1,8 +1,8 @@
 /** Maps Python import names to the packages that provide them. */
-import { normalName } from "./versions.ts";
+import { normalizePackageName } from "./versions.ts";
 
 /** `sys.stdlib_module_names` of Python 3.11 to 3.14. */
-const STANDARD: ReadonlySet<string> = new Set(
+const STDLIB_MODULES: ReadonlySet<string> = new Set(
   `abc aifc annotationlib antigravity argparse array ast asynchat asyncio asyncore atexit audioop base64 bdb
 binascii bisect builtins bz2 cProfile calendar cgi cgitb chunk cmath cmd code codecs codeop collections
 colorsys compileall compression concurrent configparser contextlib contextvars copy copyreg crypt csv ctypes
@@ -24,7 +24,7 @@ wave weakref webbrowser winreg winsound wsgiref xdrlib xml xmlrpc zipapp zipfile
 );
 
 /** Well-known packages whose import name is the same as their package name. */
-const OF_SAME_NAME =
+const SAME_NAME_PACKAGES =
   `accelerate aiohttp albumentations boto3 click datasets diffusers easydict einops evaluate fire ftfy
 gymnasium h5py huggingface_hub imageio jax jinja2 joblib kornia librosa lightning lmdb loguru matplotlib
 mlflow natsort networkx nltk numba omegaconf onnx optuna pandas peft plotly psutil pyarrow pycocotools
@@ -33,7 +33,7 @@ six soundfile sympy tabulate tensorboard tensorboardX termcolor tiktoken timm to
 torchmetrics tqdm transformers trl typer tyro unidecode wandb webdataset xgboost yacs`.split(/\s/);
 
 const DISTRIBUTIONS: ReadonlyMap<string, string> = new Map([
-  ...OF_SAME_NAME.map((name) => [name, normalName(name)] as const),
+  ...SAME_NAME_PACKAGES.map((name) => [name, normalizePackageName(name)] as const),
   ...Object.entries({
     PIL: "pillow",
     absl: "absl-py",
@@ -47,10 +47,11 @@ const DISTRIBUTIONS: ReadonlyMap<string, string> = new Map([
   }),
 ]);
 
-export const isStandard = (module: string): boolean => module.startsWith("_") || STANDARD.has(module);
+export const isStdlibModule = (module: string): boolean =>
+  module.startsWith("_") || STDLIB_MODULES.has(module);
 
 /** Tells whether a word is the name of a well-known package, or of its module. */
-export const isWellKnown = (name: string): boolean =>
+export const isWellKnownPackage = (name: string): boolean =>
   /^(torch(vision)?|numpy)$/.test(name) || [...DISTRIBUTIONS].flat().includes(name);
 
 /** Returns the package that provides a module, or undefined if the module is not a well-known one. */

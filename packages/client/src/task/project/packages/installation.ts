@@ -7,16 +7,22 @@
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
-import { type Address, isGit, loginWarnings, networkOf, sshHostsOf } from "./addresses.ts";
-import { recipeFor } from "./choice.ts";
-import { packageRequestsOf } from "./requests.ts";
-import { HEADLESS_OPENCV, IMAGE_TORCH, PIP, preamble, usesCondaForge } from "./setup-script.ts";
+import { allowlistForPackages, isGit, loginWarnings, type PackageUrl, sshHostsOf } from "./addresses.ts";
+import { chooseRecipe } from "./choice.ts";
+import { detectPackageUsage } from "./requests.ts";
+import {
+  HEADLESS_OPENCV,
+  PIP_INSTALL,
+  preamble,
+  TORCH_CONSTRAINTS_FILE,
+  usesCondaForge,
+} from "./setup-script.ts";
 import { readText } from "./text.ts";
 import { linesForOldTorch, torchWarnings } from "./torch.ts";
 import { unlistedImports } from "./unlisted-imports.ts";
 
 /** The information used to decide which packages a task installs. */
-export interface PackageSearch {
+export interface InstallationOptions {
   readonly files: ProjectFiles;
   /** The folders to search for package files, nearest first: from the script's folder and the working folder up to the root. */
   readonly folders: readonly string[];
@@ -47,22 +53,22 @@ export interface Installation {
 }
 
 /** Plans the installation of a project's dependencies. `setup` runs in any POSIX shell, and begins with a summary comment. */
-export async function installationOf(search: PackageSearch): Promise<Installation> {
+export async function planInstallation(search: InstallationOptions): Promise<Installation> {
   const { files, script, extra, gpus } = search;
   const own = script === undefined ? undefined : await readText(files, script);
-  const wishes = packageRequestsOf(
+  const wishes = detectPackageUsage(
     search,
     search.sources ?? (own ? [{ path: script ?? "", text: own.text }] : []),
   );
   const warnings: TaskWarning[] = [];
-  const recipe = await recipeFor(wishes, search, warnings);
+  const recipe = await chooseRecipe(wishes, search, warnings);
   const { addresses, torch, cuda } = recipe;
-  const install = `${PIP} --quiet $user -c ${IMAGE_TORCH}`;
+  const install = `${PIP_INSTALL} --quiet $user -c ${TORCH_CONSTRAINTS_FILE}`;
   const launcher = wishes.callsOf("accelerate").length > 0 && !recipe.isOffline ? ["accelerate"] : [];
   const modules = new Set(search.sources?.flatMap(({ path }) => path.replace(/\.py$/, "").split("/")));
   const unlisted = await unlistedImports(wishes, recipe, modules);
   const lines = [
-    ...gitLines(addresses),
+    ...gitSetupLines(addresses),
     ...linesForOldTorch(torch?.pin),
     ...recipe.lines,
     ...unlisted.lines,
@@ -78,7 +84,7 @@ export async function installationOf(search: PackageSearch): Promise<Installatio
   const sets = [...(recipe.sets ?? []), ...(usesCondaForge(lines) ? ["conda"] : [])];
   return {
     setup: [`# Installs ${title}`, ...preamble(lines), ...lines, ""].join("\n"),
-    network: networkOf(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
+    network: allowlistForPackages(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
     paths: [...new Set(recipe.paths)].filter((path) => path !== ""),
     cuda: gpus > 0 && cuda !== "cpu" ? cuda : undefined,
     warnings: [
@@ -92,7 +98,7 @@ export async function installationOf(search: PackageSearch): Promise<Installatio
 }
 
 /** PyTorch images have no git and pods have no SSH key, so these lines install git and rewrite SSH URLs to HTTPS. */
-function gitLines(addresses: readonly Address[]): string[] {
+function gitSetupLines(addresses: readonly PackageUrl[]): string[] {
   if (!addresses.some(isGit)) return [];
   return [
     'command -v git >/dev/null || { conda_install /tmp/git git; export PATH="$PATH:/tmp/git/bin"; }',

@@ -1,13 +1,13 @@
-import { type Address, addressesIn } from "./addresses.ts";
+import { type PackageUrl, packageUrlsIn } from "./addresses.ts";
 import { stringsOf, type Table, tableOf, tablesOf, valueAt } from "./text.ts";
-import { isForLinux, normalName, type Requirement } from "./versions.ts";
+import { isForLinux, normalizePackageName, type Requirement } from "./versions.ts";
 
 /** What a lock file installs on Linux. */
-export interface Locked {
+export interface LockedPackages {
   /** The Python version constraint, such as `>=3.10`. */
   readonly python: string;
   readonly requirements: readonly Requirement[];
-  readonly addresses: readonly Address[];
+  readonly addresses: readonly PackageUrl[];
   /** Packages installed from local paths, which are relative to the lock file. */
   readonly locals: readonly { readonly name: string; readonly path: string }[];
 }
@@ -15,18 +15,18 @@ export interface Locked {
 const textOf = (value: unknown): string => stringsOf(value).join();
 
 /** Returns the folder from which uv installs a package. */
-const folderIn = ({ source }: Table): string | undefined =>
+const localSourcePath = ({ source }: Table): string | undefined =>
   ["editable", "virtual", "directory", "path"].flatMap((key) => stringsOf(valueAt(source, key)))[0];
 
 export const hasUvMember = (lock: Table, path: string): boolean =>
-  tablesOf(lock.package).some((one) => folderIn(one) === path);
+  tablesOf(lock.package).some((one) => localSourcePath(one) === path);
 
 /** Collects from uv.lock the transitive dependencies of the workspace member at `member`, with the given extras and groups. */
-export function uvLocked(
+export function readUvLock(
   lock: Table,
   file: string,
   { member, extras, groups }: { member: string; extras: readonly string[]; groups: readonly string[] },
-): Locked {
+): LockedPackages {
   const all = tablesOf(lock.package);
   const byName = Map.groupBy(all, ({ name }) => name);
   const reached = new Set<Table>();
@@ -35,7 +35,8 @@ export function uvLocked(
   const fitsExtras = (marker: string) =>
     [...marker.matchAll(/extra ([=!])= '([^']*)'/g)].every(
       ([, sign, name = ""]) =>
-        [...extras, ...groups].some((one) => name.endsWith(`-${normalName(one)}`)) === (sign === "="),
+        [...extras, ...groups].some((one) => name.endsWith(`-${normalizePackageName(one)}`)) ===
+        (sign === "="),
     );
   const holds = (marker: string) => marker.split(/\bor\b/).some((one) => isForLinux(one) && fitsExtras(one));
   const follow = (edges: unknown): void => {
@@ -47,12 +48,12 @@ export function uvLocked(
   };
   const visit = (one: Table, wanted: readonly string[]): void => {
     reached.add(one);
-    for (const extra of wanted) follow(tableOf(one["optional-dependencies"])[normalName(extra)]);
+    for (const extra of wanted) follow(tableOf(one["optional-dependencies"])[normalizePackageName(extra)]);
     follow(one.dependencies);
   };
-  const root = all.find((one) => folderIn(one) === member);
+  const root = all.find((one) => localSourcePath(one) === member);
   for (const one of root ? [root] : all) visit(one, extras);
-  for (const group of groups) follow(tableOf(root?.["dev-dependencies"])[normalName(group)]);
+  for (const group of groups) follow(tableOf(root?.["dev-dependencies"])[normalizePackageName(group)]);
   const urls = [...reached].flatMap(({ source, sdist, wheels }) => [
     ...["registry", "url"].flatMap((key) => stringsOf(valueAt(source, key))),
     ...stringsOf(valueAt(source, "git")).map((url) => `git+${url}`),
@@ -61,18 +62,18 @@ export function uvLocked(
   return {
     python: textOf(lock["requires-python"]),
     requirements: pinsOf([...reached], file),
-    addresses: addressesIn(urls.join(" "), file),
+    addresses: packageUrlsIn(urls.join(" "), file),
     locals: [...reached].flatMap((one) =>
-      stringsOf(folderIn(one)).map((path) => ({ name: textOf(one.name), path })),
+      stringsOf(localSourcePath(one)).map((path) => ({ name: textOf(one.name), path })),
     ),
   };
 }
 
 /** Collects the packages in poetry.lock. `optional` lists the optional packages that the chosen extras enable. */
-export function poetryLocked(lock: Table, file: string, optional: readonly string[]): Locked {
+export function readPoetryLock(lock: Table, file: string, optional: readonly string[]): LockedPackages {
   const packages = tablesOf(lock.package).filter(
     (one) =>
-      (one.optional !== true || optional.includes(normalName(textOf(one.name)))) &&
+      (one.optional !== true || optional.includes(normalizePackageName(textOf(one.name)))) &&
       isForLinux(textOf(one.markers)),
   );
   const sources = packages.map(({ name, source }) => ({
@@ -83,7 +84,7 @@ export function poetryLocked(lock: Table, file: string, optional: readonly strin
   return {
     python: textOf(valueAt(lock, "metadata.python-versions")),
     requirements: pinsOf(packages, file),
-    addresses: addressesIn(
+    addresses: packageUrlsIn(
       sources.map(({ type, url }) => (type === "git" ? `git+${url}` : url)).join(" "),
       file,
     ),
@@ -100,7 +101,9 @@ function pinsOf(packages: readonly Table[], file: string): Requirement[] {
   const order = (a: Table, b: Table) =>
     rank(a) - rank(b) || textOf(a.version).localeCompare(textOf(b.version), "en", { numeric: true });
   const best = new Map(
-    packages.toSorted(order).map(({ name, version }) => [normalName(textOf(name)), textOf(version)]),
+    packages
+      .toSorted(order)
+      .map(({ name, version }) => [normalizePackageName(textOf(name)), textOf(version)]),
   );
   return [...best].map(([name, version]) => ({ name, versions: version && `==${version}`, file }));
 }

@@ -1,32 +1,32 @@
 import { joinPaths } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
-import { addressesIn } from "./addresses.ts";
-import type { Project } from "./declaration.ts";
-import { type Locked, poetryLocked, uvLocked } from "./lock-files.ts";
-import { pythonFor } from "./python.ts";
-import { type PackageRequests, valuesOf } from "./requests.ts";
+import { packageUrlsIn } from "./addresses.ts";
+import type { PythonProject } from "./declaration.ts";
+import { type LockedPackages, readPoetryLock, readUvLock } from "./lock-files.ts";
+import { requiredPython } from "./python.ts";
+import { optionValuesIn, type PackageUsage } from "./requests.ts";
 import {
-  cleanUp,
-  GET_POETRY,
-  GET_UV,
-  getPython,
-  NO_NEWER_TORCH,
-  OWN_PYTHON,
-  pathWord,
-  programsFor,
-  projectLines,
-  type Recipe,
-  say,
-  torchUnlessSeen,
+  ALLOW_OLDER_TORCH,
+  buildCleanupLines,
+  CUSTOM_PYTHON_DIR,
+  commandInFolder,
+  echoToStderr,
+  INSTALL_POETRY,
+  INSTALL_UV,
+  type InstallRecipe,
+  installPythonCommand,
+  installTorchIfMissing,
+  quotedRelativePath,
   unlistedTorch,
-  within,
+  withPythonPathFallback,
+  wrapperScriptLines,
 } from "./setup-script.ts";
-import { pathIn, readText, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
-import { cudaOf, isTorch } from "./torch.ts";
-import { normalName } from "./versions.ts";
+import { readText, resolveInProject, stringsOf, type Table, tableOf, valueAt } from "./text.ts";
+import { isTorch, requiredCudaVersion } from "./torch.ts";
+import { normalizePackageName } from "./versions.ts";
 
 /** How uv or Poetry installs a project. */
-interface Sync extends Locked {
+interface SyncPlan extends LockedPackages {
   readonly file: string;
   /** The folder of the lock file. */
   readonly folder: string;
@@ -38,28 +38,28 @@ interface Sync extends Locked {
 
 /** Installs with uv. `lock` is the workspace's lock file in `folder`. Without one, uv resolves dependencies in the pod. */
 export async function uvRecipe(
-  wishes: PackageRequests,
-  project: Project,
+  wishes: PackageUsage,
+  project: PythonProject,
   folder: string,
   lock: Table | undefined,
-): Promise<Recipe> {
+): Promise<InstallRecipe> {
   const { pyproject, extras } = project;
   const calls = wishes.callsOf("uv");
-  const typed = valuesOf(calls, "--group");
+  const typed = optionValuesIn(calls, "--group");
   const groups = [...stringsOf(valueAt(pyproject, "tool.uv.default-groups") ?? "dev"), ...typed];
   const file = lock ? joinPaths(folder, "uv.lock") : project.file;
-  const sources = addressesIn(
+  const sources = packageUrlsIn(
     JSON.stringify(valueAt(pyproject, "tool.uv") ?? {}).replaceAll('"git":"', '"git+'),
     file,
   );
   const locked = lock
-    ? uvLocked(lock, file, {
+    ? readUvLock(lock, file, {
         member: project.folder.slice(folder.length).replace(/^\//, "") || ".",
         extras,
         groups,
       })
     : { ...project, addresses: [...project.addresses, ...sources], locals: [] };
-  const outside = locked.locals.filter(({ path }) => pathIn(folder, path) === undefined);
+  const outside = locked.locals.filter(({ path }) => resolveInProject(folder, path) === undefined);
   const sync = [
     `uv sync --inexact${lock ? " --frozen" : ""}`,
     ...extras.map((extra) => `--extra ${extra}`),
@@ -72,28 +72,35 @@ export async function uvRecipe(
     ...locked,
     file,
     folder,
-    tools: [GET_UV],
+    tools: [INSTALL_UV],
     commands: isPackage ? [`${sync} --no-install-project`, project.build.prefix + sync] : [sync, undefined],
-    last: ["export UV_NO_SYNC=1", ...(lock ? [] : [`rm -f ${pathWord(joinPaths(folder, "uv.lock"))}`])],
+    last: [
+      "export UV_NO_SYNC=1",
+      ...(lock ? [] : [`rm -f ${quotedRelativePath(joinPaths(folder, "uv.lock"))}`]),
+    ],
   });
   return { ...recipe, isLocked: lock !== undefined };
 }
 
-export function poetryRecipe(wishes: PackageRequests, project: Project, lock: Table): Promise<Recipe> {
+export function poetryRecipe(
+  wishes: PackageUsage,
+  project: PythonProject,
+  lock: Table,
+): Promise<InstallRecipe> {
   const { folder, extras } = project;
   const file = joinPaths(folder, "poetry.lock");
   const optional = extras.flatMap((extra) =>
-    stringsOf(tableOf(lock.extras)[normalName(extra)]).map(normalName),
+    stringsOf(tableOf(lock.extras)[normalizePackageName(extra)]).map(normalizePackageName),
   );
   const install = [
     "poetry install --no-interaction --no-root",
     ...extras.map((extra) => `--extras ${extra}`),
   ].join(" ");
   return syncRecipe(wishes, project, {
-    ...poetryLocked(lock, file, optional),
+    ...readPoetryLock(lock, file, optional),
     file,
     folder,
-    tools: [GET_UV, GET_POETRY],
+    tools: [INSTALL_UV, INSTALL_POETRY],
     commands: [install, project.isPackage ? "poetry install --no-interaction --only-root" : undefined],
     last: [],
   });
@@ -104,10 +111,10 @@ export function poetryRecipe(wishes: PackageRequests, project: Project, lock: Ta
  * import the image's packages unless it has its own torch.
  */
 async function syncRecipe(
-  { files, imports }: PackageRequests,
-  project: Project,
-  sync: Sync,
-): Promise<Recipe> {
+  { files, imports }: PackageUsage,
+  project: PythonProject,
+  sync: SyncPlan,
+): Promise<InstallRecipe> {
   const {
     file,
     folder,
@@ -120,11 +127,17 @@ async function syncRecipe(
       (await readText(files, joinPaths(folder, ".python-version")))?.text ?? "",
     ) ?? [];
   const python =
-    chosen === undefined ? pythonFor(sync.python, requirements) : pythonFor(`${sync.python},=${chosen}`, []);
+    chosen === undefined
+      ? requiredPython(sync.python, requirements)
+      : requiredPython(`${sync.python},=${chosen}`, []);
   const pin = requirements.find(isTorch);
-  const venv = pathWord(joinPaths(folder, ".venv"));
+  const venv = quotedRelativePath(joinPaths(folder, ".venv"));
   const unlisted = pin === undefined && python !== undefined ? unlistedTorch(imports, requirements) : [];
-  const locals = sync.locals.map(({ name, path }) => ({ name, path, inside: pathIn(folder, path) }));
+  const locals = sync.locals.map(({ name, path }) => ({
+    name,
+    path,
+    inside: resolveInProject(folder, path),
+  }));
   const built = locals.flatMap(({ inside }) =>
     inside === undefined || inside === project.folder || /\.(whl|gz|zip)$/.test(inside) ? [] : inside,
   );
@@ -133,22 +146,24 @@ async function syncRecipe(
     ...(python
       ? [
           `export UV_PYTHON='${python.versions}'`,
-          `uv python find --system --no-project "$UV_PYTHON" >/dev/null 2>&1 || { ${getPython(python)}; PATH="${OWN_PYTHON}/bin:$PATH"; }`,
+          `uv python find --system --no-project "$UV_PYTHON" >/dev/null 2>&1 || { ${installPythonCommand(python)}; PATH="${CUSTOM_PYTHON_DIR}/bin:$PATH"; }`,
         ]
       : []),
-    ...(pin ? [say(`${file} has its own torch, so the image's packages are not used.`)] : []),
+    ...(pin ? [echoToStderr(`${file} has its own torch, so the image's packages are not used.`)] : []),
     `uv venv --quiet --allow-existing --no-project ${pin ? "--seed" : "--system-site-packages"} ${venv}`,
     `. ${venv}/bin/activate`,
     "user=",
-    within(project.folder, dependencies),
-    ...(own === undefined ? [] : await projectLines(files, project.folder, within(project.folder, own))),
-    ...(unlisted.length > 0 ? [NO_NEWER_TORCH, ...torchUnlessSeen(unlisted)] : []),
-    ...(pin ? [] : programsFor("$VIRTUAL_ENV")),
-    ...(await cleanUp(files, own && project.folder, built)),
+    commandInFolder(project.folder, dependencies),
+    ...(own === undefined
+      ? []
+      : await withPythonPathFallback(files, project.folder, commandInFolder(project.folder, own))),
+    ...(unlisted.length > 0 ? [ALLOW_OLDER_TORCH, ...installTorchIfMissing(unlisted)] : []),
+    ...(pin ? [] : wrapperScriptLines("$VIRTUAL_ENV")),
+    ...(await buildCleanupLines(files, own && project.folder, built)),
     ...sync.last,
   ];
   const outside = locals.filter(({ inside }) => inside === undefined);
-  const cuda = cudaOf(
+  const cuda = requiredCudaVersion(
     requirements,
     addresses.map(({ url }) => url).filter((url) => url.includes("/torch-")),
   );

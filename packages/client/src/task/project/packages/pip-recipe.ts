@@ -1,29 +1,34 @@
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { isGit } from "./addresses.ts";
-import { buildOptions, DEPENDENCIES, type Declaration, type Project } from "./declaration.ts";
-import { type PythonRequest, pythonFor } from "./python.ts";
-import type { PackageRequests } from "./requests.ts";
+import {
+  buildOptions,
+  DEPENDENCIES_FILE,
+  type DeclaredDependencies,
+  type PythonProject,
+} from "./declaration.ts";
+import { type PythonRequest, requiredPython } from "./python.ts";
+import type { PackageUsage } from "./requests.ts";
 import { type RequirementList, RequirementReader } from "./requirement-files.ts";
 import {
-  cleanUp,
-  GET_POETRY,
-  GET_UV,
-  getPython,
-  IMAGE_TORCH,
-  NO_NEWER_TORCH,
-  OWN_PYTHON,
-  orElse,
-  PIP,
-  pathWord,
-  projectLines,
-  type Recipe,
-  say,
+  ALLOW_OLDER_TORCH,
+  buildCleanupLines,
+  CUSTOM_PYTHON_DIR,
+  commandInFolder,
+  echoToStderr,
+  INSTALL_POETRY,
+  INSTALL_UV,
+  type InstallRecipe,
+  installPythonCommand,
+  PIP_INSTALL,
+  quotedRelativePath,
+  TORCH_CONSTRAINTS_FILE,
   unlistedTorch,
-  within,
+  withPythonPathFallback,
+  withShellFallback,
 } from "./setup-script.ts";
-import { cudaOf, torchPinOf } from "./torch.ts";
-import { boundsOf, compareVersions, type Requirement } from "./versions.ts";
+import { requiredCudaVersion, torchPinOf } from "./torch.ts";
+import { compareVersions, type Requirement, versionBounds } from "./versions.ts";
 
 /** Requirements files that are installed by a single pip command. */
 export interface RequirementGroup {
@@ -38,11 +43,11 @@ export interface RequirementGroup {
 /** Packages whose setup.py imports torch and compiles CUDA code. */
 const BUILT_WITH_TORCH = /^(flash-attn|mamba-ssm|causal-conv1d|torch-(scatter|sparse|cluster))$/;
 const VENV = "/tmp/venv";
-const LOG = "/tmp/pip.log";
+const PIP_LOG_FILE = "/tmp/pip.log";
 
 /** Reads a folder's requirements files. Returns undefined if they list no packages. */
 export async function requirementGroupOf(
-  { files }: PackageRequests,
+  { files }: PackageUsage,
   folder: string,
   paths: readonly string[],
 ): Promise<RequirementGroup | undefined> {
@@ -61,10 +66,13 @@ export async function requirementGroupOf(
  * back to a separate environment, because the image's torchvision and CUDA libraries would break a different torch.
  */
 export async function pipRecipe(
-  wishes: PackageRequests,
+  wishes: PackageUsage,
   groups: readonly RequirementGroup[],
-  { project, script }: { readonly project?: Project | undefined; readonly script?: Declaration | undefined },
-): Promise<Recipe> {
+  {
+    project,
+    script,
+  }: { readonly project?: PythonProject | undefined; readonly script?: DeclaredDependencies | undefined },
+): Promise<InstallRecipe> {
   const lists = groups.map(({ list }) => list);
   const locals = lists.flatMap((list) => list.locals);
   const isOffline = lists.some(({ options }) => options.has("--no-index"));
@@ -75,7 +83,7 @@ export async function pipRecipe(
   const included = own === undefined ? project : undefined;
   const requirements = [...lists, main, included].flatMap((one) => one?.requirements ?? []);
   const addresses = [...lists, declared ?? included].flatMap((one) => one?.addresses ?? []);
-  const python = isOffline ? undefined : pythonFor((script ?? project)?.python ?? "", requirements);
+  const python = isOffline ? undefined : requiredPython((script ?? project)?.python ?? "", requirements);
   const pin = torchPinOf(requirements);
   const hasWheel = (name: string) =>
     addresses.some(({ url }) => url.replaceAll("_", "-").includes(`/${name}-`));
@@ -89,23 +97,29 @@ export async function pipRecipe(
     ...(compiled.length > 0 || needsImage ? ["--no-build-isolation"] : []),
     ...(addresses.some(isGit) ? ["--src /tmp/src"] : []),
   ];
-  const pip = isOffline ? `${PIP} --no-index` : PIP;
-  const install = [`${included?.build.prefix ?? ""}${pip} $user -c ${IMAGE_TORCH}`, ...options];
+  const pip = isOffline ? `${PIP_INSTALL} --no-index` : PIP_INSTALL;
+  const install = [`${included?.build.prefix ?? ""}${pip} $user -c ${TORCH_CONSTRAINTS_FILE}`, ...options];
   const calls = (...more: string[]) => [
     ...groups.map(({ folder, words }) =>
-      within(folder, [...install, ...words.map(shellQuoted), ...more].join(" ")),
+      commandInFolder(folder, [...install, ...words.map(shellQuoted), ...more].join(" ")),
     ),
-    ...(main?.lines.length ? [[...install, "-r", DEPENDENCIES, ...more].join(" ")] : []),
+    ...(main?.lines.length ? [[...install, "-r", DEPENDENCIES_FILE, ...more].join(" ")] : []),
   ];
   // In hash-checking mode, pip rejects any package that is not in the file.
   const isClosed = isOffline || lists.some(({ options }) => options.has("--hash"));
   const unlisted = isClosed ? [] : unlistedTorch(wishes.imports, requirements);
   const lines = [
     ...[...groups, main].flatMap((one) => one?.lines ?? []),
-    ...attempts(calls, { python, pin, unlisted, isOffline, compiles: compiled.length > 0 && !isOffline }),
-    ...(own === undefined ? [] : await ownLines(wishes, own, isOffline, main === undefined)),
-    ...(await cleanUp(wishes.files, own?.isPackage ? own.folder : undefined, locals)),
-    ...runnerLines(wishes),
+    ...installWithFallback(calls, {
+      python,
+      pin,
+      unlisted,
+      isOffline,
+      compiles: compiled.length > 0 && !isOffline,
+    }),
+    ...(own === undefined ? [] : await editableInstallLines(wishes, own, isOffline, main === undefined)),
+    ...(await buildCleanupLines(wishes.files, own?.isPackage ? own.folder : undefined, locals)),
+    ...uvAndPoetryLines(wishes),
   ];
   return {
     names: [
@@ -117,10 +131,10 @@ export async function pipRecipe(
     lines,
     paths: [...lists.flatMap(({ paths }) => paths), ...(project ? [project.file] : [])],
     addresses,
-    isOffline: isOffline && runnerLines(wishes).length === 0,
+    isOffline: isOffline && uvAndPoetryLines(wishes).length === 0,
     sets: compiled.length > 0 ? ["github"] : [],
     torch: pin && { pin, isCertain: false },
-    cuda: cudaOf(
+    cuda: requiredCudaVersion(
       requirements,
       addresses.map(({ url }) => url),
     ),
@@ -132,7 +146,7 @@ export async function pipRecipe(
   };
 }
 
-interface Attempted {
+interface PipAttemptOptions {
   readonly python: PythonRequest | undefined;
   readonly pin: Requirement | undefined;
   /** Torch packages that the code imports but the project does not list. */
@@ -146,20 +160,20 @@ interface Attempted {
  * Returns shell lines that run pip on top of the image's packages, and retry without them if the image's torch or Python
  * may have caused a failure.
  */
-function attempts(calls: (...more: string[]) => string[], attempted: Attempted): string[] {
+function installWithFallback(calls: (...more: string[]) => string[], attempted: PipAttemptOptions): string[] {
   const { python, pin, unlisted, isOffline, compiles } = attempted;
   if (calls().length === 0) return [];
-  const tools = compiles ? [`${PIP} --quiet $user setuptools wheel packaging psutil ninja`] : [];
+  const tools = compiles ? [`${PIP_INSTALL} --quiet $user setuptools wheel packaging psutil ninja`] : [];
   const torch = compiles
-    ? [`${PIP} -c ${IMAGE_TORCH} ${shellQuoted(pin ? pin.name + pin.versions : "torch")}`]
+    ? [`${PIP_INSTALL} -c ${TORCH_CONSTRAINTS_FILE} ${shellQuoted(pin ? pin.name + pin.versions : "torch")}`]
     : [];
   const isForeseen = python !== undefined || pin !== undefined;
-  const first = [...pythonCheck(python), ...(isForeseen ? calls() : calls("--log", LOG))];
+  const first = [...pythonCheck(python), ...(isForeseen ? calls() : calls("--log", PIP_LOG_FILE))];
   return [
     ...tools,
-    ...orElse(first.join(" && "), [
-      ...(isForeseen ? [] : [`grep -q '(constraint) torch' ${LOG} || exit 1`]),
-      ...(isOffline ? withoutLimit() : ownEnvironment(python, pin)),
+    ...withShellFallback(first.join(" && "), [
+      ...(isForeseen ? [] : [`grep -q '(constraint) torch' ${PIP_LOG_FILE} || exit 1`]),
+      ...(isOffline ? dropTorchConstraint() : separateEnvironmentLines(python, pin)),
       ...tools,
       ...torch,
       ...calls(...unlisted),
@@ -169,27 +183,33 @@ function attempts(calls: (...more: string[]) => string[], attempted: Attempted):
 
 /** Checks the Python version explicitly, because pip does not know which one the project's own code needs. */
 function pythonCheck(python: PythonRequest | undefined): string[] {
-  const least = boundsOf(python?.versions ?? "").find(
+  const least = versionBounds(python?.versions ?? "").find(
     ({ sign, version }) => sign !== "<" && sign !== "<=" && compareVersions(version, "3.12") >= 0,
   );
   const numbers = least?.version.split(".").slice(0, 2).join(", ");
   return least ? [`python3 -c 'import sys; sys.exit(sys.version_info < (${numbers}))'`] : [];
 }
 
-const withoutLimit = (): string[] => [
-  say("pip failed while it kept the image's torch. It tries again, and may now replace torch."),
-  `: >${IMAGE_TORCH}`,
+const dropTorchConstraint = (): string[] => [
+  echoToStderr("pip failed while it kept the image's torch. It tries again, and may now replace torch."),
+  `: >${TORCH_CONSTRAINTS_FILE}`,
 ];
 
-function ownEnvironment(python: PythonRequest | undefined, pin: Requirement | undefined): string[] {
+function separateEnvironmentLines(python: PythonRequest | undefined, pin: Requirement | undefined): string[] {
   const what = python ? `Python ${python.best} and torch` : "torch";
   const start = [
-    say(`The packages did not install beside the image's. They get an environment with its own ${what}.`),
-    python && !pin ? NO_NEWER_TORCH : `: >${IMAGE_TORCH}`,
+    echoToStderr(
+      `The packages did not install beside the image's. They get an environment with its own ${what}.`,
+    ),
+    python && !pin ? ALLOW_OLDER_TORCH : `: >${TORCH_CONSTRAINTS_FILE}`,
     "user=",
   ];
   if (python)
-    return [...start, getPython(python), `export PATH="${OWN_PYTHON}/bin:$PATH" PYTHONNOUSERSITE=1`];
+    return [
+      ...start,
+      installPythonCommand(python),
+      `export PATH="${CUSTOM_PYTHON_DIR}/bin:$PATH" PYTHONNOUSERSITE=1`,
+    ];
   return [
     ...start,
     `python3 -m venv --without-pip ${VENV} && python3 -m pip --python ${VENV} install --quiet pip setuptools`,
@@ -198,20 +218,20 @@ function ownEnvironment(python: PythonRequest | undefined, pin: Requirement | un
 }
 
 /** Returns shell lines that install the project itself, and its dependencies too if `withDependencies` is set. */
-async function ownLines(
-  { files }: PackageRequests,
-  project: Project,
+async function editableInstallLines(
+  { files }: PackageUsage,
+  project: PythonProject,
   isOffline: boolean,
   withDependencies: boolean,
 ): Promise<string[]> {
   const { folder, build, extras, isDynamic, file } = project;
-  const pip = isOffline ? `${PIP} --no-index` : PIP;
-  const install = `${pip} $user -c ${IMAGE_TORCH}`;
+  const pip = isOffline ? `${PIP_INSTALL} --no-index` : PIP_INSTALL;
+  const install = `${pip} $user -c ${TORCH_CONSTRAINTS_FILE}`;
   const byList = withDependencies && !isDynamic && project.lines.length > 0;
   const lines = byList
     ? [
         ...project.lines,
-        `${install} -r ${DEPENDENCIES} || ${say(`The dependencies of ${file} could not be installed.`)}`,
+        `${install} -r ${DEPENDENCIES_FILE} || ${echoToStderr(`The dependencies of ${file} could not be installed.`)}`,
       ]
     : [];
   if (!project.isPackage) return lines;
@@ -219,15 +239,15 @@ async function ownLines(
   const words = [
     `${build.prefix}${isWhole ? install : `${pip} $user --no-deps --ignore-requires-python`}`,
     buildOptions(build.needsImage || isOffline),
-    `-e ${pathWord(folder)}${isWhole && extras.length > 0 ? `'[${extras.join(",")}]'` : ""}`,
+    `-e ${quotedRelativePath(folder)}${isWhole && extras.length > 0 ? `'[${extras.join(",")}]'` : ""}`,
   ];
-  return [...lines, ...(await projectLines(files, folder, words.join(" ")))];
+  return [...lines, ...(await withPythonPathFallback(files, folder, words.join(" ")))];
 }
 
 /** Makes `uv run` and `poetry run` use the installed packages. Both require a virtual environment. */
-function runnerLines({ callsOf }: PackageRequests): string[] {
+function uvAndPoetryLines({ callsOf }: PackageUsage): string[] {
   const [hasUv, hasPoetry] = ["uv", "poetry"].map((program) => callsOf(program).length > 0);
-  const tools = [...(hasUv || hasPoetry ? [GET_UV] : []), ...(hasPoetry ? [GET_POETRY] : [])];
+  const tools = [...(hasUv || hasPoetry ? [INSTALL_UV] : []), ...(hasPoetry ? [INSTALL_POETRY] : [])];
   if (![...callsOf("uv"), ...callsOf("poetry")].some((words) => words.includes("run"))) return tools;
   return [
     ...tools,

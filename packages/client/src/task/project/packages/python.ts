@@ -1,12 +1,12 @@
-import { allows, boundsOf, isBelow, type Requirement } from "./versions.ts";
+import { allowsOnlyOlderThan, allowsVersion, type Requirement, versionBounds } from "./versions.ts";
 
 /** The Python 3 minor versions found in PyTorch images. */
-const OF_IMAGES = [11, 12, 13];
+const IMAGE_PYTHON_MINORS = [11, 12, 13];
 /** Python 3 minor versions in order of preference. Most packages have wheels for the first ones. */
-const PREFERRED = [12, 11, 10, 9, 8, 7, 6, 13, 14, 15, 16];
+const PREFERRED_PYTHON_MINORS = [12, 11, 10, 9, 8, 7, 6, 13, 14, 15, 16];
 
 /** The first release of a compiled package that has wheels for Python 3.7, 3.8, and so on up to 3.13. */
-const FIRST_WHEELS: ReadonlyMap<string, string> = new Map([
+const FIRST_RELEASES_WITH_WHEELS: ReadonlyMap<string, string> = new Map([
   ["matplotlib", "2.2.2 3.1.2 3.3.3 3.4.3 3.6.0 3.7.3 3.9.2"],
   ["numpy", "1.14.5 1.17.3 1.19.3 1.21.2 1.23.2 1.26.0 2.1.0"],
   ["pandas", "0.23.2 0.25.2 1.1.3 1.3.3 1.5.0 2.1.1 2.2.3"],
@@ -20,7 +20,7 @@ const FIRST_WHEELS: ReadonlyMap<string, string> = new Map([
   // transformers is listed because it pins tokenizers.
   ["transformers", "0 0 4.0.0 4.16.0 4.23.0 4.34.0 4.45.0"],
 ]);
-const FIRST_PYTHON = 7;
+const OLDEST_WHEEL_PYTHON_MINOR = 7;
 
 /** A required Python version that the image may not have. */
 export interface PythonRequest {
@@ -35,31 +35,41 @@ export interface PythonRequest {
 }
 
 /** Derives the Python version from a project's declared constraint and its pins. Undefined if any image's Python will do. */
-export function pythonFor(declared: string, requirements: readonly Requirement[]): PythonRequest | undefined {
+export function requiredPython(
+  declared: string,
+  requirements: readonly Requirement[],
+): PythonRequest | undefined {
   const limits = requirements
     .map((one) => {
-      const lacking = FIRST_WHEELS.get(one.name)
+      const lacking = FIRST_RELEASES_WITH_WHEELS.get(one.name)
         ?.split(" ")
-        .findIndex((first) => isBelow(one.versions, first));
-      return { one, below: lacking === undefined || lacking < 0 ? undefined : FIRST_PYTHON + lacking };
+        .findIndex((first) => allowsOnlyOlderThan(one.versions, first));
+      return {
+        one,
+        below: lacking === undefined || lacking < 0 ? undefined : OLDEST_WHEEL_PYTHON_MINOR + lacking,
+      };
     })
     .flatMap(({ one, below }) => (below === undefined ? [] : { one, below }))
     .sort((a, b) => a.below - b.below);
-  const own = [...new Set(boundsOf(declared).map(({ sign, version }) => sign + version))];
+  const own = [...new Set(versionBounds(declared).map(({ sign, version }) => sign + version))];
   const limited = [...own, ...limits.slice(0, 1).map(({ below }) => `<3.${below}`)];
   // A lock file may pin a different release for each Python version, so the declared constraint wins in a conflict.
-  const versions = [limited, own].map((bounds) => bounds.join(",")).find((one) => fitting(one).length > 0);
+  const versions = [limited, own]
+    .map((bounds) => bounds.join(","))
+    .find((one) => matchingPythonMinors(one).length > 0);
   if (versions === undefined) return undefined;
-  const [best, ...others] = fitting(versions);
-  const met = OF_IMAGES.filter((minor) => [best, ...others].includes(minor));
-  if (met.length === OF_IMAGES.length && !versions.includes("==")) return undefined;
+  const [best, ...others] = matchingPythonMinors(versions);
+  const met = IMAGE_PYTHON_MINORS.filter((minor) => [best, ...others].includes(minor));
+  if (met.length === IMAGE_PYTHON_MINORS.length && !versions.includes("==")) return undefined;
   const old = versions === limited.join(",") ? limits.map(({ one }) => one) : [];
   return { versions, best: `3.${best}`, old, isRare: met.length === 0 };
 }
 
-function fitting(versions: string): number[] {
-  const named = boundsOf(versions).map(({ version }) => version);
-  return PREFERRED.filter((minor) =>
-    [`3.${minor}.99`, ...named].some((one) => `${one}.`.startsWith(`3.${minor}.`) && allows(versions, one)),
+function matchingPythonMinors(versions: string): number[] {
+  const named = versionBounds(versions).map(({ version }) => version);
+  return PREFERRED_PYTHON_MINORS.filter((minor) =>
+    [`3.${minor}.99`, ...named].some(
+      (one) => `${one}.`.startsWith(`3.${minor}.`) && allowsVersion(versions, one),
+    ),
   );
 }

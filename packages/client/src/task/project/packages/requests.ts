@@ -1,10 +1,10 @@
 import { argumentsOf, parseShell } from "../../../base/shell-syntax.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { distributionOf } from "./import-names.ts";
-import { normalName } from "./versions.ts";
+import { normalizePackageName } from "./versions.ts";
 
 /** The packages and tools that a command and its code appear to use. */
-export interface PackageRequests {
+export interface PackageUsage {
   readonly files: ProjectFiles;
   readonly gpus: number;
   /** The modules that the code seems to need. */
@@ -17,19 +17,20 @@ export interface PackageRequests {
 
 /** Matches top-level imports only, since an indented one may be optional. In a notebook, each line begins with a quote. */
 const IMPORT = /^(?:[ \t]*")?(?:from +(\w+)[\w.]* +import\b|import +([\w., ]+))/gm;
-const OPTIONAL = /^([ \t]*)(?:try|except\b.*|if (?:typing\.)?TYPE_CHECKING):.*(?:\n\1[ \t].*|\n\r?(?=\n))*/gm;
+const OPTIONAL_IMPORT_BLOCK =
+  /^([ \t]*)(?:try|except\b.*|if (?:typing\.)?TYPE_CHECKING):.*(?:\n\1[ \t].*|\n\r?(?=\n))*/gm;
 /** Wrappers that run another program given in their arguments. */
-const STARTS_ANOTHER = /^(env|exec|nohup|time|uv|poetry|conda|mamba|micromamba)$/;
+const WRAPPER_PROGRAMS = /^(env|exec|nohup|time|uv|poetry|conda|mamba|micromamba)$/;
 
 const importsIn = (text: string): string[] =>
   [...text.replace(/""".*?"""/gs, "").matchAll(IMPORT)].flatMap(
     ([, from, plain = ""]) => from ?? plain.match(/(?<=^|, *)\w+/g) ?? [],
   );
 
-export function packageRequestsOf(
+export function detectPackageUsage(
   { files, gpus, command }: { files: ProjectFiles; gpus: number; command: string },
   sources: readonly { readonly path: string; readonly text: string }[],
-): PackageRequests {
+): PackageUsage {
   const scripts = [command, ...sources.filter(({ path }) => path.endsWith(".sh")).map(({ text }) => text)];
   const calls = scripts.flatMap((script) =>
     parseShell(script).commands.map((one) => argumentsOf(one).map(({ text }) => text)),
@@ -37,18 +38,18 @@ export function packageRequestsOf(
   const callsOf = (program: string) =>
     calls.flatMap((words) => {
       const at = words.indexOf(program);
-      return at === 0 || (at > 0 && STARTS_ANOTHER.test(words[0] ?? "")) ? [words.slice(at + 1)] : [];
+      return at === 0 || (at > 0 && WRAPPER_PROGRAMS.test(words[0] ?? "")) ? [words.slice(at + 1)] : [];
     });
   const main = sources.find(({ path }) => !path.endsWith(".sh"))?.text ?? "";
   // Any branch of the main script may run, so its indented imports of well-known packages count too.
-  const inBranches = importsIn(main.replace(OPTIONAL, "").replace(/^[ \t]+/gm, ""));
+  const inBranches = importsIn(main.replace(OPTIONAL_IMPORT_BLOCK, "").replace(/^[ \t]+/gm, ""));
   const modules = [
     ...sources.flatMap(({ text }) => importsIn(text)),
     ...inBranches.filter((name) => distributionOf(name) !== undefined),
   ];
   const imports = new Set(
     modules.flatMap((name) => [
-      distributionOf(name) ?? normalName(name),
+      distributionOf(name) ?? normalizePackageName(name),
       ...(name === "cv2" ? ["opencv-python"] : []),
     ]),
   );
@@ -57,7 +58,7 @@ export function packageRequestsOf(
 }
 
 /** Returns the values of an option, such as `--extra a --extra=b`. */
-export const valuesOf = (calls: readonly (readonly string[])[], ...options: string[]): string[] =>
+export const optionValuesIn = (calls: readonly (readonly string[])[], ...options: string[]): string[] =>
   calls.flatMap((words) =>
     words.flatMap((word, at) => {
       const [name = "", value = words[at + 1]] = word.split("=");
@@ -71,15 +72,15 @@ export const valuesOf = (calls: readonly (readonly string[])[], ...options: stri
  * `base`. torch is ignored, because the image provides it.
  */
 export function chooseExtras(
-  { imports, callsOf }: PackageRequests,
+  { imports, callsOf }: PackageUsage,
   extras: ReadonlyMap<string, readonly string[]>,
   base: readonly string[],
 ): string[] {
   const calls = [...callsOf("uv"), ...callsOf("poetry")];
   const names = [...extras.keys()].filter((name) => /^[\w.-]+$/.test(name));
   if (calls.some((words) => words.includes("--all-extras"))) return names;
-  const typed = valuesOf(calls, "--extra", "--extras", "-E").map(normalName);
-  if (typed.length > 0) return names.filter((name) => typed.includes(normalName(name)));
+  const typed = optionValuesIn(calls, "--extra", "--extras", "-E").map(normalizePackageName);
+  if (typed.length > 0) return names.filter((name) => typed.includes(normalizePackageName(name)));
   const packagesOf = (name: string) => extras.get(name) ?? [];
   const chosen = names.filter((name) => /^train(ing)?$/.test(name));
   const smallestFirst = names.toSorted((a, b) => packagesOf(a).length - packagesOf(b).length);

@@ -8,14 +8,14 @@ import { folderOf, joinPaths } from "../../../base/paths.ts";
 import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
-import { type Address, addressesIn } from "./addresses.ts";
-import { pathIn, readText, type Text } from "./text.ts";
+import { type PackageUrl, packageUrlsIn } from "./addresses.ts";
+import { type DecodedFile, readText, resolveInProject } from "./text.ts";
 import { type Requirement, requirementsIn } from "./versions.ts";
 
 /** The combined contents of some requirements files and the files they include. */
 export interface RequirementList {
   readonly requirements: Requirement[];
-  readonly addresses: Address[];
+  readonly addresses: PackageUrl[];
   /** The project folders that are installed as packages. */
   readonly locals: string[];
   /** All project files and folders that pip reads during the installation. */
@@ -30,7 +30,7 @@ export interface RequirementList {
 }
 
 /** A requirements file, and the edits it needs before pip can install it. */
-interface ReadFile extends Text {
+interface RequirementsFile extends DecodedFile {
   readonly path: string;
   readonly isConstraint: boolean;
   /** Commands for `sed -E`. */
@@ -38,20 +38,20 @@ interface ReadFile extends Text {
 }
 
 /** Packages that `pip freeze` lists on Windows, macOS, Ubuntu or conda, but that pip cannot install in a pod. */
-const OF_ONE_MACHINE =
+const PLATFORM_ONLY_PACKAGES =
   /^(pywin32|pypiwin32|pywinpty|windows-curses|pyobjc.*|tensorflow-(macos|metal|intel)|pkg-resources|python-apt|mkl-(fft|random|service)|(ana)?conda(-.*)?|libmambapy|menuinst|navigator-updater)$/;
 /** Standard library modules that people list by mistake. */
-const OF_PYTHON = /^(python|os|sys|re|json|math|time|random|pickle|collections|itertools|glob|copy|csv)$/;
+const STDLIB_NAMES = /^(python|os|sys|re|json|math|time|random|pickle|collections|itertools|glob|copy|csv)$/;
 const INCLUDE = /^(?:-([rc])|--(r)equirement|--(c)onstraint)[\s=]*(.+)/;
-const NO_INCLUDES = "/^\\s*(-[rc]|--requirement|--constraint)/d";
+const SED_DELETE_INCLUDES = "/^\\s*(-[rc]|--requirement|--constraint)/d";
 /** Invisible characters and colour codes that get copied from web pages and terminals. */
-const INVISIBLE = /[\u00a0\u200b\ufeff]|\p{Cc}\[[0-9;]*m/gu;
+const INVISIBLE_CHARACTERS = /[\u00a0\u200b\ufeff]|\p{Cc}\[[0-9;]*m/gu;
 /** Matches a version in the style of conda (`name=1.0`) or `pip list` (`name 1.0`). */
-const LOOSE_PIN = /^([\w.-]+)(?: *= *| +)(\d[\w.+]*)$/;
+const NONSTANDARD_PIN = /^([\w.-]+)(?: *= *| +)(\d[\w.+]*)$/;
 
-const MAIN = /^(requirements?|base|main|common|core|default|runtime|prod(uction)?)$/;
-const FOR_TRAINING = /^train(ing)?$/;
-const NOT_TO_RUN =
+const MAIN_FILE_NAME = /^(requirements?|base|main|common|core|default|runtime|prod(uction)?)$/;
+const TRAINING_FILE_NAME = /^train(ing)?$/;
+const IRRELEVANT_FILE_NAME =
   /dev|test|doc|lint|style|format|typing|build|^ci$|optional|extra|demo|mac|osx|win|rocm|amd|tpu|xpu|npu|constraint/;
 
 /** Returns true for the path of a requirements file, such as `requirements-dev.txt` or `requirements/base.txt`. */
@@ -72,14 +72,14 @@ export async function requirementFilesIn(
       .replace(/^.*\/|\.txt$/g, "")
       .replace(/[-_.]requirements?|requirements?[-_.]/, "");
   const named = (purpose: RegExp) => all.filter((path) => purpose.test(purposeOf(path))).slice(0, 1);
-  const others = all.filter((path) => !NOT_TO_RUN.test(purposeOf(path)));
+  const others = all.filter((path) => !IRRELEVANT_FILE_NAME.test(purposeOf(path)));
   const [main] = [
     ...named(/^requirements$/),
-    ...named(MAIN),
+    ...named(MAIN_FILE_NAME),
     ...named(gpus > 0 ? /^(gpu|cuda)$/ : /^cpu$/),
     ...(others.length === 1 ? others : []),
   ];
-  return [...new Set([main ?? [], named(FOR_TRAINING)].flat())].map((path) => joinPaths(folder, path));
+  return [...new Set([main ?? [], named(TRAINING_FILE_NAME)].flat())].map((path) => joinPaths(folder, path));
 }
 
 /** Reads requirements files the way pip does when run from `folder`. */
@@ -94,7 +94,7 @@ export class RequirementReader {
     hasPackages: false,
     hasPaths: false,
   };
-  private readonly read = new Map<string, ReadFile>();
+  private readonly read = new Map<string, RequirementsFile>();
   private readonly files: ProjectFiles;
   private readonly folder: string;
 
@@ -111,7 +111,7 @@ export class RequirementReader {
     this.list.paths.push(path);
     const edits = new Set<string>();
     this.read.set(path, { ...found, path, isConstraint, edits });
-    const text = found.text.replace(INVISIBLE, "");
+    const text = found.text.replace(INVISIBLE_CHARACTERS, "");
     if (text !== found.text) edits.add("s/\\xc2\\xa0|\\xe2\\x80\\x8b|\\x1b\\[[0-9;]*m//g");
     const lines = text
       .replace(/(^|\s)#.*/g, "")
@@ -128,7 +128,7 @@ export class RequirementReader {
       const message = `Setup skips what ${path} names and pip cannot get in a pod: ${named.join(", ")}.`;
       this.list.warnings.push({ kind: "package-skipped", message });
     }
-    if (edits.has(UNPIN)) {
+    if (edits.has(SED_STRIP_FILE_URL)) {
       const message = `${path} names files of another machine (@ file:///), so setup takes those packages from the index, in any version.`;
       this.list.warnings.push({ kind: "package-unpinned", message });
     }
@@ -139,25 +139,25 @@ export class RequirementReader {
   async addLine(line: string, file: string, isConstraint = false): Promise<Repair | undefined> {
     const { list } = this;
     const [, short, r, c, included] = INCLUDE.exec(line) ?? [];
-    const addresses = addressesIn(line, file);
+    const addresses = packageUrlsIn(line, file);
     list.addresses.push(...addresses);
     for (const option of line.match(/(?<=^|\s)--[a-z-]+/g) ?? []) list.options.add(option);
     if (included !== undefined && addresses.length === 0) {
-      const path = pathIn(folderOf(file), included.replace(/^["']|["']$/g, ""));
+      const path = resolveInProject(folderOf(file), included.replace(/^["']|["']$/g, ""));
       const isThere =
         path !== undefined && (await this.addFile(path, isConstraint || (short ?? r ?? c) === "c"));
-      return isThere ? undefined : { edit: NO_INCLUDES, skipped: included };
+      return isThere ? undefined : { edit: SED_DELETE_INCLUDES, skipped: included };
     }
     const links = /^(?:-f|--find-links)[\s=]*(.+)/.exec(line)?.[1];
     if (links !== undefined && addresses.length === 0) {
       list.hasPaths = true;
       // pip first looks relative to the requirements file.
-      const paths = [folderOf(file), this.folder].flatMap((folder) => pathIn(folder, links) ?? []);
-      return (await this.addPath(paths)) === undefined ? skipping(line, links) : undefined;
+      const paths = [folderOf(file), this.folder].flatMap((folder) => resolveInProject(folder, links) ?? []);
+      return (await this.addPath(paths)) === undefined ? skipLineRepair(line, links) : undefined;
     }
-    if (LOOSE_PIN.test(line))
+    if (NONSTANDARD_PIN.test(line))
       return (
-        (await this.addLine(line.replace(LOOSE_PIN, "$1==$2"), file, isConstraint)) ?? {
+        (await this.addLine(line.replace(NONSTANDARD_PIN, "$1==$2"), file, isConstraint)) ?? {
           edit: "s/^([-_.[:alnum:]]+)( *= *| +)([0-9])/\\1==\\3/",
         }
       );
@@ -168,25 +168,25 @@ export class RequirementReader {
     if (
       requirement &&
       !target.includes(";") &&
-      [OF_ONE_MACHINE, OF_PYTHON].some((names) => names.test(requirement.name))
+      [PLATFORM_ONLY_PACKAGES, STDLIB_NAMES].some((names) => names.test(requirement.name))
     )
-      return { edit: `/^\\s*${literal(name)}([^-_.[:alnum:]]|$)/d`, skipped: name };
+      return { edit: `/^\\s*${escapeForSed(name)}([^-_.[:alnum:]]|$)/d`, skipped: name };
     const isPath =
       addresses.length === 0 && /^([.~/]|file:|[a-z]:\\|[\w.-]+\/)|\.(whl|tar\.gz|zip)$/i.test(target);
     if (/^[\w.-]+(\[.*\])?\s*@\s*file:\/\/\//.test(target)) {
       list.requirements.push(...requirementsIn(name, file));
       list.hasPackages = true;
-      return { edit: UNPIN };
+      return { edit: SED_STRIP_FILE_URL };
     }
     if (isPath || (target !== line && addresses.length === 0)) {
       const typed = target.replace(/^file:(\/\/)?|\[.*|\s*;.*|#egg=.*/g, "");
-      const path = await this.addPath([pathIn(this.folder, typed) ?? []].flat());
-      if (path === undefined) return skipping(line, typed);
+      const path = await this.addPath([resolveInProject(this.folder, typed) ?? []].flat());
+      if (path === undefined) return skipLineRepair(line, typed);
       if ((await this.files.list(path)).length > 0) list.locals.push(path);
       list.hasPaths = true;
     } else if (requirement) list.requirements.push(requirement);
     else if (addresses.length === 0 && !target.includes(";"))
-      return skipping(line, JSON.stringify(line.slice(0, 40)));
+      return skipLineRepair(line, JSON.stringify(line.slice(0, 40)));
     list.hasPackages ||= !isConstraint;
     if (requirement?.name !== "sklearn") return undefined;
     return { edit: "s/^sklearn([^-_.[:alnum:]].*|$)/scikit-learn/" };
@@ -217,7 +217,11 @@ export class RequirementReader {
           ? `cat ${shellQuoted(path)}`
           : `iconv -f ${encoding} -t UTF-8 ${shellQuoted(path)}`,
       );
-      const edits = new Set(["s/\\xef\\xbb\\xbf//g", NO_INCLUDES, ...own.flatMap(({ edits }) => [...edits])]);
+      const edits = new Set([
+        "s/\\xef\\xbb\\xbf//g",
+        SED_DELETE_INCLUDES,
+        ...own.flatMap(({ edits }) => [...edits]),
+      ]);
       const print = prints.length === 1 ? prints[0] : `{ ${prints.join("; echo; ")}; }`;
       const to = isConstraint ? `${copy}-constraints.txt` : `${copy}.txt`;
       const line = `${print} | ${own.some(({ hasBareReturns }) => hasBareReturns) ? "tr '\\r' '\\n' | " : ""}LC_ALL=C sed -E ${shellQuoted([...edits].join("; "))} >${to}`;
@@ -233,11 +237,11 @@ interface Repair {
   readonly skipped?: string;
 }
 
-const UNPIN = "s| *@ *file:///.*||";
+const SED_STRIP_FILE_URL = "s| *@ *file:///.*||";
 
-const literal = (text: string): string => text.replace(/[\\.*+?^$(){}|[\]/]/g, "\\$&");
+const escapeForSed = (text: string): string => text.replace(/[\\.*+?^$(){}|[\]/]/g, "\\$&");
 
-const skipping = (line: string, skipped: string): Repair => ({
-  edit: `/^\\s*${literal(line)}\\s*(\\s#|$)/d`,
+const skipLineRepair = (line: string, skipped: string): Repair => ({
+  edit: `/^\\s*${escapeForSed(line)}\\s*(\\s#|$)/d`,
   skipped,
 });

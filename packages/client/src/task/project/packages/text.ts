@@ -7,7 +7,7 @@ import type { ProjectFiles } from "../../inputs/project-files.ts";
 const MAX_BYTES = 16 * 2 ** 20;
 
 /** A file's decoded text, with line endings normalized to LF. */
-export interface Text {
+export interface DecodedFile {
   readonly text: string;
   /** The file's encoding, by its `iconv` name. */
   readonly encoding: string;
@@ -18,7 +18,7 @@ export interface Text {
 }
 
 /** Decodes a package file, and records what the pod must convert for pip. Invalid UTF-8 is treated as Latin-1. */
-export function decodePackageFile(bytes: Uint8Array): Text {
+export function decodePackageFile(bytes: Uint8Array): DecodedFile {
   const { encoding, hasWideMark } = detectEncoding(bytes);
   const decoded = decodeText(bytes);
   const isLatin1 = encoding === "UTF-8" && decoded.includes("\ufffd");
@@ -31,13 +31,13 @@ export function decodePackageFile(bytes: Uint8Array): Text {
   };
 }
 
-export async function readText(files: ProjectFiles, path: string): Promise<Text | undefined> {
+export async function readText(files: ProjectFiles, path: string): Promise<DecodedFile | undefined> {
   const bytes = await files.read(path, MAX_BYTES);
   return bytes && decodePackageFile(bytes);
 }
 
 /** Resolves a path relative to `folder`. Returns undefined if the result is outside the project. */
-export function pathIn(folder: string, path: string): string | undefined {
+export function resolveInProject(folder: string, path: string): string | undefined {
   if (/^([/~\\]|[a-z]:[/\\])/i.test(path)) return undefined;
   const normal = normalizePath(joinPaths(folder, path));
   return /^\.\.(\/|$)/.test(normal) ? undefined : normal;

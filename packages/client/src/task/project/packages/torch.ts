@@ -1,10 +1,16 @@
 import type { TaskWarning } from "../../../model/task-problems.ts";
-import { allows, boundsOf, compareVersions, isBelow, type Requirement } from "./versions.ts";
+import {
+  allowsOnlyOlderThan,
+  allowsVersion,
+  compareVersions,
+  type Requirement,
+  versionBounds,
+} from "./versions.ts";
 
 /** The torch versions in the template's image: in markets up to release 0.2.0, and in newer ones (a preview of 2.14). */
-const USUAL = ["2.7.1", "2.13.99"];
+const TEMPLATE_TORCH_VERSIONS = ["2.7.1", "2.13.99"];
 /** A constraint that allows all of these versions is satisfied by the template's image in any market. */
-const OF_IMAGES = ["2.6.0", ...USUAL, "2.99"];
+const POSSIBLE_TORCH_VERSIONS = ["2.6.0", ...TEMPLATE_TORCH_VERSIONS, "2.99"];
 
 /** The CUDA version of the builds on the default index. Each row is [first torch release, first torchvision release, CUDA]. */
 const DEFAULT_CUDA = [
@@ -16,43 +22,53 @@ const DEFAULT_CUDA = [
   ["1.13", "0.14", "11.7"],
   ["0", "0", "10.2"],
 ] as const;
-const FIRST_FOR_HOPPER = "11.8";
+const MIN_CUDA_FOR_HOPPER = "11.8";
 
 /** Packages whose releases each work with only one torch release. */
-const TIED = ["torchvision", "torchaudio", "xformers", "vllm", "sglang"];
+const TORCH_COUPLED_PACKAGES = ["torchvision", "torchaudio", "xformers", "vllm", "sglang"];
 
 export const isTorch = ({ name }: Pick<Requirement, "name">): boolean => /^(py)?torch$/.test(name);
 
 /** Returns the requirement, if any, that may conflict with the image's torch version. */
 export function torchPinOf(requirements: readonly Requirement[]): Requirement | undefined {
-  const isExact = ({ versions }: Requirement) => isBelow(versions, "0.99") || versions.includes("==");
+  const isExact = ({ versions }: Requirement) =>
+    allowsOnlyOlderThan(versions, "0.99") || versions.includes("==");
   return (
     requirements.find(
-      (one) => isTorch(one) && !OF_IMAGES.every((version) => allows(one.versions, version)),
-    ) ?? TIED.flatMap((name) => requirements.filter((one) => one.name === name && isExact(one)))[0]
+      (one) =>
+        isTorch(one) && !POSSIBLE_TORCH_VERSIONS.every((version) => allowsVersion(one.versions, version)),
+    ) ??
+    TORCH_COUPLED_PACKAGES.flatMap((name) =>
+      requirements.filter((one) => one.name === name && isExact(one)),
+    )[0]
   );
 }
 
 /** The libraries of torch 1.x need an executable stack, which glibc 2.41 and later refuses by default. */
 export const linesForOldTorch = (pin: Requirement | undefined): string[] =>
-  pin && isTorch(pin) && isBelow(pin.versions, "2") ? ["export GLIBC_TUNABLES=glibc.rtld.execstack=2"] : [];
+  pin && isTorch(pin) && allowsOnlyOlderThan(pin.versions, "2")
+    ? ["export GLIBC_TUNABLES=glibc.rtld.execstack=2"]
+    : [];
 
 /** Returns the CUDA version that a project's pinned torch or JAX needs, or `cpu`. `indexes` are the package source URLs. */
-export function cudaOf(requirements: readonly Requirement[], indexes: readonly string[]): string | undefined {
+export function requiredCudaVersion(
+  requirements: readonly Requirement[],
+  indexes: readonly string[],
+): string | undefined {
   const pin = torchPinOf(requirements);
   const runtime = requirements.find(({ name }) => /^nvidia-cuda-runtime(-cu\d+)?$/.test(name));
-  const named = buildIn(pin?.versions ?? "") ?? /^==(\d+\.\d+)/.exec(runtime?.versions ?? "")?.[1];
+  const named = parseCudaBuild(pin?.versions ?? "") ?? /^==(\d+\.\d+)/.exec(runtime?.versions ?? "")?.[1];
   if (named !== undefined || pin === undefined) return named;
-  const fitsImage = USUAL.every((version) => allows(pin.versions, version));
+  const fitsImage = TEMPLATE_TORCH_VERSIONS.every((version) => allowsVersion(pin.versions, version));
   if (isTorch(pin) && fitsImage && !pin.versions.includes("==")) return undefined;
-  const ofIndex = indexes.map(buildIn).find((build) => build !== undefined);
+  const ofIndex = indexes.map(parseCudaBuild).find((build) => build !== undefined);
   if (ofIndex !== undefined || !/^(torch|torchaudio|torchvision)$/.test(pin.name)) return ofIndex;
   const column = pin.name === "torchvision" ? 1 : 0;
-  return DEFAULT_CUDA.find((row) => !isBelow(pin.versions, row[column]))?.[2];
+  return DEFAULT_CUDA.find((row) => !allowsOnlyOlderThan(pin.versions, row[column]))?.[2];
 }
 
 /** Extracts the build from a version or an index URL: `12.4` for `cu124`, or `cpu`. */
-export function buildIn(text: string): string | undefined {
+export function parseCudaBuild(text: string): string | undefined {
   const [, cpu, major, minor] = /[+/](?:(cpu)|cu(\d{1,2})(\d))(?=[/.,]|$)/.exec(text) ?? [];
   return cpu ?? (major === undefined ? undefined : `${major}.${minor}`);
 }
@@ -62,11 +78,11 @@ export function torchWarnings(
   { name, versions, file }: Requirement,
   { cuda, gpus, isCertain }: { cuda: string | undefined; gpus: number; isCertain: boolean },
 ): TaskWarning[] {
-  const asked = `${file} asks for ${name}${boundsOf(versions).length > 0 ? versions : ""}`;
+  const asked = `${file} asks for ${name}${versionBounds(versions).length > 0 ? versions : ""}`;
   if (gpus > 0 && cuda === "cpu")
     return [{ kind: "torch-without-cuda", message: `${asked} without CUDA, which cannot use the GPUs.` }];
   const download = `setup downloads ${isCertain ? "it in place of the image's torch" : "another"}, on paid time.`;
-  const isOld = gpus > 0 && cuda !== undefined && compareVersions(cuda, FIRST_FOR_HOPPER) < 0;
+  const isOld = gpus > 0 && cuda !== undefined && compareVersions(cuda, MIN_CUDA_FOR_HOPPER) < 0;
   const message = [
     isCertain ? `${asked}, so ${download}` : `${asked}. If the image's torch does not fit, ${download}`,
     ...(isOld ? [`With CUDA ${cuda}, it does not run on H100 or newer GPUs.`] : []),

@@ -1,15 +1,15 @@
 /** Handles packages that a project imports but does not list, usually because the user installed them by hand. */
 import type { TaskWarning } from "../../../model/task-problems.ts";
-import { distributionOf, isStandard } from "./import-names.ts";
-import type { PackageRequests } from "./requests.ts";
-import { IMAGE_TORCH, PIP, type Recipe } from "./setup-script.ts";
+import { distributionOf, isStdlibModule } from "./import-names.ts";
+import type { PackageUsage } from "./requests.ts";
+import { type InstallRecipe, PIP_INSTALL, TORCH_CONSTRAINTS_FILE } from "./setup-script.ts";
 import { readText } from "./text.ts";
-import { normalName } from "./versions.ts";
+import { normalizePackageName } from "./versions.ts";
 
 /** Modules that every PyTorch image has, plus `dekuper`, which every pod has. */
-const OF_THE_IMAGE = /^(torch|torchvision|triton|numpy|setuptools|pip|typing_extensions|dekuper)$/;
+const PREINSTALLED_MODULES = /^(torch|torchvision|triton|numpy|setuptools|pip|typing_extensions|dekuper)$/;
 
-interface Unlisted extends Pick<Recipe, "names" | "lines"> {
+interface UnlistedImportsPlan extends Pick<InstallRecipe, "names" | "lines"> {
   readonly warnings: readonly TaskWarning[];
 }
 
@@ -18,10 +18,10 @@ interface Unlisted extends Pick<Recipe, "names" | "lines"> {
  * because their name on the index may belong to an unrelated package. `own` holds the names of the project's modules.
  */
 export async function unlistedImports(
-  { files, modules }: PackageRequests,
-  recipe: Recipe,
+  { files, modules }: PackageUsage,
+  recipe: InstallRecipe,
   own: ReadonlySet<string>,
-): Promise<Unlisted> {
+): Promise<UnlistedImportsPlan> {
   if (recipe.isLocked || recipe.isOffline) return { names: [], lines: [], warnings: [] };
   const texts = await Promise.all(
     recipe.paths.map(async (path) => (await readText(files, path))?.text ?? ""),
@@ -31,12 +31,12 @@ export async function unlistedImports(
       .join("\n")
       .replace(/#.*/g, "")
       .match(/\w[\w.-]*/g)
-      ?.map(normalName),
+      ?.map(normalizePackageName),
   );
   const missing = modules.filter(
     (name) =>
-      ![own.has(name), isStandard(name), OF_THE_IMAGE.test(name)].includes(true) &&
-      !listed.has(distributionOf(name) ?? normalName(name)),
+      ![own.has(name), isStdlibModule(name), PREINSTALLED_MODULES.test(name)].includes(true) &&
+      !listed.has(distributionOf(name) ?? normalizePackageName(name)),
   );
   const known = missing.filter((name) => distributionOf(name) !== undefined);
   // If the project lists any packages, unknown imports may be their transitive dependencies.
@@ -45,7 +45,7 @@ export async function unlistedImports(
   const lines = [
     `imported=$(python3 -c 'import importlib.util as u, sys`,
     `print(*(p.split("=")[1] for p in sys.argv[1:] if not u.find_spec(p.split("=")[0])))' ${pairs})`,
-    `[ -z "$imported" ] || ${PIP} --quiet $user -c ${IMAGE_TORCH} $imported || true`,
+    `[ -z "$imported" ] || ${PIP_INSTALL} --quiet $user -c ${TORCH_CONSTRAINTS_FILE} $imported || true`,
   ];
   const message = `The code imports ${unknown.join(", ")}, and the project lists no packages. If the image lacks that, the run fails: add a requirements.txt.`;
   return {

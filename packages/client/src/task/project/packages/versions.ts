@@ -8,7 +8,7 @@ export interface Requirement {
   readonly file: string;
 }
 
-export const normalName = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, "-");
+export const normalizePackageName = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, "-");
 
 const REQUIREMENT =
   /^([a-z0-9][\w.-]*)\s*(?:\[[^\]]*\])?\s*(?:@\s*(\S+)|\(?([<>=!~][^;()]*)\)?)?\s*(?:;(.*))?$/i;
@@ -18,40 +18,46 @@ export function requirementsIn(line: string, file: string): Requirement[] {
   const [, name, url, versions = "", marker] = REQUIREMENT.exec(line.replace(/\s--\w.*/, "").trim()) ?? [];
   if (name === undefined || !isForLinux(marker)) return [];
   const ofWheel = /\/[^/-]+-(\d[^/-]*)-[^/]*\.whl/.exec(url ?? "")?.[1]?.replace(/%2b/i, "+");
-  return [{ name: normalName(name), versions: ofWheel ? `==${ofWheel}` : versions.replace(/\s/g, ""), file }];
+  return [
+    {
+      name: normalizePackageName(name),
+      versions: ofWheel ? `==${ofWheel}` : versions.replace(/\s/g, ""),
+      file,
+    },
+  ];
 }
 
-const OTHER_SYSTEM =
+const NON_LINUX_MARKER =
   /(sys_platform|platform_system|os_name)\s*(==\s*["'](?!linux|posix)|!=\s*["'](linux|posix))/i;
 
 /** Returns true if an environment marker can be satisfied on Linux. */
 export const isForLinux = (marker = ""): boolean =>
-  marker.split(/\bor\b/).some((one) => !OTHER_SYSTEM.test(one));
+  marker.split(/\bor\b/).some((one) => !NON_LINUX_MARKER.test(one));
 
-const numbersOf = (version: string): number[] =>
+const versionComponents = (version: string): number[] =>
   (/\d+(\.\d+)*/.exec(version)?.[0] ?? "0").split(".").map(Number);
 
 export function compareVersions(one: string, other: string): number {
-  const [a, b] = [numbersOf(one), numbersOf(other)];
+  const [a, b] = [versionComponents(one), versionComponents(other)];
   for (let at = 0; at < Math.max(a.length, b.length); at++)
     if ((a[at] ?? 0) !== (b[at] ?? 0)) return (a[at] ?? 0) - (b[at] ?? 0);
   return 0;
 }
 
 /** Truncates a version to `length` components and increments the last one: `1.2.3` with length 2 gives `1.3`. */
-function after(version: string, length: number): string {
-  const numbers = numbersOf(version).slice(0, Math.max(1, length));
+function bumpVersion(version: string, length: number): string {
+  const numbers = versionComponents(version).slice(0, Math.max(1, length));
   return numbers.map((number, at) => (at === numbers.length - 1 ? number + 1 : number)).join(".");
 }
 
 /** Converts a pip, Poetry or conda version constraint to simple comparisons. Only the last `|` alternative is used. */
-export function boundsOf(versions: string): { readonly sign: string; readonly version: string }[] {
+export function versionBounds(versions: string): { readonly sign: string; readonly version: string }[] {
   const last = versions.split("|").at(-1) ?? "";
   return [...last.matchAll(/([<>=!~^]*)\s*(\d[\w.+!]*\*?)/g)].flatMap(([, sign = "", version = ""]) => {
-    const numbers = numbersOf(version);
+    const numbers = versionComponents(version);
     const upTo = (length: number) => [
       { sign: ">=", version: numbers.join(".") },
-      { sign: "<", version: after(version, length) },
+      { sign: "<", version: bumpVersion(version, length) },
     ];
     if (sign === "!=") return [];
     if (sign === "^") return upTo(numbers.findIndex((number) => number > 0) + 1);
@@ -62,18 +68,18 @@ export function boundsOf(versions: string): { readonly sign: string; readonly ve
   });
 }
 
-export const allows = (versions: string, version: string): boolean =>
+export const allowsVersion = (versions: string, version: string): boolean =>
   ![...(versions.split("|").at(-1) ?? "").matchAll(/!=\s*([\d.]+\*?)(?![\w.+])/g)].some(([, excluded]) =>
-    allows(`==${excluded}`, version),
+    allowsVersion(`==${excluded}`, version),
   ) &&
-  boundsOf(versions).every(({ sign, version: bound }) => {
+  versionBounds(versions).every(({ sign, version: bound }) => {
     const order = compareVersions(version, bound);
     return order === 0 ? sign.includes("=") : sign.includes(order < 0 ? "<" : ">");
   });
 
 /** Returns true if the constraint `versions` only allows versions older than `version`. */
-export const isBelow = (versions: string, version: string): boolean =>
-  boundsOf(versions).some(({ sign, version: bound }) => {
+export const allowsOnlyOlderThan = (versions: string, version: string): boolean =>
+  versionBounds(versions).some(({ sign, version: bound }) => {
     const order = compareVersions(bound, version);
     return !sign.includes(">") && (order < 0 || (order === 0 && sign === "<"));
   });
