@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { PASSED_OVER_SECONDS } from "../../packages/client/src/lease/order/provider-records.ts";
+import { FAILURE_PENALTY_SECONDS } from "../../packages/client/src/lease/order/provider-records.ts";
 import { askHere } from "../../test/kit/in-process.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
@@ -51,7 +51,7 @@ describe("a provider that has failed this consumer", () => {
       /^data to +Test GPUs.*^your runs +1 there, each with a result.*^passed over +Broken gave your last run there no result/ms,
     );
     assert.match(await plan("--only", broken.address), /^your runs +1 there, 1 without a result$/m);
-    await market.market.pass(PASSED_OVER_SECONDS + 120);
+    await market.market.pass(FAILURE_PENALTY_SECONDS + 120);
     assert.match(await plan(), /^data to +Broken/m);
   });
 });

@@ -1,5 +1,5 @@
 import { homedir } from "node:os";
-import { listedPaths } from "@dekuper/client/internal";
+import { formatPathList } from "@dekuper/client/internal";
 import type { LocalCopy } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -11,7 +11,7 @@ import { idOf } from "../running/find-run.ts";
 const bytesOf = (copies: readonly LocalCopy[]): number => copies.reduce((sum, { bytes }) => sum + bytes, 0);
 const dayOf = (time: number): string => formatTime(time).slice(0, 10);
 const namesOf = (copies: readonly LocalCopy[]): string =>
-  listedPaths(copies.map((copy) => (copy.name === null ? idOf(copy) : `${copy.name} (${idOf(copy)})`)));
+  formatPathList(copies.map((copy) => (copy.name === null ? idOf(copy) : `${copy.name} (${idOf(copy)})`)));
 const checkpointsOf = (copies: readonly LocalCopy[]): string =>
   `the ${copies.length === 1 ? "checkpoint" : "checkpoints"} of ${namesOf(copies)}`;
 

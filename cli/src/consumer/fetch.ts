@@ -4,8 +4,8 @@ import {
   describeEnd,
   fetchCheckpoint,
   fetchEarlier,
-  fetchNewer,
-  listedPaths,
+  fetchFilesAfterSnapshot,
+  formatPathList,
 } from "@dekuper/client/internal";
 import { folderSink, resultName } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
@@ -113,7 +113,7 @@ async function saveCheckpoint(
       out.line(`${plural(files.length, "file")} in ${path}`);
       printSkipped(out, fetched);
       if (unfinished === undefined) return;
-      out.paragraph(`Still being written, so perhaps incomplete: ${listedPaths(unfinished)}.`, "yellow");
+      out.paragraph(`Still being written, so perhaps incomplete: ${formatPathList(unfinished)}.`, "yellow");
       if (!previous) out.next(`dekuper fetch ${nameOf(run)} --previous`);
     },
   };
@@ -121,7 +121,7 @@ async function saveCheckpoint(
 
 const PICKS = {
   earlier: { download: fetchEarlier, json: { isEarlier: true }, when: "before a restart" },
-  newer: { download: fetchNewer, json: { isNewer: true }, when: "after the last good snapshot" },
+  newer: { download: fetchFilesAfterSnapshot, json: { isNewer: true }, when: "after the last good snapshot" },
 } as const;
 
 async function saveSnapshot(

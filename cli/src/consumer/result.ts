@@ -6,7 +6,7 @@ import {
   endKindOf,
   endMessage,
   type FetchedRun,
-  listedPaths,
+  formatPathList,
 } from "@dekuper/client/internal";
 import { DekuperError, type Network, resultTypedData } from "@dekuper/protocol";
 import { renderForCaller } from "../output/callers-words.ts";
@@ -137,7 +137,7 @@ export function leftOutProblem({ skipped }: Pick<DownloadSummary, "skipped">): D
   if (paths.length === 0) return undefined;
   return new DekuperError(
     "RESULT_INCOMPLETE",
-    `The result is incomplete: ${listedPaths(paths)} did not fit into output.maxSize.`,
+    `The result is incomplete: ${formatPathList(paths)} did not fit into output.maxSize.`,
     { details: { field: "output.maxSize", files: paths.length } },
   );
 }

@@ -3,9 +3,9 @@ import {
   type FoundOffer,
   type FoundOffers,
   formatProviderNames,
-  rateOfAll,
   type Shortfall,
   shortfallOf,
+  totalRateOf,
 } from "@dekuper/client/internal";
 import { costOf } from "@dekuper/protocol";
 import { syncsOf } from "./link-fields.ts";
@@ -19,7 +19,7 @@ export function chosenOffersOf({ offers, hires }: FoundOffers) {
     chosen,
     workers,
     providers: formatProviderNames({ leases: chosen }),
-    ratePerHour: rateOfAll(chosen),
+    ratePerHour: totalRateOf(chosen),
   };
 }
 

@@ -1,5 +1,5 @@
 import type { Proposal } from "@dekuper/client";
-import { listedPaths, type ResumeFacts } from "@dekuper/client/internal";
+import { formatPathList, type ResumeSummary } from "@dekuper/client/internal";
 import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, plural } from "../output/format.ts";
 import { idOf } from "./find-run.ts";
@@ -10,7 +10,7 @@ const LISTED = 20;
 const LISTED_REPLACED = 200;
 
 /** The plan's lines about a resumed task. */
-export function resumeFields(facts: ResumeFacts | undefined): (readonly [string, string])[] {
+export function resumeFields(facts: ResumeSummary | undefined): (readonly [string, string])[] {
   if (facts === undefined) return [];
   const { from, savedAt, checkpointFiles, files, bytes, changedInputs, replacedFiles = [], notes } = facts;
   const what = [
@@ -27,10 +27,10 @@ export function resumeFields(facts: ResumeFacts | undefined): (readonly [string,
     from === null
       ? "from the beginning"
       : `from ${what} of run ${from.slice(0, 10)} (${formatBytes(bytes)})${age}`;
-  const replaced = `the saved ${listedPaths(replacedFiles, LISTED_REPLACED)}`;
+  const replaced = `the saved ${formatPathList(replacedFiles, LISTED_REPLACED)}`;
   return [
     ["resume", [start, ...notes].join("\n")],
-    ...(changedInputs.length > 0 ? [["changed", listedPaths(changedInputs, LISTED)] as const] : []),
+    ...(changedInputs.length > 0 ? [["changed", formatPathList(changedInputs, LISTED)] as const] : []),
     ...(replacedFiles.length > 0 ? [["replaces", replaced] as const] : []),
   ];
 }

@@ -2,7 +2,7 @@ import {
   describeSkippedFile,
   fetchCheckpoint,
   fetchEarlier,
-  listedPaths,
+  formatPathList,
   type SkippedEntry,
 } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
@@ -26,7 +26,7 @@ import { rowsOf } from "./tree.ts";
 import { asZip, useDownload } from "./use-download.ts";
 
 const listed = (skipped: readonly SkippedEntry[]): string =>
-  listedPaths(skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`));
+  formatPathList(skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`));
 
 /** A run's files as a tree, also while it runs. */
 export function FilesTab({ run, view }: Shown) {

@@ -1,6 +1,6 @@
 import type { RunOverview } from "@dekuper/client";
 import type { Access } from "@dekuper/client/internal";
-import { rateOfAll, readCommitments, shortfallOf } from "@dekuper/client/internal";
+import { readCommitments, shortfallOf, totalRateOf } from "@dekuper/client/internal";
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import Router from "next/router";
@@ -36,7 +36,7 @@ export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
     mutationFn: async (change: ((draft: Draft) => Draft) | undefined) => {
       if (access === undefined) return;
       const own = await ownDraft(access, run);
-      const ratePerHour = rateOfAll(run.tasks.slice(0, 1));
+      const ratePerHour = totalRateOf(run.tasks.slice(0, 1));
       const isShort = async () =>
         shortfallOf(await readCommitments(access.market, access.key.account.address), {
           ...run.order,

@@ -1,5 +1,5 @@
 import type { PickedFile } from "@dekuper/client";
-import { listedPaths } from "@dekuper/client/internal";
+import { formatPathList } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";
@@ -85,7 +85,7 @@ export function AddedFiles({ draft, change, onPick }: Props) {
       {leftOut.length > 0 && (
         <li>
           <p className="muted">
-            Excluded, as ignored or secret: {listedPaths(leftOut)}. To upload one, add it by itself.
+            Excluded, as ignored or secret: {formatPathList(leftOut)}. To upload one, add it by itself.
           </p>
         </li>
       )}

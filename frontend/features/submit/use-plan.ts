@@ -5,8 +5,8 @@ import {
   findOffers,
   loginsOf,
   type PreparedTask,
-  type ResumeFacts,
-  rateOfAll,
+  type ResumeSummary,
+  totalRateOf,
   trialsOf,
 } from "@dekuper/client/internal";
 import { envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
@@ -26,7 +26,7 @@ const SETTLE_MS = 400;
 const RETRY_DELAY_MS = 20_000;
 const SOON_MS = 5_000;
 
-type LoadedTask = PreparedTask & { readonly resumed?: ResumeFacts | undefined };
+type LoadedTask = PreparedTask & { readonly resumed?: ResumeSummary | undefined };
 
 /** What a draft would do and cost. While the user types, it is that of the draft before. */
 export interface Plan {
@@ -99,7 +99,7 @@ export function usePlan(typed: Draft): Plan {
         : skipToken,
     staleTime: RETRY_DELAY_MS,
   });
-  const rate = unlimited?.hires ? rateOfAll(unlimited.offers.slice(0, unlimited.hires)) : undefined;
+  const rate = unlimited?.hires ? totalRateOf(unlimited.offers.slice(0, unlimited.hires)) : undefined;
   const mayWait = found?.declined.some(({ isForNow }) => isForNow);
   const isSame = (["yaml", "sweep", "duration"] as const).every(
     (part) => loaded.data?.draft[part] === typed[part],
@@ -111,7 +111,7 @@ export function usePlan(typed: Draft): Plan {
     task,
     found,
     ratePerHour: found?.hires
-      ? rateOfAll(found.offers.slice(0, found.hires))
+      ? totalRateOf(found.offers.slice(0, found.hires))
       : mayWait
         ? task?.rateCap
         : undefined,

@@ -7,8 +7,8 @@ import type { Dekuper, RunOverview, SupervisorEvent } from "@dekuper/client";
 import {
   changesOf,
   describeMove,
-  FOLLOWED_LOGS,
   listingSink,
+  MAX_FOLLOWED_LOGS,
   type RunCopies,
   type RunReader,
 } from "@dekuper/client/internal";
@@ -93,10 +93,10 @@ export class RunViewStore {
     });
   }
 
-  /** Follows the log of a worker beyond the first `FOLLOWED_LOGS`, which are followed anyway. Safe to repeat. */
+  /** Follows the log of a worker beyond the first `MAX_FOLLOWED_LOGS`, which are followed anyway. Safe to repeat. */
   readLog(rank: number): void {
     const { result } = this.view;
-    if (rank < FOLLOWED_LOGS || result !== undefined || this.#read.has(rank)) return;
+    if (rank < MAX_FOLLOWED_LOGS || result !== undefined || this.#read.has(rank)) return;
     this.#read.add(rank);
     this.reader
       .logs({ ranks: [rank], follow: true }, (event) => this.#take(event))

@@ -1,4 +1,4 @@
-import { FOLLOWED_LOGS } from "@dekuper/client/internal";
+import { MAX_FOLLOWED_LOGS } from "@dekuper/client/internal";
 import Anser from "anser";
 import { useDeferredValue, useEffect, useMemo, useRef, useState } from "react";
 import { VList, type VListHandle } from "virtua";
@@ -152,7 +152,7 @@ export function LogTab({
           <WorkerSelect
             count={workers}
             rank={rank}
-            all={workers > FOLLOWED_LOGS ? `The first ${FOLLOWED_LOGS}` : "All workers"}
+            all={workers > MAX_FOLLOWED_LOGS ? `The first ${MAX_FOLLOWED_LOGS}` : "All workers"}
             onChoose={onChoose}
           />
           <Button size="small" onClick={save}>

@@ -81,11 +81,11 @@ export { type MoveOptions, moveRun } from "./lease/move/move.ts";
 export { type ReplaceOptions, replaceRun } from "./lease/move/replace.ts";
 export { type ExtendedRun, type ExtendOptions, type ExtensionCost, extendRun } from "./lease/order/extend.ts";
 export { type FoundOffers, findOffers } from "./lease/order/find.ts";
-export { affordableSeconds, rateOfAll } from "./lease/order/limits.ts";
+export { affordableSeconds, totalRateOf as rateOfAll } from "./lease/order/limits.ts";
 export { wasOrdered } from "./lease/order/mining.ts";
 export { findRun, startRun } from "./lease/order/order.ts";
 export { loadPickedTask, loginsOf } from "./lease/order/picked-task.ts";
-export { type RerunOptions, rerun, whyNotKept } from "./lease/order/rerun.ts";
+export { type RerunOptions, rerun, whyNotReusable as whyNotKept } from "./lease/order/rerun.ts";
 export { resolveImageAtNodes } from "./lease/order/resolve-image.ts";
 export type { SiteRoute as Way } from "./lease/order/routes.ts";
 export type { StartOptions, StartProgress } from "./lease/order/start-options.ts";
@@ -94,8 +94,13 @@ export { fetchCheckpoint } from "./lease/resume/fetch-checkpoint.ts";
 export { type EarlierSave, fetchEarlier } from "./lease/resume/fetch-earlier.ts";
 export { fetchLastOutput } from "./lease/resume/fetch-last-output.ts";
 export { findSavedWork, type SavedWork, type SavedWorkOptions } from "./lease/resume/find-saved.ts";
-export { listedPaths, type ResumeFacts, type ResumeOptions, resumeTask } from "./lease/resume/resume-task.ts";
-export { FOLLOWED_LOGS } from "./lease/watch/logs.ts";
+export {
+  formatPathList as listedPaths,
+  type ResumeOptions,
+  type ResumeSummary as ResumeFacts,
+  resumeTask,
+} from "./lease/resume/resume-task.ts";
+export { MAX_FOLLOWED_LOGS as FOLLOWED_LOGS } from "./lease/watch/logs.ts";
 export { warningsOfSites } from "./lease/watch/warnings.ts";
 export { watchRun } from "./lease/watch/watch.ts";
 export type { Notice, RunEvent, WatchOptions } from "./lease/watch/watch-options.ts";

@@ -1,5 +1,5 @@
 import { after, before, mock } from "node:test";
-import { Grace } from "../src/lease/order/asking.ts";
+import { GraceTimer } from "../src/lease/order/asking.ts";
 
 /**
  * Lets each search of this process wait for all nodes that it asks, as long as the enclosing `describe` lasts. Otherwise it ends
@@ -8,7 +8,7 @@ import { Grace } from "../src/lease/order/asking.ts";
 export function awaitAllOffers(): void {
   let restore: (() => void) | undefined;
   before(() => {
-    const begin = mock.method(Grace.prototype, "begin", () => undefined);
+    const begin = mock.method(GraceTimer.prototype, "begin", () => undefined);
     restore = () => begin.mock.restore();
   });
   after(() => restore?.());

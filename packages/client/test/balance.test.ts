@@ -9,7 +9,7 @@ import {
 } from "@dekuper/client";
 import type { Hex } from "viem";
 import { costSoFarOf } from "../src/chain/runs.ts";
-import { Money } from "../src/lease/watch/balance-watch.ts";
+import { BalanceWatch } from "../src/lease/watch/balance-watch.ts";
 import { address } from "./builders.ts";
 
 const HOUR = 3_600;
@@ -81,7 +81,7 @@ describe("the follower of a run", () => {
       funds: async () => ({ free }),
       runs: async () => running,
     };
-    return new Money(market as unknown as Market).look({ leases: [own] });
+    return new BalanceWatch(market as unknown as Market).look({ leases: [own] });
   };
 
   it("warns an hour before the node stops the command, which is ten minutes before the money ends", async () => {

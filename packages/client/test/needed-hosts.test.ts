@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { ranked } from "../src/lease/order/ranking.ts";
+import { rankOffers } from "../src/lease/order/ranking.ts";
 import type { FoundOffer } from "../src/model/offer.ts";
 import { neededHosts, packageIndexHostsOf, unreachableWarning } from "../src/task/needed-hosts.ts";
 import { folderOf } from "./bundle-builder.ts";
@@ -53,7 +53,7 @@ describe("a provider that cannot reach a task's host", () => {
     ...more,
   });
   const closed = anOffer("closed", 100n, { unreachable: ["a.test"], keptBytes: 2 ** 40 });
-  const order = (...offers: FoundOffer[]) => ranked(offers, 3600).map(({ provider }) => provider);
+  const order = (...offers: FoundOffer[]) => rankOffers(offers, 3600).map(({ provider }) => provider);
 
   it("comes after one that can, but not after one that does not say", () => {
     assert.deepEqual(order(closed, anOffer("open", 101n, { unreachable: [] })), ["open", "closed"]);

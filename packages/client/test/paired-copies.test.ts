@@ -4,7 +4,7 @@ import { memorySink } from "@dekuper/client";
 import { checkpointFolder } from "@dekuper/client/node";
 import { DekuperError, type Digest, type RunStatus } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { Copies } from "../src/lease/watch/copies.ts";
+import { RunCopier } from "../src/lease/watch/copies.ts";
 import type { PeerConnections } from "../src/transport/connections.ts";
 import { aRun } from "./builders.ts";
 import { key, outputOf, outputs } from "./watch-builders.ts";
@@ -31,7 +31,7 @@ for (const lost of ["checkpoint", "output"] as const)
       output: sink,
       checkpoints: () => store,
     };
-    const copies = new Copies(
+    const copies = new RunCopier(
       options,
       t.signal,
       async () => undefined,

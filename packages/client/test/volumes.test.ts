@@ -8,7 +8,7 @@ import { pad } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { bytesFile } from "../src/data/sources.ts";
 import { hasStaleVolumes, locateVolumes, projectOf } from "../src/data/volumes/project.ts";
-import { ranked } from "../src/lease/order/ranking.ts";
+import { rankOffers } from "../src/lease/order/ranking.ts";
 import { newSpendingKey } from "../src/model/keys.ts";
 import type { FoundOffer } from "../src/model/offer.ts";
 import { volumeKeyOf, volumeKeysOf, volumeNameOf } from "../src/model/volume-keys.ts";
@@ -128,7 +128,7 @@ describe("the next run's inputs", () => {
     const offer = (provider: string, ratePerHour: bigint, keptBytes = 0) =>
       ({ provider, ratePerHour, keptBytes, workers: 1, hasImage: true }) as FoundOffer;
     const firstOf = (rate: bigint, kept: number) =>
-      ranked([offer("cold", 100n), offer("warm", rate, kept)], 3_600)[0]?.provider;
+      rankOffers([offer("cold", 100n), offer("warm", rate, kept)], 3_600)[0]?.provider;
     assert.deepEqual(
       [firstOf(100n, 1), firstOf(101n, 2 ** 20), firstOf(109n, 50e9), firstOf(111n, 500e9)],
       ["warm", "cold", "warm", "cold"],

@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { type RunEvent, watchRun } from "@dekuper/client";
 import { DekuperError, type ErrorCode, type RunStatus } from "@dekuper/protocol";
-import { handOver } from "../src/lease/order/hand-over.ts";
+import { distributeTaskKey } from "../src/lease/order/hand-over.ts";
 import { mergeSiteStatuses } from "../src/model/whole-status.ts";
 import { aRun, aSpec } from "./builders.ts";
 import { quickly } from "./fast-clock.ts";
@@ -66,7 +66,7 @@ describe("handOver", () => {
   const hand = (
     market: ReturnType<typeof marketOf>,
     ask: (node: unknown, kind: string) => Promise<unknown>,
-  ) => handOver({ market, links: linksOf([], { ask }), key, run: aRun() }, [0]);
+  ) => distributeTaskKey({ market, links: linksOf([], { ask }), key, run: aRun() }, [0]);
 
   it("keeps the lease if it cannot read the answer to `start`", async () => {
     const market = marketOf();

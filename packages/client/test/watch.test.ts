@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { memorySink, stopRun, taskKeyOf, watchRun } from "@dekuper/client";
 import { DekuperError, type Digest } from "@dekuper/protocol";
-import { isHeldUp, standstillOf } from "../src/lease/watch/standstill.ts";
+import { isWaitingForOtherSite, stallReasonOf } from "../src/lease/watch/standstill.ts";
 import { address, aSpec } from "./builders.ts";
 import { aBundle } from "./bundle-builder.ts";
 import { quickly } from "./fast-clock.ts";
@@ -217,18 +217,18 @@ describe("standstillOf", () => {
 
   it("gives a command three minutes to begin, and its inputs and a private image time to arrive", () => {
     const gigabyte = { ...facts, inputBytes: 1024 ** 3 };
-    equal(standstillOf("starting", { ...facts, waitingFor: 180 }), undefined);
-    equal(standstillOf("starting", { ...facts, waitingFor: 181 }), "never-started");
-    equal(standstillOf("waiting", { ...gigabyte, waitingFor: 181 }), undefined);
-    equal(standstillOf("ending", { ...facts, waitingFor: 9_999 }), undefined);
+    equal(stallReasonOf("starting", { ...facts, waitingFor: 180 }), undefined);
+    equal(stallReasonOf("starting", { ...facts, waitingFor: 181 }), "never-started");
+    equal(stallReasonOf("waiting", { ...gigabyte, waitingFor: 181 }), undefined);
+    equal(stallReasonOf("ending", { ...facts, waitingFor: 9_999 }), undefined);
     const pull = { ...facts, isPrivate: true };
-    equal(standstillOf("starting", { ...pull, waitingFor: 600 }), undefined);
-    equal(standstillOf("starting", { ...pull, waitingFor: 601 }), "never-started");
+    equal(stallReasonOf("starting", { ...pull, waitingFor: 600 }), undefined);
+    equal(stallReasonOf("starting", { ...pull, waitingFor: 601 }), "never-started");
   });
 
   it("never stops a silent run whose spec says nothing of it", () => {
-    equal(standstillOf("running", { ...facts, silentFor: 999_999 }), undefined);
-    equal(standstillOf("running", { ...facts, silentFor: 61, idle: 60 }), "stands-still");
+    equal(stallReasonOf("running", { ...facts, silentFor: 999_999 }), undefined);
+    equal(stallReasonOf("running", { ...facts, silentFor: 61, idle: 60 }), "stands-still");
   });
 });
 
@@ -246,7 +246,7 @@ describe("isHeldUp", () => {
     })),
   });
   const blamed = (...sites: ReturnType<typeof site>[]) =>
-    [...sites.keys()].filter((at) => !isHeldUp(sites as never, at));
+    [...sites.keys()].filter((at) => !isWaitingForOtherSite(sites as never, at));
 
   it("blames the provider whose workers are missing, or that reaches the fewest others", () => {
     const missing = { ...site(), workers: ["pending"] as never };

@@ -295,7 +295,7 @@ export class Allowances {
     return given.filter(({ left, runs }) => left > 0n || !runs.every(isOver));
   }
 
-  /** Returns the roots that the account's keys inherited from former keys through `handOver`. */
+  /** Returns the roots that the account's keys inherited from former keys through `distributeTaskKey`. */
   async #linkedRoots(): Promise<Root[]> {
     const lists = this.#parent.signers.map(({ key }) => this.#rootsOf(this.#rootOf(key)));
     return (await Promise.all(lists)).flat();

@@ -2,7 +2,7 @@ import { costOf, DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { readCommitments, type Shortfall, shortfallOfRunning } from "../chain/balance.ts";
 import type { ExtensionCost } from "../lease/order/extend.ts";
-import { rateOfAll } from "../lease/order/limits.ts";
+import { totalRateOf } from "../lease/order/limits.ts";
 import { leaseKey, type NodeLeaseRef } from "../model/run.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
@@ -34,7 +34,7 @@ export async function agreeToExtend(
   const access = account.access(run.consumer);
   const running =
     run.phase === "replacing" ? run.leases : run.leases.filter(({ state }) => state === "running");
-  const more = costOf(rateOfAll(running), seconds);
+  const more = costOf(totalRateOf(running), seconds);
   const atMost = run.atMost + more;
   const budget =
     budgetOf(record) ?? ((record.terms && !record.controller) || record.origin.file ? undefined : null);

@@ -1,7 +1,7 @@
 import type { RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { RunWatch } from "../lease/watch/run-watch.ts";
-import type { RunEvent, Watching } from "../lease/watch/watch-options.ts";
+import type { RunEvent, RunWatchOptions } from "../lease/watch/watch-options.ts";
 import { END_RULES, kindOfReason } from "../model/ends.ts";
 import { type KnownRun, leaseKey } from "../model/run.ts";
 import type { Account } from "./account.ts";
@@ -51,7 +51,7 @@ export class Observer {
     onWatched: (event: RunEvent) => Promise<void>,
   ): Promise<void> {
     const account = this.#account;
-    const onStop: Watching["onStop"] = async (lease, why) => {
+    const onStop: RunWatchOptions["onStop"] = async (lease, why) => {
       const kind = kindOfReason(why) ?? "stopped";
       const now = await account.load(this.#id);
       const own = now.run?.leases.filter((one) => leaseKey(one) === leaseKey(lease)) ?? [];
@@ -121,7 +121,7 @@ export class Observer {
   async #sync(
     record: RunRecord,
     signal: AbortSignal,
-    rights: Pick<Watching, "mayStop" | "onStop">,
+    rights: Pick<RunWatchOptions, "mayStop" | "onStop">,
     isCopying: boolean,
     onWatched?: (event: RunEvent) => Promise<void>,
   ): Promise<void> {

@@ -7,7 +7,7 @@
  */
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
-import { planSites, type SiteChange, type SiteFacts } from "../lease/watch/plan-sites.ts";
+import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/plan-sites.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
 import { isControlled } from "./managed/control.ts";
 import {
@@ -55,7 +55,7 @@ export type Step =
 
 export interface Facts {
   /** The state of each site. Undefined if this process is not watching the run. */
-  readonly sites?: readonly SiteFacts[] | undefined;
+  readonly sites?: readonly ObservedSite[] | undefined;
   /** The ids of the requests that other processes are working on. */
   readonly taken: ReadonlySet<string>;
   readonly canDeliver: boolean;
@@ -127,7 +127,7 @@ function planDoubts(record: RunRecord, now: number): Step | undefined {
   return pending && whenDue(record, { kind: "settle" }, now);
 }
 
-function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number): Step {
+function planWatched(record: RunRecord, seen: readonly ObservedSite[], now: number): Step {
   const vacancies = unassignedSitesOf(record);
   const sites = seen.map((site, at) => (vacancies[at] ? asUnassigned(site) : site));
   // A supervisor decided to give up these sites, but may have died before it stopped them.
@@ -155,7 +155,7 @@ function planWatched(record: RunRecord, seen: readonly SiteFacts[], now: number)
 }
 
 /** Marks a site as lost if its node is silent or was not told why the lease stopped. Only the record knows the reason. */
-function asUnassigned(site: SiteFacts): SiteFacts {
+function asUnassigned(site: ObservedSite): ObservedSite {
   const { end, status } = site;
   const isUnexplained = end?.kind === "silent" || (status?.ended === undefined && UNTOLD.includes(end?.kind));
   return isUnexplained ? { ...site, end: { kind: "lost", needsProvider: true } } : site;

@@ -1,13 +1,13 @@
 import { costOf, DekuperError, FEATURES, formatAmount, lowestRateOf } from "@dekuper/protocol";
 import type { TokenInfo } from "../chain/account.ts";
 import { type Commitments, commitmentsAfterStopping, readCommitments } from "../chain/balance.ts";
-import { split } from "../lease/order/asking.ts";
+import { partition } from "../lease/order/asking.ts";
 import { type FoundOffers, findOffers } from "../lease/order/find.ts";
 import { sizeRangeAt } from "../lease/order/fit.ts";
-import { rateOfAll } from "../lease/order/limits.ts";
-import { noProvider } from "../lease/order/no-provider.ts";
-import { keptSize, rerunCostOf } from "../lease/order/rerun.ts";
-import type { ResumeFacts } from "../lease/resume/resume-task.ts";
+import { totalRateOf } from "../lease/order/limits.ts";
+import { noProviderError } from "../lease/order/no-provider.ts";
+import { keptWorkerSize, rerunCostOf } from "../lease/order/rerun.ts";
+import type { ResumeSummary } from "../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import { leaseAt } from "../model/run.ts";
 import { commonSize, withSize } from "../model/sizing.ts";
@@ -52,7 +52,7 @@ export interface Proposal extends FoundOffers {
   readonly warm?: { readonly run: RunOverview; readonly seconds: number } | undefined;
   /** The active runs with the same name. Set only by `plan` and `propose`. */
   readonly namesakes?: readonly RunOverview[] | undefined;
-  readonly resume?: ResumeFacts | undefined;
+  readonly resume?: ResumeSummary | undefined;
   /** Set for a managed run. It may be missing if the proposal has a `problem`. */
   readonly controller?: ControllerProposal | undefined;
   /** Set if the task starts from scratch, although `resume` could continue from this run's saved work. */
@@ -97,13 +97,13 @@ export async function proposeOrder(
     0,
     Math.max(trials, isWaiting ? AWAITED : 1) * found.hires,
   );
-  const ratePerHour = rateOfAll(
+  const ratePerHour = totalRateOf(
     candidates.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour)).slice(0, found.hires),
   );
   const sized = await withWorkerSize(access.key, task, commonSize(found.offers.slice(0, found.hires)));
   const proposal = { ...found, ...money, task: sized, stopped, trials, isWaiting };
-  if (found.offers.length === 0) return { ...proposal, problem: noProvider(task, found.declined) };
-  const prepaid = costOf(rateOfAll(found.offers.slice(0, found.hires)), task.order.prepaid);
+  if (found.offers.length === 0) return { ...proposal, problem: noProviderError(task, found.declined) };
+  const prepaid = costOf(totalRateOf(found.offers.slice(0, found.hires)), task.order.prepaid);
   return {
     ...proposal,
     price: { ratePerHour, atMost: costOf(ratePerHour, task.order.duration) },
@@ -130,7 +130,7 @@ export async function proposeRerun(
   return {
     ...found,
     ...money,
-    task: await withWorkerSize(access.key, task, keptSize(launched)),
+    task: await withWorkerSize(access.key, task, keptWorkerSize(launched)),
     stopped: [],
     trials: 1,
     isWaiting: false,
@@ -175,7 +175,7 @@ async function busyOffers(
   { stopped, signal }: Proposing,
 ) {
   const { spec, rateCap } = task;
-  const [present, silent] = split(
+  const [present, silent] = partition(
     declined.filter(({ isForNow }) => isForNow),
     ({ node }) => !links.isSilent(node),
   );
@@ -220,7 +220,7 @@ async function busyOffers(
   const sorted = (await Promise.all(offers))
     .flat()
     .sort((one, other) => Number(one.found.ratePerHour - other.found.ratePerHour));
-  const [freed, others] = split(sorted, ({ isFreed }) => isFreed);
+  const [freed, others] = partition(sorted, ({ isFreed }) => isFreed);
   return { freed: freed.map(({ found }) => found), others: others.map(({ found }) => found) };
 }
 

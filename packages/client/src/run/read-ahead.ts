@@ -1,5 +1,5 @@
 import { withSharedReads } from "../chain/shared-reads.ts";
-import { chosenNodes } from "../lease/order/chosen-nodes.ts";
+import { eligibleNodes } from "../lease/order/chosen-nodes.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
@@ -23,7 +23,7 @@ export function readAhead(
   const { market } = current;
   // A large market's offers are slow to decode, and a run on a kept machine does not need them.
   const mayBeKept = records.some(({ warmUntil = 0 }) => warmUntil > account.now());
-  const nodes = mayBeKept ? undefined : chosenNodes(market, spec.resources.isolation, choice);
+  const nodes = mayBeKept ? undefined : eligibleNodes(market, spec.resources.isolation, choice);
   void Promise.allSettled([market.head(), market.funds(addressOf(current)), nodes]);
   return new Account(host, signers as [Signer], account);
 }

@@ -2,9 +2,9 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { poll } from "../base/polling.ts";
-import { whyNotKept } from "../lease/order/rerun.ts";
-import { type ResumeFacts, resumeTask } from "../lease/resume/resume-task.ts";
-import { noEarlierSave } from "../lease/resume/snapshot-picks.ts";
+import { whyNotReusable } from "../lease/order/rerun.ts";
+import { type ResumeSummary, resumeTask } from "../lease/resume/resume-task.ts";
+import { noEarlierSaveError } from "../lease/resume/snapshot-picks.ts";
 import { mergeProviderChoices } from "../model/provider-choice.ts";
 import { leaseAt } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
@@ -26,7 +26,7 @@ const POLL_INTERVAL_MS = 100;
 export interface Start {
   readonly access: Access;
   readonly task: PreparedTask;
-  readonly resume?: ResumeFacts | undefined;
+  readonly resume?: ResumeSummary | undefined;
   readonly resumes?: RunOverview | undefined;
 }
 
@@ -60,7 +60,7 @@ export async function onWarmMachine(
     if (run === undefined) continue;
     const access = account.access(consumer);
     const task = consumer === addressOf(account.signers[0]) ? read : await submission.load(access, undefined);
-    const problem = whyNotKept(revealLike(requireAt("launched", run.record).run, task, access.key), task);
+    const problem = whyNotReusable(revealLike(requireAt("launched", run.record).run, task, access.key), task);
     if (problem !== undefined) {
       const fate =
         run.name === task.spec.name
@@ -112,7 +112,7 @@ export async function onSavedWork(
   const earlier = runsCalled(runs, typeof named === "string" ? named : read.spec.name, submission.origin);
   const one =
     typeof named === "string" && earlier.length === 0 ? findIn(runs, named) : options.earlier && earlier[0];
-  if (options.earlier && !one) throw noEarlierSave();
+  if (options.earlier && !one) throw noEarlierSaveError();
   const found = one ? await workOfOne(account, one, options) : await newestWork(account, earlier, signal);
   if (found === undefined) {
     const [last] = earlier;
@@ -161,7 +161,7 @@ const nothingSaved = (run: RunOverview): string => `Run ${shortIdOf(run)} ${NOTH
 async function workOfOne(account: Account, from: RunOverview, options: RunOptions): Promise<FoundWork> {
   const saved = from.tasks.length > 0 ? await savedBy(account, from, options) : undefined;
   if (saved !== undefined) return { from, saved };
-  if (options.earlier) throw noEarlierSave();
+  if (options.earlier) throw noEarlierSaveError();
   throw new DekuperError("INPUT_MISSING", nothingSaved(from), {
     hint: "`dekuper list` shows your other runs.",
   });

@@ -4,8 +4,13 @@ import { withRestoreFeatures } from "../../data/restore.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { findOffers } from "../order/find.ts";
-import { type Preparation, prepareNode, reasonOf } from "../order/prepare.ts";
-import { leaseOf, noSuccessor, type Succession, type SuccessorOptions } from "../order/successor.ts";
+import { failureReasonOf, type PrepareNodeOptions, prepareNode } from "../order/prepare.ts";
+import {
+  currentLeaseOf,
+  noSuccessorError,
+  type SuccessorOptions,
+  type SuccessorPlan,
+} from "../order/successor.ts";
 
 /**
  * Finds the best alternative provider for a site, has it create the pods, and uploads the inputs. This costs nothing.
@@ -13,11 +18,11 @@ import { leaseOf, noSuccessor, type Succession, type SuccessorOptions } from "..
  */
 export async function prepareDestination(
   options: SuccessorOptions & { readonly to?: Address | undefined },
-  { spec, limits, members, without: partners }: Succession,
+  { spec, limits, members, without: partners }: SuccessorPlan,
   { checkpoint, output }: Pick<RunStatus, "checkpoint" | "output"> = {},
-): Promise<Preparation & { readonly task: PreparedTask }> {
+): Promise<PrepareNodeOptions & { readonly task: PreparedTask }> {
   const { market, links, key, otherKeys, run, to, onProgress, signal } = options;
-  const without = [...partners, leaseOf(options).node];
+  const without = [...partners, currentLeaseOf(options).node];
   if (to !== undefined && without.includes(to))
     throw new DekuperError("USAGE", "The run is at that provider already.");
   if (to !== undefined && limits.choice?.only?.includes(to) === false)
@@ -30,7 +35,7 @@ export async function prepareDestination(
     withRestoreFeatures(spec, true, checkpoint?.size),
     options.task.prepaid,
   );
-  const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / leaseOf(options).workers;
+  const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / currentLeaseOf(options).workers;
   const wanted = withStorageFor(
     { ...options.task, ...work, ...limits, choice, restore: undefined },
     savedBytes,
@@ -50,8 +55,8 @@ export async function prepareDestination(
       signal?.throwIfAborted();
       if (!isDekuperError(error) || error.code === "INPUT_CHANGED") throw error;
       const { node, provider } = offer;
-      declined.unshift({ node, provider, words: reasonOf(error), isForNow: true });
+      declined.unshift({ node, provider, words: failureReasonOf(error), isForNow: true });
     }
   }
-  throw noSuccessor(run, declined, "The run stays where it is.");
+  throw noSuccessorError(run, declined, "The run stays where it is.");
 }

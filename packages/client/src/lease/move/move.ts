@@ -17,24 +17,24 @@ import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
 import { describeEnd } from "../../model/end-messages.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type OrderedLease, type Run, withProgress } from "../../model/run.ts";
-import { giveKey, handOver } from "../order/hand-over.ts";
-import { tooDear } from "../order/limits.ts";
+import { distributeTaskKey, sendTaskKey } from "../order/hand-over.ts";
+import { describeExceededLimit } from "../order/limits.ts";
 import { orderLeases } from "../order/order.ts";
 import { keepReady } from "../order/prepare.ts";
 import { stopRun } from "../order/stop.ts";
 import {
-  leaseOf,
-  noSuccessor,
-  type Succession,
+  currentLeaseOf,
+  noSuccessorError,
+  planSuccessor,
+  requireUnchangedTask,
   type SuccessorOptions,
-  sameTask,
-  successionOf,
+  type SuccessorPlan,
   withSuccessor,
 } from "../order/successor.ts";
-import { hasBegun, standstillOf } from "../watch/standstill.ts";
+import { hasCommandStarted, stallReasonOf } from "../watch/standstill.ts";
 import { prepareDestination } from "./destination.ts";
-import { PausedLease, patientStatus, requireUnfinished } from "./paused-lease.ts";
-import { streamSave } from "./stream.ts";
+import { askStatusWithRetry, PausedLease, requireUnfinished } from "./paused-lease.ts";
+import { streamSnapshot } from "./stream.ts";
 
 export interface MoveOptions extends SuccessorOptions {
   /** The node to move to, which the run's provider filters must allow. Default: the best offer. */
@@ -44,7 +44,7 @@ export interface MoveOptions extends SuccessorOptions {
 }
 
 /** The budget must cover both providers for this long after the new order. */
-const OVERLAP_SECONDS = 300;
+const BILLING_OVERLAP_SECONDS = 300;
 const POLL_MS = 100;
 
 /**
@@ -57,8 +57,8 @@ const POLL_MS = 100;
  */
 export async function moveRun(given: MoveOptions): Promise<Run> {
   const { market, links, run, site = 0, onStage, signal } = given;
-  const old = leaseOf(given);
-  const status = await patientStatus(links, old, signal);
+  const old = currentLeaseOf(given);
+  const status = await askStatusWithRetry(links, old, signal);
   requireUnfinished(status);
   // The final snapshot is copied out of the pods through the node's own disk.
   if (status.isDiskFull === true)
@@ -76,8 +76,8 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       ["move"],
       "Stop the run, and resume elsewhere with `dekuper run TASK --resume`.",
     );
-  const options = { ...given, task: await sameTask(given) };
-  const succession = await successionNow(options);
+  const options = { ...given, task: await requireUnchangedTask(given) };
+  const succession = await currentSuccessorPlan(options);
   const destination = await prepareDestination(options, succession, status);
   const paused = new PausedLease(links, old);
   const waiting = new AbortController();
@@ -86,7 +86,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     onStage?.("saving");
     void keepReady(destination, waiting.signal);
     let isSaved = false;
-    const streaming = streamSave(links, old, destination, () => isSaved, waiting.signal);
+    const streaming = streamSnapshot(links, old, destination, () => isSaved, waiting.signal);
     const saved = await paused.save(
       savingSeconds(run.spec) + loadingSeconds(run.spec.resources.storageMiB * 2 ** 20 * old.workers),
       signal,
@@ -94,7 +94,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     isSaved = true;
     const task = {
       ...destination.task,
-      restore: await stateOf(options, saved),
+      restore: await readRestoreData(options, saved),
     };
     await streaming;
     const order = {
@@ -107,20 +107,23 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     };
     moved = await orderLeases(order, async (_, [lease]) => {
       // Check the budget again, because the old provider kept billing while the new one was being prepared.
-      const words = tooDear(
-        { ...task, ...(await successionNow(options)).limits },
+      const words = describeExceededLimit(
+        { ...task, ...(await currentSuccessorPlan(options)).limits },
         lease.ratePerHour,
         await market.token(),
       );
-      if (words !== undefined) throw noSuccessor(run, [{ ...lease, words, isForNow: false }], "");
+      if (words !== undefined) throw noSuccessorError(run, [{ ...lease, words, isForNow: false }], "");
       await paused.commit(saved);
       moved = withSuccessor(withProgress(run, site, saved), site, lease, true);
       return moved;
     });
-    await Promise.all([handOver({ ...options, run: moved }, [site]), tellPartners(options, moved)]);
-    await requireStart(options, leaseOf({ run: moved, site }));
+    await Promise.all([
+      distributeTaskKey({ ...options, run: moved }, [site]),
+      notifyOtherSites(options, moved),
+    ]);
+    await waitForCommandStart(options, currentLeaseOf({ run: moved, site }));
   } catch (error) {
-    await goBack(options, paused, moved);
+    await rollBackMove(options, paused, moved);
     if (!isDekuperError(error)) throw error;
     const hint =
       error.code === "WRONG_STATE"
@@ -143,17 +146,17 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   return moved;
 }
 
-async function successionNow(options: MoveOptions): Promise<Succession> {
+async function currentSuccessorPlan(options: MoveOptions): Promise<SuccessorPlan> {
   // On an idle chain, the latest block's timestamp lags behind the real time.
   const now = Math.max(Number((await options.market.head()).timestamp), Math.floor(Date.now() / 1000));
-  return successionOf(options, now, now + OVERLAP_SECONDS);
+  return planSuccessor(options, now, now + BILLING_OVERLAP_SECONDS);
 }
 
 /** Reads the file indexes of the old node's snapshot. Throws if the snapshot omits files because they were too large. */
-async function stateOf(options: MoveOptions, status: RunStatus): Promise<RestoreData> {
+async function readRestoreData(options: MoveOptions, status: RunStatus): Promise<RestoreData> {
   const { checkpoint, fallback } = status;
   const { links, run, site = 0, signal } = options;
-  const { node } = leaseOf(options);
+  const { node } = currentLeaseOf(options);
   const key = taskKeyOf(options.key, run.spec.salt);
   const open = async (bundle?: Digest): Promise<SavedTrees> =>
     bundle === undefined ? [] : openTrees(key, bundle, (name) => links.get(node, name, signal), node);
@@ -181,15 +184,15 @@ async function stateOf(options: MoveOptions, status: RunStatus): Promise<Restore
 }
 
 /** Tells the run's other providers about the site's new node. `watchRun` later informs any that are unreachable. */
-async function tellPartners(
+async function notifyOtherSites(
   { market, links, key, otherKeys, site = 0 }: MoveOptions,
   run: Run,
 ): Promise<void> {
   const telling = { market, links, key, otherKeys, run, signal: timeoutSignal(20_000) };
-  await Promise.allSettled(run.leases.map((_, other) => other !== site && giveKey(telling, other)));
+  await Promise.allSettled(run.leases.map((_, other) => other !== site && sendTaskKey(telling, other)));
 }
 
-async function requireStart(
+async function waitForCommandStart(
   { links, run: { spec }, signal }: MoveOptions,
   lease: OrderedLease,
 ): Promise<void> {
@@ -201,14 +204,14 @@ async function requireStart(
   };
   const since = Date.now();
   const hasStarted = async (): Promise<boolean> => {
-    const status = await patientStatus(links, lease, signal);
-    if (hasBegun(status.phase) && status.attempt > 0) return true;
+    const status = await askStatusWithRetry(links, lease, signal);
+    if (hasCommandStarted(status.phase) && status.attempt > 0) return true;
     if (status.phase === "over")
       throw new DekuperError(
         "NO_NODE_FITS",
         `${lease.provider} did not start the run. ${describeEnd(status)}`,
       );
-    if (standstillOf(status.phase, { ...load, waitingFor: (Date.now() - since) / 1000 }) !== undefined)
+    if (stallReasonOf(status.phase, { ...load, waitingFor: (Date.now() - since) / 1000 }) !== undefined)
       throw new DekuperError("TIMED_OUT", `${lease.provider} did not start the run in time.`);
     return false;
   };
@@ -216,14 +219,18 @@ async function requireStart(
 }
 
 /** Resumes the run at the old provider. `moved` is the run with the new lease, if that lease may have been ordered. */
-async function goBack(options: MoveOptions, paused: PausedLease, moved: Run | undefined): Promise<void> {
+async function rollBackMove(
+  options: MoveOptions,
+  paused: PausedLease,
+  moved: Run | undefined,
+): Promise<void> {
   const { market, links, store, run, site } = options;
   if (moved !== undefined) {
-    const leases = [leaseOf({ run: moved, site })];
+    const leases = [currentLeaseOf({ run: moved, site })];
     // This fails for an order that was never mined.
     await stopRun({ market, links, run: { leases }, now: true }).catch(() => undefined);
     await store.save({ ...run, orders: moved.orders });
-    await tellPartners(options, run);
+    await notifyOtherSites(options, run);
   }
   await paused.resume().catch(() => undefined); // the pause also ends by itself
 }

@@ -8,17 +8,17 @@ import { isConnectionFailure } from "../../transport/retries.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
 /** A node ends the pause if the client does not renew it within this time. */
-const SILENCE_SECONDS = 60;
-const RENEW_MS = 15_000;
+const PAUSE_TTL_SECONDS = 60;
+const RENEW_INTERVAL_MS = 15_000;
 const POLL_MS = 100;
 
 /** Requests a lease's status, retrying through brief connection failures. */
-export function patientStatus(
+export function askStatusWithRetry(
   links: Pick<PeerConnections, "ask">,
   lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<RunStatus> {
-  const pace = { everyMs: 1_000, forMs: SILENCE_SECONDS * 500, mayPass: isConnectionFailure, signal };
+  const pace = { everyMs: 1_000, forMs: PAUSE_TTL_SECONDS * 500, mayPass: isConnectionFailure, signal };
   return retry(() => askStatus(links, lease, signal), pace);
 }
 
@@ -54,10 +54,10 @@ export class PausedLease {
    * it.
    */
   async save(seconds: number, signal?: AbortSignal): Promise<RunStatus> {
-    this.timer = setInterval(() => this.ask(SILENCE_SECONDS).catch(() => undefined), RENEW_MS);
-    let first: RunStatus | undefined = await this.ask(SILENCE_SECONDS);
+    this.timer = setInterval(() => this.ask(PAUSE_TTL_SECONDS).catch(() => undefined), RENEW_INTERVAL_MS);
+    let first: RunStatus | undefined = await this.ask(PAUSE_TTL_SECONDS);
     const look = async () => {
-      const status = first ?? (await patientStatus(this.links, this.lease, signal));
+      const status = first ?? (await askStatusWithRetry(this.links, this.lease, signal));
       first = undefined;
       requireUnfinished(status);
       return isSaved(status) && status;
@@ -77,7 +77,7 @@ export class PausedLease {
    */
   async commit(saved: RunStatus): Promise<void> {
     this.isFinal = true;
-    const status = await this.ask(SILENCE_SECONDS);
+    const status = await this.ask(PAUSE_TTL_SECONDS);
     requireUnfinished(status);
     if (!isSaved(status) || status.attempt !== saved.attempt)
       throw new DekuperError(

@@ -11,20 +11,20 @@ import type { ResultSink } from "../../data/sink.ts";
 import type { Run } from "../../model/run.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder } from "../../task/task.ts";
-import { split } from "../order/asking.ts";
+import { partition } from "../order/asking.ts";
 import { findOffers } from "../order/find.ts";
-import { handOver } from "../order/hand-over.ts";
+import { distributeTaskKey } from "../order/hand-over.ts";
 import { orderLeases } from "../order/order.ts";
 import {
-  leaseOf,
-  noSuccessor,
+  currentLeaseOf,
+  noSuccessorError,
+  planSuccessor,
+  requireUnchangedTask,
   type SuccessorOptions,
-  sameTask,
-  successionOf,
   withSuccessor,
 } from "../order/successor.ts";
 import { findSavedWork, type SavedWork } from "../resume/find-saved.ts";
-import { guessPlaces } from "../resume/guess-places.ts";
+import { guessOriginalFolders } from "../resume/guess-places.ts";
 
 export interface ReplaceOptions extends SuccessorOptions {
   /** The checkpoints that `watchRun` copied. */
@@ -45,17 +45,17 @@ export interface ReplaceOptions extends SuccessorOptions {
  */
 export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { market, links, key, run, site = 0, signal } = options;
-  const lost = leaseOf(options);
-  const task = await sameTask(options, lost.node);
+  const lost = currentLeaseOf(options);
+  const task = await requireUnchangedTask(options, lost.node);
   const { bucket } = task;
   // A node that still answers may not have uploaded its last checkpoint yet.
   const unasked = bucket === undefined || links.isSilent(lost.node) ? lost.node : undefined;
   const saved = await findSavedWork({ ...options, site, bucket, unasked });
-  const { spec, limits, without, members, isBlameless } = await successionOf(options, saved?.checkpointAt);
+  const { spec, limits, without, members, isBlameless } = await planSuccessor(options, saved?.checkpointAt);
   // The old provider can be a candidate too. It may have lost only one machine, and still have capacity for fewer workers. And
   // if it delivered a result, it was merely partitioned from the other providers.
   const mayStay = spec.minWorkers !== undefined || isBlameless;
-  const restore = await restoreOf(task, saved);
+  const restore = await chooseRestoreData(task, saved);
   const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
   /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */
   const hire = async (refusal?: DekuperError): Promise<Run> => {
@@ -70,9 +70,10 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     // Never start without the files on a provider that can restore them: it may only have been busy for a moment.
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer) === sendsFiles);
     if (refusal !== undefined && able.length === 0 && offers.length > 0) throw refusal;
-    const [old, others] = split(able, ({ node }) => node === lost.node);
+    const [old, others] = partition(able, ({ node }) => node === lost.node);
     if (mayStay) others.push(...old);
-    if (others.length === 0) throw noSuccessor(run, declined, "Then resume with `dekuper run --resume`.");
+    if (others.length === 0)
+      throw noSuccessorError(run, declined, "Then resume with `dekuper run --resume`.");
     return orderLeases({ ...options, task: next, offers: others, members }, async (_, [lease]) =>
       withSuccessor(run, site, lease),
     );
@@ -81,17 +82,17 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     if (!hasFiles || !isDekuperError(error, "NO_NODE_FITS")) throw error;
     return hire(error);
   });
-  await handOver({ ...options, run: replaced }, [site]);
+  await distributeTaskKey({ ...options, run: replaced }, [site]);
   return replaced;
 }
 
 /** Chooses the data to restore. If the site has saved nothing yet, it reuses the data that the run was resumed from. */
-async function restoreOf(
+async function chooseRestoreData(
   task: ReplaceOptions["task"],
   saved: SavedWork | undefined,
 ): Promise<RestoreData | undefined> {
   if (saved === undefined) return task.restore;
-  const { outputs } = await guessPlaces(saved, task);
+  const { outputs } = await guessOriginalFolders(saved, task);
   const hasCheckpoint = saved.checkpoints.flat().some(Boolean);
   return {
     key: saved.key,

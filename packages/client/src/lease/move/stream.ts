@@ -2,7 +2,7 @@ import { pause } from "../../base/clock.ts";
 import { NodeToNodeCopier } from "../../data/copy.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import type { Preparation } from "../order/prepare.ts";
+import type { PrepareNodeOptions } from "../order/prepare.ts";
 
 const POLL_MS = 100;
 
@@ -10,10 +10,10 @@ const POLL_MS = 100;
  * Forwards the chunks of a paused lease's final snapshot to the destination as soon as they leave the pods. Stops when
  * `isSaved` returns true or a request fails. Never throws, because the move sends any missing chunks afterwards.
  */
-export async function streamSave(
+export async function streamSnapshot(
   links: Pick<PeerConnections, "ask">,
   { node, taskId, index }: NodeLeaseRef,
-  destination: Pick<Preparation, "offer" | "lease">,
+  destination: Pick<PrepareNodeOptions, "offer" | "lease">,
   isSaved: () => boolean,
   signal: AbortSignal,
 ): Promise<void> {

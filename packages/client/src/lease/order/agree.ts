@@ -23,19 +23,25 @@ import type { LeaseVolumes } from "../../model/volume-keys.ts";
 import { fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
-import { rateOfAll, tooDear } from "./limits.ts";
-import { keepReady, type Preparation, prepareNode, reasonOf, unready } from "./prepare.ts";
-import { connect } from "./routes.ts";
+import { describeExceededLimit, totalRateOf } from "./limits.ts";
+import {
+  failureReasonOf,
+  keepReady,
+  nodeNotReadyError,
+  type PrepareNodeOptions,
+  prepareNode,
+} from "./prepare.ts";
+import { chooseConnectedOffers } from "./routes.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** A provider that is ready to run the task, with its signed quote. */
-export interface Agreed {
+export interface QuotedOffer {
   readonly offer: FoundOffer;
   readonly quote: Quote;
   readonly volumes?: LeaseVolumes | undefined;
 }
 
-export interface AgreeOptions
+export interface NegotiateOptions
   extends Pick<
     StartOptions,
     | "market"
@@ -51,15 +57,15 @@ export interface AgreeOptions
   > {
   /** The nodes that are already part of the run. */
   readonly members?: readonly Address[] | undefined;
-  readonly isHurried?: Preparation["isHurried"];
+  readonly isHurried?: PrepareNodeOptions["isHurried"];
   /** Places the order with the signed quotes. If it fails because of a provider, it is called again with a replacement. */
-  readonly order: (task: PreparedTask, agreed: readonly Agreed[]) => Promise<Run>;
+  readonly order: (task: PreparedTask, agreed: readonly QuotedOffer[]) => Promise<Run>;
 }
 
 /** A quote must stay valid for at least this long, so that the order has time to be mined. */
-const MIN_SECONDS = 20;
+const MIN_QUOTE_TTL_SECONDS = 20;
 /** A quote must expire within this time, because a submitted order can still be mined until then. */
-const MAX_SECONDS = 600;
+const MAX_QUOTE_TTL_SECONDS = 600;
 
 /** One of several providers failed, so another one may succeed in its place. */
 class ProviderFailed extends Error {
@@ -77,7 +83,7 @@ class ProviderFailed extends Error {
  * Prepares the task on as many providers as it needs, collects their signed quotes, and places the order. A provider that
  * fails before the order is replaced by the next best. Throws `NO_NODE_FITS` if too few remain.
  */
-export async function agree(options: AgreeOptions): Promise<Run> {
+export async function negotiateOrder(options: NegotiateOptions): Promise<Run> {
   const { market, key, signal, onProgress, confirmRate } = options;
   const token = await market.token();
   const accepted = new Map<Address, bigint>();
@@ -88,9 +94,9 @@ export async function agree(options: AgreeOptions): Promise<Run> {
     const each = offers[0]?.workers ?? 0;
     const { fewest = 1, most = 1 } =
       workerLayoutsOf(options.task.spec).find((shape) => shape.each === each) ?? {};
-    const { chosen } = await connect({ ...options, token, offers, most });
-    if (chosen.length < fewest) throw tooFew(options.offers, offers, fewest, last);
-    const seats = seated(chosen, before);
+    const { chosen } = await chooseConnectedOffers({ ...options, token, offers, most });
+    if (chosen.length < fewest) throw tooFewProvidersError(options.offers, offers, fewest, last);
+    const seats = keepLeaseIndexes(chosen, before);
     // The consumer confirmed only the failed provider's price, so a more expensive replacement needs a new confirmation.
     for (const [at, { node, ratePerHour }] of confirmRate ? seats.entries() : []) {
       const old = before[at];
@@ -101,15 +107,15 @@ export async function agree(options: AgreeOptions): Promise<Run> {
     for (const offer of seats) if (!before.includes(offer)) await options.confirmProvider?.(offer);
     const task = await fitToProviders(key, options.task, seats.length, each, commonSize(seats));
     try {
-      const agreed = await quotesOf({ ...options, task }, seats, accepted);
+      const agreed = await prepareAndQuote({ ...options, task }, seats, accepted);
       return await options.order(task, agreed).catch((error: unknown) => {
-        throw signal?.aborted === true ? error : blamed(error, agreed);
+        throw signal?.aborted === true ? error : attributeToProvider(error, agreed);
       });
     } catch (error) {
       if (!(error instanceof ProviderFailed)) throw error;
       const { offer, fault } = error;
       last = fault;
-      const words = reasonOf(fault); // the event names the provider already
+      const words = failureReasonOf(fault); // the event names the provider already
       onProgress?.({ step: "failed", node: offer.node, provider: offer.provider, words });
       offers = offers.filter((other) => other !== offer);
       before = seats;
@@ -118,7 +124,10 @@ export async function agree(options: AgreeOptions): Promise<Run> {
 }
 
 /** Keeps each provider at its previous index, because its pods were created for that lease of the order. */
-function seated(chosen: readonly FoundOffer[], before: readonly FoundOffer[]): readonly FoundOffer[] {
+function keepLeaseIndexes(
+  chosen: readonly FoundOffer[],
+  before: readonly FoundOffer[],
+): readonly FoundOffer[] {
   const kept = chosen
     .map((_, index) => before[index])
     .map((offer) => offer && chosen.includes(offer) && offer);
@@ -127,31 +136,34 @@ function seated(chosen: readonly FoundOffer[], before: readonly FoundOffer[]): r
 }
 
 /** Prepares every provider before requesting any quote, so that no quote expires while another node pulls an image. */
-async function quotesOf(
-  options: AgreeOptions,
+async function prepareAndQuote(
+  options: NegotiateOptions,
   offers: readonly FoundOffer[],
   accepted: Map<Address, bigint>,
-): Promise<readonly Agreed[]> {
+): Promise<readonly QuotedOffer[]> {
   const { market, key, task, confirmRate, signal } = options;
   const taskId = taskIdOf(market.network.deployment, key.account.address, task.order);
   for (;;) {
     const ready = new AbortController();
     let missing = offers.length;
-    const volumes = await atAll(offers, signal, async (offer, index, signal) => {
+    const volumes = await forAllProviders(offers, signal, async (offer, index, signal) => {
       const preparation = { ...options, offer, lease: { taskId, index }, signal };
       const begun = await prepareNode(preparation);
       if (--missing === 0) ready.abort();
       await keepReady(preparation, AbortSignal.any([ready.signal, signal]));
       return begun;
     });
-    const agreed = await atAll(offers, signal, async (offer, index, signal) => ({
+    const agreed = await forAllProviders(offers, signal, async (offer, index, signal) => ({
       offer,
       volumes: volumes[index],
-      quote: await quoteOf(options, offer, { taskId, index }, signal),
+      quote: await requestQuote(options, offer, { taskId, index }, signal),
     }));
     const raised = agreed.find(({ offer, quote }) => quote.ratePerHour > offer.ratePerHour)?.offer;
-    const dear = raised && tooDear(task, rateOfAll(agreed.map(({ quote }) => quote)), await market.token());
-    if (raised && dear) throw new ProviderFailed(raised, unready(raised, `at its new price the run ${dear}`));
+    const dear =
+      raised &&
+      describeExceededLimit(task, totalRateOf(agreed.map(({ quote }) => quote)), await market.token());
+    if (raised && dear)
+      throw new ProviderFailed(raised, nodeNotReadyError(raised, `at its new price the run ${dear}`));
     const dearer = agreed.find(
       ({ offer, quote }) => quote.ratePerHour > (accepted.get(offer.node) ?? offer.ratePerHour),
     );
@@ -160,38 +172,39 @@ async function quotesOf(
     if (!(await confirmRate?.(offer, quote.ratePerHour)))
       throw new ProviderFailed(
         offer,
-        unready(offer, confirmRate ? "you declined its price" : "it asks more than it offered"),
+        nodeNotReadyError(offer, confirmRate ? "you declined its price" : "it asks more than it offered"),
       );
     accepted.set(offer.node, quote.ratePerHour); // the quotes may have expired while the consumer decided
   }
 }
 
 /** Requests a signed quote from a prepared node, and verifies its signer and expiry. */
-async function quoteOf(
-  { market, links }: AgreeOptions,
+async function requestQuote(
+  { market, links }: NegotiateOptions,
   offer: FoundOffer,
   lease: LeaseRef,
   signal: AbortSignal,
 ): Promise<Quote> {
   const answer = await links.ask(offer.node, "quote", lease, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
-  if ("refused" in answer) throw unready(offer, refusalMessage(answer.refused));
+  if ("refused" in answer) throw nodeNotReadyError(offer, refusalMessage(answer.refused));
   const { quote } = answer;
   const signer = await quoteSigner(market.network.deployment, lease, quote);
   if (signer === undefined || !isAddressEqual(signer, offer.node))
-    throw unready(offer, "another key signed its price");
+    throw nodeNotReadyError(offer, "another key signed its price");
   // The chain's time is authoritative, but to save a round trip, read it only if the expiry looks wrong by the local clock.
   const left = quote.expiry - Date.now() / 1000;
-  if (left >= MIN_SECONDS && left <= MAX_SECONDS) return quote;
+  if (left >= MIN_QUOTE_TTL_SECONDS && left <= MAX_QUOTE_TTL_SECONDS) return quote;
   const now = Number((await market.head()).timestamp);
-  if (quote.expiry < now + MIN_SECONDS) throw unready(offer, "its price expires too soon");
+  if (quote.expiry < now + MIN_QUOTE_TTL_SECONDS)
+    throw nodeNotReadyError(offer, "its price expires too soon");
   // On an idle chain, the latest block's timestamp lags behind the real time.
-  if (quote.expiry > Math.max(now, Date.now() / 1000) + MAX_SECONDS)
-    throw unready(offer, "its price expires too late");
+  if (quote.expiry > Math.max(now, Date.now() / 1000) + MAX_QUOTE_TTL_SECONDS)
+    throw nodeNotReadyError(offer, "its price expires too late");
   return quote;
 }
 
 /** Runs `work` for all providers concurrently. The first failure cancels the others and is thrown. */
-async function atAll<Result>(
+async function forAllProviders<Result>(
   offers: readonly FoundOffer[],
   signal: AbortSignal | undefined,
   work: (offer: FoundOffer, index: number, signal: AbortSignal) => Promise<Result>,
@@ -211,14 +224,14 @@ async function atAll<Result>(
 }
 
 /** Identifies the provider that caused the contract to reject an order. */
-function blamed(error: unknown, agreed: readonly Agreed[]): unknown {
+function attributeToProvider(error: unknown, agreed: readonly QuotedOffer[]): unknown {
   if (!isNodesFault(error)) return error;
   const { index, node = error.details.account } = error.details;
   const culprit = agreed[Number(index)] ?? agreed.find(({ offer }) => offer.node === node) ?? agreed[0];
   return culprit === undefined ? error : new ProviderFailed(culprit.offer, error);
 }
 
-function tooFew(
+function tooFewProvidersError(
   offers: readonly FoundOffer[],
   left: readonly FoundOffer[],
   fewest: number,

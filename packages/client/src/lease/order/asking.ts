@@ -9,21 +9,21 @@ import { pause } from "../../base/clock.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
-const FIRST_WAVE = 8;
-const MAX_OPEN = 256;
+const FIRST_WAVE_SIZE = 8;
+const MAX_PENDING_REQUESTS = 256;
 /** One in this many requests goes to a node that has not earned anything yet, so that new providers get a chance. */
-const NEWCOMER_EACH = 4;
+const REQUESTS_PER_NEWCOMER = 4;
 /** How long to wait for one wave of requests before sending the next. Late responses are still accepted. */
-const PATIENCE_MS = 400;
+const WAVE_TIMEOUT_MS = 400;
 /** How many responses may move the peers that they report as alive to the front of the queue. */
-const HINTS = 3;
+const MAX_LIVENESS_HINTS = 3;
 
 /** A node whose announced offer fits a task. */
 export interface Candidate extends MarketNode {
   readonly announcedRate: bigint;
 }
 
-export interface Asking<Node extends Candidate> {
+export interface WaveOptions<Node extends Candidate> {
   /** Queries a node, and returns the peers that it reports as alive. Must not throw. */
   readonly ask: (node: Node) => Promise<readonly Address[] | undefined>;
   readonly isEnough: (next: Node) => boolean;
@@ -39,11 +39,11 @@ export interface Asking<Node extends Candidate> {
  */
 export async function askInWaves<Node extends Candidate>(
   order: readonly Node[],
-  { ask, isEnough, onHint, until }: Asking<Node>,
+  { ask, isEnough, onHint, until }: WaveOptions<Node>,
 ): Promise<void> {
   const waiting = new Set(order);
   const open = new Set<Promise<void>>();
-  let hints = HINTS;
+  let hints = MAX_LIVENESS_HINTS;
   const begin = (node: Node): Promise<void> => {
     waiting.delete(node);
     const answer = ask(node).then((alive = []) => {
@@ -54,7 +54,7 @@ export async function askInWaves<Node extends Candidate>(
       if (next.length === 0) return;
       hints--;
       onHint();
-      for (const other of next.slice(0, FIRST_WAVE)) begin(other);
+      for (const other of next.slice(0, FIRST_WAVE_SIZE)) begin(other);
     });
     open.add(answer);
     return answer;
@@ -63,27 +63,29 @@ export async function askInWaves<Node extends Candidate>(
     if (until.aborted) resolve();
     else until.addEventListener("abort", () => resolve(), { once: true });
   });
-  for (let size = FIRST_WAVE; !until.aborted; size *= 2) {
+  for (let size = FIRST_WAVE_SIZE; !until.aborted; size *= 2) {
     const [next] = waiting;
     if (next === undefined || isEnough(next)) break;
-    const wave = [...waiting].slice(0, Math.max(0, Math.min(size, MAX_OPEN - open.size))).map(begin);
+    const wave = [...waiting]
+      .slice(0, Math.max(0, Math.min(size, MAX_PENDING_REQUESTS - open.size)))
+      .map(begin);
     const answered = wave.length === 0 ? Promise.race(open) : Promise.all(wave);
-    await Promise.race([answered, pause(PATIENCE_MS, until).catch(() => undefined)]);
+    await Promise.race([answered, pause(WAVE_TIMEOUT_MS, until).catch(() => undefined)]);
   }
   while (open.size > 0 && !until.aborted) await Promise.race([Promise.all(open), aborted]);
 }
 
 /** Sorts nodes: the cheapest first, with some newcomers among them, and nodes that could not be reached recently last. */
-export function askingOrder<Node extends Candidate>(
+export function prioritizeCandidates<Node extends Candidate>(
   candidates: readonly Node[],
   links: Pick<PeerConnections, "isSilent">,
 ): Node[] {
-  const [silent, present] = split(byAnnouncedRate(candidates), ({ address }) => links.isSilent(address));
-  const [known, unknown] = split(present, ({ paid }) => paid > 0n);
-  const newcomers = oneOfEachAddress(unknown);
+  const [silent, present] = partition(byAnnouncedRate(candidates), ({ address }) => links.isSilent(address));
+  const [known, unknown] = partition(present, ({ paid }) => paid > 0n);
+  const newcomers = interleaveByAddress(unknown);
   const ordered: Node[] = [];
   while (known.length + newcomers.length > 0) {
-    const isNewcomer = ordered.length % NEWCOMER_EACH === NEWCOMER_EACH - 1;
+    const isNewcomer = ordered.length % REQUESTS_PER_NEWCOMER === REQUESTS_PER_NEWCOMER - 1;
     const [first, second] = isNewcomer ? [newcomers, known] : [known, newcomers];
     ordered.push(...(first.length > 0 ? first : second).splice(0, 1));
   }
@@ -94,7 +96,7 @@ export function askingOrder<Node extends Candidate>(
  * Interleaves nodes by network address. Only one node can listen on an address, so try every address once before repeating
  * any.
  */
-function oneOfEachAddress<Node extends Candidate>(nodes: readonly Node[]): Node[] {
+function interleaveByAddress<Node extends Candidate>(nodes: readonly Node[]): Node[] {
   const turns = new Map<string | undefined, number>();
   const withTurns = nodes.map((node) => {
     const address = node.offer?.addresses[0];
@@ -109,7 +111,7 @@ const byAnnouncedRate = <Node extends Candidate>(nodes: readonly Node[]): Node[]
   nodes.toSorted((left, right) => Number(left.announcedRate - right.announcedRate));
 
 /** Splits items into those that match and the others. */
-export function split<Item>(items: readonly Item[], belongs: (item: Item) => boolean): [Item[], Item[]] {
+export function partition<Item>(items: readonly Item[], belongs: (item: Item) => boolean): [Item[], Item[]] {
   return [items.filter(belongs), items.filter((item) => !belongs(item))];
 }
 
@@ -118,7 +120,7 @@ const GRACE_MS = 800;
 const TICK_MS = 20;
 
 /** Times the grace period that slower nodes get once a search has an offer. */
-export class Grace {
+export class GraceTimer {
   readonly #onOver: () => void;
   #timer: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;

@@ -5,16 +5,16 @@ import type { Market } from "../../chain/market.ts";
 import type { MarketNode } from "../../chain/nodes.ts";
 import type { DeclinedOffer } from "../../model/offer.ts";
 import type { ProviderChoice } from "../../model/provider-choice.ts";
-import { UNLISTED } from "./no-provider.ts";
+import { UNLISTED_NODE_REASON } from "./no-provider.ts";
 
 /** The market methods that a search uses to read nodes. Without `node`, the nodes in `only` are looked up in `nodes()`. */
 export type NodeSource = Pick<Market, "nodes"> & Partial<Pick<Market, "allNodes" | "node" | "network">>;
 
 /** Isolation classes that any node can claim and no client can verify. */
-const UNCHECKED: readonly Isolation[] = ["sandbox", "tee"];
+const UNVERIFIABLE_ISOLATION: readonly Isolation[] = ["sandbox", "tee"];
 
 /** Returns the nodes that a task is allowed to use, and the reason why each of the others is excluded. */
-export async function chosenNodes(
+export async function eligibleNodes(
   market: NodeSource,
   isolation: Isolation,
   choice: ProviderChoice = {},
@@ -22,7 +22,9 @@ export async function chosenNodes(
   const only = choice.only && [...new Set(choice.only.map((node) => checksummed(node, "only")))];
   for (const node of choice.never ?? []) checksummed(node, "never");
   const read =
-    only === undefined ? await (market.allNodes?.() ?? market.nodes()) : await readEach(market, only);
+    only === undefined
+      ? await (market.allNodes?.() ?? market.nodes())
+      : await readNodesByAddress(market, only);
   const declined: DeclinedOffer[] = [];
   const decline = (node: Address, provider: string, words: string) =>
     declined.push({ node, provider, words, isForNow: false });
@@ -30,7 +32,7 @@ export async function chosenNodes(
     if (!read.some((node) => node.address === address && node.offer !== undefined && !node.isRetired))
       decline(address, address, "is no node of this market, or has retired");
   const nodes = read.filter((node) => {
-    const words = objectionTo(node, isolation, choice, market.network);
+    const words = exclusionReason(node, isolation, choice, market.network);
     if (words !== undefined && node.offer !== undefined && !node.isRetired)
       decline(node.address, node.offer.name, words);
     return words === undefined;
@@ -39,7 +41,7 @@ export async function chosenNodes(
 }
 
 /** Looks nodes up by address, so that they are found even if they are not among the market's top earners. */
-async function readEach(market: NodeSource, addresses: readonly Address[]): Promise<MarketNode[]> {
+async function readNodesByAddress(market: NodeSource, addresses: readonly Address[]): Promise<MarketNode[]> {
   const { node } = market;
   if (node === undefined) return (await market.nodes()).filter(({ address }) => addresses.includes(address));
   const unlessUnknown = (error: unknown) => {
@@ -49,29 +51,29 @@ async function readEach(market: NodeSource, addresses: readonly Address[]): Prom
   return (await Promise.all(addresses.map((address) => node(address).catch(unlessUnknown)))).flat();
 }
 
-function objectionTo(
+function exclusionReason(
   { address, offer }: MarketNode,
   isolation: Isolation,
   { only, never, region }: ProviderChoice,
   network: Pick<Network, "providers"> | undefined,
 ): string | undefined {
   const isIn = (nodes: readonly Address[] | undefined) => nodes?.some((node) => getAddress(node) === address);
-  if (isIn(network?.providers) === false) return UNLISTED;
+  if (isIn(network?.providers) === false) return UNLISTED_NODE_REASON;
   if (isIn(never)) return "is excluded by `never`";
-  if (region !== undefined && !region.some((wanted) => isRegion(offer?.region ?? "", wanted)))
+  if (region !== undefined && !region.some((wanted) => matchesRegion(offer?.region ?? "", wanted)))
     return `has ${offer?.region ? `the region "${offer.region}"` : "no region"}, not ${region.join(" or ")}`;
   const isListed = only !== undefined || network?.providers !== undefined;
   if (
-    UNCHECKED.includes(isolation) &&
+    UNVERIFIABLE_ISOLATION.includes(isolation) &&
     offer !== undefined &&
-    UNCHECKED.includes(offer.isolation) &&
+    UNVERIFIABLE_ISOLATION.includes(offer.isolation) &&
     !isListed
   )
     return `claims ${offer.isolation} isolation, which nothing can check; name it under \`only\` to believe it`;
   return undefined;
 }
 
-function isRegion(announced: string, wanted: string): boolean {
+function matchesRegion(announced: string, wanted: string): boolean {
   const plain = (text: string) => text.trim().toLowerCase();
   return [announced, ...announced.split(",")].some((part) => plain(part) === plain(wanted));
 }

@@ -7,7 +7,7 @@ import type { SentTransaction } from "../../chain/send.ts";
 import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
-import { rateOfAll } from "./limits.ts";
+import { totalRateOf } from "./limits.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** The maximum cost of an extension, in token base units. */
@@ -45,7 +45,7 @@ export interface ExtendedRun extends SentTransaction, ExtensionCost {
 }
 
 const SIGN_TIMEOUT_MS = 15_000;
-const CONFIRM_MS = 60_000;
+const CONFIRM_TIMEOUT_MS = 60_000;
 const POLL_MS = 300;
 
 /**
@@ -59,30 +59,32 @@ export async function extendRun(options: ExtendOptions): Promise<ExtendedRun> {
   const tasks = await readMinedOrders(market, orders);
   const own = tasks
     .flatMap(({ leases }) => leases)
-    .filter((lease) => run.leases.some((one) => isSame(one, lease)));
+    .filter((lease) => run.leases.some((one) => isSameLease(one, lease)));
   const leases = own.filter(({ state }) => state === "running");
-  if (leases.length === 0) throw hasEnded("The run has ended");
-  const more = costOf(rateOfAll(leases), seconds);
+  if (leases.length === 0) throw runEndedError("The run has ended");
+  const more = costOf(totalRateOf(leases), seconds);
   const cost = { more, atMost: tasks.reduce((sum, task) => sum + maxOrderCostOf(task), more) };
   const { confirm = async ({ atMost }) => budget === undefined || atMost <= budget } = options;
   if (!(await confirm(cost)))
     throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than you allow.", {
       details: { ...cost, budget },
     });
-  await options.fund?.({ ratePerHour: rateOfAll(leases), duration: seconds, prepaid: seconds });
-  const signed = await Promise.all(leases.map((lease) => signedBy(options, lease)));
+  await options.fund?.({ ratePerHour: totalRateOf(leases), duration: seconds, prepaid: seconds });
+  const signed = await Promise.all(leases.map((lease) => requestSignedExtension(options, lease)));
   signal?.throwIfAborted();
   await options.onSigned?.(signed.map(({ extension: { endsAt }, ...lease }) => ({ ...lease, endsAt })));
   const sent = await market.extendLeases(signed);
-  const confirmed = await Promise.all(leases.map((lease) => options.isKept || isApplied(options, lease)));
+  const confirmed = await Promise.all(
+    leases.map((lease) => options.isKept || waitUntilApplied(options, lease)),
+  );
   const endsAt = Math.min(...signed.map(({ extension }) => extension.endsAt));
   return { ...sent, ...cost, endsAt, isConfirmed: confirmed.every(Boolean) };
 }
 
-async function signedBy(options: ExtendOptions, { node, taskId, index }: NodeLeaseRef) {
+async function requestSignedExtension(options: ExtendOptions, { node, taskId, index }: NodeLeaseRef) {
   const { market, links, seconds } = options;
   const lease = await market.lease(taskId, index);
-  if (lease === undefined) throw hasEnded("The run has ended");
+  if (lease === undefined) throw runEndedError("The run has ended");
   const endsAt = lease.endsAt + seconds;
   const answer = await links.ask(
     node,
@@ -101,23 +103,24 @@ async function signedBy(options: ExtendOptions, { node, taskId, index }: NodeLea
 }
 
 /** Waits until a node has applied the new time limit to its command. */
-async function isApplied(options: ExtendOptions, lease: LeaseSummary): Promise<boolean> {
+async function waitUntilApplied(options: ExtendOptions, lease: LeaseSummary): Promise<boolean> {
   const { links, seconds, signal } = options;
   const look = async (): Promise<boolean> => {
     const status = await askStatus(links, lease, signal).catch(() => undefined);
     if ((status?.extendedSeconds ?? 0) >= (lease.extendedSeconds ?? 0) + seconds) return true;
     if (status?.phase !== "ending" && status?.phase !== "over") return false;
-    throw hasEnded(
+    throw runEndedError(
       "The command ended before the extension reached it, and the added time costs nothing",
       true,
     );
   };
-  return (await poll(look, { everyMs: POLL_MS, forMs: CONFIRM_MS, signal })) === true;
+  return (await poll(look, { everyMs: POLL_MS, forMs: CONFIRM_TIMEOUT_MS, signal })) === true;
 }
 
-const isSame = (one: LeaseRef, other: LeaseRef) => one.taskId === other.taskId && one.index === other.index;
+const isSameLease = (one: LeaseRef, other: LeaseRef) =>
+  one.taskId === other.taskId && one.index === other.index;
 
-const hasEnded = (words: string, isTooLate = false) =>
+const runEndedError = (words: string, isTooLate = false) =>
   new DekuperError("WRONG_STATE", `${words}.`, {
     ...(isTooLate && { details: { isTooLate } }),
     hint: "`dekuper run --resume` continues from any work that it has saved.",

@@ -29,17 +29,23 @@ import { type WorkerLayout, withWorkerLayout, workerLayoutsOf } from "../../mode
 import { neededHosts } from "../../task/needed-hosts.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
-import { type Candidate as Asked, askInWaves, askingOrder, Grace, split } from "./asking.ts";
-import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
-import { askWithin, isLastResort, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
-import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
+import {
+  type Candidate as Asked,
+  askInWaves,
+  GraceTimer,
+  partition,
+  prioritizeCandidates,
+} from "./asking.ts";
+import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";
+import { isLastResort, negotiateSize, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
+import { affordableOffers, type PriceLimits, priceRefusal, totalRateOf } from "./limits.ts";
 import { readProviderRecords } from "./provider-records.ts";
-import { isPassedOver, ranked } from "./ranking.ts";
-import { connect, type SiteRoute } from "./routes.ts";
+import { hasFailedRecently, rankOffers } from "./ranking.ts";
+import { chooseConnectedOffers, type SiteRoute } from "./routes.ts";
 
 /** Ask more nodes if there are fewer offers than this. */
-const ENOUGH = 3;
-const RECENT = 3;
+const ENOUGH_OFFERS = 3;
+const RECENT_NODE_COUNT = 3;
 /** How long a node may take to answer, in milliseconds. */
 const REQUEST_TIMEOUT_MS = 12_000;
 
@@ -61,10 +67,10 @@ export interface FoundOffers {
   readonly declined: readonly DeclinedOffer[];
 }
 
-interface Search {
+interface FindOffersOptions {
   readonly market: NodeSource & Pick<Market, "token"> & Parameters<typeof readProviderRecords>[0];
   readonly links: Pick<PeerConnections, "ask" | "isSilent"> & Partial<Pick<PeerConnections, "fileRoute">>;
-  readonly task: Limits & {
+  readonly task: PriceLimits & {
     readonly choice?: ProviderChoice | undefined;
     readonly project?: Project | undefined;
     readonly indexHosts?: readonly string[] | undefined;
@@ -82,16 +88,16 @@ interface Search {
  * failed this consumer come last. Nothing is reserved, and slow or dead nodes do not delay the others. If the task needs
  * several providers, they measure the connections between them.
  */
-export async function findOffers(from: Search): Promise<FoundOffers> {
+export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> {
   let found: FoundOffers = { offers: [], hires: 0, ways: [], declined: [] };
   for (const shape of workerLayoutsOf(from.task.spec)) {
-    found = await choose(from, shape, await askForOffers(from, shape));
+    found = await chooseProviders(from, shape, await askForOffers(from, shape));
     // Extra vCPUs can use up each provider's share of the price limits, leaving too little for a more expensive provider. In
     // that case, search again with the minimum of vCPUs.
     const { sizing, rateCap, budget } = from.task;
     const isLimited = (rateCap ?? budget) !== undefined && sizing?.open.vCpus !== undefined;
     if (isLimited && shape.most > 1 && found.hires < shape.most) {
-      const frugal = await choose(from, shape, await askForOffers(from, shape, true));
+      const frugal = await chooseProviders(from, shape, await askForOffers(from, shape, true));
       if (frugal.hires > found.hires) found = frugal;
     }
     if (found.offers.length > 0) break;
@@ -100,14 +106,14 @@ export async function findOffers(from: Search): Promise<FoundOffers> {
 }
 
 /** Chooses providers that reach each other and that the task can pay for together. */
-async function choose(
-  { market, links, task, members, signal }: Search,
+async function chooseProviders(
+  { market, links, task, members, signal }: FindOffersOptions,
   { fewest, most }: WorkerLayout,
   { offers, declined }: Pick<FoundOffers, "offers" | "declined">,
 ): Promise<FoundOffers> {
   const token = await market.token();
   const isQuote = members === undefined; // connections are measured again before ordering
-  const { chosen, ways, apart } = await connect({
+  const { chosen, ways, apart } = await chooseConnectedOffers({
     links,
     task,
     token,
@@ -130,8 +136,8 @@ async function choose(
     };
   }
   const dear =
-    payable(task, offers, token).length < Math.min(fewest, offers.length)
-      ? priceRefusal(task, rateOfAll(offers.slice(0, fewest)), token, "together with others, ")
+    affordableOffers(task, offers, token).length < Math.min(fewest, offers.length)
+      ? priceRefusal(task, totalRateOf(offers.slice(0, fewest)), token, "together with others, ")
       : undefined;
   const reason = dear ?? {
     words: `is free, but the task needs ${fewest} providers`,
@@ -143,7 +149,7 @@ async function choose(
   return { offers: [], hires: 0, ways: [], declined: [...free, ...declined, ...refused] };
 }
 
-async function withFileRoute(links: Search["links"], offer: FoundOffer): Promise<FoundOffer> {
+async function withFileRoute(links: FindOffersOptions["links"], offer: FoundOffer): Promise<FoundOffer> {
   const files = await links.fileRoute?.(offer.node).catch(() => undefined); // the upload reports a lost node
   return files === undefined || files.kind === "direct" ? offer : { ...offer, files };
 }
@@ -152,7 +158,7 @@ const nameOf = ({ node, provider }: FoundOffer) => ({ node, provider });
 
 /** With `isFrugal`, the task asks for only the minimum number of vCPUs. */
 async function askForOffers(
-  from: Search,
+  from: FindOffersOptions,
   shape: WorkerLayout,
   isFrugal = false,
 ): Promise<Pick<FoundOffers, "offers" | "declined">> {
@@ -162,7 +168,7 @@ async function askForOffers(
   const { resources } = task.spec;
   const hosts = neededHosts(task);
   const [chosen, token, records] = await Promise.all([
-    chosenNodes(market, resources.isolation, task.choice),
+    eligibleNodes(market, resources.isolation, task.choice),
     market.token(),
     readProviderRecords(market).catch(() => undefined), // an RPC failure is reported when ordering
   ]);
@@ -172,7 +178,7 @@ async function askForOffers(
   const candidates: Candidate[] = [];
   for (const node of chosen.nodes) {
     if (node.offer === undefined || node.isRetired || without.includes(node.address)) continue;
-    const workers = affordable(task, envelope, lowestRateOf(node.offer, resources, 1));
+    const workers = affordableWorkers(task, envelope, lowestRateOf(node.offer, resources, 1));
     const sizes = sizeRangeAt(isFrugal ? { ...task, rateCap: 0n } : task, node.offer, workers * shape.most);
     const candidate = {
       ...node,
@@ -188,7 +194,7 @@ async function askForOffers(
         : (misfitOf(resources, fewest, node.offer) ??
           closedTo(destinationsOf(task.spec), node.offer.network) ??
           sizes?.refusal);
-    const reason = misfit ? declinedFor(misfit) : priceRefusal(task, candidate.announcedRate, token);
+    const reason = misfit ? toDeclineReason(misfit) : priceRefusal(task, candidate.announcedRate, token);
     if (reason === undefined) candidates.push(candidate);
     else declined.push({ node: node.address, provider: candidate.provider, ...reason });
   }
@@ -196,11 +202,11 @@ async function askForOffers(
   const answers = new Map<Candidate, FoundOffer | DeclineReason>();
   const isOffer = (answer: FoundOffer | DeclineReason): answer is FoundOffer => !("words" in answer);
   const countOffers = (counts = (_: FoundOffer) => true) =>
-    [...answers.values()].filter((answer) => isOffer(answer) && !isPassedOver(answer) && counts(answer))
+    [...answers.values()].filter((answer) => isOffer(answer) && !hasFailedRecently(answer) && counts(answer))
       .length;
   const search = new AbortController();
   const until = AbortSignal.any([search.signal, ...(signal ? [signal] : [])]);
-  const grace = new Grace(() => search.abort());
+  const grace = new GraceTimer(() => search.abort());
   const askOne = async (candidate: Candidate): Promise<readonly Address[] | undefined> => {
     const { address, provider, offer, paid, workers, sizes } = candidate;
     answers.set(candidate, { words: "did not answer in time", isForNow: true });
@@ -219,10 +225,10 @@ async function askForOffers(
           inTime,
         );
       const isTooDear = (rate: bigint) => priceRefusal(task, rate, token) !== undefined;
-      const { alive, spareStorageMiB: _, ...answer } = await askWithin(sizes, ask, isTooDear);
+      const { alive, spareStorageMiB: _, ...answer } = await negotiateSize(sizes, ask, isTooDear);
       const reason =
         "refused" in answer
-          ? declinedFor(answer.refused)
+          ? toDeclineReason(answer.refused)
           : answer.workers < fewest || answer.workers > workers
             ? { words: `offers ${answer.workers} workers, which was not asked for`, isForNow: false }
             : answer.ratePerHour === 0n
@@ -254,31 +260,35 @@ async function askForOffers(
   // Nodes that could not be reached recently come last.
   const isEnough = (next: Candidate) =>
     countOffers((offer) => !isLastResort(offer)) >=
-    (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH);
+    (links.isSilent(next.address) ? shape.fewest : shape.most - 1 + ENOUGH_OFFERS);
   // Ask the nodes of recent runs first, because they may have the project's data cached.
-  const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT);
-  const order = split(
-    askingOrder(candidates, links),
+  const recent = task.project === undefined ? [] : [...(records?.keys() ?? [])].slice(-RECENT_NODE_COUNT);
+  const order = partition(
+    prioritizeCandidates(candidates, links),
     ({ address }) => recent.includes(address) && !links.isSilent(address),
   );
   await askInWaves(order.flat(), { ask: askOne, isEnough, onHint: () => grace.renew(), until });
   grace.end();
   search.abort();
   signal?.throwIfAborted();
-  const offers = ranked([...answers.values()].filter(isOffer), task.spec.duration);
+  const offers = rankOffers([...answers.values()].filter(isOffer), task.spec.duration);
   for (const [{ address: node, provider }, answer] of answers)
     if (!isOffer(answer)) declined.push({ node, provider, ...answer });
   return { offers, declined };
 }
 
 /** Returns how many workers a task can pay for at this hourly price. Never fewer than the task needs. */
-function affordable({ spec, rateCap, budget }: Limits, envelope: Envelope, rateOfOne: bigint): number {
+function affordableWorkers(
+  { spec, rateCap, budget }: PriceLimits,
+  envelope: Envelope,
+  rateOfOne: bigint,
+): number {
   const limits = [rateCap, budget && (budget * 3600n) / BigInt(leaseSeconds(spec))];
   const counts = limits.flatMap((most) => (most === undefined ? [] : [most / rateOfOne]));
   return Math.max(fewestOf(envelope), Math.min(envelope.workers, ...counts.map(Number)));
 }
 
-function declinedFor(refusal: Refusal): DeclineReason {
+function toDeclineReason(refusal: Refusal): DeclineReason {
   const parts = refusalMessage(refusal);
   return {
     words: plainText(parts),

@@ -31,7 +31,7 @@ import {
   type SizedTask,
   withSize,
 } from "../../model/sizing.ts";
-import type { Limits } from "./limits.ts";
+import type { PriceLimits } from "./limits.ts";
 
 /** The range of worker sizes that a task can have at a provider. */
 export interface SizeRange {
@@ -44,7 +44,7 @@ export interface SizeRange {
 }
 
 /** A price increase below this factor is not worth a warning. */
-const NOTICEABLE = 1.02;
+const PRICE_WARNING_FACTOR = 1.02;
 
 /** Returns a task's spec with the smallest workers that can run it. A provider that declines these would decline any size. */
 export const smallestSpec = (task: SizedTask): SizedTask["spec"] =>
@@ -55,7 +55,7 @@ export const smallestSpec = (task: SizedTask): SizedTask["spec"] =>
  * and needs no warning. `workers` is the total across all providers that share the task's price limits.
  */
 export function sizeRangeAt(
-  task: Limits & SizedTask,
+  task: PriceLimits & SizedTask,
   offer: Pick<NodeOffer, "machines" | "rates">,
   workers: number,
 ): SizeRange | undefined {
@@ -63,7 +63,7 @@ export function sizeRangeAt(
   const { resources } = smallestSpec(task);
   const fitting = offer.machines.filter((machine) => roomFor(resources, machine) > 0);
   if (fitting.length === 0) return undefined;
-  if (sizing === undefined) return withoutGpus(resources, offer);
+  if (sizing === undefined) return cpuOnlySizeRange(resources, offer);
   // A machine that does not report its CUDA version may still be compatible.
   const usable = fitting.filter(({ cuda }) => cuda === undefined || runsCuda(cuda, sizing.cuda));
   const machines = usable.length > 0 ? usable : fitting;
@@ -95,7 +95,7 @@ export function sizeRangeAt(
       : isSmall
         ? "room"
         : lacks("vCpus", most) && "limit";
-    const excess = excessOf(withSize(task, size).resources, { ...offer, machines });
+    const excess = excessGpuChargeOf(withSize(task, size).resources, { ...offer, machines });
     return {
       size,
       ...(cramped && { cramped }),
@@ -109,11 +109,11 @@ export function sizeRangeAt(
 }
 
 /** A task without GPUs has a fixed size. It needs a warning only if it is large enough to block a whole GPU and pay for it. */
-function withoutGpus(
+function cpuOnlySizeRange(
   size: SizedTask["spec"]["resources"],
   offer: Pick<NodeOffer, "machines" | "rates">,
 ): SizeRange | undefined {
-  const excess = excessOf(size, offer);
+  const excess = excessGpuChargeOf(size, offer);
   return excess && { least: size, most: size, fitOf: () => ({ size, excess }) };
 }
 
@@ -121,7 +121,7 @@ const newestCuda = (machines: readonly PricedMachine[]): string =>
   machines.reduce((newest, { cuda = "" }) => (runsCuda(newest, cuda) ? newest : cuda), "0.0");
 
 /** Returns how much a task can spend per hour on top of `rate`. Half of the spare budget is reserved for moves and extensions. */
-function spareRate({ spec, rateCap, budget }: Limits, rate: bigint): bigint | undefined {
+function spareRate({ spec, rateCap, budget }: PriceLimits, rate: bigint): bigint | undefined {
   const spares = [
     ...(rateCap === undefined ? [] : [rateCap - rate]),
     ...(budget === undefined ? [] : [((budget * 3600n) / BigInt(leaseSeconds(spec)) - rate) / 2n]),
@@ -130,7 +130,7 @@ function spareRate({ spec, rateCap, budget }: Limits, rate: bigint): bigint | un
   return least !== undefined && least < 0n ? 0n : least;
 }
 
-function excessOf(
+function excessGpuChargeOf(
   need: SizedTask["spec"]["resources"],
   { machines, rates }: Pick<NodeOffer, "machines" | "rates">,
 ): ResourceFit["excess"] {
@@ -140,7 +140,7 @@ function excessOf(
   // Nodes of release 0.1.0 charge only for the GPUs that a task requests.
   if (machine?.gpuHour === undefined) return undefined;
   const gpusFor = (kind: keyof WorkerSize) => (need[kind] * machine.gpus) / machine[kind];
-  const dear = SIZE_KINDS.filter((kind) => gpusFor(kind) > Math.max(1, need.gpus) * NOTICEABLE);
+  const dear = SIZE_KINDS.filter((kind) => gpusFor(kind) > Math.max(1, need.gpus) * PRICE_WARNING_FACTOR);
   const within = dear.map((kind) => {
     const share = (machine[kind] * Math.max(1, need.gpus)) / machine.gpus;
     return [kind, roundDownResource(kind, share) || Math.floor(share)];
@@ -154,7 +154,7 @@ function excessOf(
  * Asks a node for the largest size, then for smaller ones if it lacks capacity or `isTooDear` rejects its price. A node
  * that can run the smallest size therefore always makes an offer.
  */
-export async function askWithin(
+export async function negotiateSize(
   range: SizeRange | undefined,
   ask: (size: OfferedSize | undefined) => Promise<AnswerOf<"offer">>,
   isTooDear: (ratePerHour: bigint) => boolean,
@@ -173,7 +173,7 @@ export async function askWithin(
       : { ...answer, fit: fitOf(size) };
   };
   const isTooLarge = (answer: AnswerOf<"offer">): boolean =>
-    "refused" in answer ? OF_SIZE.test(answer.refused.reason) : isTooDear(answer.ratePerHour);
+    "refused" in answer ? SIZE_REFUSAL_REASONS.test(answer.refused.reason) : isTooDear(answer.ratePerHour);
   const isAbove = (size: WorkerSize): boolean => SIZE_KINDS.some((kind) => size[kind] > least[kind]);
   const first = await askFor(most);
   if (!isTooLarge(first) || !isAbove(most)) return first;
@@ -188,7 +188,7 @@ export async function askWithin(
 }
 
 /** The refusal reasons that a smaller worker might avoid. */
-const OF_SIZE = /^(busy|vcpus|memory|storage|workers|disk|disk-reserved)$/;
+const SIZE_REFUSAL_REASONS = /^(busy|vcpus|memory|storage|workers|disk|disk-reserved)$/;
 
 /** Checks whether an offer should be used only if there is no other, because its workers are small or its CUDA is old. */
 export const isLastResort = ({ fit }: { readonly fit?: ResourceFit | undefined }): boolean =>

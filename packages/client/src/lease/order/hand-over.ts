@@ -16,9 +16,9 @@ import { askStatus, isUnreadableResponse, REQUEST_TIMEOUT_MS } from "../../trans
 import type { StartOptions } from "./start-options.ts";
 
 /** How long a node has to accept the task's key after the order. */
-const HAND_OVER_MS = 180_000;
+const KEY_DELIVERY_TIMEOUT_MS = 180_000;
 
-type HandOverOptions = Pick<
+type KeyDeliveryOptions = Pick<
   StartOptions,
   "market" | "links" | "key" | "noteFor" | "onProgress" | "signal"
 > & {
@@ -28,12 +28,15 @@ type HandOverOptions = Pick<
 };
 
 /** Sends the task's key to the given sites of a newly ordered run. If any node does not accept it, all of them are stopped. */
-export async function handOver(options: HandOverOptions, sites: readonly number[]): Promise<void> {
+export async function distributeTaskKey(
+  options: KeyDeliveryOptions,
+  sites: readonly number[],
+): Promise<void> {
   const { market, run, signal } = options;
   const hired = sites.flatMap((site) => run.leases[site] ?? []);
   await Promise.all(
     hired.map(async ({ taskId, index, node, provider }, at) => {
-      await giveKey(options, sites[at] ?? 0).catch(async (cause) => {
+      await sendTaskKey(options, sites[at] ?? 0).catch(async (cause) => {
         signal?.throwIfAborted();
         if (await hasKey(options, { taskId, index, node })) return;
         await market.stopLeases(
@@ -55,7 +58,7 @@ export async function handOver(options: HandOverOptions, sites: readonly number[
 }
 
 /** Checks whether a node received the key even though its confirmation did not arrive. */
-async function hasKey({ links }: HandOverOptions, lease: NodeLeaseRef): Promise<boolean> {
+async function hasKey({ links }: KeyDeliveryOptions, lease: NodeLeaseRef): Promise<boolean> {
   return askStatus(links, lease).then(
     ({ phase }) => phase !== "waiting",
     () => false,
@@ -63,8 +66,8 @@ async function hasKey({ links }: HandOverOptions, lease: NodeLeaseRef): Promise<
 }
 
 /** Returns what the node of a lease needs to start the run's command. */
-export async function handOverOf(
-  { key, otherKeys, noteFor }: Pick<HandOverOptions, "key" | "otherKeys" | "noteFor">,
+export async function buildStartRequest(
+  { key, otherKeys, noteFor }: Pick<KeyDeliveryOptions, "key" | "otherKeys" | "noteFor">,
   run: Run,
   lease: OrderedLease,
 ) {
@@ -87,14 +90,14 @@ export async function handOverOf(
  * Sends the task's key and the list of the run's other nodes to one site. Retries until the node confirms or its lease
  * ends, and throws the node's error after three minutes. Idempotent: a node applies only what is new.
  */
-export async function giveKey(options: HandOverOptions, site: number): Promise<void> {
+export async function sendTaskKey(options: KeyDeliveryOptions, site: number): Promise<void> {
   const { market, links, run, onProgress, signal } = options;
   const lease = run.leases[site];
   if (lease === undefined) return;
   const { taskId, index, node, checkpoint, output, reached, fallback } = lease;
   const members = peersOfSite(run, site);
   const request = {
-    ...(await handOverOf(options, run, lease)),
+    ...(await buildStartRequest(options, run, lease)),
     ...(checkpoint && { checkpoint }),
     ...(output && { output }),
     ...(reached && { reached }),
@@ -117,5 +120,10 @@ export async function giveKey(options: HandOverOptions, site: number): Promise<v
     }
     onProgress?.({ step: "started", taskId, node });
   };
-  await retry(give, { everyMs: backoff(100, 2_000), forMs: HAND_OVER_MS, mayPass: () => true, signal });
+  await retry(give, {
+    everyMs: backoff(100, 2_000),
+    forMs: KEY_DELIVERY_TIMEOUT_MS,
+    mayPass: () => true,
+    signal,
+  });
 }

@@ -3,14 +3,14 @@ import type { Market } from "../../chain/market.ts";
 import type { OrderedLease } from "../../model/run.ts";
 
 /** Maximum difference between this machine's clock and the chain's, in seconds. */
-const CLOCK_SECONDS = 60;
+const MAX_CLOCK_SKEW_SECONDS = 60;
 
 /** Checks whether an order that is not on the chain yet can still be mined. `now` is the local Unix time. */
 export function canBeMined(
   { orderBefore = Number.POSITIVE_INFINITY }: Partial<Pick<OrderedLease, "orderBefore">>,
   now: number,
 ): boolean {
-  return now - CLOCK_SECONDS <= orderBefore;
+  return now - MAX_CLOCK_SKEW_SECONDS <= orderBefore;
 }
 
 /** Tells whether an order was mined. Waits until an order that was just sent is either mined or expired. */

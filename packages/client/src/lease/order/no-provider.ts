@@ -4,10 +4,10 @@ import type { DeclinedOffer } from "../../model/offer.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 /** The reason given for skipping a node that the network file does not list. */
-export const UNLISTED = "is not among this market's providers";
+export const UNLISTED_NODE_REASON = "is not among this market's providers";
 
 /** Builds the error that explains why no provider accepts a task. It is retryable if a provider may accept it later. */
-export function noProvider(
+export function noProviderError(
   { choice, budget, rateCap }: Pick<PreparedTask, "choice" | "budget" | "rateCap">,
   declined: readonly DeclinedOffer[],
 ): DekuperError {
@@ -35,7 +35,7 @@ export function noProvider(
   const hint =
     busy !== undefined
       ? msg`${option("wait", "`dekuper run --wait FILE`")} starts it as soon as a provider is free.`
-      : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED)
+      : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED_NODE_REASON)
         ? "If the founder has added it since, run `dekuper market join` with the newest network file."
         : choice !== undefined
           ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."

@@ -26,14 +26,18 @@ import { workerLayoutsOf } from "../../model/spread.ts";
 import { isSameSpec, isSameWork, type Work } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { inputDigestsOf } from "../upload/changed-inputs.ts";
-import { type Agreed, type AgreeOptions, agree } from "./agree.ts";
-import { handOver } from "./hand-over.ts";
-import { payable, rateOfAll } from "./limits.ts";
+import { type NegotiateOptions, negotiateOrder, type QuotedOffer } from "./agree.ts";
+import { distributeTaskKey } from "./hand-over.ts";
+import { affordableOffers, totalRateOf } from "./limits.ts";
 import { wasOrdered } from "./mining.ts";
 import type { StartOptions } from "./start-options.ts";
 
 /** Errors that arise before a transaction is sent. */
-const UNSENT: ReadonlySet<ErrorCode> = new Set(["NOT_ALLOWED", "INSUFFICIENT_GAS", "NETWORK_MISMATCH"]);
+const UNSENT_ERROR_CODES: ReadonlySet<ErrorCode> = new Set([
+  "NOT_ALLOWED",
+  "INSUFFICIENT_GAS",
+  "NETWORK_MISMATCH",
+]);
 
 /**
  * Prepares as many providers as the task needs, uploads the spec and inputs, places the order in one transaction, and
@@ -57,7 +61,7 @@ export async function startRun(options: StartOptions): Promise<Run> {
     };
     return { taskId, leases, orders: [taskId], consumer, order, spec, ...more };
   });
-  await handOver(
+  await distributeTaskKey(
     { ...options, run },
     run.leases.map(({ index }) => index),
   );
@@ -66,28 +70,28 @@ export async function startRun(options: StartOptions): Promise<Run> {
 
 /** Orders a task's leases in one transaction. `runWith` builds the run record, which is saved before the order is sent. */
 export async function orderLeases(
-  options: Omit<AgreeOptions, "order"> & Pick<StartOptions, "store" | "fund" | "onUnordered">,
+  options: Omit<NegotiateOptions, "order"> & Pick<StartOptions, "store" | "fund" | "onUnordered">,
   runWith: (task: PreparedTask, leases: readonly [OrderedLease, ...OrderedLease[]]) => Promise<Run>,
 ): Promise<Run> {
   const { market, key, task, offers, store, onProgress, signal } = options;
   const { deployment } = market.network;
   const { most = 1 } = workerLayoutsOf(task.spec).find(({ each }) => each === offers[0]?.workers) ?? {};
-  const hires = payable(task, offers.slice(0, most), await market.token());
-  const commitments = await requireFunds(options, rateOfAll(hires), hires.length);
-  return agree({
+  const hires = affordableOffers(task, offers.slice(0, most), await market.token());
+  const commitments = await requireFunds(options, totalRateOf(hires), hires.length);
+  return negotiateOrder({
     ...options,
     order: async (task, agreed) => {
       const taskId = taskIdOf(deployment, key.account.address, task.order);
       const leases = await Promise.all(
         agreed.map(async (each, index) =>
-          leaseOf(task, each, { taskId, index }, await restoreDataForLease(task, index)),
+          buildOrderedLease(task, each, { taskId, index }, await restoreDataForLease(task, index)),
         ),
       );
       const run = await runWith(task, leases as [OrderedLease, ...OrderedLease[]]);
       const quotes = agreed.map(({ quote }) => quote);
       market.expectOrder?.(task.order, quotes); // runs in parallel with the store's own read of the chain
       await store.save(run);
-      const ratePerHour = rateOfAll(leases);
+      const ratePerHour = totalRateOf(leases);
       const shortfall = commitments && shortfallOf(commitments, { ...task.order, ratePerHour });
       onProgress?.({ step: "ordering", leases, ratePerHour, ...(shortfall && { shortfall }) });
       try {
@@ -97,7 +101,10 @@ export async function orderLeases(
         // An RPC can fail after broadcasting the transaction, so make sure that the order was not mined before trying other
         // nodes.
         const isMined = () => wasOrdered(market, leases[0], signal);
-        if (!isRefused(error) && (await retry(isMined, { everyMs: 1_000, mayPass: isDekuperError, signal })))
+        if (
+          !isDefiniteFailure(error) &&
+          (await retry(isMined, { everyMs: 1_000, mayPass: isDekuperError, signal }))
+        )
           return run;
         await options.onUnordered?.();
         throw error;
@@ -125,9 +132,9 @@ export async function recordedInputs(
   return sent && tree && { root: tree.root, content: tree.content, files: await inputDigestsOf(sent) };
 }
 
-async function leaseOf(
+async function buildOrderedLease(
   task: PreparedTask,
-  { offer, quote, volumes }: Agreed,
+  { offer, quote, volumes }: QuotedOffer,
   lease: { readonly taskId: Hex; readonly index: number },
   { checkpoint, output, reached, fallback, parts }: LeaseRestoreData,
 ): Promise<OrderedLease> {
@@ -184,10 +191,10 @@ export async function findRun(from: {
 }
 
 /** Tells whether the order certainly failed: the contract refused it, or it was never sent. */
-function isRefused(error: unknown): boolean {
+function isDefiniteFailure(error: unknown): boolean {
   if (!isDekuperError(error)) return false;
   const { code, details } = error;
-  return details.error !== undefined || details.hash !== undefined || UNSENT.has(code);
+  return details.error !== undefined || details.hash !== undefined || UNSENT_ERROR_CODES.has(code);
 }
 
 /**

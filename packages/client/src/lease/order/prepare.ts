@@ -31,7 +31,7 @@ import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { sendTask } from "../upload/inputs.ts";
-import { type Sending, sendProject } from "../upload/volumes.ts";
+import { type ProjectUploadContext, sendProject } from "../upload/volumes.ts";
 import type { StartProgress } from "./start-options.ts";
 
 /** The polling interval while a node prepares. It grows slowly to `POLL_MS`, because most pods are ready within seconds. */
@@ -39,15 +39,15 @@ const FIRST_POLL_MS = 100;
 const POLL_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 15_000;
 /** How long a node may take to get ready while no data is being uploaded. The limit is shorter if it has the image. */
-const READY_MS = { withImage: 3 * 60_000, withoutImage: 15 * 60_000, furtherWorker: 3_000 } as const;
-const AWAY_MS = 30_000;
+const READY_TIMEOUT_MS = { withImage: 3 * 60_000, withoutImage: 15 * 60_000, furtherWorker: 3_000 } as const;
+const UNREACHABLE_TIMEOUT_MS = 30_000;
 /** How long a node's RPC may take to show a new deposit. */
-const LAG_MS = 15_000;
+const MAX_RPC_LAG_MS = 15_000;
 
 /** How often to ping a ready node while others are still preparing. It deletes the pods if its client goes silent. */
-const KEEP_MS = 20_000;
+const KEEP_ALIVE_INTERVAL_MS = 20_000;
 
-export interface Preparation extends Partial<Pick<Sending, "market" | "otherKeys">> {
+export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "market" | "otherKeys">> {
   readonly links: Pick<PeerConnections, "ask" | "put"> & Partial<Pick<PeerConnections, "get">>;
   /** Needed for a task with a `project`, as are `market` and `links.get`. */
   readonly key?: SpendingKey;
@@ -64,7 +64,7 @@ export interface Preparation extends Partial<Pick<Sending, "market" | "otherKeys
 }
 
 /** Has a node create the pods while the spec and inputs upload. Returns the lease's volumes when both are done. Idempotent. */
-export async function prepareNode(from: Preparation): Promise<LeaseVolumes | undefined> {
+export async function prepareNode(from: PrepareNodeOptions): Promise<LeaseVolumes | undefined> {
   const ended = new AbortController();
   const signal = from.signal ? AbortSignal.any([from.signal, ended.signal]) : ended.signal;
   try {
@@ -77,15 +77,17 @@ export async function prepareNode(from: Preparation): Promise<LeaseVolumes | und
 }
 
 /** Keeps a prepared node's pods alive until `done` is aborted, which happens when the other providers are ready too. */
-export async function keepReady(from: Preparation, done: AbortSignal): Promise<void> {
+export async function keepReady(from: PrepareNodeOptions, done: AbortSignal): Promise<void> {
   while (!done.aborted) {
-    await pause(KEEP_MS, done).catch(() => undefined);
+    await pause(KEEP_ALIVE_INTERVAL_MS, done).catch(() => undefined);
     if (!done.aborted)
-      await from.links.ask(from.offer.node, "prepare", requestOf(from), done).catch(() => undefined);
+      await from.links
+        .ask(from.offer.node, "prepare", buildPrepareRequest(from), done)
+        .catch(() => undefined);
   }
 }
 
-const requestOf = ({ task, lease }: Preparation) => ({
+const buildPrepareRequest = ({ task, lease }: PrepareNodeOptions) => ({
   order: task.order,
   index: lease.index,
   envelope: envelopeOf(task.spec),
@@ -100,9 +102,9 @@ class Upload {
   running: Promise<void> | undefined;
   volumes: LeaseVolumes | undefined;
   private failure: { readonly error: unknown } | undefined;
-  private readonly from: Preparation;
+  private readonly from: PrepareNodeOptions;
 
-  constructor(from: Preparation) {
+  constructor(from: PrepareNodeOptions) {
     this.from = from;
   }
 
@@ -141,19 +143,23 @@ class Upload {
     };
     const volumes = volumesForOffer(task.project, offer);
     if (volumes === undefined || key === undefined) await sendTask(links, node, lease, task, options);
-    else this.volumes = await sendProject({ ...this.from, node, features, volumes } as Sending, options);
+    else
+      this.volumes = await sendProject(
+        { ...this.from, node, features, volumes } as ProjectUploadContext,
+        options,
+      );
   }
 }
 
-async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> {
+async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise<void> {
   const { links, offer, task, onProgress, signal } = from;
   const { node, provider } = offer;
-  const request = requestOf(from);
+  const request = buildPrepareRequest(from);
   let inputLinks: InputLinks | undefined;
   let began = Date.now();
   const mostMs =
-    (offer.hasImage ? READY_MS.withImage : READY_MS.withoutImage) +
-    READY_MS.furtherWorker * (request.envelope.workers - 1);
+    (offer.hasImage ? READY_TIMEOUT_MS.withImage : READY_TIMEOUT_MS.withoutImage) +
+    READY_TIMEOUT_MS.furtherWorker * (request.envelope.workers - 1);
   // Only the node knows the size of its downloads and volumes. Like saved files, they are bounded by the task's storage.
   const { envelope } = request;
   const isOpenEnded =
@@ -172,12 +178,12 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
         { ...request, ...(inputLinks && { inputLinks }) },
         until,
       );
-      if ("refused" in answer && answer.refused.reason === "balance" && Date.now() - began < LAG_MS) {
+      if ("refused" in answer && answer.refused.reason === "balance" && Date.now() - began < MAX_RPC_LAG_MS) {
         await pause(POLL_MS, signal);
         continue;
       }
-      if ("refused" in answer) throw unready(offer, refusalMessage(answer.refused));
-      requireMasking(from, answer.features);
+      if ("refused" in answer) throw nodeNotReadyError(offer, refusalMessage(answer.refused));
+      requireSecretMasking(from, answer.features);
       reachedAt = Date.now();
       if (answer.isQueued === true)
         began = reachedAt; // time in the queue does not count against the node
@@ -194,26 +200,29 @@ async function waitUntilReady(from: Preparation, upload: Upload): Promise<void> 
       }
       const loadingMs = answer.isLoading ? 1000 * loadingSeconds(mostBytes) : 0;
       if (reachedAt - Math.max(began, upload.movedAt) > mostMs + loadingMs)
-        throw unready(offer, `it was not ready in time: "${answer.doing}"`);
+        throw nodeNotReadyError(offer, `it was not ready in time: "${answer.doing}"`);
     } catch (error) {
       signal?.throwIfAborted();
-      if (!isConnectionFailure(error) || Date.now() - reachedAt > AWAY_MS) throw error;
+      if (!isConnectionFailure(error) || Date.now() - reachedAt > UNREACHABLE_TIMEOUT_MS) throw error;
     }
     await Promise.race([pause(wait, signal), ...(upload.running ? [upload.running] : [])]);
   }
 }
 
 /** Rejects a node that offered to mask the task's secrets if its pod agent turns out not to support masking. */
-function requireMasking({ offer, task }: Preparation, features: readonly string[] | undefined): void {
+function requireSecretMasking(
+  { offer, task }: PrepareNodeOptions,
+  features: readonly string[] | undefined,
+): void {
   const isPromised = Boolean(task.secrets?.length) && offer.features?.includes("mask-secrets") === true;
   const missing = isPromised && features ? missingFeatures(["mask-secrets"], features) : [];
   if (missing.length > 0) throw lacksFeatures("pod agent", missing);
 }
 
 /** Makes the error for a node that fails before the order. */
-export const unready = ({ node, provider }: FoundOffer, why: Message) =>
+export const nodeNotReadyError = ({ node, provider }: FoundOffer, why: Message) =>
   new DekuperError("NO_NODE_FITS", msg`${locationPrefix(provider)}${why}.`, { details: { node } });
 
 /** Returns the reason for a provider's failure, without the provider's name. */
-export const reasonOf = (error: Error): string =>
+export const failureReasonOf = (error: Error): string =>
   isDekuperError(error, "NO_NODE_FITS") ? withoutSubject(error.parts.message) : error.message;

@@ -5,7 +5,7 @@ import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
 import type { ProviderTrackRecord } from "../../model/offer.ts";
 
 /** How long a node is ranked lower after one of its leases ends without a result. */
-export const PASSED_OVER_SECONDS = 6 * 3_600;
+export const FAILURE_PENALTY_SECONDS = 6 * 3_600;
 
 /** Reads each node's track record with the wallet's account. It comes from the chain, so it is the same on every machine. */
 export async function readProviderRecords(
@@ -33,7 +33,7 @@ export function providerRecordsOf(
   for (const { node, state, endedAt = now } of ended) {
     const { runs = 0, failed = 0 } = records.get(node) ?? {};
     const hasFailed = state !== "completed";
-    const isPassedOver = hasFailed && now < endedAt + PASSED_OVER_SECONDS;
+    const isPassedOver = hasFailed && now < endedAt + FAILURE_PENALTY_SECONDS;
     records.delete(node); // reinsert, so that the most recently used nodes come last
     records.set(node, { runs: runs + 1, failed: failed + Number(hasFailed), isPassedOver });
   }

@@ -29,7 +29,7 @@ import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { sendTask } from "../upload/inputs.ts";
 import { sendProject } from "../upload/volumes.ts";
 import { extendRun } from "./extend.ts";
-import { handOverOf } from "./hand-over.ts";
+import { buildStartRequest } from "./hand-over.ts";
 import { recordedInputs } from "./order.ts";
 import type { StartOptions } from "./start-options.ts";
 
@@ -43,11 +43,11 @@ export interface RerunOptions
 }
 
 /** How long to wait for a node to see an extension on the chain, or to become reachable again. */
-const PATIENCE_MS = 30_000;
+const RERUN_TIMEOUT_MS = 30_000;
 const POLL_MS = 200;
 
 /** Returns the task file field that prevents a task from reusing a run's kept machine, or undefined if nothing does. */
-export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
+export function whyNotReusable(run: Run, task: PreparedTask): string | undefined {
   const [lease] = run.leases;
   const { choice, rateCap, project, sizing } = task;
   const spec = specAsWritten(task);
@@ -64,7 +64,7 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
     (lease.volumes.project === project?.name && (project.isCached || !lease.volumes.isCached));
   return (
     rerunProblem(specAsWritten(run), fits ? { ...spec, workers: run.spec.workers } : spec) ??
-    (isStorageAutoSized(task) && sizing && initialDataMiBOf(spec, sizing) > keptSize(run).storageMiB
+    (isStorageAutoSized(task) && sizing && initialDataMiBOf(spec, sizing) > keptWorkerSize(run).storageMiB
       ? "resources"
       : undefined) ??
     (secretsOf(run) === secretsOf(task) ? undefined : "secrets") ??
@@ -80,10 +80,10 @@ export function whyNotKept(run: Run, task: PreparedTask): string | undefined {
 }
 
 /** Returns the size of a run's kept workers. It can differ from the first order if the run has moved. */
-export const keptSize = (run: Run): OfferedSize => withSize(run, run.leases[0]?.fit?.size).resources;
+export const keptWorkerSize = (run: Run): OfferedSize => withSize(run, run.leases[0]?.fit?.size).resources;
 
 /**
- * Starts a task in the pods that an earlier run has kept, without a new order: see `whyNotKept`. If the lease is too
+ * Starts a task in the pods that an earlier run has kept, without a new order: see `whyNotReusable`. If the lease is too
  * short, it is extended within the task's `budget`, which covers all runs on the lease. The returned run replaces the
  * earlier one under the same id.
  *
@@ -93,9 +93,10 @@ export const keptSize = (run: Run): OfferedSize => withSize(run, run.leases[0]?.
 export async function rerun(options: RerunOptions): Promise<Run> {
   const { links, key, store, run, onProgress, signal } = options;
   const [kept] = run.leases;
-  const problem = whyNotKept(run, options.task);
-  if (problem !== undefined || kept === undefined) throw declined({ reason: "other-pods", has: problem });
-  const task = await fitToProviders(key, options.task, 1, run.spec.workers, keptSize(run));
+  const problem = whyNotReusable(run, options.task);
+  if (problem !== undefined || kept === undefined)
+    throw cannotReuseError({ reason: "other-pods", has: problem });
+  const task = await fitToProviders(key, options.task, 1, run.spec.workers, keptWorkerSize(run));
   const { node, provider, features, taskId, index } = kept;
   const lease = { taskId, index };
   const sending = {
@@ -108,7 +109,7 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   if (volumes === undefined) await sendTask(links, node, lease, task, sending);
   const [inputs, start] = await Promise.all([
     recordedInputs(task, kept),
-    requireTime({ ...options, task }, kept),
+    extendLeaseIfNeeded({ ...options, task }, kept),
   ]);
   const { spec, sizing, sealedSpec, secrets, budget } = task;
   const { checkpoint: _checkpoint, output: _output, restoredBytes: _restored, ...same } = kept;
@@ -122,13 +123,13 @@ export async function rerun(options: RerunOptions): Promise<Run> {
   const round = (run.round ?? 1) + 1;
   const next: Run = { ...run, leases: [hired], spec, sizing, inputs, secrets, budget, round, rerun: start };
   const request = {
-    ...(await handOverOf(options, next, hired)),
+    ...(await buildStartRequest(options, next, hired)),
     round,
     specDigest: specDigest(spec),
-    setsUp: mustSetUp(run, next),
+    setsUp: mustRepeatSetup(run, next),
   };
   await store.save(next);
-  const end = Date.now() + PATIENCE_MS;
+  const end = Date.now() + RERUN_TIMEOUT_MS;
   const isTaken = async (): Promise<boolean> => {
     const answer = await links
       .ask(node, "rerun", request, timeoutSignal(REQUEST_TIMEOUT_MS, signal))
@@ -140,7 +141,7 @@ export async function rerun(options: RerunOptions): Promise<Run> {
     if (answer === undefined || !("refused" in answer)) return answer !== undefined;
     if (answer.refused.reason === "too-short" && Date.now() < end) return false;
     await store.save(run);
-    throw declined(answer.refused);
+    throw cannotReuseError(answer.refused);
   };
   await poll(isTaken, { everyMs: POLL_MS, signal });
   onProgress?.({ step: "started", taskId, node });
@@ -174,9 +175,9 @@ export async function rerunCostOf(
     market.run(taskId),
   ]);
   const at = Math.max(Number(head.timestamp), Math.floor(Date.now() / 1000));
-  if (lease === undefined || lease.endsAt <= at) throw declined({ reason: "not-kept" });
+  if (lease === undefined || lease.endsAt <= at) throw cannotReuseError({ reason: "not-kept" });
   const missing = at + inSeconds + spec.duration + handOverSeconds(spec) - lease.endsAt;
-  if (missing > 0 && (await market.revision()) < 2) throw declined({ reason: "lease-over" });
+  if (missing > 0 && (await market.revision()) < 2) throw cannotReuseError({ reason: "lease-over" });
   const seconds = missing > 0 ? missing + (spec.keep ?? 0) : 0;
   const atMost = maxOrderCostOf(order) + costOf(ratePerHour, seconds);
   if (budget === undefined || atMost <= budget)
@@ -193,14 +194,14 @@ export async function rerunCostOf(
 }
 
 /** Extends the lease, if necessary, to cover the task's time limit. Returns the point in the lease at which the run starts. */
-async function requireTime(options: RerunOptions, lease: OrderedLease): Promise<Run["rerun"]> {
+async function extendLeaseIfNeeded(options: RerunOptions, lease: OrderedLease): Promise<Run["rerun"]> {
   const { seconds, at, extendedSeconds } = await rerunCostOf(options.market, lease, options.task);
   if (seconds > 0) await extendRun({ ...options, seconds, confirm: async () => true, isKept: true });
   return { taskId: lease.taskId, at, extendedSeconds: extendedSeconds + seconds };
 }
 
 /** Checks whether `setup` must run again, because a file that it mentions or that package installers read has changed. */
-function mustSetUp(before: Run, next: Run): boolean {
+function mustRepeatSetup(before: Run, next: Run): boolean {
   const { setup } = next.spec;
   const relevant = ({ inputs }: Run) =>
     JSON.stringify(
@@ -214,7 +215,7 @@ function mustSetUp(before: Run, next: Run): boolean {
   return setup !== undefined && relevant(before) !== relevant(next);
 }
 
-const declined = (refusal: Refusal): DekuperError =>
+const cannotReuseError = (refusal: Refusal): DekuperError =>
   new DekuperError("WRONG_STATE", `The kept machine cannot be used: ${refusalWords(refusal)}.`, {
     details: { reason: refusal.reason },
   });

@@ -5,10 +5,10 @@ import { providerChoiceOf } from "../../model/provider-choice.ts";
 import { requireAvailableImage } from "../../task/light-market.ts";
 import { imageNameOf, imageOf } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { chosenNodes, type NodeSource } from "./chosen-nodes.ts";
+import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";
 
-const AT_ONCE = 3;
-const MAX_ASKED = 12;
+const CONCURRENT_LOOKUPS = 3;
+const MAX_QUERIED_NODES = 12;
 const REQUEST_TIMEOUT_MS = 20_000;
 
 /**
@@ -31,14 +31,14 @@ export async function resolveImageAtNodes(from: {
   const withDigest = (digest: string): string =>
     imageOf({ ...file, image: `${host}/${name}@${digest}` }, market.network);
   if (pinned !== undefined) return withDigest(pinned);
-  const { nodes } = await chosenNodes(market, "container", providerChoiceOf(file));
+  const { nodes } = await eligibleNodes(market, "container", providerChoiceOf(file));
   const asked = nodes
     .flatMap(({ address, offer }) => (offer === undefined ? [] : [address]))
     .sort((one, other) => Number(links.isSilent(one)) - Number(links.isSilent(other)))
-    .slice(0, MAX_ASKED);
+    .slice(0, MAX_QUERIED_NODES);
   let why = "no provider has looked it up";
   while (asked.length > 0) {
-    const answers = asked.splice(0, AT_ONCE).map(async (node) => {
+    const answers = asked.splice(0, CONCURRENT_LOOKUPS).map(async (node) => {
       const answer = await links.ask(node, "resolve", { image }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
       if ("digest" in answer) return answer.digest;
       why = refusalWords(answer.refused);

@@ -3,7 +3,7 @@ import type { Address } from "viem";
 import type { TokenInfo } from "../../chain/account.ts";
 import type { DeclineReason, FoundOffer } from "../../model/offer.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { type Limits, payable, priceRefusal, rateOfAll } from "./limits.ts";
+import { affordableOffers, type PriceLimits, priceRefusal, totalRateOf } from "./limits.ts";
 
 /** The measured connection between two providers of a run. */
 export interface SiteRoute extends Measured {
@@ -11,7 +11,7 @@ export interface SiteRoute extends Measured {
 }
 
 /** Offers of providers that reach each other directly. */
-export interface Connected {
+export interface ConnectedOffers {
   readonly chosen: readonly FoundOffer[];
   /** The connections between every pair of chosen providers. */
   readonly ways: readonly SiteRoute[];
@@ -20,18 +20,18 @@ export interface Connected {
 }
 
 /** Time limit for measuring one connection, in milliseconds. */
-const MEASURE_MS = 20_000;
+const MEASURE_TIMEOUT_MS = 20_000;
 /** How many providers to try as the first member of the group, in case the best one cannot reach any other. */
-const BEGINNINGS = 3;
+const MAX_GROUP_ATTEMPTS = 3;
 
 /**
  * Chooses the first `most` offers whose nodes can reach each other and the run's existing `members`. Returns fewer if the
  * offers run out or the task cannot afford more. Nodes cache their measurements for 10 minutes, so repeated calls are
  * fast.
  */
-export async function connect(from: {
+export async function chooseConnectedOffers(from: {
   readonly links: Pick<PeerConnections, "ask">;
-  readonly task: Limits;
+  readonly task: PriceLimits;
   readonly token: TokenInfo;
   readonly offers: readonly FoundOffer[];
   readonly most: number;
@@ -42,35 +42,43 @@ export async function connect(from: {
    */
   readonly isQuote?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
-}): Promise<Connected> {
+}): Promise<ConnectedOffers> {
   const { task, token, offers } = from;
-  const most = Math.min(from.most, payable(task, offers, token).length);
-  let best: Connected = { chosen: [], ways: [], apart: [] };
-  for (let first = 0; first < Math.min(BEGINNINGS, offers.length); first++) {
-    const found = await gather({ ...from, most }, offers.slice(first));
+  const most = Math.min(from.most, affordableOffers(task, offers, token).length);
+  let best: ConnectedOffers = { chosen: [], ways: [], apart: [] };
+  for (let first = 0; first < Math.min(MAX_GROUP_ATTEMPTS, offers.length); first++) {
+    const found = await buildConnectedGroup({ ...from, most }, offers.slice(first));
     if (found.chosen.length > best.chosen.length || first === 0) best = found;
     if (best.chosen.length === Math.min(most, offers.length - first)) break;
   }
   return best;
 }
 
-async function gather(
-  { links, task, token, most, members = [], isQuote = false, signal }: Parameters<typeof connect>[0],
+async function buildConnectedGroup(
+  {
+    links,
+    task,
+    token,
+    most,
+    members = [],
+    isQuote = false,
+    signal,
+  }: Parameters<typeof chooseConnectedOffers>[0],
   offers: readonly FoundOffer[],
-): Promise<Connected> {
+): Promise<ConnectedOffers> {
   const chosen: FoundOffer[] = [];
   const ways: SiteRoute[] = [];
   const apart: { offer: FoundOffer; reason: DeclineReason }[] = [];
   for (const offer of offers) {
     if (chosen.length === most) break;
-    const dear = priceRefusal(task, rateOfAll([...chosen, offer]), token, "together with others, ");
+    const dear = priceRefusal(task, totalRateOf([...chosen, offer]), token, "together with others, ");
     if (dear !== undefined) {
       apart.push({ offer, reason: dear });
       continue;
     }
     const others = [...members, ...chosen.map(({ node }) => node)];
     const found = await Promise.all(
-      others.map((node) => measure(links, [offer.node, node], isQuote, signal)),
+      others.map((node) => measureRoute(links, [offer.node, node], isQuote, signal)),
     );
     const problem = found.find((way) => typeof way === "string");
     if (problem !== undefined) {
@@ -87,7 +95,7 @@ async function gather(
  * Measures the connection between two nodes. It is enough for one to be able to dial the other; if neither can, the reason
  * is returned. With `isQuote`, returns undefined if a node refuses to measure for this account.
  */
-async function measure(
+async function measureRoute(
   links: Pick<PeerConnections, "ask">,
   between: readonly [Address, Address],
   isQuote: boolean,
@@ -96,7 +104,7 @@ async function measure(
   let words = "";
   let isUntried = false;
   for (const [node, other] of [between, between.toReversed() as [Address, Address]]) {
-    const timeout = AbortSignal.timeout(MEASURE_MS);
+    const timeout = AbortSignal.timeout(MEASURE_TIMEOUT_MS);
     const until = signal ? AbortSignal.any([signal, timeout]) : timeout;
     try {
       const answer = await links.ask(node, "measure", { node: other }, until);

@@ -9,7 +9,7 @@ import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
 
-interface AtNode {
+interface NodeEventFields {
   readonly node: Address;
   readonly provider: string;
 }
@@ -17,11 +17,11 @@ interface AtNode {
 /** Progress events between the decision to run and the start of the command. */
 export type StartProgress =
   /** `doing` is what the node reports, such as `pulling the image`. */
-  | (AtNode & { readonly step: "preparing"; readonly doing: string })
+  | (NodeEventFields & { readonly step: "preparing"; readonly doing: string })
   /** The upload progress of the encrypted spec and inputs, in bytes. */
-  | (AtNode & { readonly step: "sending"; readonly sent: number; readonly total: number })
+  | (NodeEventFields & { readonly step: "sending"; readonly sent: number; readonly total: number })
   /** The node failed before the order, so nothing was paid. The next node is tried. */
-  | (AtNode & { readonly step: "failed"; readonly words: string })
+  | (NodeEventFields & { readonly step: "failed"; readonly words: string })
   /** All providers are ready. `ratePerHour` is their total, and `shortfall` is set if the balance will not last for the run. */
   | {
       readonly step: "ordering";

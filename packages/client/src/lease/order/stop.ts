@@ -13,11 +13,11 @@ import type { PeerConnections } from "../../transport/connections.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 
 /** How long a node may make no progress before the client sends the `stop` transaction. */
-const STANDSTILL_MS = 120_000;
+const STALL_TIMEOUT_MS = 120_000;
 const POLL_MS = 1_000;
 const CHAIN_POLL_MS = 300;
 
-type Patience = Pick<TaskSpec, "longGrace">;
+type GraceSpec = Pick<TaskSpec, "longGrace">;
 
 interface StopOptions {
   readonly market: Pick<Market, "lease" | "head" | "stopLeases">;
@@ -34,7 +34,7 @@ interface StopOptions {
  */
 export async function stopRun(
   options: StopOptions & {
-    readonly run: Pick<RunRef, "leases"> & { readonly spec?: Patience | undefined };
+    readonly run: Pick<RunRef, "leases"> & { readonly spec?: GraceSpec | undefined };
     readonly now?: boolean | undefined;
   },
 ): Promise<void> {
@@ -43,7 +43,7 @@ export async function stopRun(
     await Promise.all(leases.map((lease) => stopLease(options, lease, spec)));
     return;
   }
-  const told = leases.map((lease) => askLease(options, lease, "stop").catch(() => undefined));
+  const told = leases.map((lease) => sendLeaseRequest(options, lease, "stop").catch(() => undefined));
   // Each replacement provider has its own task id on the chain.
   for (const [taskId, same] of Map.groupBy(leases, (lease) => lease.taskId))
     await options.market.stopLeases(
@@ -53,7 +53,7 @@ export async function stopRun(
   await Promise.all(told);
 }
 
-const askLease = (
+const sendLeaseRequest = (
   { links, why, signal }: StopOptions,
   { node, taskId, index }: NodeLeaseRef,
   kind: "stop" | "status",
@@ -62,14 +62,14 @@ const askLease = (
   return links.ask(node, kind, request, timeoutSignal(REQUEST_TIMEOUT_MS, signal));
 };
 
-async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: Patience): Promise<void> {
+async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: GraceSpec): Promise<void> {
   const { market, signal } = options;
   const graceEnd = Date.now() + (spec.longGrace ?? 0) * 1_000;
   let kind: "stop" | "status" = "stop";
   let seen = { state: "", at: Date.now() };
   const look = async () => {
     try {
-      const { phase, lastLogAt, workers, copiedBytes } = await askLease(options, lease, kind);
+      const { phase, lastLogAt, workers, copiedBytes } = await sendLeaseRequest(options, lease, kind);
       kind = "status";
       if (phase === "over") return "over";
       const state = `${phase} ${lastLogAt} ${workers} ${copiedBytes}`;
@@ -78,12 +78,12 @@ async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: Patien
       if (state !== seen.state || isSaving) seen = { state, at: Date.now() };
     } catch {
       signal?.throwIfAborted();
-      if (await isClockStopped(market, lease)) return "unpaid";
+      if (await isBillingStopped(market, lease)) return "unpaid";
     }
-    return Date.now() >= seen.at + STANDSTILL_MS && "stalled";
+    return Date.now() >= seen.at + STALL_TIMEOUT_MS && "stalled";
   };
   const found = await poll(look, { everyMs: POLL_MS, forMs: handOverSeconds(spec) * 1_000, signal });
-  if (found === "over") await endClock(market, lease, signal);
+  if (found === "over") await ensureBillingStopped(market, lease, signal);
   else if (found !== "unpaid") await market.stopLeases(lease.taskId, [lease.index]);
 }
 
@@ -91,19 +91,19 @@ async function stopLease(options: StopOptions, lease: NodeLeaseRef, spec: Patien
  * Waits until billing stops for a finished lease, because a node could report the end and keep claiming payment. If the
  * node's final transaction does not arrive within two minutes, this sends the `stop` transaction and returns true.
  */
-export async function endClock(
+export async function ensureBillingStopped(
   market: StopOptions["market"],
   lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  const isStopped = () => isClockStopped(market, lease).catch(() => false);
-  if (await poll(isStopped, { everyMs: CHAIN_POLL_MS, forMs: STANDSTILL_MS, signal })) return false;
+  const isStopped = () => isBillingStopped(market, lease).catch(() => false);
+  if (await poll(isStopped, { everyMs: CHAIN_POLL_MS, forMs: STALL_TIMEOUT_MS, signal })) return false;
   await market.stopLeases(lease.taskId, [lease.index]);
   return true;
 }
 
 /** Checks whether a lease's billing has stopped, or will stop within `inSeconds`. */
-export async function isClockStopped(
+export async function isBillingStopped(
   market: Pick<Market, "lease" | "head">,
   { taskId, index }: NodeLeaseRef,
   inSeconds = 0,

@@ -19,19 +19,19 @@ import { savedProgressOf } from "../../model/steps.ts";
 import { withInputLayoutOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { withCompatibleTorch } from "../../task/torch-needs.ts";
-import { rateOfAll } from "./limits.ts";
+import { totalRateOf } from "./limits.ts";
 import type { StartOptions } from "./start-options.ts";
-import { isClockStopped } from "./stop.ts";
+import { isBillingStopped } from "./stop.ts";
 
 /** Minimum time limit of the new lease, in seconds. */
-const MIN_SECONDS = 60;
+const MIN_DURATION_SECONDS = 60;
 /**
  * The user does not confirm a successor's price. Without `rate` or `budget`, the hourly price may rise by at most this
  * factor.
  */
-const MAX_RISE = 2n;
+const MAX_PRICE_FACTOR = 2n;
 /** Maximum number of declined offers in an error. */
-const SHOWN = 8;
+const MAX_SHOWN_OFFERS = 8;
 
 export interface SuccessorOptions extends Omit<StartOptions, "offers"> {
   readonly run: Run;
@@ -42,7 +42,7 @@ export interface SuccessorOptions extends Omit<StartOptions, "offers"> {
 }
 
 /** The spec and the remaining limits for the next provider of one site. */
-export interface Succession {
+export interface SuccessorPlan {
   readonly spec: TaskSpec;
   readonly limits: Pick<PreparedTask, "budget" | "rateCap" | "choice" | "sizing">;
   /** The nodes of the other sites. `members` lists those that are still running. */
@@ -52,7 +52,7 @@ export interface Succession {
   readonly isBlameless: boolean;
 }
 
-export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site">): OrderedLease {
+export function currentLeaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site">): OrderedLease {
   return leaseAt(run, site);
 }
 
@@ -60,14 +60,18 @@ export function leaseOf({ run, site = 0 }: Pick<SuccessorOptions, "run" | "site"
  * Returns the task with the newest copies of its volumes. Throws `INPUT_CHANGED` if it has changed since the run began.
  * For `lost`, see `locateVolumes`.
  */
-export async function sameTask(options: SuccessorOptions, lost?: Address): Promise<SuccessorOptions["task"]> {
+export async function requireUnchangedTask(
+  options: SuccessorOptions,
+  lost?: Address,
+): Promise<SuccessorOptions["task"]> {
   const { run, signal } = options;
   const runs = { all: async () => [run] };
   const unasked = lost && options.links.isSilent(lost) ? [lost] : [];
   const search = { ...options, runs, lost, unasked };
   const task = await locateVolumes(await withInputLayoutOfRun(run, options.task, signal), search);
   const tree = await task.inputs?.sealed(signal);
-  const isSame = tree?.content === run.inputs?.content && placesOf(task) === placesOf(run);
+  const isSame =
+    tree?.content === run.inputs?.content && storageFingerprint(task) === storageFingerprint(run);
   if (task.spec.salt === run.spec.salt && isSame) return task;
   throw new DekuperError(
     "INPUT_CHANGED",
@@ -84,13 +88,13 @@ export async function sameTask(options: SuccessorOptions, lost?: Address): Promi
  * preserved, and `paidUntil` is when its billing will stop, if it is still running. Throws `WRONG_STATE` if a run without
  * a budget has reached the maximum cost of its first order.
  */
-export async function successionOf(
+export async function planSuccessor(
   options: SuccessorOptions,
   doneAt = 0,
   paidUntil?: number,
-): Promise<Succession> {
+): Promise<SuccessorPlan> {
   const { market, run, task, site = 0 } = options;
-  const old = leaseOf(options);
+  const old = currentLeaseOf(options);
   const orders = await readMinedOrders(market, run.orders);
   const order = orders.find(({ taskId }) => taskId === old.taskId);
   const own = order?.leases[old.index];
@@ -98,10 +102,10 @@ export async function successionOf(
     order === undefined
       ? old.duration
       : Math.min(commandDeadlineOf(run, old, order) - doneAt, allowedSecondsOf(run, old, order));
-  const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(MIN_SECONDS, old.duration), left));
+  const duration = Math.min(MAX_RUN_SECONDS, Math.max(Math.min(MIN_DURATION_SECONDS, old.duration), left));
   const { minProviders: _, ...same } = run.spec;
   const spread = run.leases.length > 1 ? { ...run.spec, site } : { ...same, workers: task.spec.workers };
-  const firstRate = rateOfAll(orders.slice(0, 1));
+  const firstRate = totalRateOf(orders.slice(0, 1));
   const extensions = orders.flatMap(({ leases }) =>
     leases.map((lease) => costOf(lease.ratePerHour, lease.extendedSeconds ?? 0)),
   );
@@ -113,26 +117,26 @@ export async function successionOf(
     );
   const rest = run.leases.toSpliced(site, 1);
   // Other sites may be lost too. The new provider needs to reach only those that are still running.
-  const ended = await Promise.all(rest.map((lease) => isClockStopped(market, lease)));
+  const ended = await Promise.all(rest.map((lease) => isBillingStopped(market, lease)));
   const going = rest.filter((_, at) => !ended[at]);
   const mostCost = (order: RunSummary): bigint =>
     maxOrderCostOf({
       ...order,
       leases: order.leases.map((one) => (one === own ? { ...one, endedAt: one.endedAt ?? paidUntil } : one)),
     });
-  const budget = restOf(largerOf(task.budget, run.budget), sum(orders.map(mostCost)));
+  const budget = remainingLimit(effectiveBudget(task.budget, run.budget), sum(orders.map(mostCost)));
   if (budget === 0n)
     throw new DekuperError("WRONG_STATE", msg`The run has used up its ${setting("budget")}.`, {
       details: { limit: "budget" },
     });
-  const mostRate = task.rateCap ?? (task.budget === undefined ? MAX_RISE * firstRate : undefined);
+  const mostRate = task.rateCap ?? (task.budget === undefined ? MAX_PRICE_FACTOR * firstRate : undefined);
   // The successor's workers must not be larger than in the first order, because download limits are based on that size.
   const before = { ...buildSize((kind) => run.spec.resources[kind]), isOld: old.fit?.oldCuda !== undefined };
   return {
     spec: withCompatibleTorch({ ...spread, duration, after: old.taskId }, run.leases),
     limits: {
       budget,
-      rateCap: restOf(mostRate, rateOfAll(going)),
+      rateCap: remainingLimit(mostRate, totalRateOf(going)),
       choice: mergeProviderChoices(task.choice, run.choice),
       sizing: run.sizing && { ...run.sizing, volumesMiB: task.sizing?.volumesMiB, before },
     },
@@ -144,7 +148,7 @@ export async function successionOf(
 
 /** Returns the run's record with a new lease in place of the site's current one. */
 export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMoved = false): Run {
-  const { taskId, index, node, provider, progress, reached: before } = leaseOf({ run, site });
+  const { taskId, index, node, provider, progress, reached: before } = currentLeaseOf({ run, site });
   const reached = (lease.checkpoint ?? lease.output) && savedProgressOf(progress, before);
   const old = { taskId, index, node, provider, site, isMoved, ...(progress && { progress }) };
   return {
@@ -156,9 +160,13 @@ export function withSuccessor(run: Run, site: number, lease: OrderedLease, isMov
   };
 }
 
-export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[], hint: string): DekuperError {
+export function noSuccessorError(
+  { taskId }: Run,
+  declined: readonly DeclinedOffer[],
+  hint: string,
+): DekuperError {
   const why = declined
-    .slice(0, SHOWN)
+    .slice(0, MAX_SHOWN_OFFERS)
     .map(({ provider, words }) => `${provider}: ${words}`)
     .join("; ");
   return new DekuperError("NO_NODE_FITS", `No other provider can take over the run. ${why}`.trim(), {
@@ -174,7 +182,7 @@ export function noSuccessor({ taskId }: Run, declined: readonly DeclinedOffer[],
  * Returns a comparison key for the storage that a successor can access only through the local task: the versions of bucket
  * inputs, the volumes, and the checkpoint bucket.
  */
-const placesOf = ({ spec }: Pick<Run, "spec">): string =>
+const storageFingerprint = ({ spec }: Pick<Run, "spec">): string =>
   JSON.stringify([
     (spec.remoteInputs ?? []).filter(needsLinks).map(({ from }) => from),
     spec.volumes,
@@ -183,5 +191,7 @@ const placesOf = ({ spec }: Pick<Run, "spec">): string =>
 
 const sum = (amounts: readonly bigint[]) => amounts.reduce((all, amount) => all + amount, 0n);
 /** An extension may have raised the run's budget above the task's. */
-const largerOf = (budget: bigint | undefined, raised = 0n) => budget && (raised > budget ? raised : budget);
-const restOf = (limit: bigint | undefined, used: bigint) => limit && (limit > used ? limit - used : 0n);
+const effectiveBudget = (budget: bigint | undefined, raised = 0n) =>
+  budget && (raised > budget ? raised : budget);
+const remainingLimit = (limit: bigint | undefined, used: bigint) =>
+  limit && (limit > used ? limit - used : 0n);

@@ -4,7 +4,7 @@ import { isLocalDiskFull, subfolderSink } from "../../data/sink.ts";
 import type { KnownRun } from "../../model/run.ts";
 import type { fetchCheckpoint } from "./fetch-checkpoint.ts";
 import { SnapshotList } from "./snapshot-list.ts";
-import { noEarlierSave, pickEarlier, pickNewer } from "./snapshot-picks.ts";
+import { noEarlierSaveError, pickBeforeRestart, pickFilesAfterSnapshot } from "./snapshot-picks.ts";
 
 type Options = Omit<Parameters<typeof fetchCheckpoint>[0], "run" | "previous" | "bucket"> & {
   readonly run: KnownRun;
@@ -26,24 +26,24 @@ export interface EarlierSave {
  * training has since passed that step.
  */
 export function fetchEarlier(options: Options): Promise<EarlierSave> {
-  return fetchPick(options, pickEarlier, noEarlierSave);
+  return fetchPickedSnapshot(options, pickBeforeRestart, noEarlierSaveError);
 }
 
 /**
  * Downloads the latest files that were not used for a restart, such as an interrupted save. Throws `NOT_FOUND` if there
  * are none.
  */
-export function fetchNewer(options: Options): Promise<EarlierSave> {
+export function fetchFilesAfterSnapshot(options: Options): Promise<EarlierSave> {
   const noneError = (): DekuperError =>
     new DekuperError("NOT_FOUND", "The provider has no files that are newer than the run's snapshot.", {
       hint: "`dekuper fetch` gets the result, and `dekuper fetch --checkpoint` the snapshot's CHECKPOINT_DIR.",
     });
-  return fetchPick(options, pickNewer, noneError);
+  return fetchPickedSnapshot(options, pickFilesAfterSnapshot, noneError);
 }
 
-async function fetchPick(
+async function fetchPickedSnapshot(
   options: Options,
-  pick: typeof pickEarlier,
+  pick: typeof pickBeforeRestart,
   noneError: () => DekuperError,
 ): Promise<EarlierSave> {
   const { key, run, sink, onProgress } = options;

@@ -2,7 +2,7 @@ import { type Digest, ranksOfSite } from "@dekuper/protocol";
 import { type DownloadSummary, downloadAndCommit, type SiteBundle } from "../../data/download.ts";
 import { bundleOf } from "../../data/saved-tree.ts";
 import type { ResultSink } from "../../data/sink.ts";
-import { findWork, type SavedWorkOptions } from "./find-saved.ts";
+import { collectSavedWork, type SavedWorkOptions } from "./find-saved.ts";
 
 /**
  * Downloads the nodes' last, unsigned copy of the output of a run that ended without a result. If a node is gone, its
@@ -17,7 +17,7 @@ export async function fetchLastOutput(
   },
 ): Promise<DownloadSummary | undefined> {
   const { key, run, sink, onProgress } = options;
-  const saved = await findWork(options, true);
+  const saved = await collectSavedWork(options, true);
   if (saved === undefined || !saved.outputs.some(Boolean)) return undefined;
   const spread = run.spec ?? { workers: saved.outputs.length };
   const bundles = new Map<number, SiteBundle>();

@@ -11,7 +11,7 @@ import type { KnownRun, NodeLeaseRef } from "../../model/run.ts";
 import { savedProgressOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { type Snapshot, SnapshotList } from "./snapshot-list.ts";
-import { forRestart, pickEarlier } from "./snapshot-picks.ts";
+import { pickBeforeRestart, restartCandidates } from "./snapshot-picks.ts";
 
 /** The checkpoints and files that a run has saved. */
 export interface SavedWork extends RestoreData {
@@ -55,18 +55,18 @@ export interface SavedWorkOptions {
  * local copies. Only file indexes are downloaded. Returns undefined if there is nothing to resume from.
  */
 export function findSavedWork(options: SavedWorkOptions): Promise<SavedWork | undefined> {
-  return findWork(options, false);
+  return collectSavedWork(options, false);
 }
 
 /** With `prefersNewer`, this uses the output as the commands left it, even if a restart would use an older snapshot. */
-export async function findWork(
+export async function collectSavedWork(
   options: SavedWorkOptions,
   prefersNewer: boolean,
 ): Promise<SavedWork | undefined> {
   const { key, run, signal } = options;
   const isWanted = (site: number) => site === (options.site ?? site);
   const sites = await Promise.all(
-    run.leases.map((_, site) => (isWanted(site) ? savedAt(options, site, prefersNewer) : undefined)),
+    run.leases.map((_, site) => (isWanted(site) ? findSavedAtSite(options, site, prefersNewer) : undefined)),
   );
   const salt = run.spec?.salt ?? sites.find((site) => site?.salt !== undefined)?.salt;
   if (salt === undefined) return undefined;
@@ -111,21 +111,25 @@ export async function findWork(
   };
 }
 
-interface Opened {
+interface SnapshotTrees {
   readonly checkpoint?: SavedTrees | undefined;
   /** If undefined, the copy in the local result folder is used instead. */
   readonly output?: SavedTrees | undefined;
 }
 
-interface SavedAtSite extends Opened {
+interface SiteSavedWork extends SnapshotTrees {
   readonly salt: Hex | undefined;
   readonly takenAt: number;
   readonly isSilent: boolean;
   readonly reached: Reached | undefined;
-  readonly fallback?: Opened | undefined;
+  readonly fallback?: SnapshotTrees | undefined;
 }
 
-async function savedAt(options: SavedWorkOptions, site: number, prefersNewer: boolean): Promise<SavedAtSite> {
+async function findSavedAtSite(
+  options: SavedWorkOptions,
+  site: number,
+  prefersNewer: boolean,
+): Promise<SiteSavedWork> {
   const { key, run, earlier, signal } = options;
   const list = new SnapshotList(earlier ? { ...options, bucket: undefined } : options, site);
   let salt = run.spec?.salt;
@@ -150,23 +154,23 @@ async function savedAt(options: SavedWorkOptions, site: number, prefersNewer: bo
       return undefined;
     }
   };
-  const open = async (snapshot: Snapshot): Promise<Opened> => ({
+  const open = async (snapshot: Snapshot): Promise<SnapshotTrees> => ({
     checkpoint: await openBundle(snapshot, snapshot.checkpoint),
     output: await openBundle(snapshot, snapshot.output),
   });
-  const found = (opened: Opened, takenAt = 0): SavedAtSite => {
+  const found = (opened: SnapshotTrees, takenAt = 0): SiteSavedWork => {
     const { attempts } = list.status ?? {};
     const reached = attempts && savedProgressOf({ attempts, at: Math.floor(Date.now() / 1000) });
     return { ...opened, salt, takenAt, reached, isSilent: list.silence !== undefined };
   };
   if (earlier) {
-    const snapshot = options.links && (await pickEarlier(list));
+    const snapshot = options.links && (await pickBeforeRestart(list));
     const reached = snapshot?.step === undefined ? undefined : { step: snapshot.step, seconds: 0 };
     return { ...found(snapshot ? await open(snapshot) : {}), reached, isSilent: false };
   }
   let output: SavedTrees | undefined;
-  for await (const snapshot of forRestart(list)) {
-    if (await isBehindCopy(snapshot, options)) continue;
+  for await (const snapshot of restartCandidates(list)) {
+    if (await isOlderThanLocalCopy(snapshot, options)) continue;
     const { newer } = (prefersNewer && snapshot.place === "provider" && list.status) || {};
     const opened = await open(newer?.isAtEnd ? { ...snapshot, output: newer.output?.digest } : snapshot);
     if (snapshot.isWhole) {
@@ -184,7 +188,7 @@ async function savedAt(options: SavedWorkOptions, site: number, prefersNewer: bo
 }
 
 /** Checks whether the local result folder is more recent than a snapshot that contains only output. */
-async function isBehindCopy(snapshot: Snapshot, { output }: SavedWorkOptions): Promise<boolean> {
+async function isOlderThanLocalCopy(snapshot: Snapshot, { output }: SavedWorkOptions): Promise<boolean> {
   if (snapshot.place === "provider" || snapshot.checkpoint !== undefined) return false;
   const copy = await output?.copy?.();
   return (

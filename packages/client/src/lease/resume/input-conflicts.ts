@@ -29,14 +29,14 @@ export async function resolveConflicts(
   { paths, files, launchedAt }: InputChanges,
 ): Promise<ResolvedConflicts> {
   const saved = trees.flatMap((tree) => (tree ? entriesOf(tree.index) : [])).filter(({ work }) => work);
-  const savedFiles = [...new Set(saved.filter(hasContent).map(({ path }) => path))];
+  const savedFiles = [...new Set(saved.filter(isFileOrSymlink).map(({ path }) => path))];
   const old = new Set(files.filter(({ mtime }) => mtime > 0 && mtime <= launchedAt).map(({ path }) => path));
   const hitsSavedFile = collisionsWith(savedFiles);
   const givesWay = (path: string): boolean => old.has(path) && hitsSavedFile(path);
   const changedInputs = paths.filter((path) => !givesWay(path));
   const hitsInput = collisionsWith(changedInputs);
   const unlessReplaced = <Entry extends TreeEntry>(entry: Entry): Entry | undefined =>
-    entry.work && hitsInput(entry.path, !hasContent(entry)) ? undefined : entry;
+    entry.work && hitsInput(entry.path, !isFileOrSymlink(entry)) ? undefined : entry;
   return {
     outputs: await Promise.all(trees.map((tree) => tree && mapTreeEntries(key, tree, unlessReplaced))),
     changedInputs,
@@ -45,7 +45,7 @@ export async function resolveConflicts(
   };
 }
 
-const hasContent = (entry: TreeEntry): boolean => "size" in entry || "target" in entry;
+const isFileOrSymlink = (entry: TreeEntry): boolean => "size" in entry || "target" in entry;
 
 /** Returns a function that checks whether a path collides with any of these files. */
 function collisionsWith(paths: readonly string[]): (path: string, isFolder?: boolean) => boolean {

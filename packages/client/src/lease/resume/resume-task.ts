@@ -19,11 +19,11 @@ import type { PeerConnections } from "../../transport/connections.ts";
 import { findOffers } from "../order/find.ts";
 import { changedInputs } from "../upload/changed-inputs.ts";
 import type { SavedWork } from "./find-saved.ts";
-import { guessPlaces } from "./guess-places.ts";
+import { guessOriginalFolders } from "./guess-places.ts";
 import { resolveConflicts } from "./input-conflicts.ts";
 
 /** A summary of the data that a task inherits from an earlier run. */
-export interface ResumeFacts {
+export interface ResumeSummary {
   /** The run that saved the data, or null if the task starts from scratch. */
   readonly from: Hex | null;
   /** When the newest of the data was saved, in Unix time. */
@@ -68,7 +68,7 @@ export interface ResumeOptions {
  */
 export async function resumeTask(
   options: ResumeOptions,
-): Promise<{ readonly task: PreparedTask & ResumableTask; readonly facts: ResumeFacts }> {
+): Promise<{ readonly task: PreparedTask & ResumableTask; readonly facts: ResumeSummary }> {
   const { key, task, saved, after = saved.run.taskId, signal } = options;
   if (task.spec.salt !== saved.salt)
     throw new DekuperError("USAGE", "The task was not prepared with the salt of the saved data.", {
@@ -76,7 +76,7 @@ export async function resumeTask(
     });
   const launchedAt = await orderedAt(options);
   const paths = await changedInputs(task, saved.run, launchedAt, signal);
-  const placed = await guessPlaces(saved, task);
+  const placed = await guessOriginalFolders(saved, task);
   const { workers } = task.spec;
   const changes = { paths, files: task.inputs?.files ?? [], launchedAt };
   const { outputs, olderInputs, ...winners } = await resolveConflicts(
@@ -109,9 +109,9 @@ export async function resumeTask(
     olderInputs.length === 0 &&
     outputs.some(Boolean) &&
     checkpoints.some(Boolean) &&
-    (await isOnlyChoice(options, whole, partial));
+    (await mustResumeWithoutFiles(options, whole, partial));
   const sent = isPartial ? [] : outputs;
-  if (!isStorageAutoSized(task)) requireRoom(task.spec, savedBytesOf({ ...saved, outputs: sent }));
+  if (!isStorageAutoSized(task)) requireEnoughStorage(task.spec, savedBytesOf({ ...saved, outputs: sent }));
   const unfinished = checkpoints.flatMap((tree) => tree?.index.skipped ?? []).filter(isUnfinished);
   const tooLarge = saved.outputs.flatMap((tree) => tree?.index.skipped ?? []).filter(isTooLarge);
   const silent = saved.run.leases.filter(({ node }) => saved.silent?.includes(node));
@@ -128,13 +128,13 @@ export async function resumeTask(
     placed.outputs.slice(workers).some(Boolean) &&
       `The task has fewer workers now. The files of worker-${workers} and later ones do not come back.`,
     olderInputs.length > 0 &&
-      `The run's saved files win over these inputs, which are older than the run: ${listedPaths(olderInputs)}. To use an input instead, \`touch\` it.`,
+      `The run's saved files win over these inputs, which are older than the run: ${formatPathList(olderInputs)}. To use an input instead, \`touch\` it.`,
     saved.edited.length > 0 &&
-      `Left out, because they were changed on this machine: ${listedPaths(saved.edited)}.`,
+      `Left out, because they were changed on this machine: ${formatPathList(saved.edited)}.`,
     unfinished.length > 0 &&
-      `Left out of the checkpoint, because its save was unfinished: ${listedPaths([...new Set(unfinished.map(({ path }) => path))])}.`,
+      `Left out of the checkpoint, because its save was unfinished: ${formatPathList([...new Set(unfinished.map(({ path }) => path))])}.`,
     tooLarge.length > 0 &&
-      `Never saved, because of output.maxSize: ${listedPaths(tooLarge.map(({ path }) => path))}.`,
+      `Never saved, because of output.maxSize: ${formatPathList(tooLarge.map(({ path }) => path))}.`,
   ].filter((note) => note !== false);
   const [kept, files] = [filesOf(checkpoints), filesOf(sent)];
   const facts = {
@@ -150,7 +150,7 @@ export async function resumeTask(
 }
 
 /** Checks whether providers will accept the task only without its saved files. */
-async function isOnlyChoice(
+async function mustResumeWithoutFiles(
   { market, links, signal }: ResumeOptions,
   whole: PreparedTask,
   partial: PreparedTask,
@@ -168,7 +168,7 @@ async function orderedAt({ market, saved }: ResumeOptions): Promise<number> {
   return (saved.run.rerun?.at ?? task?.startedAt ?? 0) * 1_000 - ahead;
 }
 
-function requireRoom({ resources }: TaskSpec, needs: number): void {
+function requireEnoughStorage({ resources }: TaskSpec, needs: number): void {
   if (needs <= resources.storageMiB * 2 ** 20) return;
   const got = formatMiB(resources.storageMiB);
   throw new DekuperError(
@@ -186,7 +186,7 @@ const isUnfinished = ({ reason }: { readonly reason: string }) => reason === "un
 const isTooLarge = ({ reason }: { readonly reason: string }) => reason === "too-large";
 
 /** Lists the first few paths, followed by a count of the rest. */
-export function listedPaths(paths: readonly string[], most = 5): string {
+export function formatPathList(paths: readonly string[], most = 5): string {
   const names = paths
     .slice(0, most)
     .join(", ")

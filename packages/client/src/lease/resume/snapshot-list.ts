@@ -19,7 +19,7 @@ import type { PeerConnections } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
 
 /** This is generous, because even a slow node has the newest state. */
-const STATUS_MS = 20_000;
+const STATUS_TIMEOUT_MS = 20_000;
 
 /** The locations that may store a run's snapshots. */
 export interface SnapshotSources {
@@ -57,7 +57,7 @@ export interface Snapshot {
   read(part: Digest): Promise<Uint8Array>;
 }
 
-type Former = ReturnType<typeof leaseHistoryAt>[number];
+type SiteLease = ReturnType<typeof leaseHistoryAt>[number];
 
 /** Lists the snapshots of one site of a run. Each location is queried only when the iteration reaches it. */
 export class SnapshotList {
@@ -76,7 +76,7 @@ export class SnapshotList {
 
   /** Yields the current provider's snapshots, then those of former providers that pass `isWorthAsking`, then the copies. */
   async *entries(
-    isWorthAsking: (former: Former) => boolean | Promise<boolean> = () => false,
+    isWorthAsking: (former: SiteLease) => boolean | Promise<boolean> = () => false,
   ): AsyncGenerator<Snapshot> {
     const [own, ...formers] = leaseHistoryAt(this.sources.run, this.#site).reverse();
     if (own !== undefined) yield* await this.#at(own, "provider");
@@ -92,11 +92,11 @@ export class SnapshotList {
     return this.#copies;
   }
 
-  async #at(lease: Former, place: "provider" | "former"): Promise<Snapshot[]> {
+  async #at(lease: SiteLease, place: "provider" | "former"): Promise<Snapshot[]> {
     const { links, run, unasked, signal } = this.sources;
     const { node } = lease;
     if (links === undefined || node === unasked) return [];
-    const status = await askStatus(links, lease, signal, STATUS_MS).catch((error: unknown) => {
+    const status = await askStatus(links, lease, signal, STATUS_TIMEOUT_MS).catch((error: unknown) => {
       signal?.throwIfAborted();
       if (isDekuperError(error, "VERSION_UNSUPPORTED")) throw error; // the node may have newer data than this machine
       if (!isDekuperError(error, "NOT_FOUND") && (place === "provider" || lease.isMoved))

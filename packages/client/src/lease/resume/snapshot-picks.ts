@@ -2,13 +2,13 @@
 import { DekuperError, type Digest, isDekuperError } from "@dekuper/protocol";
 import type { Snapshot, SnapshotList } from "./snapshot-list.ts";
 
-export const noEarlierSave = (): DekuperError =>
+export const noEarlierSaveError = (): DekuperError =>
   new DekuperError("NOT_FOUND", "Neither a provider nor this machine has a save from before a restart.", {
     hint: "It goes once the steps have come further, or with the result. Look for `earlier-1` in the result folder.",
   });
 
 /** Yields the snapshots that a restart can use, best first. */
-export async function* forRestart(list: SnapshotList): AsyncGenerator<Snapshot> {
+export async function* restartCandidates(list: SnapshotList): AsyncGenerator<Snapshot> {
   let hasMoved = false;
   // Until the run saves again, its newest state is at a former provider: the one it moved from, or a lost one that has
   // returned.
@@ -44,7 +44,7 @@ export async function pickCheckpoint(list: SnapshotList, isPrevious: boolean): P
 }
 
 /** Picks the snapshot with the highest training step among those taken before a restart. */
-export async function pickEarlier(list: SnapshotList): Promise<Snapshot | undefined> {
+export async function pickBeforeRestart(list: SnapshotList): Promise<Snapshot | undefined> {
   let best: Snapshot | undefined;
   const isFurther = (step = -1): boolean =>
     best === undefined || step > (best.step ?? Number.POSITIVE_INFINITY);
@@ -64,7 +64,7 @@ export async function pickEarlier(list: SnapshotList): Promise<Snapshot | undefi
 }
 
 /** Picks the latest files that were not used for a restart. */
-export async function pickNewer(list: SnapshotList): Promise<Snapshot | undefined> {
+export async function pickFilesAfterSnapshot(list: SnapshotList): Promise<Snapshot | undefined> {
   for await (const snapshot of list.entries(({ isMoved = false }) => isMoved))
     if (snapshot.role === "newer") return snapshot;
   if (list.silence !== undefined) throw list.silence;

@@ -9,7 +9,7 @@ const MAX_BYTES = 64 * 2 ** 20;
 /** Recorded digests are truncated to this length. They only detect edits, and are not a security measure. */
 const DIGEST_LENGTH = 18;
 
-const shortened = (digest: Digest) => digest.slice(0, DIGEST_LENGTH);
+const truncateDigest = (digest: Digest) => digest.slice(0, DIGEST_LENGTH);
 
 /** Returns the digests of an encrypted tree's files. For a large tree, only the least deeply nested files are included. */
 export async function inputDigestsOf(inputs: FolderTree): Promise<InputDigests> {
@@ -20,7 +20,7 @@ export async function inputDigestsOf(inputs: FolderTree): Promise<InputDigests> 
   for (const file of nearest.slice(0, MAX_FILES)) {
     if (!inputs.hasOwnParts(file)) bytes += file.size;
     if (bytes > MAX_BYTES) break;
-    digests.push([file.path, shortened(await inputs.digestOf(file))]);
+    digests.push([file.path, truncateDigest(await inputs.digestOf(file))]);
   }
   return { digests, isComplete: digests.length === inputs.files.length };
 }
@@ -36,8 +36,10 @@ export async function changedInputs(
   signal?: AbortSignal,
 ): Promise<readonly string[]> {
   const { spec, inputs } = task;
-  const before = earlier.spec && fetchedOf(earlier.spec);
-  const changed = [...fetchedOf(spec)].flatMap(([to, from]) => (before && before.get(to) !== from ? to : []));
+  const before = earlier.spec && remoteInputVersions(earlier.spec);
+  const changed = [...remoteInputVersions(spec)].flatMap(([to, from]) =>
+    before && before.get(to) !== from ? to : [],
+  );
   if (inputs === undefined) return changed;
   const same =
     earlier.spec && (await withInputLayoutOfRun({ ...earlier, spec: earlier.spec }, task, signal)).inputs;
@@ -50,14 +52,14 @@ export async function changedInputs(
     const isChanged =
       digest === undefined
         ? isComplete || file.mtime > orderedAt
-        : digest !== shortened(await inputs.digestOf(file));
+        : digest !== truncateDigest(await inputs.digestOf(file));
     if (isChanged) changed.push(file.path);
   }
   return changed;
 }
 
 /** Returns the versions of the inputs that nodes fetch, by their path below /input. */
-function fetchedOf({ remoteInputs = [], runInputs = [] }: TaskSpec): Map<string, string> {
+function remoteInputVersions({ remoteInputs = [], runInputs = [] }: TaskSpec): Map<string, string> {
   return new Map([
     ...remoteInputs.map(({ to, from }) => [to, from] as const),
     ...runInputs.map(({ to, tree }) => [to, tree] as const),

@@ -23,7 +23,7 @@ import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
 /** Without `ask`, chunks from the output of earlier runs are relayed through this machine. */
-type Sender = Pick<PeerConnections, "put"> & Partial<Pick<PeerConnections, "ask">>;
+type UploadConnections = Pick<PeerConnections, "put"> & Partial<Pick<PeerConnections, "ask">>;
 
 export interface SendOptions {
   /** Called with the bytes uploaded so far and the total. */
@@ -36,7 +36,7 @@ export interface SendOptions {
  * are encrypted during the upload. Idempotent: data that the node already has is skipped.
  */
 export async function sendTask(
-  links: Sender,
+  links: UploadConnections,
   node: Address,
   lease: LeaseRef,
   task: Pick<PreparedTask, "sealedSpec" | "inputs" | "borrowed"> &
@@ -54,7 +54,7 @@ export async function sendTask(
       sealedSpec,
       ...saved.parts,
       ...borrowed,
-      ...contentsAt(inputs, task.spec, lease.index),
+      ...inputChunksForLease(inputs, task.spec, lease.index),
       ...(options.more ?? []),
     ],
     options,
@@ -65,7 +65,7 @@ export async function sendTask(
 }
 
 /** Returns the input chunks that a lease's workers need. Their ranks are relative to the lease's first worker. */
-export function contentsAt(
+export function inputChunksForLease(
   inputs: FolderTree | undefined,
   spec: TaskSpec | undefined,
   index: number,
@@ -86,14 +86,14 @@ export function contentsAt(
 }
 
 /** Replaces a chunk's estimated size with the exact size, which a node needs before the upload. */
-async function measured(part: TreePart): Promise<TreePart> {
+async function withExactSize(part: TreePart): Promise<TreePart> {
   if (part.isEstimate !== true) return part;
   const bytes = await part.seal();
   return { name: part.name, rank: part.rank, size: bytes.length, seal: async () => bytes };
 }
 
 /** Asks a node to download a chunk from a bucket. Returns true if it succeeded. */
-async function pull(
+async function pullFromBucket(
   links: Pick<PeerConnections, "ask">,
   node: Address,
   { taskId, index }: LeaseRef,
@@ -121,7 +121,7 @@ async function pull(
  * directly between the nodes if they can reach each other. Idempotent.
  */
 export async function uploadChunks(
-  links: Sender,
+  links: UploadConnections,
   node: Address,
   lease: LeaseRef,
   parts: readonly (TreePart | UnnamedPart)[],
@@ -146,7 +146,7 @@ export async function uploadChunks(
       named.filter(({ link }) => link),
       PARALLEL_TRANSFERS,
       async (part) => {
-        if (await pull(asking, node, lease, part, signal)) note([part]);
+        if (await pullFromBucket(asking, node, lease, part, signal)) note([part]);
       },
     );
     const far = named.filter(
@@ -165,7 +165,7 @@ export async function uploadChunks(
         before = bytes;
         onProgress?.(done, total);
       };
-      const named = "named" in part ? await part.named(room) : await measured(part);
+      const named = "named" in part ? await part.named(room) : await withExactSize(part);
       if (!sent.has(named.name))
         await links.put(node, lease, { ...named, seal: () => named.seal(room) }, signal, report);
       sent.add(named.name);

@@ -39,14 +39,14 @@ export interface Destination {
   readonly hasSaves: boolean;
 }
 
-type Beginning = Destination & VolumeReaders & SendOptions;
+type SeedContext = Destination & VolumeReaders & SendOptions;
 
 /**
  * Gives a node the newest state of a volume. Only missing chunks are transferred, directly between nodes. Throws
  * `BLOB_NOT_FOUND` if a snapshot has been superseded since the history was read.
  */
-export async function beginVolume(
-  to: Beginning,
+export async function seedVolume(
+  to: SeedContext,
   { sides, saves, parents }: VolumeHistory,
 ): Promise<VolumeStart> {
   const isHere = ({ id }: VolumeSnapshot) => id === to.id;
@@ -55,22 +55,22 @@ export async function beginVolume(
   if (only === undefined) return told;
   const older = to.hasSaves && saves.find((save) => isHere(save) && hasStamp(parents, stampOf(save)));
   if (sides.length === 1 && !only.hasConflicts && (isHere(only) || !older))
-    return { ...told, ...(await beginWithSave(to, only)) };
+    return { ...told, ...(await seedFromSnapshot(to, only)) };
   const merge = await mergeHeads(to, sides);
   const same = merge.equals.find(isHere) ?? (older ? undefined : merge.equals[0]);
   if (older && !same) merge.borrow(older, await readSnapshotIndex(to, older));
   const tree = merge.tree();
-  const start = await (same ? beginWithSave(to, same) : beginWithMerge(to, tree));
+  const start = await (same ? seedFromSnapshot(to, same) : seedFromMerge(to, tree));
   return { ...told, ...start, ...(conflictsIn(tree.index).length > 0 && { hasConflicts: true }) };
 }
 
-const keyName = ({ id, owner }: VolumeSnapshot) => ({ id, ...(owner && { owner }) });
+const keyReferenceOf = ({ id, owner }: VolumeSnapshot) => ({ id, ...(owner && { owner }) });
 
-async function beginWithSave(to: Beginning, save: VolumeSnapshot): Promise<VolumeStart> {
+async function seedFromSnapshot(to: SeedContext, save: VolumeSnapshot): Promise<VolumeStart> {
   const { links, node, lease, id, hasSaves, signal } = to;
   const { root } = save;
   if (root === undefined) return {};
-  if (save.id !== id) await send(to, (await readSnapshotTree(to, save))?.parts ?? []);
+  if (save.id !== id) await sendMissingChunks(to, (await readSnapshotTree(to, save))?.parts ?? []);
   else {
     const request = { ...lease, id, ...(hasSaves && { root, isStart: true }) };
     const { has } = await links.ask(node, "reuse", request, signal);
@@ -78,20 +78,20 @@ async function beginWithSave(to: Beginning, save: VolumeSnapshot): Promise<Volum
     if (has !== "1")
       throw new DekuperError("BLOB_NOT_FOUND", "The volume was saved again while it was read.");
   }
-  return { from: { root, ...keyName(save), by: stampOf(save) } };
+  return { from: { root, ...keyReferenceOf(save), by: stampOf(save) } };
 }
 
 /**
  * Sends a merged tree whose chunks keep their original encryption keys. A node of release 0.2.0 accepts only one key, so
  * this machine re-encrypts the other chunks for it.
  */
-async function beginWithMerge(to: Beginning, { index, sources }: MergedTree): Promise<VolumeStart> {
+async function seedFromMerge(to: SeedContext, { index, sources }: MergedTree): Promise<VolumeStart> {
   const byKey = [...Map.groupBy(sources, ({ id }) => id).values()].sort(
     (one, other) => other.length - one.length,
   );
   const keys = byKey
     .slice(0, to.hasSaves ? MAX_MERGED_KEYS : 1)
-    .map(([save]) => keyName(save as VolumeSnapshot));
+    .map(([save]) => keyReferenceOf(save as VolumeSnapshot));
   const [main = { id: to.id }, ...others] = keys;
   const key = volumeKeyAt(to, { ...main, node: to.node });
   const numbers = new Map(index.parts.map((name, number) => [name, number]));
@@ -110,13 +110,13 @@ async function beginWithMerge(to: Beginning, { index, sources }: MergedTree): Pr
       return { size: part.size, named };
     },
   );
-  await send(to, contents);
+  await sendMissingChunks(to, contents);
   const { root, parts } = await sealIndex(key, { ...index, parts: names });
-  await send({ ...to, onProgress: undefined }, parts.map(partOf));
+  await sendMissingChunks({ ...to, onProgress: undefined }, parts.map(partOf));
   return { from: { root, ...main, keys: others } };
 }
 
-async function send(to: Beginning, parts: readonly (TreePart | UnnamedPart)[]): Promise<void> {
+async function sendMissingChunks(to: SeedContext, parts: readonly (TreePart | UnnamedPart)[]): Promise<void> {
   const claim = (some: typeof parts) =>
     reuseChunks(to, to.hasSaves ? some.flatMap((part) => ("name" in part ? part.name : [])) : [], true);
   const there = await claim(parts);

@@ -7,10 +7,10 @@ import { type LeaseVolumes, volumeFoldersOf, volumeKeyOf } from "../../model/vol
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { contentsAt, type SendOptions, sendTask, uploadChunks } from "./inputs.ts";
-import { beginVolume, reuseChunks } from "./volume-base.ts";
+import { inputChunksForLease, type SendOptions, sendTask, uploadChunks } from "./inputs.ts";
+import { reuseChunks, seedVolume } from "./volume-base.ts";
 
-export interface Sending {
+export interface ProjectUploadContext {
   readonly market: VolumeSearch["market"];
   readonly links: Pick<PeerConnections, "ask" | "put" | "get">;
   readonly key: SpendingKey;
@@ -26,17 +26,20 @@ export interface Sending {
 }
 
 /** How many times to look a volume up if other runs keep superseding its snapshots. */
-const MAX_LOOKS = 4;
+const MAX_LOOKUP_ATTEMPTS = 4;
 
 /**
  * Like `sendTask`, but for a node that stores volumes: only missing data is sent. Returns the volumes with their initial
  * state.
  */
-export async function sendProject(sending: Sending, options: SendOptions = {}): Promise<LeaseVolumes> {
+export async function sendProject(
+  sending: ProjectUploadContext,
+  options: SendOptions = {},
+): Promise<LeaseVolumes> {
   const { links, key, node, lease, task, volumes, features, isRerun } = sending;
   const { signal } = options;
   const own = volumes.isCached ? task.project?.inputsAt(node) : undefined;
-  const contents = contentsAt(own?.tree, task.spec, lease.index);
+  const contents = inputChunksForLease(own?.tree, task.spec, lease.index);
   const there = own ? await reuseInputs({ ...sending, id: own.id, signal }, contents) : new Set<Digest>();
   const changed = contents.filter(({ knownName }) => knownName === undefined || !there.has(knownName));
   const rest = { ...task, inputs: own ? undefined : task.inputs };
@@ -57,9 +60,9 @@ export async function sendProject(sending: Sending, options: SendOptions = {}): 
   if (!task.project?.named.length || (isRerun && !features?.includes("saves"))) return volumes;
   for (let look = 1; ; look++) {
     try {
-      return { ...volumes, named: await sendNamed(sending, task.project, options) };
+      return { ...volumes, named: await sendNamedVolumes(sending, task.project, options) };
     } catch (error) {
-      if (look === MAX_LOOKS || !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
+      if (look === MAX_LOOKUP_ATTEMPTS || !isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
     }
   }
 }
@@ -81,8 +84,8 @@ async function reuseInputs(
  * Looks the volumes up again just before sending, because a run that is being replaced or moved may have saved since
  * planning.
  */
-async function sendNamed(
-  sending: Sending,
+async function sendNamedVolumes(
+  sending: ProjectUploadContext,
   project: Project,
   options: SendOptions,
 ): Promise<LeaseVolumes["named"]> {
@@ -98,7 +101,7 @@ async function sendNamed(
     const history = historyFromSurvey(survey, volume);
     const id = volumeKeyOf(key, node, volume).salt;
     const hasSaves = features?.includes("saves") === true;
-    const start = await beginVolume({ ...sending, ...options, id, hasSaves }, history);
+    const start = await seedVolume({ ...sending, ...options, id, hasSaves }, history);
     const { savedAt } = history.sides[0] ?? {};
     named.push({ name: volume.name, ...start, ...(savedAt && { savedAt }), ...(missed && { missed }) });
   }

@@ -2,25 +2,25 @@ import { formatSeconds, HAND_OVER_SECONDS } from "@dekuper/protocol";
 import { readCommitments, shortfallOf } from "../../chain/balance.ts";
 import type { Market } from "../../chain/market.ts";
 import type { RunRef } from "../../model/run.ts";
-import { rateOfAll } from "../order/limits.ts";
+import { totalRateOf } from "../order/limits.ts";
 
-const MONEY_MS = 60_000;
+const BALANCE_CHECK_INTERVAL_MS = 60_000;
 /** Warn an hour before the node stops the command. It does so before the balance runs out, to leave time to save the result. */
-const SHORT_SECONDS = 3_600 + HAND_OVER_SECONDS + MONEY_MS / 1_000;
+const LOW_BALANCE_SECONDS = 3_600 + HAND_OVER_SECONDS + BALANCE_CHECK_INTERVAL_MS / 1_000;
 
 /** Checks whether the consumer's balance will last for a run, taking the account's other runs into account. */
-export class Money {
+export class BalanceWatch {
   private readonly market: Pick<Market, "lease" | "task" | "head" | "funds" | "runs">;
   private lookedAt = 0;
   private isShort = false;
 
-  constructor(market: Money["market"]) {
+  constructor(market: BalanceWatch["market"]) {
     this.market = market;
   }
 
   /** Returns a warning when the balance first becomes low. Checks at most once a minute. */
   async look({ leases }: Pick<RunRef, "leases">): Promise<string | undefined> {
-    if (Date.now() - this.lookedAt < MONEY_MS) return undefined;
+    if (Date.now() - this.lookedAt < BALANCE_CHECK_INTERVAL_MS) return undefined;
     this.lookedAt = Date.now();
     const { market } = this;
     const [states, task, head] = await Promise.all([
@@ -43,14 +43,14 @@ export class Money {
       shortfallOf(
         { free: account.free, leases: others },
         {
-          ratePerHour: rateOfAll(live),
+          ratePerHour: totalRateOf(live),
           funded: Math.min(...live.map(({ fundedUntil }) => fundedUntil)) - now,
           duration: Math.max(...live.map(({ endsAt }) => endsAt)) - now,
           prepaid: task.prepaid,
         },
       ) ?? {};
     const wasShort = this.isShort;
-    this.isShort = left <= SHORT_SECONDS;
+    this.isShort = left <= LOW_BALANCE_SECONDS;
     if (!this.isShort || wasShort) return undefined;
     return `Your balance lasts for ${formatSeconds(left)}. Add money to keep the run going.`;
   }

@@ -21,19 +21,23 @@ import type { SpendingKey } from "../../model/keys.ts";
 import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
-import { isFinal } from "./plan-sites.ts";
+import { isFinalResult } from "./plan-sites.ts";
 import { largeCheckpointWarning, localDiskWarning } from "./warnings.ts";
 
 /** Minimum time between two copies of the output, in milliseconds. */
-const OUTPUT_MS = 3_000;
+const OUTPUT_COPY_INTERVAL_MS = 3_000;
 /** Number of tries to copy the last state of a site. */
-const LAST_TRIES = 3;
+const FINAL_COPY_ATTEMPTS = 3;
 /** Errors that a retry cannot fix. */
-const OWN_ERRORS: ReadonlySet<string> = new Set(["PATH_INVALID", "STATE_DAMAGED", "VERSION_UNSUPPORTED"]);
-const ROOM_MS = 10_000;
+const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set([
+  "PATH_INVALID",
+  "STATE_DAMAGED",
+  "VERSION_UNSUPPORTED",
+]);
+const DISK_FULL_RETRY_MS = 10_000;
 const MIB = 2 ** 20;
 /** For checkpoints of at least this size, the user is warned that they are being copied to this machine. */
-const LARGE_BYTES = 10 * 2 ** 30;
+const LARGE_CHECKPOINT_BYTES = 10 * 2 ** 30;
 
 export interface CopyOptions {
   readonly links: Pick<PeerConnections, "ask" | "get">;
@@ -45,9 +49,9 @@ export interface CopyOptions {
   readonly checkpoints?: Checkpoints | undefined;
 }
 
-type Kind = "output" | "checkpoint";
+type CopyKind = "output" | "checkpoint";
 /** Commits a downloaded checkpoint as the newest. Returns false if this client does not store checkpoints. */
-type Commit = () => Promise<boolean>;
+type CommitCheckpoint = () => Promise<boolean>;
 type Notify = (
   notice: "not-copied" | "disk-full" | "copied" | "large-checkpoint",
   words: string,
@@ -57,11 +61,11 @@ type Notify = (
  * Copies the output and checkpoints of an active run. At any time, there is at most one output download for the whole run,
  * and one checkpoint download per site. A failed copy is retried on the next status update.
  */
-export class Copies {
+export class RunCopier {
   private readonly options: CopyOptions;
   private readonly signal: AbortSignal;
   private readonly stopped = new AbortController();
-  private readonly onCopied: (kind: Kind) => Promise<void>;
+  private readonly onCopied: (kind: CopyKind) => Promise<void>;
   private readonly notify: Notify;
   private readonly busy = new Map<string, Promise<void>>();
   private readonly have = new Map<string, string>();
@@ -71,7 +75,10 @@ export class Copies {
   /** The output bundles that have been committed to the sink. */
   private shown = new Map<number, SiteBundle>();
   /** Checkpoints to commit with the next copy of the output, so that both come from the same snapshot of a site. */
-  private readonly paired = new Map<number, { readonly digest: Digest; stage(): Promise<Commit> }>();
+  private readonly paired = new Map<
+    number,
+    { readonly digest: Digest; stage(): Promise<CommitCheckpoint> }
+  >();
   private readonly unpaired = new Set<number>();
   private outputAt = 0;
   /** For each copy that is waiting for disk space, when it last found the disk full. */
@@ -83,7 +90,7 @@ export class Copies {
   constructor(
     options: CopyOptions,
     signal: AbortSignal,
-    onCopied: (kind: Kind) => Promise<void>,
+    onCopied: (kind: CopyKind) => Promise<void>,
     notify: Notify,
   ) {
     this.options = options;
@@ -98,24 +105,24 @@ export class Copies {
     if (pause !== undefined || ended?.reason === "moved") return; // a move copies directly between nodes
     if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // keep the last good snapshot
     const isUploaded = bucket !== undefined && bucket.problem === undefined;
-    const bundle = isFinal(result) ? undefined : restartOutputOf(status);
+    const bundle = isFinalResult(result) ? undefined : restartOutputOf(status);
     this.paired.delete(site);
     // Copy the checkpoint, so that a later run can resume from it even after the node has deleted it.
     if (checkpoint !== undefined && !isUploaded && result?.statement.outcome !== "Success") {
       const { digest } = checkpoint;
-      const stage = (): Promise<Commit> =>
+      const stage = (): Promise<CommitCheckpoint> =>
         this.stageCheckpoint(site, lease, checkpoint, snapshot?.step ?? lastStepOf(attempts));
       const isPaired = snapshot && bundle && this.options.output && !this.unpaired.has(site);
       if (isPaired && this.have.get(`checkpoint ${site}`) !== digest)
         this.paired.set(site, { digest, stage });
       else this.begin("checkpoint", `checkpoint ${site}`, digest, async () => (await stage())());
     }
-    if (isFinal(result)) return;
+    if (isFinalResult(result)) return;
     if (bundle !== undefined && this.outputs.get(site)?.bundle !== bundle)
-      this.outputs.set(site, outputOf(this.options.links, lease, bundle, this.signal));
+      this.outputs.set(site, siteOutputReader(this.options.links, lease, bundle, this.signal));
     const newest = [...this.outputs.values()].map(({ bundle }) => bundle).join();
     if (this.paired.size > 0) this.have.delete("output");
-    if (newest !== "" && Date.now() - this.outputAt > OUTPUT_MS)
+    if (newest !== "" && Date.now() - this.outputAt > OUTPUT_COPY_INTERVAL_MS)
       this.begin("output", "output", newest, () => this.copyOutput());
   }
 
@@ -123,8 +130,8 @@ export class Copies {
   async finish(site: number, lease: NodeLeaseRef, last: RunStatus | undefined): Promise<void> {
     if (last === undefined || last.result?.statement.outcome === "Success") return;
     // If there is a final result, wait only for the checkpoint, because `fetchRun` downloads the output faster.
-    const settled = () => (isFinal(last.result) ? this.busy.get(`checkpoint ${site}`) : this.settled());
-    for (let tries = 0; tries < LAST_TRIES; tries++) {
+    const settled = () => (isFinalResult(last.result) ? this.busy.get(`checkpoint ${site}`) : this.settled());
+    for (let tries = 0; tries < FINAL_COPY_ATTEMPTS; tries++) {
       await settled();
       this.outputAt = 0;
       for (const what of this.fullAt.keys()) this.fullAt.set(what, 0);
@@ -154,9 +161,9 @@ export class Copies {
     await Promise.all(this.busy.values());
   }
 
-  private begin(kind: Kind, what: string, state: string, copy: () => Promise<boolean>): void {
+  private begin(kind: CopyKind, what: string, state: string, copy: () => Promise<boolean>): void {
     if (this.busy.has(what) || this.have.get(what) === state) return;
-    if (Date.now() - (this.fullAt.get(what) ?? 0) < ROOM_MS) return;
+    if (Date.now() - (this.fullAt.get(what) ?? 0) < DISK_FULL_RETRY_MS) return;
     const copying = copy()
       .then(async (isCopied) => {
         this.have.set(what, state);
@@ -176,7 +183,7 @@ export class Copies {
       if (what === "output") await this.options.output?.abort().catch(() => undefined); // frees the partial download
       return isNews ? this.notify("disk-full", localDiskWarning(error.message)) : undefined;
     }
-    const isNodes = isDekuperError(error) && !OWN_ERRORS.has(error.code);
+    const isNodes = isDekuperError(error) && !PERMANENT_ERROR_CODES.has(error.code);
     if (isNodes || this.signal.aborted || this.hasFailed) return;
     this.hasFailed = true;
     const why = error instanceof Error ? error.message : String(error);
@@ -193,7 +200,7 @@ export class Copies {
     for (const name of names) this.busy.set(name, done.promise);
     try {
       await download({ key, bundles, sink, spec: run.spec, indexes: this.indexes });
-      const commits = new Map<number, Commit | undefined>();
+      const commits = new Map<number, CommitCheckpoint | undefined>();
       for (const [site, { stage }] of paired)
         commits.set(site, await stage().catch((error: unknown) => this.unpair(site, error)));
       this.signal.throwIfAborted();
@@ -232,13 +239,13 @@ export class Copies {
     lease: NodeLeaseRef,
     checkpoint: BundleInfo,
     step: number | undefined,
-  ): Promise<Commit> {
+  ): Promise<CommitCheckpoint> {
     const { links, key, run, checkpoints } = this.options;
     const store = checkpoints?.(site);
     if (store === undefined) return async () => false;
     const { taskId, index, node } = lease;
     const { spec } = run;
-    if (checkpoint.size >= LARGE_BYTES && store.expect !== undefined && !this.isLarge) {
+    if (checkpoint.size >= LARGE_CHECKPOINT_BYTES && store.expect !== undefined && !this.isLarge) {
       this.isLarge = true;
       if (spec?.checkpoints === undefined)
         await this.notify("large-checkpoint", largeCheckpointWarning(checkpoint.size));
@@ -267,7 +274,7 @@ export class Copies {
 }
 
 /** Returns a reader for one site's output. It caches the bundle, because the site may end long before the others. */
-function outputOf(
+function siteOutputReader(
   links: CopyOptions["links"],
   { node }: NodeLeaseRef,
   bundle: Digest,

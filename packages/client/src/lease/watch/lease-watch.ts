@@ -14,45 +14,45 @@ import type { NodeLeaseRef, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 import { askStatus, isResponseError } from "../../transport/status.ts";
 import { canBeMined } from "../order/mining.ts";
-import { endClock, isClockStopped, stopRun } from "../order/stop.ts";
+import { ensureBillingStopped, isBillingStopped, stopRun } from "../order/stop.ts";
 import { BucketWatch } from "./bucket-watch.ts";
-import type { Copies } from "./copies.ts";
+import type { RunCopier } from "./copies.ts";
 import {
-  isDenied,
-  isUnclear,
+  initialHealth,
+  isLeaseUnknownToNode,
+  isStatusUnknown,
   judgeSilence,
   type LeaseHealth,
-  LOST_SECONDS,
+  LOST_AFTER_SECONDS,
+  leaseStallReason,
   mayBeGone,
   POLL_MS,
   pollMsOf,
-  stallOf,
   statusOfRound,
-  unseen,
   withProblem,
   withSilence,
   withStatus,
 } from "./lease-health.ts";
-import { Logs } from "./logs.ts";
+import { SiteLogFollower } from "./logs.ts";
 import { PeerProbes } from "./peer-probes.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
 import { describeRestart, providerDiskWarning, restartedFromScratchWarning } from "./warnings.ts";
-import type { Notice, RunEvent, Watching } from "./watch-options.ts";
+import type { Notice, RunEvent, RunWatchOptions } from "./watch-options.ts";
 
 /** Time after which to retry a failed stop, in milliseconds. */
 const STOP_RETRY_DELAY_MS = 30_000;
 /** If the order is more recent than this, assume that its command did not run before the watch began. */
-const NEW_SECONDS = 600;
+const RECENT_ORDER_SECONDS = 600;
 /** How long to wait for the remaining log output after a run ends. */
-const LOG_MS = 15_000;
+const LOG_DRAIN_TIMEOUT_MS = 15_000;
 /** The minimum time between warnings about a provider's disk, which may alternate between full and not full. */
-const DISK_MS = 3_600_000;
+const DISK_WARNING_INTERVAL_MS = 3_600_000;
 
 /** What a `LeaseWatch` needs from the watch of the whole run. */
-export interface Sites {
-  readonly options: Watching;
-  readonly run: Watching["run"];
-  readonly copies: Copies;
+export interface RunWatchContext {
+  readonly options: RunWatchOptions;
+  readonly run: RunWatchOptions["run"];
+  readonly copies: RunCopier;
   readonly signal: AbortSignal;
   emit(event: RunEvent): Promise<void>;
   /** Called after each status request. `isNew` is true if the status has changed. */
@@ -78,9 +78,9 @@ export class LeaseWatch {
   end: LeaseEnd | undefined;
   /** The reason why this watch stopped the lease, or is trying to. */
   why: EndReason | undefined;
-  readonly #sites: Sites;
+  readonly #sites: RunWatchContext;
   readonly #site: number;
-  readonly #logs: Logs;
+  readonly #logs: SiteLogFollower;
   readonly #bucket: BucketWatch;
   readonly #witnesses: PeerProbes;
   readonly #toldProblems = new Set<string>();
@@ -90,14 +90,14 @@ export class LeaseWatch {
   #warnedAttempt: number | undefined;
   #diskWarnedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(sites: Sites, site: number, lease: LeaseWatch["lease"]) {
+  constructor(sites: RunWatchContext, site: number, lease: LeaseWatch["lease"]) {
     const { options, signal } = sites;
     const { links, clock } = options;
     this.#sites = sites;
     this.#site = site;
     this.lease = lease;
-    this.health = unseen(clock.now());
-    this.#logs = new Logs({ links, lease, site, signal, onEvent: (event) => sites.emit(event) });
+    this.health = initialHealth(clock.now());
+    this.#logs = new SiteLogFollower({ links, lease, site, signal, onEvent: (event) => sites.emit(event) });
     this.#bucket = new BucketWatch({ ...options, run: sites.run }, (words) =>
       this.#notify("not-copied", words),
     );
@@ -124,7 +124,7 @@ export class LeaseWatch {
     const { status, problem, isAway } = this.health;
     if (problem === undefined && !isAway) {
       this.#logs.onEnded = alarm.ring;
-      for (const until = clock.now() + LOG_MS; this.#logs.isOpen && clock.now() < until; )
+      for (const until = clock.now() + LOG_DRAIN_TIMEOUT_MS; this.#logs.isOpen && clock.now() < until; )
         await alarm.sleep(until - clock.now(), signal);
       if (!this.#mayMove) await copies.finish(this.#site, this.lease, status);
       const isWarm =
@@ -255,7 +255,7 @@ export class LeaseWatch {
   async #guardSavedWork(status: RunStatus): Promise<void> {
     const { options, copies, run } = this.#sites;
     const disk = providerDiskWarning(run, status);
-    if (disk !== undefined && options.clock.now() - this.#diskWarnedAt >= DISK_MS) {
+    if (disk !== undefined && options.clock.now() - this.#diskWarnedAt >= DISK_WARNING_INTERVAL_MS) {
       this.#diskWarnedAt = options.clock.now();
       await this.#notify("provider-disk-full", disk);
     }
@@ -275,7 +275,7 @@ export class LeaseWatch {
    * the lease.
    */
   async #onProblem(error: DekuperError, before: LeaseHealth): Promise<boolean> {
-    const { clock, lostAfter = LOST_SECONDS } = this.#sites.options;
+    const { clock, lostAfter = LOST_AFTER_SECONDS } = this.#sites.options;
     if ((before.problem ?? before.status) === undefined) this.#sites.onPresent(this.#site, undefined);
     if (await this.#isOverOnChain()) return true;
     if (!this.#toldProblems.has(error.code))
@@ -285,7 +285,7 @@ export class LeaseWatch {
       );
     this.#toldProblems.add(error.code);
     const words = `The provider has not known the run for ${formatSeconds(lostAfter)}`;
-    return isDenied(this.health, clock.now(), lostAfter) && this.#giveUp(words);
+    return isLeaseUnknownToNode(this.health, clock.now(), lostAfter) && this.#giveUp(words);
   }
 
   async #onSilence(): Promise<boolean> {
@@ -305,7 +305,7 @@ export class LeaseWatch {
     if (isAlive) this.#witnesses.reset();
     const words = isMissed
       ? "The provider answers neither this machine nor other nodes"
-      : `The provider has not answered for ${formatSeconds(lostAfter ?? LOST_SECONDS)}`;
+      : `The provider has not answered for ${formatSeconds(lostAfter ?? LOST_AFTER_SECONDS)}`;
     return isLost && this.#giveUp(words);
   }
 
@@ -317,15 +317,15 @@ export class LeaseWatch {
     const isGone = await this.#witnesses.isGone(this.health.status?.witnesses ?? [], partners() ?? []);
     if (!isGone || partners() === undefined || !mayBeGone(this.health, clock.now())) return false;
     // A lease that the consumer has stopped is still billed until the end of its first minute.
-    return !(await isClockStopped(market, this.lease, MIN_SECONDS).catch(() => true));
+    return !(await isBillingStopped(market, this.lease, MIN_SECONDS).catch(() => true));
   }
 
   async #isOverOnChain(): Promise<boolean> {
     const { market } = this.#sites.options;
     try {
-      if (!(await isClockStopped(market, this.lease))) return false;
+      if (!(await isBillingStopped(market, this.lease))) return false;
       // The client was stopped before it sent the order for this provider.
-      if ((await market.task(this.lease.taskId)) === undefined) this.why ??= LOST;
+      if ((await market.task(this.lease.taskId)) === undefined) this.why ??= LOST_END_REASON;
       return true;
     } catch {
       return false;
@@ -338,13 +338,13 @@ export class LeaseWatch {
     if (!mayStop) return false;
     this.#isGivingUp = true;
     try {
-      await onStop?.(this.lease, LOST);
+      await onStop?.(this.lease, LOST_END_REASON);
       await market.stopLeases(this.lease.taskId, [this.lease.index]);
     } catch {
       this.#isGivingUp = false;
       return false; // this client's own connection may be down
     }
-    this.why = LOST;
+    this.why = LOST_END_REASON;
     await this.#notify("lost", `${words}, so its lease was stopped.`);
     return true;
   }
@@ -353,7 +353,7 @@ export class LeaseWatch {
   async #requireEnd(): Promise<void> {
     const { options, signal } = this.#sites;
     const why = "The node reported the end of the run, but was still paid";
-    const words = await endClock(options.market, this.lease, signal).then(
+    const words = await ensureBillingStopped(options.market, this.lease, signal).then(
       (wasStopped) => (wasStopped ? `${why}. Its billing was stopped.` : undefined),
       (error: unknown) => {
         signal.throwIfAborted();
@@ -367,11 +367,11 @@ export class LeaseWatch {
   async #requireMotion(): Promise<void> {
     const { options, run } = this.#sites;
     if (this.#sites.isHeldUp(this.#site)) this.health = { ...this.health, ranAt: options.clock.now() };
-    if (isUnclear(this.health) || this.#stopping !== undefined) return;
+    if (isStatusUnknown(this.health) || this.#stopping !== undefined) return;
     // If the node never answered, its command may have started before this watch.
     if (this.health.status === undefined && !(await this.#wasJustOrdered())) return;
     const load = { restoredBytes: this.lease.restoredBytes, lastLogAt: this.#sites.lastLogAt() };
-    const stall = stallOf(this.health, run, load, options.clock.now());
+    const stall = leaseStallReason(this.health, run, load, options.clock.now());
     if (stall === undefined) return;
     const isLate = stall === "never-started";
     this.stop(isLate ? stall : "idle", isLate);
@@ -384,7 +384,7 @@ export class LeaseWatch {
   #wasJustOrdered(): Promise<boolean> {
     const { market } = this.#sites.options;
     this.#isNew ??= Promise.all([market.task(this.lease.taskId), market.head()]).then(
-      ([task, head]) => task !== undefined && Number(head.timestamp) - task.startedAt < NEW_SECONDS,
+      ([task, head]) => task !== undefined && Number(head.timestamp) - task.startedAt < RECENT_ORDER_SECONDS,
       () => false,
     );
     return this.#isNew;
@@ -397,4 +397,4 @@ export class LeaseWatch {
   }
 }
 
-const LOST: EndReason = endedBecause("lost", "follower");
+const LOST_END_REASON: EndReason = endedBecause("lost", "follower");

@@ -3,7 +3,7 @@ import type { NodeLeaseRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
 /** Logs are followed for only this many workers, starting at rank 0. */
-export const FOLLOWED_LOGS = 16;
+export const MAX_FOLLOWED_LOGS = 16;
 const RETRY_MS = 1_000;
 
 export type LogEvent =
@@ -12,7 +12,7 @@ export type LogEvent =
   /** Number of bytes missing from the middle of a very long log. */
   | { readonly kind: "gap"; readonly rank: number; readonly bytes: number };
 
-interface LogsOptions {
+interface LogFollowerOptions {
   readonly links: Pick<PeerConnections, "logs">;
   readonly lease: NodeLeaseRef;
   readonly site: number;
@@ -21,22 +21,22 @@ interface LogsOptions {
 }
 
 /** Follows the logs of one site's workers. Events carry each worker's global rank in the run. */
-export class Logs {
-  private readonly options: LogsOptions;
+export class SiteLogFollower {
+  private readonly options: LogFollowerOptions;
   /** Called when the last open log has ended. */
   onEnded: () => void = () => undefined;
   private readonly followed = new Set<number>();
   private open = 0;
   private isOver = false;
 
-  constructor(options: LogsOptions) {
+  constructor(options: LogFollowerOptions) {
     this.options = options;
   }
 
-  /** Starts following the workers whose rank is below `FOLLOWED_LOGS`. `workers` is the site's worker count. Idempotent. */
+  /** Starts following the workers whose rank is below `MAX_FOLLOWED_LOGS`. `workers` is the site's worker count. Idempotent. */
   follow(workers: number): void {
     const first = this.options.site * workers;
-    for (let rank = first; rank < Math.min(first + workers, FOLLOWED_LOGS); rank++)
+    for (let rank = first; rank < Math.min(first + workers, MAX_FOLLOWED_LOGS); rank++)
       if (!this.followed.has(rank)) {
         this.followed.add(rank);
         this.open++;
@@ -53,7 +53,7 @@ export class Logs {
     return this.open > 0;
   }
 
-  /** False before `follow`, and at a site whose workers all come after the first `FOLLOWED_LOGS`. */
+  /** False before `follow`, and at a site whose workers all come after the first `MAX_FOLLOWED_LOGS`. */
   get hasEnded(): boolean {
     return this.followed.size > 0 && this.open === 0;
   }

@@ -2,12 +2,12 @@ import type { Address } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 
-const PROBE_MS = 8_000;
+const PROBE_TIMEOUT_MS = 8_000;
 /** How long peers must keep reporting a node as gone. They start to do so 10 seconds after its last heartbeat. */
-const GONE_MS = 12_000;
+const GONE_AFTER_MS = 12_000;
 const RETRY_DELAY_MS = 2_000;
 /** A longer gap than this between two rounds of probes suggests that this machine was asleep. */
-const SLEPT_MS = 30_000;
+const MAX_PROBE_GAP_MS = 30_000;
 
 /** Asks other nodes whether an unresponsive node is really gone, or only unreachable from this client. */
 export class PeerProbes {
@@ -37,13 +37,13 @@ export class PeerProbes {
     const now = Date.now();
     if (neighbours.length === 0) return false;
     if (now < this.askedAt + RETRY_DELAY_MS) return this.goneSince !== undefined && this.isAgreed;
-    if (now > this.askedAt + SLEPT_MS) this.reset();
+    if (now > this.askedAt + MAX_PROBE_GAP_MS) this.reset();
     this.askedAt = now;
     const { links, node } = this;
     const verdicts = await Promise.all(
       [...new Set([...neighbours, ...partners])].map(async (witness) => {
         const answer = await links
-          .ask(witness, "probe", { node }, timeoutSignal(PROBE_MS))
+          .ask(witness, "probe", { node }, timeoutSignal(PROBE_TIMEOUT_MS))
           .catch(() => undefined);
         return { witness, isGone: answer?.isGone };
       }),
@@ -51,7 +51,7 @@ export class PeerProbes {
     const isHeard = verdicts.some(({ isGone }) => isGone === false);
     const isMissed = verdicts.some(({ witness, isGone }) => isGone === true && neighbours.includes(witness));
     this.goneSince = isMissed && !isHeard ? (this.goneSince ?? now) : undefined;
-    this.isAgreed = this.goneSince !== undefined && Date.now() >= this.goneSince + GONE_MS;
+    this.isAgreed = this.goneSince !== undefined && Date.now() >= this.goneSince + GONE_AFTER_MS;
     return this.isAgreed;
   }
 }

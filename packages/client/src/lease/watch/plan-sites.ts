@@ -19,7 +19,7 @@ export interface LeaseEnd {
 }
 
 /** What a watch knows about a site's current lease. */
-export interface SiteFacts {
+export interface ObservedSite {
   readonly status: RunStatus | undefined;
   /** False until the first status request has completed, successfully or not. */
   readonly wasAsked: boolean;
@@ -43,7 +43,7 @@ export type SitesStep =
   | { readonly kind: "wait" };
 
 /** Tells whether a site's work is over, so that it needs no checkpoint. */
-export const isFinal = (result: RunStatus["result"]): boolean =>
+export const isFinalResult = (result: RunStatus["result"]): boolean =>
   result !== undefined && result.statement.outcome !== "CutOff";
 
 /**
@@ -52,7 +52,7 @@ export const isFinal = (result: RunStatus["result"]): boolean =>
  */
 export function planSites(
   { leases, spec }: KnownRun,
-  sites: readonly SiteFacts[],
+  sites: readonly ObservedSite[],
   may: (change: SiteChange) => "now" | "later" | "never",
   now: number,
 ): SitesStep {
@@ -69,7 +69,9 @@ export function planSites(
   });
   const isPossible = (change: SiteChange | undefined) => change !== undefined && may(change) !== "never";
   const isEnding = sites.some(({ end, status }, site) =>
-    end === undefined ? isFinal(status?.result) && !isStoppedForMove(status) : !isPossible(wanted[site]),
+    end === undefined
+      ? isFinalResult(status?.result) && !isStoppedForMove(status)
+      : !isPossible(wanted[site]),
   );
   // Finish a half-completed move even if the run is ending, because the old provider gave up a lease that could have
   // continued.
@@ -92,7 +94,7 @@ export function planSites(
 }
 
 /** A run without a checkpoint moves only this long before a drain. It may finish first, and moving restarts it from scratch. */
-const LEAD_SECONDS = 1_800;
+const DRAIN_LEAD_SECONDS = 1_800;
 
 /** Tells whether to move a lease now, because its provider will end it before its time limit. `now` is Unix time. */
 export function isMoveDue(
@@ -104,6 +106,6 @@ export function isMoveDue(
   if (drainAt === undefined || phase !== "running" || (pause ?? ended) !== undefined) return false;
   return (
     startedAt + duration + extendedSeconds > drainAt &&
-    (checkpoint !== undefined || now >= drainAt - LEAD_SECONDS)
+    (checkpoint !== undefined || now >= drainAt - DRAIN_LEAD_SECONDS)
   );
 }

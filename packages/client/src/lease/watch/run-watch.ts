@@ -10,37 +10,37 @@ import { describeEnd } from "../../model/end-messages.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { isOwnRun, leaseAt, leaseKey, type NodeLeaseRef, type Run, withProgress } from "../../model/run.ts";
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
-import { giveKey } from "../order/hand-over.ts";
-import { Money } from "./balance-watch.ts";
-import { Copies } from "./copies.ts";
-import { isUnclear, wasAsked } from "./lease-health.ts";
-import { LeaseWatch, type Sites } from "./lease-watch.ts";
-import type { SiteFacts } from "./plan-sites.ts";
-import { isHeldUp } from "./standstill.ts";
-import type { RunEvent, Watching } from "./watch-options.ts";
+import { sendTaskKey } from "../order/hand-over.ts";
+import { BalanceWatch } from "./balance-watch.ts";
+import { RunCopier } from "./copies.ts";
+import { isStatusUnknown, wasPolled } from "./lease-health.ts";
+import { LeaseWatch, type RunWatchContext } from "./lease-watch.ts";
+import type { ObservedSite } from "./plan-sites.ts";
+import { isWaitingForOtherSite } from "./standstill.ts";
+import type { RunEvent, RunWatchOptions } from "./watch-options.ts";
 
 /** How long another site's report of its connections is trusted. */
-const FRESH_MS = 20_000;
+const MAX_STATUS_AGE_MS = 20_000;
 
 /** Watches all sites of a run and copies what they save. It never places orders: the caller does, guided by `planSites`. */
-export class RunWatch implements Sites {
-  readonly options: Watching;
-  readonly copies: Copies;
+export class RunWatch implements RunWatchContext {
+  readonly options: RunWatchOptions;
+  readonly copies: RunCopier;
   readonly signal: AbortSignal;
-  run: Watching["run"];
+  run: RunWatchOptions["run"];
   readonly #closed = new AbortController();
   readonly #alarm: Alarm;
-  readonly #money: Money;
+  readonly #money: BalanceWatch;
   readonly #watches: LeaseWatch[];
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(options: Watching) {
+  constructor(options: RunWatchOptions) {
     this.options = options;
     this.run = options.run;
     this.signal = AbortSignal.any([this.#closed.signal, ...(options.signal ? [options.signal] : [])]);
     this.#alarm = new Alarm(options.clock);
-    this.#money = new Money(options.market);
-    this.copies = new Copies(
+    this.#money = new BalanceWatch(options.market);
+    this.copies = new RunCopier(
       options,
       this.signal,
       (kind) => this.emit({ kind }),
@@ -50,12 +50,12 @@ export class RunWatch implements Sites {
   }
 
   /** A site that is still finishing the watch of its former lease is reported as not yet polled. */
-  get sites(): SiteFacts[] {
+  get sites(): ObservedSite[] {
     return this.#watches.map(({ health, end, isStopping }, site) => {
       const isCurrent = this.#isCurrent(site);
       return {
         status: isCurrent ? health.status : undefined,
-        wasAsked: isCurrent && wasAsked(health),
+        wasAsked: isCurrent && wasPolled(health),
         wasLive: health.wasLive,
         isStopping,
         end: isCurrent ? end : undefined,
@@ -70,7 +70,7 @@ export class RunWatch implements Sites {
   }
 
   /** Adopts the run's latest leases. A site switches to its new lease once the log of the former one has ended. */
-  async update(run: Watching["run"]): Promise<void> {
+  async update(run: RunWatchOptions["run"]): Promise<void> {
     this.run = run;
     for (const [site, { end }] of this.#watches.entries()) {
       if (end === undefined || this.#isCurrent(site) || !isOwnRun(run)) continue;
@@ -147,20 +147,20 @@ export class RunWatch implements Sites {
 
   lastLogAt(): number {
     // The log of a provider whose status is unclear may be growing.
-    return this.#watches.some(({ health, end }) => isUnclear(health) && end === undefined)
+    return this.#watches.some(({ health, end }) => isStatusUnknown(health) && end === undefined)
       ? this.options.clock.now() / 1000
       : Math.max(0, ...this.#statuses.map((status) => status?.lastLogAt ?? 0));
   }
 
   isHeldUp(site: number): boolean {
-    return isHeldUp(this.#statuses, site);
+    return isWaitingForOtherSite(this.#statuses, site);
   }
 
   partnersOf(site: number): readonly NodeLeaseRef["node"][] | undefined {
     // Ignore stale statuses, because the other site may be lost too.
     const isLinked = this.#watches.some(
       ({ health: { status, statusAt } }) =>
-        statusAt > this.options.clock.now() - FRESH_MS &&
+        statusAt > this.options.clock.now() - MAX_STATUS_AGE_MS &&
         status?.links?.some((link) => link.site === site && link.isUp),
     );
     return isLinked ? undefined : this.run.leases.toSpliced(site, 1).map(({ node }) => node);
@@ -188,6 +188,6 @@ export class RunWatch implements Sites {
 
   #giveKey(site: number): void {
     const { run, signal } = this;
-    if (isOwnRun(run)) void giveKey({ ...this.options, run, signal }, site).catch(() => undefined);
+    if (isOwnRun(run)) void sendTaskKey({ ...this.options, run, signal }, site).catch(() => undefined);
   }
 }

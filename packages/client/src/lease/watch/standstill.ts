@@ -1,15 +1,15 @@
 import { isAbsent, loadingSeconds, type RunPhase, type RunStatus } from "@dekuper/protocol";
 
 /** Time limit for a command to start, in seconds. */
-const START_SECONDS = 180;
+const START_TIMEOUT_SECONDS = 180;
 /** Extra time for a private image, which a node can pull only after the order. It matches the node's own timeout. */
-const PULL_SECONDS = 420;
+const IMAGE_PULL_SECONDS = 420;
 
 /** Checks whether the command has started. Unknown phases from newer releases count as started, so they never cause a stop. */
-export const hasBegun = (phase: RunPhase) => phase !== "waiting" && phase !== "starting";
+export const hasCommandStarted = (phase: RunPhase) => phase !== "waiting" && phase !== "starting";
 
 /** Returns why the client should stop a run, or undefined if the run makes progress. */
-export function standstillOf(
+export function stallReasonOf(
   phase: RunPhase,
   run: {
     /** How long no command has been running, in seconds. */
@@ -23,20 +23,21 @@ export function standstillOf(
     readonly idle: number;
   },
 ): "never-started" | "stands-still" | undefined {
-  const patience = START_SECONDS + (run.isPrivate ? PULL_SECONDS : 0) + loadingSeconds(run.inputBytes);
-  if (!hasBegun(phase) && run.waitingFor > patience) return "never-started";
+  const patience =
+    START_TIMEOUT_SECONDS + (run.isPrivate ? IMAGE_PULL_SECONDS : 0) + loadingSeconds(run.inputBytes);
+  if (!hasCommandStarted(phase) && run.waitingFor > patience) return "never-started";
   return phase === "running" && run.idle > 0 && run.silentFor > run.idle ? "stands-still" : undefined;
 }
 
-type Seen = Pick<RunStatus, "phase" | "workers" | "links"> | undefined;
+type ReadinessStatus = Pick<RunStatus, "phase" | "workers" | "links"> | undefined;
 
 /**
  * Checks whether a site's workers are ready, but must wait for another site before the command can start. If all sites are
  * ready but some cannot reach each other, the one with the most broken connections is blamed (the last one, in a tie), and
  * the others count as waiting.
  */
-export function isHeldUp(statuses: readonly Seen[], site: number): boolean {
-  const isReady = (status: Seen) =>
+export function isWaitingForOtherSite(statuses: readonly ReadinessStatus[], site: number): boolean {
+  const isReady = (status: ReadinessStatus) =>
     status?.phase !== "over" && status?.workers.every((state) => !isAbsent({ state })) === true;
   if (!isReady(statuses[site])) return false;
   if (!statuses.every(isReady)) return true;

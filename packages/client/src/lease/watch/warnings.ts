@@ -7,7 +7,7 @@ import type { KnownRun, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 
 /** Suggested commands use the run's id, because its name may refer to a newer run by the time the user types it. */
-const typed = ({ taskId }: KnownRun): string => taskId.slice(0, 10);
+const shortRunId = ({ taskId }: KnownRun): string => taskId.slice(0, 10);
 
 /** Warns if a site's script restarted from scratch even though it had saved its progress. */
 export function restartedFromScratchWarning(
@@ -24,8 +24,8 @@ export function restartedFromScratchWarning(
       : "Check that the task file's `onRestart` makes the script load it.";
   return (
     `The steps began again at ${setback.first}, but the run had reached step ${setback.reached}. ` +
-    `What it had saved by then is kept: \`dekuper fetch ${typed(run)} --earlier\` gets it. ${mend} ` +
-    `After a stop, \`dekuper run TASK --resume ${typed(run)} --earlier\` resumes from that save.`
+    `What it had saved by then is kept: \`dekuper fetch ${shortRunId(run)} --earlier\` gets it. ${mend} ` +
+    `After a stop, \`dekuper run TASK --resume ${shortRunId(run)} --earlier\` resumes from that save.`
   );
 }
 
@@ -34,8 +34,8 @@ export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): s
   if (!isDiskFull) return undefined;
   return (
     "The provider's disk is full, so it takes no copy of what the run saves. The pods keep their files, and " +
-    `\`dekuper cp ${typed(run)}:PATH .\` gets them from there. Once there is room, \`dekuper move ${typed(run)}\` leaves this provider. ` +
-    `To leave it now and go back to the last copy: \`dekuper stop ${typed(run)} --now\`, and run the task with --resume.`
+    `\`dekuper cp ${shortRunId(run)}:PATH .\` gets them from there. Once there is room, \`dekuper move ${shortRunId(run)}\` leaves this provider. ` +
+    `To leave it now and go back to the last copy: \`dekuper stop ${shortRunId(run)} --now\`, and run the task with --resume.`
   );
 }
 
@@ -62,13 +62,13 @@ export const localDiskWarning = (problem: string): string =>
   `${problem} The run continues, but until there is room, a lost provider would cost all work since the last copy. ` +
   "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.";
 
-type Seen = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
+type AttemptStatus = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
 
 /** Describes what the workers of a new attempt resume from. `before` is the last status of the previous attempt. */
 export function describeRestart(
   lease: Partial<Pick<OrderedLease, "checkpoint" | "output" | "features">>,
-  before: Seen,
-  now: Seen,
+  before: AttemptStatus,
+  now: AttemptStatus,
 ): string {
   // If `before` was taken between the attempts, ignore anything newer, because the new attempt may have written it.
   const seen = before.phase === "running" ? [lease, before, now] : [lease, before];

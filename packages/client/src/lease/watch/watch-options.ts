@@ -72,7 +72,7 @@ export interface WatchOptions extends CopyOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface Watching extends Omit<WatchOptions, "replace" | "move"> {
+export interface RunWatchOptions extends Omit<WatchOptions, "replace" | "move"> {
   readonly clock: Clock;
   /** The account's other keys, for the volumes that belong to them. */
   readonly otherKeys?: readonly { readonly key: SpendingKey }[] | undefined;

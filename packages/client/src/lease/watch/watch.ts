@@ -28,7 +28,7 @@ export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent,
     canMove: options.move !== undefined,
     onEvent: (event) => queue.push(event),
   });
-  const following = follow(watch, options).then(
+  const following = reconcileSites(watch, options).then(
     () => queue.end(),
     (error: unknown) => queue.end({ error }),
   );
@@ -41,7 +41,7 @@ export async function* watchRun(options: WatchOptions): AsyncGenerator<RunEvent,
 }
 
 /** Carries out the steps from `planSites` with the caller's callbacks. Only a move ahead of a drain is retried. */
-async function follow(watch: RunWatch, { replace, move }: WatchOptions): Promise<void> {
+async function reconcileSites(watch: RunWatch, { replace, move }: WatchOptions): Promise<void> {
   const failures = new Map<string, { readonly words: string; readonly againAt: number }>();
   const keyOf = ({ kind, site }: SiteChange) => `${kind} ${leaseKey(leaseAt(watch.run, site))}`;
   const hireFor = ({ kind }: SiteChange) => (kind === "replace" ? replace : move);

@@ -2,7 +2,7 @@ import { HAND_OVER_SECONDS, isDekuperError } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
 import { OUTPUT_PREFIX, type ResultSink } from "../../data/sink.ts";
-import { isClockStopped } from "../../lease/order/stop.ts";
+import { isBillingStopped } from "../../lease/order/stop.ts";
 import type { Account } from "../account.ts";
 import { type RunRecord, stopOf } from "../record.ts";
 import { PLACES } from "./brief.ts";
@@ -18,7 +18,7 @@ export async function untilControllerEnds(
   if (lease === undefined) return true;
   const runs = (await account.recent()).filter((other) => other.controller?.lease?.taskId === lease.taskId);
   if (runs.some((run) => isControlled(run) && run.end === undefined && !stopOf(run))) return false;
-  const hasEnded = () => isClockStopped(account.access().market, lease);
+  const hasEnded = () => isBillingStopped(account.access().market, lease);
   return (
     (await poll(hasEnded, {
       everyMs: 1_000,

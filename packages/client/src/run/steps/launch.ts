@@ -4,12 +4,12 @@ import { readMinedOrders } from "../../chain/runs.ts";
 import type { ResumableTask } from "../../data/restore.ts";
 import { locateVolumes } from "../../data/volumes/project.ts";
 import { findOffers } from "../../lease/order/find.ts";
-import { rateOfAll } from "../../lease/order/limits.ts";
+import { totalRateOf } from "../../lease/order/limits.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
-import { noProvider } from "../../lease/order/no-provider.ts";
+import { noProviderError } from "../../lease/order/no-provider.ts";
 import { startRun } from "../../lease/order/order.ts";
 import { rerun, rerunCostOf } from "../../lease/order/rerun.ts";
-import { isClockStopped, stopRun } from "../../lease/order/stop.ts";
+import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { resumeTask } from "../../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { leaseAt, leaseKey, type Run } from "../../model/run.ts";
@@ -80,8 +80,8 @@ async function offersFor(context: StepContext, task: PreparedTask): Promise<read
   const { access, record, signal } = context;
   const found = await findOffers({ ...access, task, signal });
   const [first] = found.offers;
-  if (first === undefined) throw noProvider(task, found.declined);
-  const rate = rateOfAll(found.offers.slice(0, found.hires));
+  if (first === undefined) throw noProviderError(task, found.declined);
+  const rate = totalRateOf(found.offers.slice(0, found.hires));
   const isDearer = rate > BigInt(record.terms?.ratePerHour ?? rate);
   if (isDearer && (await context.confirmRate?.(first, rate)) === false)
     throw new DekuperError(
@@ -155,6 +155,6 @@ async function hasRerun(
   } catch (error) {
     // Assume that a silent provider accepted the run. The watch will give up on it, and it will be replaced.
     signal.throwIfAborted();
-    return !isDekuperError(error, "NOT_FOUND") && !(await isClockStopped(market, lease));
+    return !isDekuperError(error, "NOT_FOUND") && !(await isBillingStopped(market, lease));
   }
 }

@@ -5,7 +5,7 @@ import { missedVolumeWarning } from "../../data/volumes/warnings.ts";
 import { moveRun } from "../../lease/move/move.ts";
 import { replaceRun } from "../../lease/move/replace.ts";
 import { recordedInputs } from "../../lease/order/order.ts";
-import { listedPaths } from "../../lease/resume/resume-task.ts";
+import { formatPathList } from "../../lease/resume/resume-task.ts";
 import type { EndKind } from "../../model/ends.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
@@ -102,7 +102,7 @@ export async function replace(context: StepContext, site: number, isFirstTry: bo
         : " from the beginning";
     say(context, `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`);
     if (edited.length > 0)
-      say(context, `Left out, because they were changed on this machine: ${listedPaths(edited)}.`);
+      say(context, `Left out, because they were changed on this machine: ${formatPathList(edited)}.`);
   }
   const options = ordering(context, "replace", task, () => requireNewest(context));
   const replaced = await replaceRun({ ...options, run, site, checkpoints, output });

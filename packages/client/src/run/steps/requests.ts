@@ -2,7 +2,7 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { type ExtendedRun, extendRun } from "../../lease/order/extend.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
-import { isClockStopped, stopRun } from "../../lease/order/stop.ts";
+import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { leaseKey } from "../../model/run.ts";
 import { catchUp } from "../managed/catch-up.ts";
 import {
@@ -44,7 +44,7 @@ async function stopLeases({ access, record, signal }: StepContext, { why, now }:
   ];
   const leases = [...new Map(current.map((lease) => [leaseKey(lease), lease])).values()];
   const stopAll = async (some: typeof leases): Promise<void> => {
-    const isOver = await Promise.all(some.map((lease) => isClockStopped(market, lease)));
+    const isOver = await Promise.all(some.map((lease) => isBillingStopped(market, lease)));
     const running = some.filter((_, at) => !isOver[at]);
     if (running.length > 0)
       await stopRun({ ...access, run: { leases: running, spec: run?.spec }, now, why, signal });
