@@ -1,13 +1,13 @@
-import { type Allowance, runningOf } from "@dekuper/client/internal";
+import { type Allowance, activeOrdersOf } from "@dekuper/client/internal";
 import { formatCost, shortAddress } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 
-type AllowanceJson = Omit<Allowance, "key" | "runs" | "isSettled"> & ReturnType<typeof runningOf>;
+type AllowanceJson = Omit<Allowance, "key" | "runs" | "isSettled"> & ReturnType<typeof activeOrdersOf>;
 
 /** The keys are documented in docs/guides/allowances.md. */
 export function allowanceJson({ key: _, runs, isSettled: __, ...allowance }: Allowance): AllowanceJson {
-  return { ...allowance, ...runningOf({ runs }) };
+  return { ...allowance, ...activeOrdersOf({ runs }) };
 }
 
 /** `dekuper allowance list` */

@@ -1,4 +1,4 @@
-import { type Allowance, runningOf } from "@dekuper/client/internal";
+import { type Allowance, activeOrdersOf } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -30,7 +30,7 @@ export function Allowances({ token }: { token: Token }) {
 }
 
 function describeState(allowance: Allowance, token: Token): string {
-  const { running, ratePerHour } = runningOf(allowance);
+  const { running, ratePerHour } = activeOrdersOf(allowance);
   const runs =
     running === 0
       ? "Nothing runs."

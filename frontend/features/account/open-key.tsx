@@ -1,4 +1,4 @@
-import type { SignedIn } from "@dekuper/client/internal";
+import type { SignInResult } from "@dekuper/client/internal";
 import { useState } from "react";
 import type { Secrecy } from "../key/secrecy.ts";
 import { keyOfWallet } from "../key/wallet-key.ts";
@@ -7,7 +7,7 @@ import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { KeyFilePicker } from "./key-file.tsx";
 
 /** The two places outside this browser from which a key can come: a wallet, and a file. It shows what `onKey` throws. */
-export function OpenKey({ onKey }: { onKey: (opened: SignedIn, secrecy: Secrecy) => void }) {
+export function OpenKey({ onKey }: { onKey: (opened: SignInResult, secrecy: Secrecy) => void }) {
   const market = useMarket();
   const [isReleased, setIsReleased] = useState(false);
   return (

@@ -1,4 +1,4 @@
-import type { SignedIn } from "@dekuper/client/internal";
+import type { SignInResult } from "@dekuper/client/internal";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
@@ -43,8 +43,8 @@ function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
   const { setKey, setSecrecy, signedOut } = useKey();
   const { light } = useNetwork();
   const start = useRandomKey();
-  const [choice, setChoice] = useState<{ opened: SignedIn; secrecy: Secrecy }>();
-  const open = ({ key, isRecoverable, former }: SignedIn, secrecy: Secrecy): void => {
+  const [choice, setChoice] = useState<{ opened: SignInResult; secrecy: Secrecy }>();
+  const open = ({ key, isRecoverable, former }: SignInResult, secrecy: Secrecy): void => {
     setSecrecy([...former, key], secrecy);
     setKey(key, isRecoverable, former);
     if (isRecoverable) return;

@@ -1,4 +1,4 @@
-import { isUsed, type SignedIn, type SpendingKey } from "@dekuper/client/internal";
+import { isAccountUsed, type SignInResult, type SpendingKey } from "@dekuper/client/internal";
 import { formatMoney } from "@dekuper/protocol";
 import { useState } from "react";
 import { HexText } from "../../ui/address.tsx";
@@ -63,10 +63,10 @@ function EraseKey({ spendingKey }: { spendingKey: SpendingKey }) {
   const [isAsking, setAsking] = useState(false);
   const erasing = useAction(async () => {
     // Without the chain's answer, it counts as used.
-    if (await isUsed({ market }, address).catch(() => true)) setAsking(true);
+    if (await isAccountUsed({ market }, address).catch(() => true)) setAsking(true);
     else erase([spendingKey]);
   });
-  const eraseRestored = ({ key, former, sharedKey }: SignedIn): void => {
+  const eraseRestored = ({ key, former, sharedKey }: SignInResult): void => {
     const restored = sharedKey?.account.address === address ? [sharedKey] : [...former, key];
     const at = restored.findIndex(({ account }) => account.address === address);
     if (at < 0) throw anotherKey(key, spendingKey);

@@ -1,4 +1,4 @@
-import { type Market, type MarketWallet, type SignedIn, signIn } from "@dekuper/client/internal";
+import { type Market, type MarketWallet, type SignInResult, signIn } from "@dekuper/client/internal";
 import { readReleasedAccount } from "./kept-key.ts";
 
 /** Derives the spending key from a wallet's signatures. `isReleased`: as release 0.1.0 did. */
@@ -6,7 +6,7 @@ export async function keyOfWallet(
   market: Market,
   wallet: MarketWallet,
   isReleased: boolean,
-): Promise<SignedIn> {
+): Promise<SignInResult> {
   const earlier = readReleasedAccount(market.network.deployment, wallet.account.address);
   const hasMoney = earlier !== undefined && (await market.funds(earlier)).free > 0n;
   return signIn({ market, wallet, origin: location.origin }, { isLegacy: isReleased || hasMoney });

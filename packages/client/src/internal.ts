@@ -1,9 +1,9 @@
 /** `@dekuper/client/internal`: what Dekuper's own packages need. Any release may change it. */
 
-export { type Allowance, runningOf } from "./account/allowance-reader.ts";
+export { type Allowance, activeOrdersOf } from "./account/allowance-reader.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
-export { isUsed, rotateKey, type SignedIn, signIn } from "./account/sign-in.ts";
+export { isAccountUsed, rotateKey, type SignInResult, signIn } from "./account/sign-in.ts";
 export { isKeyOfEmptySignature } from "./account/signature-key.ts";
 export { describeStatementLine, statementCsv } from "./account/statement-text.ts";
 export { systemClock } from "./base/clock.ts";

@@ -3,13 +3,19 @@
  * They keep working, and this list never grows. A symbol that has been renamed since is exported under its released name.
  */
 
-export { type Allowance, runningOf } from "./account/allowance-reader.ts";
+export { type Allowance, activeOrdersOf as runningOf } from "./account/allowance-reader.ts";
 export { returnAllowance } from "./account/allowance-return.ts";
 export type { ClosedAllowance } from "./account/allowances.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { deriveSpendingKey } from "./account/legacy-key.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
-export { isUsed, rotateKey, type SignedIn, type SignInPlace, signIn } from "./account/sign-in.ts";
+export {
+  isAccountUsed as isUsed,
+  rotateKey,
+  type SignInContext as SignInPlace,
+  type SignInResult as SignedIn,
+  signIn,
+} from "./account/sign-in.ts";
 export { describeStatementLine as lineWords, statementCsv } from "./account/statement-text.ts";
 export { systemClock } from "./base/clock.ts";
 export { poll } from "./base/polling.ts";

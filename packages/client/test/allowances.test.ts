@@ -4,29 +4,29 @@ import { type Deployment, hideName, voucherOf, worth } from "@dekuper/protocol";
 import { bytesToHex, type Hex, numberToHex } from "viem";
 import {
   allowanceKeyOf,
-  closerOf,
+  closingKeyOf,
+  decryptEntry,
+  deriveRootSecret,
+  encryptEntry,
   listKeyOf,
-  openEntry,
-  rootOf,
-  sealEntry,
 } from "../src/account/allowance-keys.ts";
 import { findIn, type RunSummary, spendingCsv, spendingKeyOf, spendingOf } from "../src/index.ts";
 import { type Ordered, overviewsOf } from "../src/run/overview.ts";
 
 const parent = spendingKeyOf(`0x${"11".repeat(32)}`);
 const market = { chainId: 8453, taskRegistry: `0x${"22".repeat(20)}` } as unknown as Deployment;
-const root = rootOf(parent, market);
+const root = deriveRootSecret(parent, market);
 const HOUR = 3_600;
 
 describe("the keys of allowances", () => {
   it("never change, because money lies at their addresses", () => {
     const first = allowanceKeyOf(root, 0);
-    const keys = [first, closerOf(first), listKeyOf(root, "names"), listKeyOf(root, "roots")];
+    const keys = [first, closingKeyOf(first), listKeyOf(root, "names"), listKeyOf(root, "roots")];
     assert.deepEqual(
       [
         ...keys.map(({ account }) => account.address),
         voucherOf(market, first.account.address),
-        numberToHex(sealEntry(root, "names", 0, new TextEncoder().encode("ci"))),
+        numberToHex(encryptEntry(root, "names", 0, new TextEncoder().encode("ci"))),
       ],
       [
         "0x8A8146BFDe1D9Ddb100Ab8585896b61eCE90DA9a",
@@ -42,18 +42,18 @@ describe("the keys of allowances", () => {
   it("differ for each position, parent and market", () => {
     const roots = [
       root,
-      rootOf(allowanceKeyOf(root, 0), market),
-      rootOf(parent, { ...market, chainId: 10 }),
-      rootOf(parent, { ...market, taskRegistry: `0x${"33".repeat(20)}` }),
+      deriveRootSecret(allowanceKeyOf(root, 0), market),
+      deriveRootSecret(parent, { ...market, chainId: 10 }),
+      deriveRootSecret(parent, { ...market, taskRegistry: `0x${"33".repeat(20)}` }),
     ];
     const secrets = roots.flatMap((one) => [0, 1].map((at) => bytesToHex(allowanceKeyOf(one, at).reveal())));
     assert.equal(new Set(secrets).size, 8);
   });
 
   it("hide that two entries are equal", () => {
-    const [first = 0n, second] = [0, 1].map((at) => sealEntry(root, "roots", at, root));
+    const [first = 0n, second] = [0, 1].map((at) => encryptEntry(root, "roots", at, root));
     assert.notEqual(first, second);
-    assert.deepEqual(openEntry(root, "roots", 0, first), root);
+    assert.deepEqual(decryptEntry(root, "roots", 0, first), root);
   });
 });
 

@@ -11,25 +11,25 @@ import { signPermitAs } from "../chain/permit.ts";
 import { type Sender, send } from "../chain/send.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
-import { closerOf } from "./allowance-keys.ts";
+import { closingKeyOf } from "./allowance-keys.ts";
 
-export type Chain = Pick<Market, "publicClient" | "network" | "wallet">;
+export type MarketClients = Pick<Market, "publicClient" | "network" | "wallet">;
 
-export const senderOf = ({ publicClient, network, wallet }: Chain): Sender => ({
+export const senderOf = ({ publicClient, network, wallet }: MarketClients): Sender => ({
   client: publicClient,
   network,
   wallet,
 });
 
-export const tokenOf = ({ network }: Chain) =>
+export const tokenContractOf = ({ network }: MarketClients) =>
   ({ address: network.deployment.token, abi: demoDollarAbi }) as const;
 
 const spenderAt = (position: number): Address => numberToHex(position + 1, { size: 20 });
 
 /** Reads the number of entries in a list. If the token does not support permits, every list is empty. */
-export async function lengthOf(chain: Chain, { account }: SpendingKey): Promise<number> {
+export async function readListLength(chain: MarketClients, { account }: SpendingKey): Promise<number> {
   const nonce = await chain.publicClient
-    .readContract({ ...tokenOf(chain), functionName: "nonces", args: [account.address] })
+    .readContract({ ...tokenContractOf(chain), functionName: "nonces", args: [account.address] })
     .catch((cause: unknown) =>
       (rpcFaultOf(cause) ?? "reverted") === "reverted" ? 0n : Promise.reject(cause),
     )
@@ -37,12 +37,20 @@ export async function lengthOf(chain: Chain, { account }: SpendingKey): Promise<
   return Number(nonce);
 }
 
-export function entryCall(chain: Chain, list: SpendingKey, position: number): ContractFunctionParameters {
-  return { ...tokenOf(chain), functionName: "allowance", args: [list.account.address, spenderAt(position)] };
+export function entryCall(
+  chain: MarketClients,
+  list: SpendingKey,
+  position: number,
+): ContractFunctionParameters {
+  return {
+    ...tokenContractOf(chain),
+    functionName: "allowance",
+    args: [list.account.address, spenderAt(position)],
+  };
 }
 
-export async function readList(chain: Chain, list: SpendingKey): Promise<bigint[]> {
-  const length = await lengthOf(chain, list);
+export async function readList(chain: MarketClients, list: SpendingKey): Promise<bigint[]> {
+  const length = await readListLength(chain, list);
   const calls = Array.from({ length }, (_, position) => entryCall(chain, list, position));
   return readNumbers(chain.publicClient, calls).catch(failedTo("read the allowances", chain.network));
 }
@@ -51,8 +59,8 @@ export async function readList(chain: Chain, list: SpendingKey): Promise<bigint[
  * Appends an entry to a list that has exactly `position` entries. Returns false if that position is already taken.
  * `chain.wallet` pays the gas. `what` names the action in error messages, after "refuses to".
  */
-export async function append(
-  chain: Chain,
+export async function appendToList(
+  chain: MarketClients,
   what: string,
   list: SpendingKey,
   position: number,
@@ -67,10 +75,10 @@ export async function append(
     });
   const args = [owner, spender, value, permit.deadline, permit.v, permit.r, permit.s] as const;
   try {
-    await send(sender, what, { ...tokenOf(chain), functionName: "permit", args });
+    await send(sender, what, { ...tokenContractOf(chain), functionName: "permit", args });
     return true;
   } catch (error) {
-    if ((await lengthOf(chain, list)) > position) return false;
+    if ((await readListLength(chain, list)) > position) return false;
     throw error;
   }
 }
@@ -79,8 +87,8 @@ export async function append(
 export async function vouchFor(parent: Signer, allowance: SpendingKey): Promise<void> {
   const { market } = parent;
   const voucher = voucherOf(market.network.deployment, allowance.account.address);
-  const closer = BigInt(closerOf(allowance).account.address);
-  const token = tokenOf(market);
+  const closer = BigInt(closingKeyOf(allowance).account.address);
+  const token = tokenContractOf(market);
   const noted = await market.publicClient
     .readContract({ ...token, functionName: "allowance", args: [addressOf(parent), voucher] })
     .catch(failedTo("read the allowance", market.network));

@@ -8,8 +8,8 @@ import type { Market } from "../chain/market.ts";
 import { costSoFarOf, isOver, lockedForRuns, type RunSummary } from "../chain/runs.ts";
 import { readRunsOfConsumers } from "../chain/task-book.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import { allowanceKeyOf, closerOf, listKeyOf, openEntry, type Root } from "./allowance-keys.ts";
-import { entryCall, lengthOf, senderOf, tokenOf } from "./allowance-lists.ts";
+import { allowanceKeyOf, closingKeyOf, decryptEntry, listKeyOf, type RootSecret } from "./allowance-keys.ts";
+import { entryCall, readListLength, senderOf, tokenContractOf } from "./allowance-lists.ts";
 
 /** A sub-account with its own balance, whose key is derived from its parent's key. Amounts are in token base units. */
 export interface Allowance {
@@ -32,7 +32,7 @@ export interface Allowance {
 }
 
 /** Returns how many of an allowance's orders are being billed, and their total price in token base units per hour. */
-export function runningOf({ runs }: Pick<Allowance, "runs">): { running: number; ratePerHour: bigint } {
+export function activeOrdersOf({ runs }: Pick<Allowance, "runs">): { running: number; ratePerHour: bigint } {
   const leases = runs.flatMap((run) => run.leases).filter(({ state }) => state === "running");
   return {
     running: new Set(leases.map(({ taskId }) => taskId)).size,
@@ -43,34 +43,34 @@ export function runningOf({ runs }: Pick<Allowance, "runs">): { running: number;
 export const ALLOWANCE_NAME = /^[a-z0-9][a-z0-9._-]{0,31}$/;
 
 /** Number of allowances per page. A page is read at a single block. */
-const PAGE = 100;
+const PAGE_SIZE = 100;
 /** Up to this many orders per allowance are read with the page. An allowance with more needs a separate request. */
-const FIRST_RUNS = 4;
+const MAX_BATCHED_RUNS = 4;
 
 /** An allowance's on-chain data. */
-interface Facts<Run = RunSummary> {
+interface AllowanceData<Run = RunSummary> {
   readonly entry: Hex;
   readonly address: Address;
   readonly runs: readonly Run[];
 }
 
 /** A root's settled allowances, keyed by position, and the block at which they were read. */
-interface Settled<Run = RunSummary> {
+interface SettledCache<Run = RunSummary> {
   readonly version: 1;
   readonly block: { readonly number: Hex; readonly hash: Hex };
-  readonly at: Readonly<Record<number, Facts<Run>>>;
+  readonly at: Readonly<Record<number, AllowanceData<Run>>>;
 }
 
 /** Reads the allowances of one root. Settled allowances are cached, so the RPC is only asked about the others. */
 export class AllowanceReader {
-  readonly root: Root;
+  readonly root: RootSecret;
   readonly names: SpendingKey;
   readonly #market: Market;
   readonly #isOfFormerKey: boolean;
   readonly #store: LogStore | undefined;
-  #settled: Settled | undefined;
+  #settled: SettledCache | undefined;
 
-  constructor(market: Market, root: Root, isOfFormerKey: boolean, store?: LogStore) {
+  constructor(market: Market, root: RootSecret, isOfFormerKey: boolean, store?: LogStore) {
     this.#market = market;
     this.root = root;
     this.#isOfFormerKey = isOfFormerKey;
@@ -81,21 +81,21 @@ export class AllowanceReader {
   /** Returns all allowances, indexed by position. */
   async read(): Promise<Allowance[]> {
     const market = this.#market;
-    const length = await lengthOf(market, this.names);
+    const length = await readListLength(market, this.names);
     if (length === 0) return [];
     const name = `allowances-${this.names.account.address.toLowerCase()}`;
-    this.#settled ??= decode(await this.#store?.load(name).catch(() => undefined));
+    this.#settled ??= decodeCache(await this.#store?.load(name).catch(() => undefined));
     const failed = failedTo("read the allowances", market.network);
     const stored = this.#settled;
     const isValid = stored !== undefined && (await hasBlock(senderOf(market), stored.block).catch(failed));
     const known = isValid ? stored.at : {};
     const all = Array.from({ length }, (_, at) => known[at] && this.#allowanceOf(at, known[at]));
     const missing = all.flatMap((one, at) => (one === undefined ? at : []));
-    const news: Record<number, Facts> = {};
-    let block: Settled["block"] | undefined;
+    const news: Record<number, AllowanceData> = {};
+    let block: SettledCache["block"] | undefined;
     try {
-      for (let first = 0; first < missing.length; first += PAGE) {
-        const page = await this.#readPage(missing.slice(first, first + PAGE)).catch(failed);
+      for (let first = 0; first < missing.length; first += PAGE_SIZE) {
+        const page = await this.#readPage(missing.slice(first, first + PAGE_SIZE)).catch(failed);
         block = page.block;
         for (const { position, facts, allowance } of page.found) {
           all[position] = allowance;
@@ -114,20 +114,20 @@ export class AllowanceReader {
   async #readPage(positions: readonly number[]) {
     const market = this.#market;
     const access = senderOf(market);
-    const token = tokenOf(market);
+    const token = tokenContractOf(market);
     const escrow = { address: market.network.deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
     const keys = positions.map((position) => allowanceKeyOf(this.root, position));
     const addresses = keys.map(({ account }) => account.address);
     const calls = keys.flatMap((key, at) => [
       entryCall(market, this.names, positions[at] as number),
-      { ...token, functionName: "nonces", args: [closerOf(key).account.address] },
+      { ...token, functionName: "nonces", args: [closingKeyOf(key).account.address] },
       { ...escrow, functionName: "balanceOf", args: [key.account.address] },
       { ...token, functionName: "balanceOf", args: [key.account.address] },
     ]);
     const head = await readHead(access);
     const [numbers, firstRuns] = await Promise.all([
       readNumbers(access.client, calls, head.number),
-      readRunsOfConsumers(access, addresses, FIRST_RUNS, head.number),
+      readRunsOfConsumers(access, addresses, MAX_BATCHED_RUNS, head.number),
     ]);
     const found = positions.map(async (position, at) => {
       const [entry = 0n, permits = 0n, free = 0n, tokens = 0n] = numbers.slice(4 * at, 4 * at + 4);
@@ -142,10 +142,10 @@ export class AllowanceReader {
 
   #allowanceOf(
     position: number,
-    { entry, address, runs }: Facts,
+    { entry, address, runs }: AllowanceData,
     { isClosed, free, now } = { isClosed: true, free: 0n, now: 0 },
   ): Allowance {
-    const bytes = openEntry(this.root, "names", position, BigInt(entry));
+    const bytes = decryptEntry(this.root, "names", position, BigInt(entry));
     const name = new TextDecoder().decode(bytes).replace(/\0+$/, "");
     const spent = runs.reduce((sum, run) => sum + costSoFarOf(run, now), 0n);
     const paid = runs.reduce((sum, run) => sum + run.paid, 0n);
@@ -164,8 +164,8 @@ export class AllowanceReader {
   }
 }
 
-function decode(text = ""): Settled | undefined {
-  const stored = tryParseJson<Settled<StoredRun>>(text);
+function decodeCache(text = ""): SettledCache | undefined {
+  const stored = tryParseJson<SettledCache<StoredRun>>(text);
   if (stored?.version !== 1 || typeof stored.block?.number !== "string") return undefined;
   try {
     const at = Object.entries(stored.at).map(([position, { entry, address, runs }]) => [

@@ -13,17 +13,23 @@ import { isOver, lockedForRuns } from "../chain/runs.ts";
 import { stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer, transferToAccount } from "../transport/signer.ts";
-import { listKeyOf, openEntry, type Root, rootOf, sealEntry } from "./allowance-keys.ts";
-import { append, lengthOf, readList, vouchFor } from "./allowance-lists.ts";
+import {
+  decryptEntry,
+  deriveRootSecret,
+  encryptEntry,
+  listKeyOf,
+  type RootSecret,
+} from "./allowance-keys.ts";
+import { appendToList, readList, readListLength, vouchFor } from "./allowance-lists.ts";
 import { ALLOWANCE_NAME, type Allowance, AllowanceReader } from "./allowance-reader.ts";
 import { markClosed, returnAllowance } from "./allowance-return.ts";
 
 /** A holder can order again with the money that a stop frees. Each round of stops can cost the parent gas, hence the limit. */
-const CLOSING_ROUNDS = 3;
+const MAX_CLOSING_ROUNDS = 3;
 /** A holder can create allowances too. Closing each one costs the parent gas, so one call closes at most this many. */
-const GIVEN_ON = 100;
+const MAX_NESTED_ALLOWANCES = 100;
 /** Kept low, because concurrent transactions of one key compete for nonces, and each gives up after ten attempts. */
-const STOPS_AT_ONCE = 4;
+const MAX_PARALLEL_STOPS = 4;
 
 /** What an account needs to act on behalf of its allowances. */
 export interface AllowanceAccess {
@@ -33,7 +39,7 @@ export interface AllowanceAccess {
   readonly store?: LogStore | undefined;
 }
 
-interface Parent extends AllowanceAccess {
+interface ParentAccount extends AllowanceAccess {
   /** One signer for each of the account's keys, starting with the current key. */
   readonly signers: readonly [Signer, ...Signer[]];
   check(): Promise<void>;
@@ -67,23 +73,24 @@ export interface ClosedAllowance extends Pick<Allowance, "name" | "address"> {
 
 /** Lists, funds and closes an account's allowances, using only the account's key and the chain. */
 export class Allowances {
-  readonly #parent: Parent;
+  readonly #parent: ParentAccount;
   readonly #readers = new Map<string, AllowanceReader>();
   readonly #signers = new Map<Address, Signer>();
   #found = new Map<Address, Allowance>();
 
   /** @internal */
-  constructor(parent: Parent) {
+  constructor(parent: ParentAccount) {
     this.#parent = parent;
   }
 
   /** Returns all allowances, including closed ones and those of former keys. Each key's allowances are listed oldest first. */
   async list(): Promise<Allowance[]> {
     await this.#parent.check();
-    const read = (roots: readonly Root[]) => Promise.all(roots.map((root) => this.#readerOf(root).read()));
+    const read = (roots: readonly RootSecret[]) =>
+      Promise.all(roots.map((root) => this.#readerOf(root).read()));
     const known = this.#parent.signers.map(({ key }) => this.#rootOf(key)).reverse();
     const [inherited, own] = await Promise.all([
-      this.#linkedRoots().then((roots) => read(without(roots, known))),
+      this.#linkedRoots().then((roots) => read(rootsExcept(roots, known))),
       read(known),
     ]);
     const all = [...inherited, ...own].flat();
@@ -151,7 +158,7 @@ export class Allowances {
       locked: 0n,
     };
     const due = called.filter((other) => !other.isSettled || other === newest).reverse();
-    const most = due.length + GIVEN_ON;
+    const most = due.length + MAX_NESTED_ALLOWANCES;
     for (const [at, one] of due.entries()) {
       if (at >= most) {
         total.locked += one.left;
@@ -175,11 +182,11 @@ export class Allowances {
     const own = this.#rootOf(next);
     const list = listKeyOf(own, "roots");
     const roots = [...(await this.#linkedRoots()), ...signers.map(({ key }) => this.#rootOf(key))];
-    for (const root of without(roots, [own])) {
-      if ((await lengthOf(market, listKeyOf(root, "names"))) === 0) continue;
+    for (const root of rootsExcept(roots, [own])) {
+      if ((await readListLength(market, listKeyOf(root, "names"))) === 0) continue;
       for (;;) {
         const noted = await this.#rootsOf(own);
-        if (without([root], noted).length === 0) break;
+        if (rootsExcept([root], noted).length === 0) break;
         // The key with the most coin pays: a thief may have emptied the old key, and the new one may be unfunded.
         const payers = await Promise.all(
           [...signers, this.#signerOf(next)].map(async (one) => ({
@@ -188,8 +195,8 @@ export class Allowances {
           })),
         );
         const { one: payer } = payers.reduce((most, other) => (other.coin > most.coin ? other : most));
-        const entry = sealEntry(own, "roots", noted.length, root);
-        await append(payer.market, "hand the allowances over", list, noted.length, entry);
+        const entry = encryptEntry(own, "roots", noted.length, root);
+        await appendToList(payer.market, "hand the allowances over", list, noted.length, entry);
       }
     }
   }
@@ -251,8 +258,8 @@ export class Allowances {
     for (let own = await reader.read(); ; own = await reader.read()) {
       const open = own.findLast((one) => one.name === name && !one.isClosed);
       if (open !== undefined) return open;
-      const entry = sealEntry(reader.root, "names", own.length, new TextEncoder().encode(name));
-      await append(market, "make the allowance", reader.names, own.length, entry);
+      const entry = encryptEntry(reader.root, "names", own.length, new TextEncoder().encode(name));
+      await appendToList(market, "make the allowance", reader.names, own.length, entry);
     }
   }
 
@@ -274,11 +281,11 @@ export class Allowances {
       const gas = await market.coinFor(running.length + 1);
       const hasWork = funds.free + funds.tokens > 0n || !runs.every(isOver);
       if (hasWork && funds.coin < gas) await transferToAccount(current.market, address, 0n, gas - funds.coin);
-      if (running.length === 0 || round === CLOSING_ROUNDS) break;
+      if (running.length === 0 || round === MAX_CLOSING_ROUNDS) break;
       await transferToAccount(market, parent, funds.free + funds.tokens, 0n);
       amount += funds.free + funds.tokens;
       const why = endedBecause("requested", by);
-      await inParallel(running, now ? STOPS_AT_ONCE : running.length, ({ leases, taskId }) => {
+      await inParallel(running, now ? MAX_PARALLEL_STOPS : running.length, ({ leases, taskId }) => {
         stopped.add(taskId);
         const run = { leases: leases.filter(({ state }) => state === "running") };
         return stopRun({ ...holder, run, now, why, signal });
@@ -296,21 +303,21 @@ export class Allowances {
   }
 
   /** Returns the roots that the account's keys inherited from former keys through `distributeTaskKey`. */
-  async #linkedRoots(): Promise<Root[]> {
+  async #linkedRoots(): Promise<RootSecret[]> {
     const lists = this.#parent.signers.map(({ key }) => this.#rootsOf(this.#rootOf(key)));
     return (await Promise.all(lists)).flat();
   }
 
-  async #rootsOf(root: Root): Promise<Root[]> {
+  async #rootsOf(root: RootSecret): Promise<RootSecret[]> {
     const entries = await readList(this.#parent.signers[0].market, listKeyOf(root, "roots"));
-    return entries.map((entry, position) => openEntry(root, "roots", position, entry));
+    return entries.map((entry, position) => decryptEntry(root, "roots", position, entry));
   }
 
-  #rootOf(key: SpendingKey): Root {
-    return rootOf(key, this.#parent.signers[0].market.network.deployment);
+  #rootOf(key: SpendingKey): RootSecret {
+    return deriveRootSecret(key, this.#parent.signers[0].market.network.deployment);
   }
 
-  #readerOf(root: Root): AllowanceReader {
+  #readerOf(root: RootSecret): AllowanceReader {
     const [{ key, market }] = this.#parent.signers;
     const name = bytesToHex(root);
     const reader =
@@ -328,7 +335,7 @@ export class Allowances {
 }
 
 /** Returns the distinct roots that are not in `others`. */
-function without(roots: readonly Root[], others: readonly Root[]): Root[] {
+function rootsExcept(roots: readonly RootSecret[], others: readonly RootSecret[]): RootSecret[] {
   const unique = new Map(roots.map((root) => [bytesToHex(root), root]));
   for (const other of others) unique.delete(bytesToHex(other));
   return [...unique.values()];

@@ -21,14 +21,16 @@ export function readKeyFile(text: string): SpendingKey {
   const account = /^account:\s*(0x[0-9a-f]{40})\s*$/im.exec(text)?.[1];
   if (secret === undefined || account === undefined) {
     if (Number(/^version:\s*(\d+)\s*$/im.exec(text)?.[1]) > 1) throw newerThanThis("The key file");
-    throw invalid("The key file has no lines `account: 0x…` and `key: 0x…`.");
+    throw invalidKeyFileError("The key file has no lines `account: 0x…` and `key: 0x…`.");
   }
   const key = spendingKeyOf(secret.toLowerCase() as Hex);
   if (isAddressEqual(key.account.address, account as Hex)) return key;
-  throw invalid(`The key in the file is damaged: it belongs to ${key.account.address}, not to ${account}.`);
+  throw invalidKeyFileError(
+    `The key in the file is damaged: it belongs to ${key.account.address}, not to ${account}.`,
+  );
 }
 
-const invalid = (message: string) =>
+const invalidKeyFileError = (message: string) =>
   new DekuperError("KEYSTORE_INVALID", message, {
     hint: "Save the key again from the app, or sign in there.",
   });

@@ -4,7 +4,7 @@ import { type Address, hashTypedData } from "viem";
 import { getBalance, getTransactionCount, readContract } from "viem/actions";
 import type { MarketWallet } from "../chain/network-client.ts";
 import type { SpendingKey } from "../model/keys.ts";
-import { checkedKeyOf, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
+import { deriveSignatureKey, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
 
 /**
  * Derives the spending key of an account that was created with release 0.1.0. New accounts use `signIn`.
@@ -41,7 +41,7 @@ export async function legacyKeyOf(wallet: MarketWallet, deployment: Deployment):
       owner,
     },
   } as const;
-  return checkedKeyOf(await wallet.signTypedData(typedData), hashTypedData(typedData), owner);
+  return deriveSignatureKey(await wallet.signTypedData(typedData), hashTypedData(typedData), owner);
 }
 
 /** Uses the wallet's own RPC, because `deriveSpendingKey` has no other client. */

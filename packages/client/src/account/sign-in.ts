@@ -12,10 +12,10 @@ import type { Market } from "../chain/market.ts";
 import type { MarketWallet } from "../chain/network-client.ts";
 import { newSpendingKey, type SpendingKey } from "../model/keys.ts";
 import { legacyKeyOf } from "./legacy-key.ts";
-import { checkedKeyOf, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
+import { deriveSignatureKey, isKeyOfEmptySignature, type SignatureKey } from "./signature-key.ts";
 
 /** The wallet that signs in, and the market and website that it signs in to. */
-export interface SignInPlace {
+export interface SignInContext {
   readonly market: Pick<Market, "network" | "funds" | "publicClient">;
   readonly wallet: MarketWallet;
   /** The page's origin, such as `https://app.example.org`. Wallets warn if another site asks for the same signature. */
@@ -23,7 +23,7 @@ export interface SignInPlace {
 }
 
 /** The keys that a wallet has on one website. */
-export interface SignedIn {
+export interface SignInResult {
   readonly key: SpendingKey;
   /** The keys that `key` has replaced, oldest first. */
   readonly former: readonly SpendingKey[];
@@ -73,14 +73,14 @@ export function signInMessage(
  * key. `isLegacy` opens an account of release 0.1.0 instead, and throws `KEYSTORE_INVALID` if the wallet has none.
  */
 export async function signIn(
-  place: SignInPlace,
+  place: SignInContext,
   { isLegacy = false }: { readonly isLegacy?: boolean } = {},
-): Promise<SignedIn> {
+): Promise<SignInResult> {
   if (isLegacy) return legacyAccountOf(place);
-  const { used, next, ...shared } = await keysOf(place);
+  const { used, next, ...shared } = await findWalletKeys(place);
   const newest = used.at(-1);
   if (newest !== undefined) return { ...existingAccount(newest, used.slice(0, -1)), ...shared };
-  const fresh = next === undefined ? randomKey() : await checked(place, next, 1);
+  const fresh = next === undefined ? randomKey() : await checkRecoverable(place, next, 1);
   return { ...fresh, former: [], ...shared };
 }
 
@@ -88,22 +88,25 @@ export async function signIn(
  * Creates the key that replaces the current one. Fund it with `moveBalance`. Later sign-ins find the new key if
  * `isRecoverable` is true, which is never the case for a contract wallet.
  */
-export async function rotateKey(place: SignInPlace, current: SpendingKey): Promise<Omit<SignedIn, "former">> {
-  const { used, next } = await keysOf(place);
+export async function rotateKey(
+  place: SignInContext,
+  current: SpendingKey,
+): Promise<Omit<SignInResult, "former">> {
+  const { used, next } = await findWalletKeys(place);
   // Sign-in stops searching at the first unused key, so it would never find a key derived after that one.
   if (next === undefined || next.account.address === current.account.address) return randomKey();
-  return used.length > 0 ? { key: next, isRecoverable: true } : checked(place, next, 1);
+  return used.length > 0 ? { key: next, isRecoverable: true } : checkRecoverable(place, next, 1);
 }
 
-const randomKey = (): Omit<SignedIn, "former"> => ({ key: newSpendingKey(), isRecoverable: false });
+const randomKey = (): Omit<SignInResult, "former"> => ({ key: newSpendingKey(), isRecoverable: false });
 
-function existingAccount({ key, isExposed }: SignatureKey, former: readonly SignatureKey[]): SignedIn {
+function existingAccount({ key, isExposed }: SignatureKey, former: readonly SignatureKey[]): SignInResult {
   return { key, former: former.map((one) => one.key), isRecoverable: true, ...(isExposed && { isExposed }) };
 }
 
-async function legacyAccountOf(place: SignInPlace): Promise<SignedIn> {
+async function legacyAccountOf(place: SignInContext): Promise<SignInResult> {
   const derived = await legacyKeyOf(place.wallet, place.market.network.deployment);
-  if (!(await isUsed(place, derived.key.account.address)))
+  if (!(await isAccountUsed(place, derived.key.account.address)))
     throw new DekuperError("KEYSTORE_INVALID", "This wallet's signature opens no account of Dekuper 0.1.0.", {
       hint: "Open the account's key file, or sign in without that option for a new account.",
     });
@@ -112,19 +115,19 @@ async function legacyAccountOf(place: SignInPlace): Promise<SignedIn> {
     : existingAccount(derived, []);
 }
 
-interface WalletKeys extends Pick<SignedIn, "sharedKey"> {
+interface WalletKeys extends Pick<SignInResult, "sharedKey"> {
   /** The keys whose accounts have been used, oldest first. */
   readonly used: readonly SignatureKey[];
   /** The first unused key, unless others could compute it. */
   readonly next?: SpendingKey;
 }
 
-async function keysOf(place: SignInPlace): Promise<WalletKeys> {
+async function findWalletKeys(place: SignInContext): Promise<WalletKeys> {
   const used: SignatureKey[] = [];
   for (;;) {
-    const { key, isExposed } = await derive(place, used.length + 1);
+    const { key, isExposed } = await deriveNumberedKey(place, used.length + 1);
     const { address } = key.account;
-    if (!(await isUsed(place, address))) return isExposed ? { used } : { used, next: key };
+    if (!(await isAccountUsed(place, address))) return isExposed ? { used } : { used, next: key };
     // A signature that is the same for every message does not identify the wallet either.
     const others = used.filter((one) => one.key.account.address !== address);
     if (isKeyOfEmptySignature(key) || others.length < used.length) return { used: others, sharedKey: key };
@@ -133,22 +136,32 @@ async function keysOf(place: SignInPlace): Promise<WalletKeys> {
 }
 
 /** Tells whether an account has money, or has ever sent a transaction. */
-export async function isUsed({ market }: Pick<SignInPlace, "market">, address: Address): Promise<boolean> {
+export async function isAccountUsed(
+  { market }: Pick<SignInContext, "market">,
+  address: Address,
+): Promise<boolean> {
   const { free, coin, tokens } = await market.funds(address);
   return free + coin + tokens > 0n || (await market.publicClient.getTransactionCount({ address })) > 0;
 }
 
 /** Requests the same signature again, to see if it yields the same key. If the user declines, assume that it does not. */
-async function checked(
-  place: SignInPlace,
+async function checkRecoverable(
+  place: SignInContext,
   key: SpendingKey,
   number: number,
-): Promise<Omit<SignedIn, "former">> {
-  const again = await derive(place, number).catch(() => undefined);
+): Promise<Omit<SignInResult, "former">> {
+  const again = await deriveNumberedKey(place, number).catch(() => undefined);
   return { key, isRecoverable: again?.key.account.address === key.account.address };
 }
 
-async function derive({ market, wallet, origin }: SignInPlace, number: number): Promise<SignatureKey> {
+async function deriveNumberedKey(
+  { market, wallet, origin }: SignInContext,
+  number: number,
+): Promise<SignatureKey> {
   const message = signInMessage(market.network.deployment, wallet.account.address, origin, number);
-  return checkedKeyOf(await wallet.signMessage({ message }), hashMessage(message), wallet.account.address);
+  return deriveSignatureKey(
+    await wallet.signMessage({ message }),
+    hashMessage(message),
+    wallet.account.address,
+  );
 }

@@ -22,8 +22,8 @@ export interface SignatureKey {
 }
 
 /** Derives a key from a signature, and checks whether others could derive it too. `hash` is what `owner` was asked to sign. */
-export async function checkedKeyOf(signed: Hex, hash: Hex, owner: Address): Promise<SignatureKey> {
-  return { key: keyOfSignature(signed), isExposed: !(await recoversTo(owner, hash, hexToBytes(signed))) };
+export async function deriveSignatureKey(signed: Hex, hash: Hex, owner: Address): Promise<SignatureKey> {
+  return { key: keyOfSignature(signed), isExposed: !(await isSignedBy(owner, hash, hexToBytes(signed))) };
 }
 
 /** Tells whether this is the key derived from the empty signature, which anybody can compute. */
@@ -32,7 +32,7 @@ export function isKeyOfEmptySignature(key: SpendingKey): boolean {
 }
 
 /** Does not check whether the address is a contract, because an EIP-7702 account has both code and a private key. */
-async function recoversTo(owner: Address, hash: Hex, signature: Uint8Array): Promise<boolean> {
+async function isSignedBy(owner: Address, hash: Hex, signature: Uint8Array): Promise<boolean> {
   if (signature.length !== 64 && signature.length !== 65) return false;
   const r = bytesToHex(signature.subarray(0, 32));
   // A compact signature (ERC-2098) stores the recovery bit in the top bit of s.

@@ -5,7 +5,7 @@ import type { PaymentLine, Statement, StatementLine } from "../chain/statement.t
 
 export type Token = Pick<TokenInfo, "symbol" | "decimals">;
 
-interface Wording {
+interface LineFormatOptions {
   /** Formats the amounts. By default they are not rounded. */
   readonly format?: typeof formatAmount;
   /** Provider names by node address. If omitted, payments do not mention the provider. */
@@ -13,7 +13,11 @@ interface Wording {
 }
 
 /** Describes one line, such as `Paid 0.5 USDC to Halle 4 for 15m at 2 USDC an hour`. */
-export function describeStatementLine(line: StatementLine, token: Token, wording: Wording = {}): string {
+export function describeStatementLine(
+  line: StatementLine,
+  token: Token,
+  wording: LineFormatOptions = {},
+): string {
   const { format = formatAmount, names } = wording;
   const money = (amount: bigint) => format(amount, token);
   if ("party" in line)
@@ -26,32 +30,34 @@ export function describeStatementLine(line: StatementLine, token: Token, wording
   return `Earned ${money(line.amount)} for ${time}${fee}`;
 }
 
-export const date = (seconds: number): string => new Date(seconds * 1000).toISOString().replace(".000Z", "Z");
-export const decimal = (amount: bigint, { decimals }: Token): string => formatUnits(amount, decimals);
+export const formatIsoTime = (seconds: number): string =>
+  new Date(seconds * 1000).toISOString().replace(".000Z", "Z");
+export const formatDecimalAmount = (amount: bigint, { decimals }: Token): string =>
+  formatUnits(amount, decimals);
 
 /** Defines a column that is empty for every line except payments. */
-const ofPay =
+const paymentColumn =
   (cell: (line: PaymentLine, token: Token) => CsvCell) =>
   (line: StatementLine, token: Token): CsvCell =>
     "taskId" in line ? cell(line, token) : undefined;
 
 const columns: Readonly<Record<string, (line: StatementLine, token: Token) => CsvCell>> = {
-  time: ({ time }) => date(time),
+  time: ({ time }) => formatIsoTime(time),
   kind: ({ kind }) => kind,
-  change: ({ change }, token) => decimal(change, token),
-  balance: ({ balance }, token) => decimal(balance, token),
+  change: ({ change }, token) => formatDecimalAmount(change, token),
+  balance: ({ balance }, token) => formatDecimalAmount(balance, token),
   token: (_, { symbol }) => symbol,
-  task: ofPay(({ taskId }) => taskId),
-  lease: ofPay(({ index }) => index),
-  consumer: ofPay(({ consumer }) => consumer),
-  node: ofPay(({ node }) => node),
-  owner: ofPay(({ payee }) => payee),
-  from: ofPay(({ from }) => date(from)),
-  until: ofPay(({ until }) => date(until)),
-  seconds: ofPay(({ seconds }) => seconds),
-  rate_per_hour: ofPay(({ ratePerHour }, token) => decimal(ratePerHour, token)),
-  amount: ofPay(({ amount }, token) => decimal(amount, token)),
-  fee: ofPay(({ fee }, token) => decimal(fee, token)),
+  task: paymentColumn(({ taskId }) => taskId),
+  lease: paymentColumn(({ index }) => index),
+  consumer: paymentColumn(({ consumer }) => consumer),
+  node: paymentColumn(({ node }) => node),
+  owner: paymentColumn(({ payee }) => payee),
+  from: paymentColumn(({ from }) => formatIsoTime(from)),
+  until: paymentColumn(({ until }) => formatIsoTime(until)),
+  seconds: paymentColumn(({ seconds }) => seconds),
+  rate_per_hour: paymentColumn(({ ratePerHour }, token) => formatDecimalAmount(ratePerHour, token)),
+  amount: paymentColumn(({ amount }, token) => formatDecimalAmount(amount, token)),
+  fee: paymentColumn(({ fee }, token) => formatDecimalAmount(fee, token)),
   party: (line) => ("party" in line ? line.party : undefined),
   block: ({ block }) => block,
   transaction: ({ transaction }) => transaction,
@@ -69,8 +75,8 @@ export function statementCsv(
   const all = {
     ...columns,
     ...(names && {
-      run: ofPay(({ taskId }) => names.get(taskId)),
-      provider: ofPay(({ node }) => names.get(node)),
+      run: paymentColumn(({ taskId }) => names.get(taskId)),
+      provider: paymentColumn(({ node }) => names.get(node)),
     }),
   };
   const rows = lines.map((line) => Object.values(all).map((cell) => cell(line, token)));

@@ -42,7 +42,7 @@ export function newSpendingKey(): SpendingKey {
 
 /**
  * Derives a spending key from a wallet's signature. Changing this derivation would lock users out of their accounts. A
- * signature may be public, so call this through `checkedKeyOf`.
+ * signature may be public, so call this through `deriveSignatureKey`.
  */
 export function keyOfSignature(signed: Hex): SpendingKey {
   const signature = hexToBytes(signed);

@@ -8,7 +8,7 @@
 import { DekuperError, taskIdOf } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
-import { closedProblem } from "../account/allowance-return.ts";
+import { closedAllowanceError } from "../account/allowance-return.ts";
 import { formatProviderNames } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
@@ -245,7 +245,7 @@ async function proposeNew(
     options.resume || submission.trial ? undefined : unusedWork(account, runs, task.spec.name, submission),
   ]);
   const isShort = proposal.problem?.code === "INSUFFICIENT_FUNDS";
-  const problem = (isShort ? await closedProblem(account.access()) : undefined) ?? proposal.problem;
+  const problem = (isShort ? await closedAllowanceError(account.access()) : undefined) ?? proposal.problem;
   return { ...start, task: proposal.task, proposal: { ...proposal, problem, resume: start.resume, unused } };
 }
 

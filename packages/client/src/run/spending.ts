@@ -1,5 +1,5 @@
 import { toCsv } from "@dekuper/protocol";
-import { date, decimal, type Token } from "../account/statement-text.ts";
+import { formatDecimalAmount, formatIsoTime, type Token } from "../account/statement-text.ts";
 import type { Period } from "../chain/statement.ts";
 import { costUntil, type RunOverview } from "./overview.ts";
 
@@ -54,8 +54,8 @@ export function spendingCsv(spending: readonly Spending[], token: Token): string
       name,
       id,
       consumer,
-      date(startedAt),
-      decimal(cost, token),
+      formatIsoTime(startedAt),
+      formatDecimalAmount(cost, token),
       token.symbol,
     ]),
   );

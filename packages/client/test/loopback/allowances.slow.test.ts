@@ -2,9 +2,15 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { CLAIM_SECONDS, isOpenAllowance, type Network, taskIdOf } from "@dekuper/protocol";
 import { type Address, bytesToHex, parseEther } from "viem";
-import { allowanceKeyOf, closerOf, listKeyOf, rootOf, sealEntry } from "../../src/account/allowance-keys.ts";
-import { append } from "../../src/account/allowance-lists.ts";
-import { closedProblem } from "../../src/account/allowance-return.ts";
+import {
+  allowanceKeyOf,
+  closingKeyOf,
+  deriveRootSecret,
+  encryptEntry,
+  listKeyOf,
+} from "../../src/account/allowance-keys.ts";
+import { appendToList } from "../../src/account/allowance-lists.ts";
+import { closedAllowanceError } from "../../src/account/allowance-return.ts";
 import { Allowances } from "../../src/account/allowances.ts";
 import {
   createMarket,
@@ -178,14 +184,14 @@ describe("allowances on a chain", () => {
     const managed = await open([ci.key]).give("managed.0123abcd", 5n * DOLLAR);
     const { taskId } = await (await orderOf(managed.key, DOLLAR))();
     await chain.pass(600);
-    assert.equal(await closedProblem(holderOf(ci.key)), undefined);
+    assert.equal(await closedAllowanceError(holderOf(ci.key)), undefined);
     assert.equal((await open([parent.key]).close("ci", { now: true })).stopped, 1);
     await node.complete(taskId);
     assert.equal((await open([parent.key]).close("ci")).locked, 0n);
     const { paid } = await parent.market.run(taskId);
     assert.equal((await fundsOf(parent.address)).free, 10n * DOLLAR - paid);
     assert.partialDeepStrictEqual(await open([ci.key]).list(), [{ isSettled: true, spent: paid }]);
-    assert.equal((await closedProblem(holderOf(ci.key)))?.code, "NOT_ALLOWED");
+    assert.equal((await closedAllowanceError(holderOf(ci.key)))?.code, "NOT_ALLOWED");
   });
 
   it("fetches later what a vanished provider never claimed", async () => {
@@ -208,7 +214,9 @@ describe("allowances on a chain", () => {
     const leaked = await open([parent.key]).give("ci", 3n * DOLLAR);
     await open([parent.key]).close("ci");
     await chain.control.setBalance({ address: leaked.address, value: parseEther("1") });
-    assert.ok(await append(holderOf(leaked.key).market, "open it again", closerOf(leaked.key), 1, 1n));
+    assert.ok(
+      await appendToList(holderOf(leaked.key).market, "open it again", closingKeyOf(leaked.key), 1, 1n),
+    );
     const next = await open([parent.key]).give("ci", 2n * DOLLAR);
     assert.notEqual(next.address, leaked.address);
     assert.deepEqual([(await fundsOf(leaked.address)).free, next.left], [0n, 2n * DOLLAR]);
@@ -287,16 +295,16 @@ describe("allowances on a chain", () => {
 
   it("cost a few requests for a hundred closed ones, none once they are known, and are read again after a reorg", async (t) => {
     const parent = await chain.account({ balance: 5 });
-    const root = rootOf(parent.key, chain.network.deployment);
+    const root = deriveRootSecret(parent.key, chain.network.deployment);
     const names = listKeyOf(root, "names");
     const count = 110;
     for (let at = 0; at < count; at++) {
-      const entry = sealEntry(root, "names", at, new TextEncoder().encode(`run-${at}`));
-      await append(parent.market, "make it", names, at, entry);
+      const entry = encryptEntry(root, "names", at, new TextEncoder().encode(`run-${at}`));
+      await appendToList(parent.market, "make it", names, at, entry);
     }
     const snapshot = await chain.control.snapshot();
     for (let at = 0; at < count; at++)
-      await append(parent.market, "close it", closerOf(allowanceKeyOf(root, at)), 0, 0n);
+      await appendToList(parent.market, "close it", closingKeyOf(allowanceKeyOf(root, at)), 0, 0n);
     const rpc = await startPublicRpc(t, chain.rpcUrl, { logBlocks: 0, stateBlocks: 4 });
     const texts = new Map<string, string>();
     const store: LogStore = {

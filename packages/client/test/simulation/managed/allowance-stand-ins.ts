@@ -2,10 +2,10 @@
 import { isDekuperError } from "@dekuper/protocol";
 import {
   allowanceKeyOf,
-  closerOf,
+  closingKeyOf,
+  decryptEntry,
   listKeyOf,
-  openEntry,
-  type Root,
+  type RootSecret,
 } from "../../../src/account/allowance-keys.ts";
 import type { Allowance } from "../../../src/account/allowance-reader.ts";
 import type { Market } from "../../../src/chain/market.ts";
@@ -35,11 +35,11 @@ export async function append(
 }
 
 export class AllowanceReader {
-  readonly root: Root;
+  readonly root: RootSecret;
   readonly names: SpendingKey;
   readonly #chain: Chain;
 
-  constructor(chain: Chain, root: Root) {
+  constructor(chain: Chain, root: RootSecret) {
     [this.#chain, this.root, this.names] = [chain, root, listKeyOf(root, "names")];
   }
 
@@ -49,11 +49,11 @@ export class AllowanceReader {
       const key = allowanceKeyOf(root, position);
       const { address } = key.account;
       const [closings, { free, tokens }, runs] = await Promise.all([
-        lengthOf(chain, closerOf(key)),
+        lengthOf(chain, closingKeyOf(key)),
         chain.funds(address),
         chain.runs(address),
       ]);
-      const name = Buffer.from(openEntry(root, "names", position, entry))
+      const name = Buffer.from(decryptEntry(root, "names", position, entry))
         .toString()
         .replace(/\0+$/, "");
       const spent = runs.reduce((sum, run) => sum + costSoFarOf(run, Math.floor(Date.now() / 1000)), 0n);
