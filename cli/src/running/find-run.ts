@@ -1,6 +1,6 @@
 import { isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
-import { type Namesake, poll, type RunRecord, requireAtProvider } from "@dekuper/client/internal";
+import { type Namesake, poll, type RunRecord, requireNotSuperseded } from "@dekuper/client/internal";
 import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
@@ -84,7 +84,7 @@ export async function openRun(
         hint: `\`dekuper show ${name}\` says why.`,
       },
     );
-  requireAtProvider(run);
+  requireNotSuperseded(run);
   return { run, session: sessionFor(session, run.consumer) };
 }
 

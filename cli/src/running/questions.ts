@@ -1,7 +1,7 @@
 /** What the command asks and says before money is spent. Every order passes here, also on a kept machine or in a sweep. */
 
 import type { Proposal, RunOptions } from "@dekuper/client";
-import type { Choice, FoundOffer, Namesake, PreparedTask } from "@dekuper/client/internal";
+import type { FoundOffer, IfRunningChoice, Namesake, PreparedTask } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
@@ -120,7 +120,7 @@ async function choose(
   session: Session,
   found: readonly Namesake[],
   preset: "follow" | undefined,
-): Promise<Choice | undefined> {
+): Promise<IfRunningChoice | undefined> {
   const { out, progress, signal } = context;
   if (!out.isInteractive || (preset && context.options.yes)) return preset;
   progress.clear();

@@ -1,4 +1,4 @@
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import { loadPickedTask, notebookTokenOf, type PreparedTask } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
@@ -8,7 +8,7 @@ import { LEFT_OUT, MIN_SECRET, secretNamesOf, withSecretsApart } from "./secrets
 
 /** Turns a draft into a task. It sends nothing of it to a provider. */
 export async function loadDraft(
-  access: Access,
+  access: AccountSigner,
   written: Draft,
   {
     trial,
@@ -75,7 +75,7 @@ export const leftOutOf = (draft: Draft): string[] =>
     source.leftOut.filter((path) => sourceOf(draft, topOf(path)) === source),
   );
 
-function withNotebookToken(draft: Draft, { key }: Access): Draft {
+function withNotebookToken(draft: Draft, { key }: AccountSigner): Draft {
   const env = Object.fromEntries(variablesIn(fieldOf(draft, "env")));
   if (interactiveKindOfDraft(draft) !== "notebook" || "JUPYTER_TOKEN" in env) return draft;
   return {

@@ -1,4 +1,4 @@
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import { type RunRecord, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
 import { bytesToString, concatBytes, type Hex, sha256, stringToBytes } from "viem";
 import { type Draft, sourceOf } from "./draft.ts";
@@ -66,7 +66,7 @@ export async function unsealDraft(keys: readonly SpendingKey[], name: Hex): Prom
 
 /** Returns the draft of a run, if this browser has ordered it. The current key seals it, also if a former one orders. */
 export function draftOf(
-  access: Access,
+  access: AccountSigner,
   { id, origin }: Pick<RunRecord, "id" | "origin">,
 ): Promise<Draft | undefined> {
   const keys = [access, ...access.otherKeys].map(({ key }) => key);

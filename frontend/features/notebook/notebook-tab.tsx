@@ -1,4 +1,4 @@
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import { fetchSpec, locateWorker, notebookPortOf, notebookTokenOf, poll } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import Link from "next/link";
@@ -37,7 +37,7 @@ function Notebook({
   access,
   port,
   onRetry,
-}: Shown & { access: Access; port: number; onRetry: () => void }) {
+}: Shown & { access: AccountSigner; port: number; onRetry: () => void }) {
   const frame = useRef<HTMLIFrameElement>(null);
   const [state, setState] = useState<"waiting" | "open" | Error>("waiting");
   const open = useEffectEvent(async (signal: AbortSignal): Promise<void> => {

@@ -1,5 +1,5 @@
 import type { Dekuper, RunOptions } from "@dekuper/client";
-import { type Choice, trialsOf } from "@dekuper/client/internal";
+import { type IfRunningChoice, trialsOf } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
@@ -9,7 +9,7 @@ type Submission = Parameters<Dekuper["propose"]>[0];
 
 export interface Questions extends Required<Pick<RunOptions, "confirm" | "signal">> {
   /** Asked if other work has the same name. */
-  choose(): Promise<Choice>;
+  choose(): Promise<IfRunningChoice>;
 }
 
 export const ORDER_PREFIX = "order-";

@@ -1,5 +1,5 @@
 import type { Proposal } from "@dekuper/client";
-import type { Choice } from "@dekuper/client/internal";
+import type { IfRunningChoice } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import Router from "next/router";
 import { Button } from "../../ui/button.tsx";
@@ -24,7 +24,7 @@ export interface Clicked {
 export function usePlaceOrder() {
   const supervision = useSupervision();
   const step = useRotationStep();
-  const namesake = useQuestion<undefined, Choice>();
+  const namesake = useQuestion<undefined, IfRunningChoice>();
   const price = useQuestion<Proposal>();
   const { mutate, error, isPending, reset } = useAction(
     ({ draft, shownRate }: Clicked) => {
@@ -44,7 +44,7 @@ export function usePlaceOrder() {
     },
     (path) => Router.push(path),
   );
-  const choose = (choice: Choice) => () => namesake.asked?.answer(choice);
+  const choose = (choice: IfRunningChoice) => () => namesake.asked?.answer(choice);
   const proposal = price.asked?.question;
   const dialogs = (
     <>

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import { readCommitments, shortfallOf, totalRateOf } from "@dekuper/client/internal";
 import { DekuperError, type TaskSpec } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
@@ -14,7 +14,10 @@ import { usePlaceOrder } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /** Returns the draft from which this browser has ordered a run. Of a sweep, only that trial. What was resumed goes on again. */
-async function ownDraft(access: Access, { id, taskId, record }: RunOverview): Promise<Draft | undefined> {
+async function ownDraft(
+  access: AccountSigner,
+  { id, taskId, record }: RunOverview,
+): Promise<Draft | undefined> {
   const draft = await draftOf(access, record ?? { id: taskId, origin: {} });
   if (draft === undefined) return undefined;
   const { name, env } = taskFileOf(draft, record?.trial?.number);

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import { fetchSpec } from "@dekuper/client/internal";
 import type { TaskSpec } from "@dekuper/protocol";
 import { skipToken, useQuery } from "@tanstack/react-query";
@@ -9,7 +9,10 @@ import { useAccess } from "../supervisor/supervision-provider.tsx";
 const REQUEST_TIMEOUT_MS = 20_000;
 const RETRY_DELAY_MS = 5_000;
 
-async function readSpec(access: Access, { order, leases: [lease] }: RunOverview): Promise<TaskSpec | null> {
+async function readSpec(
+  access: AccountSigner,
+  { order, leases: [lease] }: RunOverview,
+): Promise<TaskSpec | null> {
   return (
     (lease &&
       (await fetchSpec({ ...access, lease, order, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }))) ??

@@ -1,7 +1,7 @@
 /** Polls the account's runs and allowances. */
 
 import type { RunOverview } from "@dekuper/client";
-import { findIn } from "@dekuper/client/internal";
+import { findRunByNameOrId } from "@dekuper/client/internal";
 import { skipToken } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { isHash } from "viem";
@@ -73,7 +73,7 @@ export function useRun(id: string) {
 
 function found(runs: readonly RunOverview[], id: string): RunOverview | null {
   try {
-    return /^0x[0-9a-f]{8}/i.test(id) ? findIn(runs, id) : null;
+    return /^0x[0-9a-f]{8}/i.test(id) ? findRunByNameOrId(runs, id) : null;
   } catch {
     return null; // no run matches, or several do
   }

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import { useQueryClient } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useEffect, useEffectEvent, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
@@ -15,7 +15,7 @@ export function useSupervision(): Supervision | undefined {
 }
 
 /** Returns the key and connections for reading a run, or undefined if another account ordered it. */
-export function useAccess({ consumer }: Pick<RunOverview, "consumer">): Access | undefined {
+export function useAccess({ consumer }: Pick<RunOverview, "consumer">): AccountSigner | undefined {
   return useSupervision()?.accessOf(consumer);
 }
 

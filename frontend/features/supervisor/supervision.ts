@@ -1,5 +1,5 @@
 import { Dekuper, type RunOverview, type SupervisorEvent } from "@dekuper/client";
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import {
   createConnections,
   createMarket,
@@ -75,7 +75,7 @@ export class Supervision {
   }
 
   /** Returns the key and connections for a consumer address, or undefined if it belongs to another account. */
-  accessOf(consumer: Address | undefined): Access | undefined {
+  accessOf(consumer: Address | undefined): AccountSigner | undefined {
     const isOwn = this.#keys.some(({ account }) => account.address === consumer);
     const { account } = this.dekuper;
     return isOwn || (consumer && account.allowances?.signerAt(consumer))

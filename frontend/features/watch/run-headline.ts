@@ -1,5 +1,5 @@
 import type { Phase, RunOverview } from "@dekuper/client";
-import { describeStop, endKindOf, endRuleOf, stopOf } from "@dekuper/client/internal";
+import { describeStop, endKindOf, endRuleOf, stopRequestOf } from "@dekuper/client/internal";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import type { End, RunView } from "./run-view.ts";
@@ -36,7 +36,7 @@ export function runHeadline(run: Known, view: Partial<RunView>, now: number): Ru
   const { status, silentSince, doing, phase = run.phase } = view;
   const end = view.end ?? (OVER.includes(phase) && run.end?.words ? run.end : undefined);
   if (end !== undefined) return endHeadline(end);
-  const { why: ended } = (run.record && stopOf(run.record)) ?? {};
+  const { why: ended } = (run.record && stopRequestOf(run.record)) ?? {};
   if (run.state === "stopped" && (ended !== undefined || phase === "ended")) {
     const words = `${describeStop(ended)} The provider has a day to hand over the files.`;
     return endHeadline({ kind: ended ? endKindOf({ ended }) : "stopped", words });

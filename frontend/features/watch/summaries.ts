@@ -1,4 +1,4 @@
-import type { Access } from "@dekuper/client/internal";
+import type { AccountSigner } from "@dekuper/client/internal";
 import {
   fetchLastOutput,
   fetchRun,
@@ -36,7 +36,7 @@ export const summaries = {
 export const orderKey = ({ taskId }: Pick<RunRef, "taskId">): string => `order ${taskId}`;
 
 /** Requests the status from every provider of a run. */
-export function askSites({ links }: Access, { leases }: Pick<RunRef, "leases">): Promise<RunStatus[]> {
+export function askSites({ links }: AccountSigner, { leases }: Pick<RunRef, "leases">): Promise<RunStatus[]> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   return Promise.all(
     leases.map(({ node, taskId, index }) => links.ask(node, "status", { taskId, index }, signal)),
@@ -51,7 +51,7 @@ let turn: Promise<unknown> = Promise.resolve();
  * retention period. Undefined if the run is not over or its log exceeds `mostBytes`. Throws if a provider does not answer.
  */
 export async function readSummary(
-  access: Access,
+  access: AccountSigner,
   key: string,
   run: RunRef,
   mostBytes = Number.POSITIVE_INFINITY,
@@ -70,7 +70,7 @@ export async function readSummary(
 }
 
 async function download(
-  access: Access,
+  access: AccountSigner,
   run: RunRef,
   status: RunStatus,
   mostBytes: number,

@@ -1,4 +1,4 @@
-import type { Access, NodeLeaseRef } from "@dekuper/client/internal";
+import type { AccountSigner, NodeLeaseRef } from "@dekuper/client/internal";
 import { isDekuperError } from "@dekuper/protocol";
 import { USAGE_GAP_SECONDS, type Usage, withStats } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
@@ -20,7 +20,7 @@ export const keptUsage = (id: Hex, lease: NodeLeaseRef): Promise<Usage | undefin
  * so for them each call adds one sample while `isRunning`. Returns the cached usage if the provider does not answer.
  */
 export async function readUsage(
-  { links }: Access,
+  { links }: AccountSigner,
   id: Hex,
   lease: NodeLeaseRef,
   isRunning = false,

@@ -11,7 +11,7 @@ import {
   listKeyOf,
 } from "../src/account/allowance-keys.ts";
 import { findIn, type RunSummary, spendingCsv, spendingKeyOf, spendingOf } from "../src/index.ts";
-import { type Ordered, overviewsOf } from "../src/run/overview.ts";
+import { type ConsumerOrders, overviewsOf } from "../src/run/overview.ts";
 
 const parent = spendingKeyOf(`0x${"11".repeat(32)}`);
 const market = { chainId: 8453, taskRegistry: `0x${"22".repeat(20)}` } as unknown as Deployment;
@@ -60,7 +60,7 @@ describe("the keys of allowances", () => {
 let orders = 0;
 
 /** A key's orders at 3.60 an hour, each with its name and its hours. One without an end is running. */
-function ordered(allowance: string | undefined, ...runs: [string, number, number?][]): Ordered {
+function ordered(allowance: string | undefined, ...runs: [string, number, number?][]): ConsumerOrders {
   const key = allowance === undefined ? parent : allowanceKeyOf(root, orders);
   const consumer = key.account.address;
   const tasks = runs.map(([name, from, until]): RunSummary => {
@@ -79,7 +79,7 @@ function ordered(allowance: string | undefined, ...runs: [string, number, number
   return { key, consumer, allowance, tasks };
 }
 
-const listed = (...keys: Ordered[]) => overviewsOf(keys, [], new Map(), 10 * HOUR);
+const listed = (...keys: ConsumerOrders[]) => overviewsOf(keys, [], new Map(), 10 * HOUR);
 
 describe("the runs of allowances", () => {
   const runs = listed(

@@ -6,7 +6,7 @@ import { newRecord, type RunRecord } from "@dekuper/client";
 import { connect, type LocalCopy, runFolder } from "@dekuper/client/node";
 import type { Hex } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { dropAtEnd, dropResumed } from "../src/run/superseded.ts";
+import { dropSupersededCheckpoints, pruneCheckpointsAtEnd } from "../src/run/superseded.ts";
 import { address, aNetwork, aRun, aSpec } from "./builders.ts";
 import { copyCheckpoint } from "./memory-stores.ts";
 import { key, outputOf, outputs } from "./watch-builders.ts";
@@ -108,7 +108,7 @@ describe("a superseded checkpoint", () => {
     const { account, add } = await machine(t);
     const steps = [];
     for (const record of [await add(1, "succeeded"), await add(2, "stopped")]) {
-      await dropAtEnd(account, record);
+      await pruneCheckpointsAtEnd(account, record);
       const store = account.host.files.checkpoints(record)(0);
       steps.push([(await store.newest())?.step, (await store.previous?.())?.step]);
     }
@@ -124,18 +124,18 @@ describe("a superseded checkpoint", () => {
     for (const step of [52, 20]) await save(before, step);
     const next = await add(2, undefined, { resumes: idOf(1) });
     await save(next, 21);
-    await dropResumed(account, next);
+    await dropSupersededCheckpoints(account, next);
     equal((await account.host.files.checkpoints(before)(0).earlier?.())?.step, 52);
   });
 
   it("is that of a resumed run, once its successor of the same name has come further", async (t) => {
     const { account, add, save, expire } = await machine(t);
     await add(1, "stopped");
-    await dropAtEnd(account, await add(2, "succeeded", { resumes: idOf(1), name: "branch" }));
+    await pruneCheckpointsAtEnd(account, await add(2, "succeeded", { resumes: idOf(1), name: "branch" }));
     const next = await add(3, undefined, { resumes: idOf(1) });
-    deepEqual([await dropResumed(account, next), (await expire(0))[1]], [false, "321"]);
+    deepEqual([await dropSupersededCheckpoints(account, next), (await expire(0))[1]], [false, "321"]);
     await save(next, 21);
-    deepEqual([await dropResumed(account, next), (await expire(0))[1]], [true, "32"]);
+    deepEqual([await dropSupersededCheckpoints(account, next), (await expire(0))[1]], [true, "32"]);
   });
 });
 

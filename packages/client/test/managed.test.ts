@@ -16,7 +16,7 @@ import { folderSink } from "../src/node/folder-sink.ts";
 import { checkpointsFolder } from "../src/node/host/copy-folders.ts";
 import { holdCopies, takeHeldCopies } from "../src/node/host/held-copies.ts";
 import { readOutputCopy } from "../src/node/output-copy.ts";
-import { filesOf, PLACES } from "../src/run/managed/brief.ts";
+import { CONTROLLER_PATHS, controllerInputsOf } from "../src/run/managed/brief.ts";
 import {
   controllerTime,
   proposeManaged,
@@ -225,13 +225,13 @@ describe("a controller's files", () => {
       waitSeconds: 0,
       roomBytes: 0,
     } as const;
-    const laid = filesOf(brief, { files }).files;
+    const laid = controllerInputsOf(brief, { files }).files;
     deepEqual(
       laid.map(({ path, rank }) => [path, rank]),
       [
-        [PLACES.brief, undefined],
-        [PLACES.page(0), undefined],
-        [PLACES.file(0, 0), undefined],
+        [CONTROLLER_PATHS.brief, undefined],
+        [CONTROLLER_PATHS.page(0), undefined],
+        [CONTROLLER_PATHS.file(0, 0), undefined],
       ],
     );
     const listed = JSON.parse(Buffer.from((await laid[1]?.read(0, 1_000)) ?? []).toString());

@@ -5,7 +5,7 @@ import { encodeAnswer, MAX_HEADER_BYTES, type TaskSpec } from "@dekuper/protocol
 import { type Hex, toHex } from "viem";
 import { spec as plain } from "../../protocol/test/builders.ts";
 import type { Account } from "../src/run/account.ts";
-import { sealNote } from "../src/run/note.ts";
+import { encryptNote } from "../src/run/note.ts";
 import { concealRecord } from "../src/run/secrets.ts";
 
 const key = newSpendingKey();
@@ -18,7 +18,7 @@ async function notesOf(spec: Partial<TaskSpec>, more: object = {}, askedFor = or
   const record = newRecord({ id: order(1), consumer: key.account.address, name: "run", createdAt: 0, run });
   const ask = async (_: unknown, kind: string) => (kind === "note" ? { note } : { digests: [] });
   const account = { access: () => ({ key, links: { ask } }) } as unknown as Account;
-  const note = await sealNote(account, record, run, 0);
+  const note = await encryptNote(account, record, run, 0);
   ok(encodeAnswer("note", { note }).length <= MAX_HEADER_BYTES);
   return {
     own: await readNote(account, { record: await concealRecord(record, key), leases } as never),

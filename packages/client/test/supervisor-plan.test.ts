@@ -9,7 +9,7 @@ import { overviewOf } from "../src/run/overview.ts";
 import { newRecord, withPhase } from "../src/run/phase.ts";
 import { planRequest, planRetry, planRun } from "../src/run/plan.ts";
 import type { RunRecord, RunRequest } from "../src/run/record.ts";
-import { answered } from "../src/run/steps/requests.ts";
+import { withSettledRequest } from "../src/run/steps/requests.ts";
 import { storedError } from "../src/run/stored-error.ts";
 import { aRun } from "./builders.ts";
 
@@ -31,7 +31,10 @@ describe("a supervisor's plan", () => {
   it("lets a run be running again after a move that was interrupted", () => {
     const request: RunRequest = { id: "a", kind: "move", site: 0, from: "" };
     const record = aRecord({ wishes: [request], isPreparing: true });
-    deepEqual([record.phase, withPhase(answered(record, request, NOW)).phase], ["moving", "running"]);
+    deepEqual(
+      [record.phase, withPhase(withSettledRequest(record, request, NOW)).phase],
+      ["moving", "running"],
+    );
   });
 
   it("asks a silent provider for a result that the chain has, for a limited time", () => {

@@ -23,7 +23,7 @@ import { describeTakeover } from "../run/managed/control.ts";
 import type { Proposal } from "../run/proposal.ts";
 import type { Origin, RunRecord } from "../run/record.ts";
 import type { RunHandle } from "../run/run-handle.ts";
-import { type RunOptions, type Submission, say } from "../run/submission.ts";
+import { type RunOptions, reportMessage, type Submission } from "../run/submission.ts";
 import { taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
 import type { Env } from "./bucket/address.ts";
@@ -209,7 +209,7 @@ export class NodeDekuper extends Dekuper implements AsyncDisposable {
     const combinations = trialsOf(values);
     const { keep, ...file } = options.file ?? (await readTaskFile(path));
     if (keep !== undefined)
-      await say(options, "`keep` is for a single run: no trial keeps its machine.", true);
+      await reportMessage(options, "`keep` is for a single run: no trial keeps its machine.", true);
     const folder = options.to ?? `${file.name}-sweep`;
     const submissions = combinations.map((values, at) => {
       const own = taskOfTrial(file, at + 1, values);

@@ -20,9 +20,14 @@ import { moveBalance } from "../account/move-balance.ts";
 import type { CheckpointStore } from "../data/checkpoint.ts";
 import { spendingKeyOf } from "../model/keys.ts";
 import { Account } from "../run/account.ts";
-import type { Files } from "../run/host.ts";
-import { BRIEF, type Brief, type Page, PLACES } from "../run/managed/brief.ts";
-import { type ControllerPod, control } from "../run/managed/controller.ts";
+import type { HostFiles } from "../run/host.ts";
+import {
+  BRIEF_FORMAT,
+  CONTROLLER_PATHS,
+  type ControllerBrief,
+  type InputListPage,
+} from "../run/managed/brief.ts";
+import { type ControllerPod, superviseManagedRuns } from "../run/managed/controller.ts";
 import { CONTROL_PORT, MAX_REPORT_BYTES, REPORT_FILE } from "../run/managed/report.ts";
 import type { Env } from "./bucket/address.ts";
 import { connect } from "./connect.ts";
@@ -43,16 +48,16 @@ export async function runController(options: {
 }): Promise<void> {
   const { network, env, signal, onEvent } = options;
   const { DEKUPER_INPUT_DIR: work, CHECKPOINT_DIR: saves, DEKUPER_TASK_ID: taskId = "", ATTEMPT } = env;
-  const brief = work === undefined ? undefined : readRecord(BRIEF, join(work, PLACES.brief));
+  const brief = work === undefined ? undefined : readRecord(BRIEF_FORMAT, join(work, CONTROLLER_PATHS.brief));
   if (work === undefined || saves === undefined || brief === undefined || !isHash(taskId))
     throw new DekuperError("USAGE", "This command runs only in the pod of a controller.", {
       hint: "`dekuper run --managed` launches one.",
     });
-  const stateFolder = join(work, PLACES.state);
+  const stateFolder = join(work, CONTROLLER_PATHS.state);
   await using dekuper = await connect({ network, key: spendingKeyOf(brief.key), stateFolder, env });
   const { host, signers } = dekuper.account;
   let inputs: Promise<SourceFolder> | undefined;
-  const files: Files = {
+  const files: HostFiles = {
     ...host.files,
     loadInputs: () => (inputs ??= inputsIn(work, brief)),
     checkpoints: (record) => (site) =>
@@ -73,23 +78,24 @@ export async function runController(options: {
   };
   const hold = async (): Promise<void> => {
     for (const record of await account.records())
-      if (record.controller) await holdCopies(dekuper.folder, record, join(work, PLACES.held(record.id)));
+      if (record.controller)
+        await holdCopies(dekuper.folder, record, join(work, CONTROLLER_PATHS.held(record.id)));
   };
   // After an error the controller is restarted and still needs its copies, so they must not be moved.
-  await control(account, brief, pod, signal).catch((error: unknown) => {
+  await superviseManagedRuns(account, brief, pod, signal).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
   await hold();
 }
 
-async function inputsIn(work: string, { pages = 0 }: Brief): Promise<SourceFolder> {
+async function inputsIn(work: string, { pages = 0 }: ControllerBrief): Promise<SourceFolder> {
   const files: SourceFile[] = [];
-  let first: Page | undefined;
+  let first: InputListPage | undefined;
   for (let number = 0; number < pages; number++) {
-    const page: Page = JSON.parse(await readFile(join(work, PLACES.page(number)), "utf8"));
+    const page: InputListPage = JSON.parse(await readFile(join(work, CONTROLLER_PATHS.page(number)), "utf8"));
     first ??= { ...page, files: [] };
     for (const [at, file] of page.files.entries()) {
-      const path = join(work, PLACES.file(number, at));
+      const path = join(work, CONTROLLER_PATHS.file(number, at));
       files.push({ ...fileOn(path, file.path, await stat(path)), ...file });
     }
   }

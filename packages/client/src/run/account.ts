@@ -16,10 +16,10 @@ import { runName } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
 import type { Host } from "./host.ts";
-import { withControllers } from "./managed/control.ts";
+import { withControllerLocks } from "./managed/control.ts";
 import { Controllers } from "./managed/controllers.ts";
 import {
-  type Ordered,
+  type ConsumerOrders,
   overviewOf,
   overviewsOf,
   type RecordedOverview,
@@ -27,11 +27,17 @@ import {
 } from "./overview.ts";
 import { foreignRecord, withPhase } from "./phase.ts";
 import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
-import { type Choose, heirsOf, lastRuns, recordsIn, withOpenOnes } from "./record-heads.ts";
+import {
+  lastRunPerMachine,
+  loadSelectedRecords,
+  type RecordSelector,
+  runsReusing,
+  withOpenRecords,
+} from "./record-heads.ts";
 import { concealRecord, revealRecord } from "./secrets.ts";
 
 /** One key of an account, plus what a run's steps need to know about the account's other keys and runs. */
-export interface Access extends Signer {
+export interface AccountSigner extends Signer {
   readonly otherKeys: readonly Signer[];
   readonly runs: { all(): Promise<Run[]> };
   list(): Promise<RunOverview[]>;
@@ -54,7 +60,7 @@ export class Account {
 
   /** If `access` is another instance of the same account, the two share their allowances and controllers. */
   constructor(host: Host, signers: Account["signers"], access?: AllowanceAccess | Account) {
-    this.host = withControllers(host);
+    this.host = withControllerLocks(host);
     this.signers = signers;
     const lock = () => host.locks.take(`allowances ${addressOf(signers[0])}`);
     const check = () => this.check();
@@ -94,7 +100,7 @@ export class Account {
   }
 
   /** Returns the key that acts for `consumer`, or the current key if `consumer` is omitted or belongs to someone else. */
-  access(consumer?: Address): Access {
+  access(consumer?: Address): AccountSigner {
     const owner = consumer === undefined ? this : this.of(consumer);
     if (owner !== this) return owner.access();
     const [current] = this.signers;
@@ -118,10 +124,10 @@ export class Account {
   }
 
   /** Reads only the open records, the records that `choose` picks, and the latest run on each of their machines. */
-  recent(choose: Choose = () => [], isStrict = false): Promise<RunRecord[]> {
-    return recordsIn(this.host.store, isStrict, (heads) => {
+  recent(choose: RecordSelector = () => [], isStrict = false): Promise<RunRecord[]> {
+    return loadSelectedRecords(this.host.store, isStrict, (heads) => {
       const own = heads.filter(this.#isOwn());
-      return withOpenOnes(own, choose(own));
+      return withOpenRecords(own, choose(own));
     });
   }
 
@@ -196,10 +202,10 @@ export class Account {
   }
 
   /** Like `list`, but limited to the runs that have not ended and the runs that `recent` returns. */
-  async listRecent(choose: Choose = () => [], isStrict = false): Promise<RunOverview[]> {
+  async listRecent(choose: RecordSelector = () => [], isStrict = false): Promise<RunOverview[]> {
     let machines: readonly RecordHead[] = [];
-    const noting: Choose = (heads) => {
-      machines = lastRuns(heads);
+    const noting: RecordSelector = (heads) => {
+      machines = lastRunPerMachine(heads);
       return choose(heads);
     };
     const [records, ordered] = await this.#read(() => this.recent(noting, isStrict), undefined, true);
@@ -234,7 +240,7 @@ export class Account {
     read: () => Promise<RunRecord[]>,
     listing?: Promise<readonly Allowance[]>,
     isRecent = false,
-  ): Promise<[RunRecord[], Ordered[]]> {
+  ): Promise<[RunRecord[], ConsumerOrders[]]> {
     const [records, own] = await Promise.all([read(), this.#ordered()]);
     const orders = own.flatMap(({ tasks }) => (isRecent ? tasks.filter((task) => !isOver(task)) : tasks));
     const managed = await this.controllers.look(orders, records.filter(this.#isOwn()), listing);
@@ -245,7 +251,7 @@ export class Account {
     ];
   }
 
-  #ordered(): Promise<Ordered[]> {
+  #ordered(): Promise<ConsumerOrders[]> {
     return Promise.all(
       this.signers.map(async (signer) => ({
         key: signer.key,
@@ -255,7 +261,7 @@ export class Account {
     );
   }
 
-  async #join(records: RunRecord[], ordered: readonly Ordered[]): Promise<RunOverview[]> {
+  async #join(records: RunRecord[], ordered: readonly ConsumerOrders[]): Promise<RunOverview[]> {
     const known = new Set(records.flatMap((record) => [record.id, ...ordersIn(record)]));
     for (const { key, tasks } of ordered)
       for (const task of tasks) {
@@ -280,7 +286,7 @@ export class Account {
       readMinedOrders(market, ordersIn(record)),
       readMinedOrders(market, lease ? [lease.taskId] : []),
       this.host.locks.supervisorOf(record),
-      run?.spec?.keep === undefined ? [] : this.recent(heirsOf(record.id)),
+      run?.spec?.keep === undefined ? [] : this.recent(runsReusing(record.id)),
     ]);
     return { ...overviewOf({ key, tasks, record, supervisor, others, controller }, this.now()), record };
   }

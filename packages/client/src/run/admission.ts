@@ -13,10 +13,10 @@ import { formatProviderNames } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
-import { type Decision, decide, type Entry } from "./decision.ts";
-import { revive, runsFor, settleOrphans, tidy } from "./earlier-run.ts";
-import type { Release } from "./host.ts";
-import { delegate } from "./managed/delegate.ts";
+import { type AdmissionDecision, decideAdmission, type LoadedSubmission } from "./decision.ts";
+import { cleanUpEndedRuns, listRelevantRuns, reopenLostRun, settleOrphanedOrders } from "./earlier-run.ts";
+import type { ReleaseLock } from "./host.ts";
+import { beginDelegation } from "./managed/delegate.ts";
 import { proposeManaged, requireDistinctLabels } from "./managed/proposal.ts";
 import { namesakesOf } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
@@ -24,15 +24,21 @@ import { newRecord } from "./phase.ts";
 import { type Proposal, proposeOrder } from "./proposal.ts";
 import { readAhead } from "./read-ahead.ts";
 import type { RunRecord } from "./record.ts";
-import { RunHandle, recordOf } from "./run-handle.ts";
-import { onSavedWork, onWarmMachine, type Start, untilClosed, unusedWork } from "./starting-point.ts";
+import { ensureRecord, RunHandle } from "./run-handle.ts";
+import {
+  findResumableRun,
+  prepareResume,
+  proposeWarmMachine,
+  type StartingPoint,
+  untilClosed,
+} from "./starting-point.ts";
 import { adoptTask, storedTaskOf } from "./stored-task.ts";
-import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
+import { type RunOptions, reportActivity, reportMessage, type Submission, shortIdOf } from "./submission.ts";
 
 /** How long to wait for the lock on a run's name. Its holder may be stuck at a prompt in a forgotten terminal. */
-const NAME_MS = 120_000;
+const NAME_LOCK_TIMEOUT_MS = 120_000;
 /** How long a new run waits for a provider to become free after the run that it replaces has ended. */
-const FREEING_SECONDS = 300;
+const REPLACED_RUN_WAIT_SECONDS = 300;
 
 /** Returns the providers and the price that a task would get, without storing or ordering anything. */
 export async function propose(
@@ -43,8 +49,9 @@ export async function propose(
 ): Promise<Proposal> {
   const task = await submission.load(account.access(), undefined);
   const entry = { submission, task };
-  const runs = await runsFor(account, [entry], options, false);
-  const warm = options.resume || trials > 1 ? undefined : await onWarmMachine(account, runs, entry, options);
+  const runs = await listRelevantRuns(account, [entry], options, false);
+  const warm =
+    options.resume || trials > 1 ? undefined : await proposeWarmMachine(account, runs, entry, options);
   const { proposal } = warm ?? (await proposeNew(account, runs, entry, options, { stopped: [], trials }));
   return { ...proposal, namesakes: namesakesOf(runs, task.spec.name).map(({ run }) => run) };
 }
@@ -65,47 +72,47 @@ export async function admit(
       true,
     );
   const records = await readRecords();
-  const entries: Entry[] = [];
-  await busyWith(options, "reading the task and its inputs");
+  const entries: LoadedSubmission[] = [];
+  await reportActivity(options, "reading the task and its inputs");
   for (const submission of submissions) {
-    const salt = unusedRecord(records, submission)?.task?.spec.salt;
+    const salt = findUnorderedRecord(records, submission)?.task?.spec.salt;
     entries.push({ submission, task: await submission.load(account.access(), salt) });
   }
-  const releases: Release[] = [];
+  const releases: ReleaseLock[] = [];
   try {
     if (options.ifRunning !== "both")
       for (const { task } of entries) releases.push(await lockName(account, task.spec.name, options));
     // Two runs with the same salt would send the same order, which the chain accepts only once.
     for (const [at, { submission, task }] of entries.entries()) {
-      const unused = unusedRecord(records, submission);
+      const unused = findUnorderedRecord(records, submission);
       if (unused === undefined) continue;
       const release = await lockSalt(account, task.spec.salt);
       if (release !== undefined) releases.push(release);
       const isTaken =
         release === undefined ||
-        unusedRecord(await readRecords(), submission)?.id !== unused.id ||
+        findUnorderedRecord(await readRecords(), submission)?.id !== unused.id ||
         (!unused.isClosed && (await account.host.locks.supervisorOf(unused)) !== undefined);
       if (isTaken) entries[at] = { submission, task: await submission.load(account.access(), undefined) };
     }
     const isCalled = ({ name }: RunOverview) => entries.some(({ task }) => task.spec.name === name);
-    const [first] = entries as [Entry];
+    const [first] = entries as [LoadedSubmission];
     let seen = readAhead(account, first.task, records);
-    let runs = await runsFor(seen, entries, options, true);
-    if (await settleOrphans(account, runs.filter(isCalled), options.signal))
-      [seen, runs] = [account, await runsFor(account, entries, options, true)];
-    await tidy(account, runs);
+    let runs = await listRelevantRuns(seen, entries, options, true);
+    if (await settleOrphanedOrders(account, runs.filter(isCalled), options.signal))
+      [seen, runs] = [account, await listRelevantRuns(account, entries, options, true)];
+    await cleanUpEndedRuns(account, runs);
     const mayReuse = !first.submission.trial && !options.resume && options.ifRunning !== "both";
-    const warm = mayReuse ? await onWarmMachine(account, runs, first, options) : undefined;
+    const warm = mayReuse ? await proposeWarmMachine(account, runs, first, options) : undefined;
     if (warm !== undefined) {
       await requireFolder(account, first.submission, warm.task);
       await options.confirm?.(warm.proposal);
-      return [await create(account, first.submission, warm, warm.proposal, {}, options)];
+      return [await recordNewRun(account, first.submission, warm, warm.proposal, {}, options)];
     }
     return await admitAll(
       account,
       { runs, seen },
       entries,
-      await decide(account, runs, entries, options),
+      await decideAdmission(account, runs, entries, options),
       options,
     );
   } finally {
@@ -117,7 +124,10 @@ export async function admit(
  * Finds the last submission of this task file, if it was never ordered. Reusing its salt gives the same chunks for the
  * same data, so an interrupted upload can resume.
  */
-function unusedRecord(records: readonly RunRecord[], { origin, trial }: Submission): RunRecord | undefined {
+function findUnorderedRecord(
+  records: readonly RunRecord[],
+  { origin, trial }: Submission,
+): RunRecord | undefined {
   const last =
     origin.file === undefined || trial
       ? undefined
@@ -127,7 +137,7 @@ function unusedRecord(records: readonly RunRecord[], { origin, trial }: Submissi
 }
 
 /** Returns undefined if another submission is about to use this salt. */
-function lockSalt({ host }: Account, salt: Hex): Promise<Release | undefined> {
+function lockSalt({ host }: Account, salt: Hex): Promise<ReleaseLock | undefined> {
   const held = new AbortController();
   return host.locks
     .take(`salt ${salt}`, { signal: held.signal, onHeld: () => held.abort() })
@@ -137,15 +147,15 @@ function lockSalt({ host }: Account, salt: Hex): Promise<Release | undefined> {
     });
 }
 
-function lockName(account: Account, name: string, options: RunOptions): Promise<Release> {
+function lockName(account: Account, name: string, options: RunOptions): Promise<ReleaseLock> {
   const { locks, clock } = account.host;
-  const until = clock.now() + NAME_MS;
+  const until = clock.now() + NAME_LOCK_TIMEOUT_MS;
   return locks.take(`${addressOf(account.signers[0])} ${name}`, {
     signal: options.signal,
     onHeld: ({ pid }) => {
       const holder = pid === undefined ? "tab" : `process ${pid}`;
       if (clock.now() < until)
-        return void busyWith(options, `waiting for ${holder}, which has the name ${name} open`);
+        return void reportActivity(options, `waiting for ${holder}, which has the name ${name} open`);
       throw new DekuperError("RUN_EXISTS", `Another ${holder} is about to order a run called ${name}.`, {
         details: { run: name, pid },
         hint: msg`It waits for your answer. Let it finish or end it; ${option("new")} pays for both.`,
@@ -157,8 +167,8 @@ function lockName(account: Account, name: string, options: RunOptions): Promise<
 async function admitAll(
   account: Account,
   listed: { readonly runs: readonly RunOverview[]; readonly seen: Account },
-  entries: readonly Entry[],
-  decisions: readonly Decision[],
+  entries: readonly LoadedSubmission[],
+  decisions: readonly AdmissionDecision[],
   options: RunOptions,
 ): Promise<RunHandle[]> {
   let { runs } = listed;
@@ -182,7 +192,7 @@ async function admitAll(
     proposed = await proposing(account);
   // Check that every result folder is usable before anything is stopped or paid for.
   for (const [at, entry] of entries.entries()) {
-    const { follows } = decisions[at] as Decision;
+    const { follows } = decisions[at] as AdmissionDecision;
     const salt = follows
       ? (follows.record?.run ?? follows.record?.task)
       : entry === first
@@ -196,27 +206,27 @@ async function admitAll(
   // The saved work to resume from is final only once the replaced run has ended.
   const isStale = first !== undefined && stopped.length > 0 && Boolean(options.resume);
   if (isStale) runs = await account.list();
-  const start = isStale ? await onSavedWork(account, runs, first, options) : proposed;
+  const start = isStale ? await prepareResume(account, runs, first, options) : proposed;
   const shared = { sweepId: crypto.randomUUID(), inputs: undefined as Hex | undefined };
   const handles: RunHandle[] = [];
   const proposal = proposed?.proposal as Proposal;
   const together = { runs: fresh.length, resumes: start?.resumes?.record };
   const delegation =
-    proposal?.controller && (await delegate(account, proposal.controller, together, options));
+    proposal?.controller && (await beginDelegation(account, proposal.controller, together, options));
   try {
     for (const [at, entry] of entries.entries()) {
-      const decision = decisions[at] as Decision;
+      const decision = decisions[at] as AdmissionDecision;
       const own = entry === first && start ? start : { access: account.access(), task: entry.task };
-      if (decision.follows) handles.push(await follow(account, entry, decision, options));
+      if (decision.follows) handles.push(await followExistingRun(account, entry, decision, options));
       else {
         const begun = (await delegation?.startOf(own)) ?? own;
         handles.push(
-          await create(account, entry.submission, begun, proposal, { ...decision, shared }, options),
+          await recordNewRun(account, entry.submission, begun, proposal, { ...decision, shared }, options),
         );
       }
     }
     const ids = handles.flatMap(({ id, admission }) => (admission.isNew ? id : []));
-    await delegation?.hire(ids, (start as Start).task);
+    await delegation?.hire(ids, (start as StartingPoint).task);
   } finally {
     delegation?.release();
   }
@@ -226,23 +236,25 @@ async function admitAll(
 async function proposeNew(
   account: Account,
   runs: readonly RunOverview[],
-  entry: Entry,
+  entry: LoadedSubmission,
   options: RunOptions,
   { stopped, trials }: Pick<Proposal, "stopped" | "trials">,
-): Promise<Start & { readonly proposal: Proposal }> {
+): Promise<StartingPoint & { readonly proposal: Proposal }> {
   const { submission, task } = entry;
-  const start: Start = options.resume
-    ? await onSavedWork(account, runs, entry, options)
+  const start: StartingPoint = options.resume
+    ? await prepareResume(account, runs, entry, options)
     : { access: account.access(), task };
   const waits = mayWait(submission, options);
-  await busyWith(options, "asking providers");
+  await reportActivity(options, "asking providers");
   const proposing = (own: PreparedTask) =>
     proposeOrder(account, start.access, own, { stopped, trials, waits, signal: options.signal });
   const [proposal, unused] = await Promise.all([
     options.managed
       ? proposeManaged(account.access(), start.task, options, proposing)
       : proposing(start.task),
-    options.resume || submission.trial ? undefined : unusedWork(account, runs, task.spec.name, submission),
+    options.resume || submission.trial
+      ? undefined
+      : findResumableRun(account, runs, task.spec.name, submission),
   ]);
   const isShort = proposal.problem?.code === "INSUFFICIENT_FUNDS";
   const problem = (isShort ? await closedAllowanceError(account.access()) : undefined) ?? proposal.problem;
@@ -267,7 +279,7 @@ async function stopReplaced(
   options: RunOptions,
 ): Promise<void> {
   if (runs.length === 0) return;
-  await busyWith(options, `ending ${runs.map(shortIdOf).join(", ")} and saving the output`);
+  await reportActivity(options, `ending ${runs.map(shortIdOf).join(", ")} and saving the output`);
   const { by, signal } = options;
   await Promise.all(
     runs.map(async (run) => (await RunHandle.of(account, run, { by, signal })).stop({ reason: "replaced" })),
@@ -275,7 +287,7 @@ async function stopReplaced(
   for (const run of runs) {
     const id = shortIdOf(run);
     const fetching = run.tasks.length > 0 ? ` \`dekuper fetch ${id}\` brings its output.` : "";
-    await say(
+    await reportMessage(
       options,
       run.phase === "warm" ? `Released the machine of run ${id}.` : `Stopped run ${id}.${fetching}`,
       true,
@@ -284,18 +296,18 @@ async function stopReplaced(
   }
 }
 
-async function follow(
+async function followExistingRun(
   account: Account,
-  { submission, task }: Entry,
-  decision: Decision & { follows: RunOverview },
+  { submission, task }: LoadedSubmission,
+  decision: AdmissionDecision & { follows: RunOverview },
   options: RunOptions,
 ): Promise<RunHandle> {
   const { follows: run, isSame, isLost, isDone } = decision;
-  let record = await recordOf(account, run);
+  let record = await ensureRecord(account, run);
   const { to } = submission;
   if (isLost) {
     await options.confirmRevival?.(run);
-    await revive(account, run, task);
+    await reopenLostRun(account, run, task);
   } else if (isSame && record.task === undefined && !record.isClosed && !record.controller)
     record = await adoptTask(account, record, task);
   if (to !== undefined && to !== record.folder && run.supervisor === undefined)
@@ -304,7 +316,7 @@ async function follow(
   const words = run.supervisor
     ? `Following run ${shortIdOf(run)} beside ${run.supervisor.isController ? "its controller" : "another process"}.`
     : `Reattaching to run ${shortIdOf(run)}${where}.`;
-  if (!submission.trial) await say(options, `${words} --new starts another.`);
+  if (!submission.trial) await reportMessage(options, `${words} --new starts another.`);
   return new RunHandle(account, record.id, options, {
     isNew: false,
     isDone,
@@ -313,10 +325,10 @@ async function follow(
   });
 }
 
-async function create(
+async function recordNewRun(
   account: Account,
   { origin, to, trial }: Submission,
-  { access, task, resumes, managed }: Start & { readonly managed?: Partial<RunRecord> },
+  { access, task, resumes, managed }: StartingPoint & { readonly managed?: Partial<RunRecord> },
   proposal: Proposal,
   how: {
     readonly isAdded?: boolean;
@@ -345,7 +357,7 @@ async function create(
         isEarlier: resumes && options.earlier,
         ratePerHour: managed ? undefined : price?.ratePerHour.toString(), // a managed run is limited by its budget
         atMost: warm && price?.atMost.toString(),
-        ...(stopped.length > 0 && { waitsUntil: account.now() + FREEING_SECONDS }),
+        ...(stopped.length > 0 && { waitsUntil: account.now() + REPLACED_RUN_WAIT_SECONDS }),
       },
       resumes: resumes && (resumes.record?.id ?? resumes.taskId),
       reuses: warm?.run.record?.id,

@@ -2,17 +2,17 @@
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import { unfinishedRun } from "./earlier-run.ts";
-import { type Choice, type Namesake, namesakesOf, RunExists, workOf } from "./namesakes.ts";
+import { compareWork, type IfRunningChoice, type Namesake, namesakesOf, RunExists } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import type { RunOptions, Submission } from "./submission.ts";
 
-export interface Entry {
+export interface LoadedSubmission {
   readonly submission: Submission;
   readonly task: PreparedTask;
 }
 
 /** Either the existing run to follow, or how a new run relates to other runs of the same name. */
-export type Decision =
+export type AdmissionDecision =
   | {
       readonly follows: RunOverview;
       readonly isSame: boolean;
@@ -22,20 +22,20 @@ export type Decision =
   | { readonly follows?: undefined; readonly replaces?: RunOverview | undefined; readonly isAdded?: boolean };
 
 /** An unchanged trial always follows its existing run. A single `ifRunning` choice settles all other name conflicts. */
-export async function decide(
+export async function decideAdmission(
   account: Account,
   runs: readonly RunOverview[],
-  entries: readonly Entry[],
+  entries: readonly LoadedSubmission[],
   options: RunOptions,
-): Promise<Decision[]> {
+): Promise<AdmissionDecision[]> {
   const { ifRunning, resume, signal } = options;
   const given = typeof ifRunning === "string" ? ifRunning : undefined;
-  const found: (Decision | [Namesake, ...Namesake[]])[] = [];
+  const found: (AdmissionDecision | [Namesake, ...Namesake[]])[] = [];
   for (const { submission, task } of entries) {
     const { trial } = submission;
     const namesakes: Namesake[] = [];
     for (const { run } of given === "both" && !trial ? [] : namesakesOf(runs, task.spec.name))
-      namesakes.push({ run, work: await workOf(account, run.record, task, signal) });
+      namesakes.push({ run, work: await compareWork(account, run.record, task, signal) });
     const [first, ...rest] = namesakes;
     const same = namesakes.find(({ work }) => work === "same");
     if (trial && same) found.push({ follows: same.run, isSame: true });
@@ -44,7 +44,7 @@ export async function decide(
       found.push({ replaces: first.run });
     else if (first !== undefined) found.push([first, ...rest]);
     else {
-      const done = trial && (await doneTrial(account, runs, { submission, task }));
+      const done = trial && (await findFinishedTrial(account, runs, { submission, task }));
       const last =
         done || (!trial && (given || resume)) ? undefined : await unfinishedRun(account, runs, task, signal);
       const follows = done ?? last?.run;
@@ -58,7 +58,8 @@ export async function decide(
   const taken = found.filter((one) => Array.isArray(one));
   const preset = taken.flat().some(({ work }) => work === "same") ? "follow" : undefined;
   const asked = typeof ifRunning === "function" && taken.length > 0;
-  const choice: Choice | undefined = given ?? (asked ? await ifRunning(taken.flat(), preset) : preset);
+  const choice: IfRunningChoice | undefined =
+    given ?? (asked ? await ifRunning(taken.flat(), preset) : preset);
   return found.map((one) => {
     if (!Array.isArray(one)) return one;
     if (choice === "both") return { isAdded: true };
@@ -70,15 +71,18 @@ export async function decide(
 }
 
 /** Returns an earlier run of the same trial, if its result is still in the trial's folder. */
-async function doneTrial(
+async function findFinishedTrial(
   account: Account,
   runs: readonly RunOverview[],
-  { submission: { to }, task }: Entry,
+  { submission: { to }, task }: LoadedSubmission,
 ): Promise<RunOverview | undefined> {
   for (const run of runs) {
     const { record } = run;
     if (to === undefined || !record?.isDelivered || record.folder !== to) continue;
-    if ((await workOf(account, record, task)) === "same" && (await account.host.files.outputCopy(record)))
+    if (
+      (await compareWork(account, record, task)) === "same" &&
+      (await account.host.files.outputCopy(record))
+    )
       return run;
   }
   return undefined;

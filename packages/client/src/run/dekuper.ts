@@ -4,14 +4,14 @@ import type { AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
 import { Account } from "./account.ts";
 import { admit, propose } from "./admission.ts";
-import { findIn } from "./find-run.ts";
+import { findRunByNameOrId } from "./find-run.ts";
 import type { Host } from "./host.ts";
 import { overviewOf, type RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
 import { RunReader } from "./read/reader.ts";
 import { RunHandle } from "./run-handle.ts";
 import { isMachineGone } from "./starting-point.ts";
-import { type RunOptions, type Submission, say } from "./submission.ts";
+import { type RunOptions, reportMessage, type Submission } from "./submission.ts";
 
 /**
  * Launches, lists and attaches to an account's runs on one market. Get an instance from `connect`. The CLI and the web app
@@ -69,7 +69,7 @@ export class Dekuper {
     } catch (error) {
       if (machine === undefined || !isMachineGone(error)) throw error;
       await this.account.update(machine.id, (record) => ({ ...record, warmUntil: undefined }));
-      await say(options, "The machine is no longer kept.");
+      await reportMessage(options, "The machine is no longer kept.");
       return this.start(submission, options);
     }
   }
@@ -83,12 +83,15 @@ export class Dekuper {
   /** Finds a run by its name or a prefix of its id. A full id also finds the runs of other accounts. */
   async find(
     text: string,
-    { among, runs }: { among?: Parameters<typeof findIn>[2]; runs?: readonly RunOverview[] | undefined } = {},
+    {
+      among,
+      runs,
+    }: { among?: Parameters<typeof findRunByNameOrId>[2]; runs?: readonly RunOverview[] | undefined } = {},
   ): Promise<RunOverview> {
     const { account } = this;
     await account.check();
     try {
-      return findIn(runs ?? (await account.listAll()), text, among);
+      return findRunByNameOrId(runs ?? (await account.listAll()), text, among);
     } catch (error) {
       if (!isDekuperError(error, "NOT_FOUND") || !/^0x[0-9a-f]{64}$/i.test(text)) throw error;
       const { key, market } = account.access();

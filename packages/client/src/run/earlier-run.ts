@@ -5,12 +5,12 @@ import { wasOrdered } from "../lease/order/mining.ts";
 import { endRuleOf } from "../model/ends.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
-import { workOf } from "./namesakes.ts";
+import { compareWork } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
-import { requireAt, stopOf } from "./record.ts";
-import { type Choose, hasFormerSecrets } from "./record-heads.ts";
-import { hasSavedWork, isOfProject, MAX_RUNS } from "./saved-work.ts";
-import { withoutOrder } from "./steps/context.ts";
+import { requireStage, stopRequestOf } from "./record.ts";
+import { hasLegacySecrets, type RecordSelector } from "./record-heads.ts";
+import { belongsToProject, hasSavedWork, MAX_SEARCHED_RUNS } from "./saved-work.ts";
+import { withoutPendingOrder } from "./steps/context.ts";
 import { unassignSites } from "./steps/relocate.ts";
 import { adoptTask } from "./stored-task.ts";
 import type { RunOptions, Submission } from "./submission.ts";
@@ -19,18 +19,20 @@ import type { RunOptions, Submission } from "./submission.ts";
  * Lists the runs that admission depends on: all active runs, and the latest runs with each task's name. Only sweeps and
  * `resume` need the full history.
  */
-export function runsFor(
+export function listRelevantRuns(
   account: Account,
   entries: readonly { readonly submission: Submission; readonly task: PreparedTask }[],
   { resume }: RunOptions,
   isStrict: boolean,
 ): Promise<RunOverview[]> {
   if (resume || entries.some(({ submission }) => submission.trial)) return account.list(isStrict);
-  const choose: Choose = (heads) =>
+  const choose: RecordSelector = (heads) =>
     entries.flatMap(({ submission, task }) => {
       const called = heads.filter(({ name, taskId }) => name === task.spec.name && taskId !== undefined);
-      const own = called.filter((head) => isOfProject(head, submission.origin)).slice(0, MAX_RUNS);
-      // `unusedWork` looks no further than the last success.
+      const own = called
+        .filter((head) => belongsToProject(head, submission.origin))
+        .slice(0, MAX_SEARCHED_RUNS);
+      // `findResumableRun` looks no further than the last success.
       const success = own.findIndex(({ hasSucceeded }) => hasSucceeded);
       return [...called.slice(0, 1), ...(success < 0 ? own : own.slice(0, success + 1))];
     });
@@ -38,7 +40,7 @@ export function runsFor(
 }
 
 /** Waits until any first orders left pending by killed processes are mined or expire. Returns true if there were any. */
-export async function settleOrphans(
+export async function settleOrphanedOrders(
   account: Account,
   runs: readonly RunOverview[],
   signal?: AbortSignal,
@@ -49,7 +51,7 @@ export async function settleOrphans(
   for (const { id, pending } of orphans.flatMap(({ record }) => record ?? []))
     if (!(await wasOrdered(account.access().market, pending?.lease, signal)))
       await account.update(id, (now) =>
-        now.pending?.lease.orderBefore === pending?.lease.orderBefore ? withoutOrder(now) : now,
+        now.pending?.lease.orderBefore === pending?.lease.orderBefore ? withoutPendingOrder(now) : now,
       );
   return orphans.length > 0;
 }
@@ -70,7 +72,7 @@ export async function unfinishedRun(
     ({ record, tasks }) => tasks.length > 0 && record?.run !== undefined && record.name === task.spec.name,
   );
   const record = run?.record;
-  if (run === undefined || record === undefined || stopOf(record)) return undefined;
+  if (run === undefined || record === undefined || stopRequestOf(record)) return undefined;
   const { end, isDelivered, retries } = record;
   const isLost =
     end === undefined
@@ -80,29 +82,29 @@ export async function unfinishedRun(
   if (isLost && record.controller !== undefined) return undefined;
   const isGone =
     account.now() > (run.endedAt ?? account.now()) + KEPT_SECONDS ||
-    OF_PROVIDER.test(retries.deliver?.error.code ?? "");
+    PERMANENT_DELIVERY_ERRORS.test(retries.deliver?.error.code ?? "");
   const isOwed = (end === undefined || (end.outcome !== undefined && !isDelivered)) && !isGone;
   if (
     !(isLost ? await hasSavedWork(account, record) : isOwed) ||
-    (await workOf(account, record, task, signal)) !== "same"
+    (await compareWork(account, record, task, signal)) !== "same"
   )
     return undefined;
   return { run, is: isLost ? "lost" : "undelivered" };
 }
 
 /** Delivery errors that a retry cannot fix. */
-const OF_PROVIDER = /^(NOT_FOUND|BLOB_|RESULT_INVALID|WRONG_STATE)/;
+const PERMANENT_DELIVERY_ERRORS = /^(NOT_FOUND|BLOB_|RESULT_INVALID|WRONG_STATE)/;
 
 /** Reopens the record of a lost run, so that its supervisor searches for providers. `task` restores its secrets. */
-export async function revive(
+export async function reopenLostRun(
   account: Account,
   { record, leases }: RunOverview,
   task: PreparedTask,
 ): Promise<void> {
-  const { id, consumer } = requireAt("launched", record);
+  const { id, consumer } = requireStage("launched", record);
   const opened = { end: undefined, isClosed: undefined, isDelivered: undefined, retries: {} };
   const revived = await adoptTask(account, await account.update(id, (now) => ({ ...now, ...opened })), task);
-  const { run } = requireAt("launched", revived);
+  const { run } = requireStage("launched", revived);
   const own = run.leases;
   const lost = own.filter((_, site) => leases[site]?.state !== "completed");
   const context = { account, access: account.access(consumer), update: account.update.bind(account, id) };
@@ -110,10 +112,10 @@ export async function revive(
 }
 
 /** Deletes the secrets and inputs of runs that ended unsupervised, or that an earlier release closed. */
-export async function tidy(account: Account, runs: readonly RunOverview[]): Promise<void> {
+export async function cleanUpEndedRuns(account: Account, runs: readonly RunOverview[]): Promise<void> {
   for (const { record, phase, supervisor, endedAt = account.now() } of runs) {
     if (record?.run === undefined || phase !== "ended" || supervisor !== undefined) continue;
-    const isDue = record.isClosed ? hasFormerSecrets(record) : account.now() > endedAt + KEPT_SECONDS;
+    const isDue = record.isClosed ? hasLegacySecrets(record) : account.now() > endedAt + KEPT_SECONDS;
     if (!isDue) continue;
     await account.update(record.id, (now) => ({
       ...now,

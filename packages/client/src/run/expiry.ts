@@ -6,11 +6,11 @@ import { concealRecord, isConcealed } from "./secrets.ts";
 
 const DAY = 86_400;
 /** A checkpoint may be the only copy of the work, so it is kept this long after the user is warned that it will expire. */
-const NOTICE_SECONDS = 7 * DAY;
-const UNFINISHED_SECONDS = 30 * DAY;
+const EXPIRY_NOTICE_SECONDS = 7 * DAY;
+const DEFAULT_RETENTION_SECONDS = 30 * DAY;
 
 /** The facts that decide when the local copies of an ended run expire. Times are Unix times. */
-export interface Ended {
+export interface ExpiryFacts {
   readonly endedAt: number;
   /** True if the run succeeded and its result is on this machine. */
   readonly isDone: boolean;
@@ -21,16 +21,16 @@ export interface Ended {
 
 /** Decides how long to keep a run's copies, and whether it is time to warn the user. */
 export function expiryOf(
-  { endedAt, isDone, hasCheckpoint, toldAt }: Ended,
+  { endedAt, isDone, hasCheckpoint, toldAt }: ExpiryFacts,
   now: number,
 ): { readonly keptUntil: number; readonly mustTell: boolean } {
-  if (!hasCheckpoint) return { keptUntil: endedAt + UNFINISHED_SECONDS, mustTell: false };
-  const dueAt = endedAt + (isDone ? NOTICE_SECONDS : UNFINISHED_SECONDS);
+  if (!hasCheckpoint) return { keptUntil: endedAt + DEFAULT_RETENTION_SECONDS, mustTell: false };
+  const dueAt = endedAt + (isDone ? EXPIRY_NOTICE_SECONDS : DEFAULT_RETENTION_SECONDS);
   // Ignore an outdated warning: the run may have resumed and ended again since then.
-  const told = toldAt !== undefined && toldAt >= dueAt - NOTICE_SECONDS ? toldAt : undefined;
+  const told = toldAt !== undefined && toldAt >= dueAt - EXPIRY_NOTICE_SECONDS ? toldAt : undefined;
   return {
-    keptUntil: Math.max(dueAt, (told ?? now) + NOTICE_SECONDS),
-    mustTell: told === undefined && now >= dueAt - NOTICE_SECONDS,
+    keptUntil: Math.max(dueAt, (told ?? now) + EXPIRY_NOTICE_SECONDS),
+    mustTell: told === undefined && now >= dueAt - EXPIRY_NOTICE_SECONDS,
   };
 }
 

@@ -6,7 +6,7 @@ import { totalRateOf } from "../lease/order/limits.ts";
 import { leaseKey, type NodeLeaseRef } from "../model/run.ts";
 import { addressOf } from "../transport/signer.ts";
 import type { Account } from "./account.ts";
-import { provisionFor } from "./managed/extension.ts";
+import { planControllerExtension } from "./managed/extension.ts";
 import type { RecordedOverview } from "./overview.ts";
 import { budgetOf, type ExtendRequest } from "./record.ts";
 
@@ -18,7 +18,7 @@ export interface ExtensionProposal extends ExtensionCost {
 }
 
 /** Prices an extension, and returns its request once `confirm` agrees. Without `confirm`, it must fit the run's budget. */
-export async function agreeToExtend(
+export async function prepareExtendRequest(
   account: Account,
   run: RecordedOverview,
   seconds: number,
@@ -54,7 +54,7 @@ export async function agreeToExtend(
     throw new DekuperError("NOT_ALLOWED", "The run was not extended: it could cost more than its budget.", {
       details: { more, atMost, budget },
     });
-  const provision = record.controller && (await provisionFor(account, run, seconds));
+  const provision = record.controller && (await planControllerExtension(account, run, seconds));
   await confirm?.({ more: more + (provision?.more ?? 0n), atMost, budget, shortfall });
   await provision?.provide(isAbove ? atMost - budget : budget === null ? more : 0n, signal);
   const request = {

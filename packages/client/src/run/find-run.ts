@@ -10,10 +10,10 @@ import type { RunOverview } from "./overview.ts";
  * runs.
  * @throws `NOT_FOUND`, or `USAGE` if several runs match.
  */
-export function findIn(
+export function findRunByNameOrId(
   runs: readonly RunOverview[],
   text: string,
-  among: (called: readonly RunOverview[]) => RunOverview | undefined = onlyActive,
+  among: (called: readonly RunOverview[]) => RunOverview | undefined = pickUnambiguousRun,
 ): RunOverview {
   const known = runs.filter(({ isListed, isActive }) => isListed || isActive);
   const [, allowance, name = ""] = /^([^/]+)\/(.*)$/.exec(text) ?? [];
@@ -26,11 +26,11 @@ export function findIn(
   const isOwn = (run: RunOverview) => run.allowance === undefined;
   const byName =
     text === ""
-      ? preferring(
+      ? filterIfAnyMatch(
           known.filter(({ isListed }) => isListed),
           isOwn,
         )[0]
-      : among(preferring(preferring(called, isOwn), ({ isActive }) => isActive));
+      : among(filterIfAnyMatch(filterIfAnyMatch(called, isOwn), ({ isActive }) => isActive));
   if (byName !== undefined) return byName;
   const [, digits = "-", round] = /^(0x[0-9a-f]+)…?(-\d+)?$/.exec(text.toLowerCase()) ?? [];
   const matching = runs.filter(({ id, taskId, tasks, record, isSuperseded }) => {
@@ -59,14 +59,14 @@ export function findIn(
   );
 }
 
-function preferring(
+function filterIfAnyMatch(
   runs: readonly RunOverview[],
   isBetter: (run: RunOverview) => boolean,
 ): readonly RunOverview[] {
   return runs.some(isBetter) ? runs.filter(isBetter) : runs;
 }
 
-function onlyActive([first, second]: readonly RunOverview[]): RunOverview | undefined {
+function pickUnambiguousRun([first, second]: readonly RunOverview[]): RunOverview | undefined {
   if (!second?.isActive) return first;
   throw new DekuperError("USAGE", `Several runs called ${second.name} are running.`, { hint: "Give an id." });
 }

@@ -8,7 +8,7 @@ import { runOf, type StopRequest } from "./record.ts";
 import type { StepContext } from "./steps/context.ts";
 import { stop } from "./steps/requests.ts";
 
-export const waitingForRoom = ({ message, hint }: DekuperError): SupervisorEvent => ({
+export const diskFullWarning = ({ message, hint }: DekuperError): SupervisorEvent => ({
   kind: "message",
   words: `${message} The run is not harmed, but its supervisor can do nothing more until there is room. ${hint}`,
   isWarning: true,
@@ -18,7 +18,7 @@ export const waitingForRoom = ({ message, hint }: DekuperError): SupervisorEvent
  * Ends the billing of a run whose stop request cannot be recorded. It still throws, because nothing prevents the run from
  * ordering another provider.
  */
-export async function stopUnrecorded(
+export async function stopWithoutRecording(
   context: StepContext,
   request: StopRequest,
   full: DekuperError,

@@ -27,7 +27,7 @@ export interface Host {
   readonly clock: Clock;
   readonly store: RecordStore;
   readonly locks: Locks;
-  readonly files: Files;
+  readonly files: HostFiles;
   /** Called once when a controller is gone. Each of the records that has a `task` then needs a supervisor on this machine. */
   readonly onTakeover?: ((records: readonly RunRecord[]) => void) | undefined;
 }
@@ -46,10 +46,10 @@ export interface RecordStore {
   notesOf?(taskId: Hex): Partial<RunRecord> | undefined;
 }
 
-export type Release = () => void;
+export type ReleaseLock = () => void;
 
 /** The process or browser tab that holds a lock. */
-export interface Holder {
+export interface LockHolder {
   readonly pid?: number | undefined;
   /** The file that receives the process's output, if it runs in the background. */
   readonly logFile?: string | undefined;
@@ -62,12 +62,12 @@ export interface Locks {
   /** Waits for a lock. `onHeld` is called while someone else holds it, and may throw to stop waiting. */
   take(
     name: string,
-    waiting?: { signal?: AbortSignal | undefined; onHeld?(holder: Holder): void },
-  ): Promise<Release>;
-  holderOf(name: string): Promise<Holder | undefined>;
+    waiting?: { signal?: AbortSignal | undefined; onHeld?(holder: LockHolder): void },
+  ): Promise<ReleaseLock>;
+  holderOf(name: string): Promise<LockHolder | undefined>;
   /** Makes the caller the run's only supervisor. Returns undefined if the run already has one. */
-  supervise(record: RunRecord): Promise<Release | undefined>;
-  supervisorOf(record: RunRecord): Promise<Holder | undefined>;
+  supervise(record: RunRecord): Promise<ReleaseLock | undefined>;
+  supervisorOf(record: RunRecord): Promise<LockHolder | undefined>;
 }
 
 /**
@@ -89,7 +89,7 @@ export interface Delivery extends FetchedRun {
   readonly isLogWithheld?: boolean | undefined;
 }
 
-export interface Delivering {
+export interface DeliveryOptions {
   readonly signer: Signer;
   /** The destination. Defaults to the folder in the run's record. */
   readonly folder?: string | undefined;
@@ -100,7 +100,7 @@ export interface Delivering {
 }
 
 /** Local storage for the inputs, outputs, checkpoints and logs of runs. */
-export interface Files extends InputEncryptionOptions {
+export interface HostFiles extends InputEncryptionOptions {
   /** True if processes do not share their copies, so even a process that only watches a run must make its own. */
   readonly arePrivate?: boolean;
   /** Returns the result folder to use if the user has not chosen one. */
@@ -147,5 +147,5 @@ export interface Files extends InputEncryptionOptions {
    */
   inherit?(record: RunRecord, fetch: (sink: ResultSink) => Promise<string>): Promise<string>;
   /** Downloads a result to its destination. Without this method, results stay at the providers until the user asks. */
-  deliver?(record: RunRecord, delivering: Delivering): Promise<Delivery>;
+  deliver?(record: RunRecord, delivering: DeliveryOptions): Promise<Delivery>;
 }

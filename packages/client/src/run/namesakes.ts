@@ -4,7 +4,7 @@ import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import type { RunOverview } from "./overview.ts";
 import { labelOf, type RunRecord } from "./record.ts";
-import { revealLike } from "./secrets.ts";
+import { revealSharedSecrets } from "./secrets.ts";
 import { restoreTask } from "./stored-task.ts";
 
 /** An active run that has the same name as a task that is about to be ordered. */
@@ -15,7 +15,7 @@ export interface Namesake {
 }
 
 /** What to do if a run of the same name is already active. */
-export type Choice = "follow" | "replace" | "both";
+export type IfRunningChoice = "follow" | "replace" | "both";
 
 /** Tells whether a run has this name, allowing for the fact that the chain truncates long names. */
 export function hasName({ name: own, record }: Pick<RunOverview, "name" | "record">, name: string): boolean {
@@ -28,7 +28,7 @@ export const namesakesOf = (runs: readonly RunOverview[], name: string): Namesak
   runs.filter((run) => run.isActive && hasName(run, name)).map((run) => ({ run, work: "unknown" }));
 
 /** Tells whether a run executes the same work as a task. */
-export async function workOf(
+export async function compareWork(
   account: Account,
   record: RunRecord | undefined,
   task: PreparedTask,
@@ -42,7 +42,7 @@ export async function workOf(
   // Only a run ordered by release 0.1.0 can have that release's defaults.
   const isOld = record.terms === undefined && record.origin.file === undefined;
   const own = isOld ? task : { spec: task.spec, sizing: task.sizing, inputs: task.inputs };
-  return (await isSameWork(revealLike(stored, task, key), own, signal)) ? "same" : "changed";
+  return (await isSameWork(revealSharedSecrets(stored, task, key), own, signal)) ? "same" : "changed";
 }
 
 /**

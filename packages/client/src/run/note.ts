@@ -12,32 +12,32 @@ import type { NodeLeaseRef, Run } from "../model/run.ts";
 import { leaseAt } from "../model/run.ts";
 import { hasSecretName, isSecret } from "../task/env/is-secret.ts";
 import { describeCommand, describeSetup } from "../task/preview.ts";
-import type { Access, Account } from "./account.ts";
+import type { Account, AccountSigner } from "./account.ts";
 import type { RunOverview } from "./overview.ts";
 import { ordersIn, type RunRecord, type Trial } from "./record.ts";
-import { isSecretOf, withTokensMasked } from "./secrets.ts";
+import { isSecretVariable, withTokensMasked } from "./secrets.ts";
 
 const MASK = "***";
 /** Matches arguments such as `--api-key VALUE` and `API_KEY=VALUE` in a command. */
-const ARGUMENT = /(?<![\w-])(--[\w-]{1,64}[ =]|[\w.]{1,64}=)(["']?)([^\s"'$-][^\s"']{5,})/g;
+const NAMED_ARGUMENT_PATTERN = /(?<![\w-])(--[\w-]{1,64}[ =]|[\w.]{1,64}=)(["']?)([^\s"'$-][^\s"']{5,})/g;
 /** Matches values that are not secrets under any variable name: very short strings and floating-point numbers. */
-const HARMLESS = /^(.{0,5}|-?\d*\.\d+|-?[\d.]+e[-+]?\d{1,3})$/is;
+const NON_SECRET_PATTERN = /^(.{0,5}|-?\d*\.\d+|-?[\d.]+e[-+]?\d{1,3})$/is;
 /** Limits for an oversized note: characters per script, characters per value, and orders kept at each end of the history. */
-const ROOM = { script: 1_500, value: 200, orders: 24 } as const;
+const NOTE_LIMITS = { script: 1_500, value: 200, orders: 24 } as const;
 
-const shortened = (text: string, most: number): string =>
+const truncate = (text: string, most: number): string =>
   text.length > most ? `${text.slice(0, most).toWellFormed()}…` : text;
 
 /** Returns a task's settings with its secrets masked, whether the task holds their values or their fingerprints. */
 function settingsOf(task: Pick<Run, "spec" | "secrets">): RunNote {
   const { image, env, workers, resources, network } = task.spec;
-  const secrets = Object.keys(env).filter((name) => isSecretOf(task, name, env[name] ?? ""));
+  const secrets = Object.keys(env).filter((name) => isSecretVariable(task, name, env[name] ?? ""));
   const values = secrets.map((name) => env[name] ?? "").filter(({ length }) => length > 5);
   const withoutValues = (text: string): string =>
     values.reduce((rest, value) => rest.replaceAll(value, MASK), text);
   const masked = (text: string): string =>
     withTokensMasked(withoutValues(text), MASK).replace(
-      ARGUMENT,
+      NAMED_ARGUMENT_PATTERN,
       (whole, flag: string, quote: string, value: string) => {
         const name = flag.replace(/^-+|[ =]$/g, "").replace(/[-.]/g, "_");
         return hasSecretName(name) && isSecret(name, value) ? flag + quote + MASK : whole;
@@ -59,7 +59,7 @@ function trialOf({ sweepId, sweep, values }: Trial, { secrets }: Pick<Run, "secr
   const shown = Object.entries(values).map(([name, value]) => {
     const isHidden =
       secrets?.includes(name.toUpperCase()) || secrets?.includes(name) || isSecret(name, value);
-    return [name, isHidden ? MASK : shortened(value, ROOM.value)];
+    return [name, isHidden ? MASK : truncate(value, NOTE_LIMITS.value)];
   });
   return { sweepId, sweep, values: Object.fromEntries(shown) };
 }
@@ -86,18 +86,18 @@ async function noteOf(
 const bytesOf = (note: RunNote): Uint8Array => stringToBytes(JSON.stringify(note));
 
 /** Shrinks a note to the size limit by truncating long text, and then dropping the longest variables. */
-function fitted(whole: RunNote): RunNote {
+function shrinkNote(whole: RunNote): RunNote {
   const isSmall = (note: RunNote): boolean => bytesOf(note).length <= MAX_NOTE_BYTES;
   if (isSmall(whole)) return whole;
   const { command, setup, env, former } = whole;
   const short: RunNote = {
     ...whole,
-    command: shortened(command, ROOM.script),
-    setup: setup && shortened(setup, ROOM.script),
-    former: former?.filter((_, at) => at < ROOM.orders || at >= former.length - ROOM.orders),
+    command: truncate(command, NOTE_LIMITS.script),
+    setup: setup && truncate(setup, NOTE_LIMITS.script),
+    former: former?.filter((_, at) => at < NOTE_LIMITS.orders || at >= former.length - NOTE_LIMITS.orders),
   };
   const bySize = env
-    .map(([name, value]): RunNote["env"][0] => [name, value && shortened(value, ROOM.value)])
+    .map(([name, value]): RunNote["env"][0] => [name, value && truncate(value, NOTE_LIMITS.value)])
     .sort((one, other) => one.join().length - other.join().length);
   for (let count = bySize.length; count > 0; count = Math.floor(0.9 * count)) {
     const note = { ...short, env: bySize.slice(0, count), moreEnv: env.length - count || undefined };
@@ -112,9 +112,14 @@ const noteKeyOf = (key: SpendingKey, { taskId }: NodeLeaseRef) =>
   taskKeyOf(key, sha256(concat([toHex("note"), taskId])));
 
 /** Returns the encrypted note that a site's node receives along with the task's key. */
-export async function sealNote(account: Account, record: RunRecord, run: Run, site: number): Promise<string> {
+export async function encryptNote(
+  account: Account,
+  record: RunRecord,
+  run: Run,
+  site: number,
+): Promise<string> {
   const key = noteKeyOf(account.access(record.consumer).key, leaseAt(run, site));
-  const { bytes } = await key.seal(bytesOf(fitted(await noteOf(account, record, run, site))));
+  const { bytes } = await key.seal(bytesOf(shrinkNote(await noteOf(account, record, run, site))));
   return base64.encode(bytes);
 }
 
@@ -135,14 +140,14 @@ export async function readNote(
   const spec = await fetchSpec({ ...access, lease, order, signal });
   if (spec === undefined) return undefined;
   // A spec does not record which variables the user marked as secret, so hide every value that could be one.
-  const secrets = Object.keys(spec.env).filter((name) => !HARMLESS.test(spec.env[name] ?? ""));
+  const secrets = Object.keys(spec.env).filter((name) => !NON_SECRET_PATTERN.test(spec.env[name] ?? ""));
   return { ...settingsOf({ spec, secrets }), ...(spec.after && { resumes: spec.after }) };
 }
 
-const ABSENT: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
+const MISSING_NOTE_CODES: readonly string[] = ["NOT_FOUND", "BLOB_CORRUPT", "VERSION_UNSUPPORTED"];
 
 async function fetchNote(
-  { links, key }: Access,
+  { links, key }: AccountSigner,
   lease: NodeLeaseRef,
   signal?: AbortSignal,
 ): Promise<RunNote | undefined> {
@@ -154,7 +159,7 @@ async function fetchNote(
     // Validate the note, because the holder of an allowance can put anything in it.
     return runNoteSchema.safeParse(tryParseJson(text)).data;
   } catch (error) {
-    if (isDekuperError(error) && ABSENT.includes(error.code)) return undefined;
+    if (isDekuperError(error) && MISSING_NOTE_CODES.includes(error.code)) return undefined;
     throw error;
   }
 }

@@ -6,18 +6,18 @@ import { END_RULES, kindOfReason } from "../model/ends.ts";
 import { type KnownRun, leaseKey } from "../model/run.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
-import { isControlled } from "./managed/control.ts";
-import { sealNote } from "./note.ts";
-import { type Phase, type RunRecord, runOf, stopOf } from "./record.ts";
+import { hasRemoteController } from "./managed/control.ts";
+import { encryptNote } from "./note.ts";
+import { type Phase, type RunRecord, runOf, stopRequestOf } from "./record.ts";
 import { copiesOf } from "./saved-work.ts";
 import { unassignSites } from "./steps/relocate.ts";
-import { dropResumed } from "./superseded.ts";
+import { dropSupersededCheckpoints } from "./superseded.ts";
 
 /** How often a supervisor checks the record for changes made by other processes. */
 export const POLL_INTERVAL_MS = 1_000;
 
 /** Keeps a `RunWatch` in sync with a run's record, and forwards its events. Each byte of a log is forwarded only once. */
-export class Observer {
+export class RunObserver {
   watch: RunWatch | undefined;
   readonly #account: Account;
   readonly #id: Hex;
@@ -58,7 +58,7 @@ export class Observer {
       if (
         now.run === undefined ||
         END_RULES[kind].next !== "replace" ||
-        stopOf(now) ||
+        stopRequestOf(now) ||
         now.vacancies[leaseKey(lease)]
       )
         return;
@@ -77,7 +77,8 @@ export class Observer {
       if (event.kind === "status") await this.#noteSaved(event.sites);
       if (event.kind === "notice" && (event.notice === "disk-full" || event.notice === "copied"))
         await this.#noteDisk(event.notice === "copied" ? undefined : event.words);
-      if (event.kind === "checkpoint") this.#hasDroppedResumed ||= await dropResumed(account, record);
+      if (event.kind === "checkpoint")
+        this.#hasDroppedResumed ||= await dropSupersededCheckpoints(account, record);
       await onWatched(event);
     });
   }
@@ -132,7 +133,7 @@ export class Observer {
     if (record.end !== undefined && !this.#hasMissed(record)) return;
     const account = this.#account;
     const { files, clock } = account.host;
-    const placed = isCopying ? await placeResult(account, record) : record;
+    const placed = isCopying ? await assignResultFolder(account, record) : record;
     const { checkpoints, bucket } = isCopying ? copiesOf(account, placed) : {};
     const canHire = record.run !== undefined;
     this.watch = new RunWatch({
@@ -146,13 +147,13 @@ export class Observer {
       output: isCopying
         ? await files.output(placed).catch((error: unknown) => this.#withoutOutput(error))
         : undefined,
-      noteFor: (own, site) => sealNote(account, record, own, site),
+      noteFor: (own, site) => encryptNote(account, record, own, site),
       canReplace: canHire,
       canMove: canHire,
       onEvent: async (event) => {
         if (event.kind === "status") files.onStatus?.(record, event.sites);
         await onWatched?.(event);
-        if (event.kind === "replaced" && !event.isMoved && isControlled(record) && !rights.mayStop)
+        if (event.kind === "replaced" && !event.isMoved && hasRemoteController(record) && !rights.mayStop)
           await this.#onEvent({ kind: "message", words: describeReplaced(event), isWarning: false });
         const news = this.#newsIn(event);
         if (news !== undefined) await this.#onEvent(news);
@@ -207,7 +208,7 @@ function describeReplaced({
 }
 
 /** Records the default result folder, unless the user has chosen a folder. */
-export function placeResult(account: Account, record: RunRecord): Promise<RunRecord> | RunRecord {
+export function assignResultFolder(account: Account, record: RunRecord): Promise<RunRecord> | RunRecord {
   const folder = record.folder ?? account.host.files.defaultFolder?.(record);
   return folder === record.folder
     ? record

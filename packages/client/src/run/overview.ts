@@ -12,9 +12,9 @@ import { costSoFarOf, maxOrderCostOf, type RunState, type RunSummary } from "../
 import { commandDeadlineOf, leaseExtensionSecondsOf } from "../chain/time-limit.ts";
 import { endRuleOf } from "../model/ends.ts";
 import { runName, type SpendingKey } from "../model/keys.ts";
-import type { Holder } from "./host.ts";
+import type { LockHolder } from "./host.ts";
 import { isStopAwaitingOrder, phaseOf } from "./phase.ts";
-import { isOpen, ordersIn, type Phase, type RunEnd, type RunRecord, runOf } from "./record.ts";
+import { isOpenRequest, ordersIn, type Phase, type RunEnd, type RunRecord, runOf } from "./record.ts";
 
 /** The current or former controller of a managed run. Amounts are in token base units. */
 export interface ControllerOverview {
@@ -61,7 +61,7 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
   readonly isSuperseded: boolean;
   /** The name of the sweep, if the run is a trial. */
   readonly sweep?: string | undefined;
-  readonly supervisor?: Holder | undefined;
+  readonly supervisor?: LockHolder | undefined;
   /** Set for a managed run. The run's `cost` and `paid` include the controller, but its other amounts do not. */
   readonly controller?: ControllerOverview | undefined;
   /** The name of the allowance that ordered the run, if any. */
@@ -77,12 +77,12 @@ export interface RunOverview extends Omit<NamedRun, "state"> {
 /** The overview of a run that this machine has a record of. */
 export type RecordedOverview = RunOverview & { readonly record: RunRecord };
 
-interface Known {
+interface OverviewSources {
   readonly key: SpendingKey;
   /** The run's orders that were mined, the oldest first. */
   readonly tasks: readonly RunSummary[];
   readonly record?: RunRecord | undefined;
-  readonly supervisor?: Holder | undefined;
+  readonly supervisor?: LockHolder | undefined;
   /** Records to search for other runs on the same kept machine. */
   readonly others?: readonly RunRecord[];
   /** The order of the run's controller. */
@@ -90,7 +90,7 @@ interface Known {
 }
 
 /** The orders of a key, the newest first. */
-export interface Ordered {
+export interface ConsumerOrders {
   readonly key: SpendingKey;
   readonly consumer: Address;
   readonly allowance?: string | undefined;
@@ -99,9 +99,9 @@ export interface Ordered {
 
 /** Joins the orders of an account's keys with its records. Returns the newest run first. */
 export function overviewsOf(
-  ordered: readonly Ordered[],
+  ordered: readonly ConsumerOrders[],
   records: readonly RunRecord[],
-  supervisors: ReadonlyMap<Hex, Holder | undefined>,
+  supervisors: ReadonlyMap<Hex, LockHolder | undefined>,
   now: number,
 ): RunOverview[] {
   const byMachine = Map.groupBy(records, (record) => runOf(record)?.taskId);
@@ -134,21 +134,21 @@ export function overviewsOf(
     const all = [...recorded, ...rest].sort((one, other) => placeOf(one) - placeOf(other));
     return allowance === undefined
       ? all
-      : all.map((run) => ({ ...run, allowance, name: harmless(run.name) }));
+      : all.map((run) => ({ ...run, allowance, name: sanitizeName(run.name) }));
   });
   return runs.sort((one, other) => other.startedAt - one.startedAt);
 }
 
 /** Makes a name safe to print and to use as a folder name. The holder of an allowance can put any bytes into a label. */
-export const harmless = (name: string): string => name.replaceAll(/[^a-z0-9-]/g, "_");
+export const sanitizeName = (name: string): string => name.replaceAll(/[^a-z0-9-]/g, "_");
 
-export function overviewOf(known: Known, now: number): RunOverview {
+export function overviewOf(known: OverviewSources, now: number): RunOverview {
   const { key, tasks, record, supervisor, others = [] } = known;
   const { run, round = 1, end, trial } = record ?? {};
   const [first] = tasks;
   const joined =
     first === undefined
-      ? unordered(record as RunRecord)
+      ? summaryBeforeOrder(record as RunRecord)
       : mergeOrders([first, ...tasks.slice(1)], record && runOf(record));
   let next: RunRecord | undefined;
   for (const other of others) {
@@ -161,7 +161,9 @@ export function overviewOf(known: Known, now: number): RunOverview {
   const before = run?.rerun ? costUntil(tasks, startedAt) : 0n;
   const total =
     endedAt === undefined ? sum(tasks.map((task) => costSoFarOf(task, now))) : costUntil(tasks, endedAt);
-  const stoppedAt = record?.wishes.find((request) => request.kind === "stop" && !isOpen(request))?.settledAt;
+  const stoppedAt = record?.wishes.find(
+    (request) => request.kind === "stop" && !isOpenRequest(request),
+  )?.settledAt;
   // A stopped run is still billed for its minimum minute, so trust the recorded stop at first, and later only the chain.
   const isPaid = chain.state === "running" && !(stoppedAt !== undefined && now < stoppedAt + 2 * MIN_SECONDS);
   const observed = { tasks, state: chain.state, isPaid, isSupervised: supervisor !== undefined, now };
@@ -196,7 +198,7 @@ export function overviewOf(known: Known, now: number): RunOverview {
   };
 }
 
-function controllerOf({ record, controller: order }: Known, now: number) {
+function controllerOf({ record, controller: order }: OverviewSources, now: number) {
   const { allowance, runs, lease, goneAt } = record?.controller ?? {};
   if (order === undefined || lease === undefined || allowance === undefined) return undefined;
   const [cost, paid] = [costSoFarOf(order, now), order.paid].map((amount) => amount / BigInt(runs || 1)) as [
@@ -217,7 +219,7 @@ function controllerOf({ record, controller: order }: Known, now: number) {
 
 const ORDERING_PHASES: readonly Phase[] = ["waiting", "hiring", "moving", "replacing"];
 
-function unordered({
+function summaryBeforeOrder({
   id,
   consumer,
   createdAt,
@@ -230,7 +232,7 @@ function unordered({
   return { taskId: id, consumer, order, leases: [], state, ratePerHour: 0n, paid: 0n, ...times };
 }
 
-function timeLimitOf({ record, tasks }: Known): number | undefined {
+function timeLimitOf({ record, tasks }: OverviewSources): number | undefined {
   const limits = tasks.flatMap((order) =>
     order.leases.flatMap(({ index, state }) => {
       const own = record?.run?.leases.find((lease) => lease.taskId === order.taskId && lease.index === index);
@@ -245,7 +247,7 @@ function timeLimitOf({ record, tasks }: Known): number | undefined {
   return limits.length === 0 ? undefined : Math.min(...limits);
 }
 
-function extendedSecondsOf({ record, tasks }: Known): number {
+function extendedSecondsOf({ record, tasks }: OverviewSources): number {
   const { run } = record ?? {};
   const leases = run
     ? [...(run.former ?? []).filter(({ site }) => site === 0), ...run.leases.slice(0, 1)]

@@ -8,7 +8,14 @@ import { MIN_SECONDS } from "@dekuper/protocol";
 import type { RunState, RunSummary } from "../chain/runs.ts";
 import { canBeMined } from "../lease/order/mining.ts";
 import type { RunRef } from "../model/run.ts";
-import { isOpen, type Phase, type RunRecord, runOf, stopOf, unassignedSitesOf } from "./record.ts";
+import {
+  isOpenRequest,
+  type Phase,
+  type RunRecord,
+  runOf,
+  stopRequestOf,
+  unassignedSitesOf,
+} from "./record.ts";
 
 export function newRecord(
   fields: Pick<RunRecord, "id" | "consumer" | "name" | "createdAt"> & Partial<RunRecord>,
@@ -42,7 +49,7 @@ export function foreignRecord(
 export const withPhase = (record: RunRecord): RunRecord => ({ ...record, phase: phaseOf(record) });
 
 /** What the chain and the locks currently show about a run. */
-interface Observed {
+interface ObservedState {
   /** The run's mined orders. */
   readonly tasks: readonly RunSummary[];
   readonly state: RunState | "waiting";
@@ -53,18 +60,18 @@ interface Observed {
   readonly now: number;
 }
 
-export function phaseOf(record: RunRecord | undefined, observed?: Observed): Phase {
+export function phaseOf(record: RunRecord | undefined, observed?: ObservedState): Phase {
   if (record === undefined) return observed?.isPaid ? "running" : "ended";
-  return observed === undefined ? fromFields(record) : checkedWithChain(record, observed);
+  return observed === undefined ? phaseFromRecord(record) : phaseFromChain(record, observed);
 }
 
 /** A stop is not complete while one of the run's orders can still be mined. */
 export function isStopAwaitingOrder(
   { phase, pending, wishes }: RunRecord,
-  { tasks, now }: Observed,
+  { tasks, now }: ObservedState,
 ): boolean {
   if (phase !== "stopping" || pending === undefined) return false;
-  const isSettled = wishes.some((request) => request.kind === "stop" && !isOpen(request));
+  const isSettled = wishes.some((request) => request.kind === "stop" && !isOpenRequest(request));
   return (
     !isSettled &&
     canBeMined(pending.lease, now) &&
@@ -72,11 +79,11 @@ export function isStopAwaitingOrder(
   );
 }
 
-function checkedWithChain(record: RunRecord, observed: Observed): Phase {
+function phaseFromChain(record: RunRecord, observed: ObservedState): Phase {
   if (isStopAwaitingOrder(record, observed)) return "stopping";
   const { tasks, state, isPaid, isSupervised, now } = observed;
   const { phase, pending, terms, warmUntil = 0, end } = record;
-  const isStopped = stopOf(record) !== undefined;
+  const isStopped = stopRequestOf(record) !== undefined;
   const isOrdering = pending !== undefined && canBeMined(pending.lease, now);
   if (phase === "warm") return isPaid && warmUntil > now ? phase : "ended";
   if (phase === "ended") {
@@ -92,9 +99,9 @@ function checkedWithChain(record: RunRecord, observed: Observed): Phase {
   return isStopped || state === "completed" ? "delivering" : phase;
 }
 
-function fromFields(record: RunRecord): Phase {
+function phaseFromRecord(record: RunRecord): Phase {
   const { pending, isPreparing, wishes, retries } = record;
-  const isStopped = stopOf(record) !== undefined;
+  const isStopped = stopRequestOf(record) !== undefined;
   if (record.isClosed) return record.warmUntil !== undefined && !isStopped ? "warm" : "ended";
   if (record.end !== undefined) return "delivering";
   if (isStopped) return "stopping";
@@ -106,7 +113,7 @@ function fromFields(record: RunRecord): Phase {
     return isPreparing || !(record.terms?.waits || retries.hire) ? "hiring" : "waiting";
   const unassigned = unassignedSitesOf(record).find(Boolean);
   if (unassigned !== undefined) return unassigned.kind === "moved" ? "moving" : "replacing";
-  return isPreparing || wishes.some((request) => request.kind === "move" && isOpen(request))
+  return isPreparing || wishes.some((request) => request.kind === "move" && isOpenRequest(request))
     ? "moving"
     : "running";
 }

@@ -9,18 +9,18 @@ import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
 import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/plan-sites.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
-import { isControlled } from "./managed/control.ts";
+import { hasRemoteController } from "./managed/control.ts";
 import {
   type ExtendRequest,
-  isOpen,
+  isOpenRequest,
   type MoveRequest,
-  type Retry,
+  type RetryState,
   type RunRecord,
   type RunRequest,
   requireOrdered,
   runOf,
   type StopRequest,
-  stopOf,
+  stopRequestOf,
   unassignedSitesOf,
 } from "./record.ts";
 import type { StoredError } from "./stored-error.ts";
@@ -53,7 +53,7 @@ export type Step =
   | { readonly kind: "wait" }
   | { readonly kind: "done" };
 
-export interface Facts {
+export interface PlanFacts {
   /** The state of each site. Undefined if this process is not watching the run. */
   readonly sites?: readonly ObservedSite[] | undefined;
   /** The ids of the requests that other processes are working on. */
@@ -64,16 +64,16 @@ export interface Facts {
 const WAIT: Step = { kind: "wait" };
 
 /** Decides a supervisor's next step. `now` is Unix time. */
-export function planRun(record: RunRecord, facts: Facts, now: number): Step {
-  if (isControlled(record)) return WAIT;
+export function planRun(record: RunRecord, facts: PlanFacts, now: number): Step {
+  if (hasRemoteController(record)) return WAIT;
   // Immediate stops come first, then graceful stops, then all other requests.
   const rank = (request: RunRequest) => (request.kind !== "stop" ? 2 : request.now ? 0 : 1);
-  const wishes = record.wishes.filter(isOpen).toSorted((one, other) => rank(one) - rank(other));
+  const wishes = record.wishes.filter(isOpenRequest).toSorted((one, other) => rank(one) - rank(other));
   for (const request of wishes) {
     const step = facts.taken.has(request.id) ? WAIT : planRequest(record, request, now);
     if (step.kind !== "wait") return step;
   }
-  const first = planDoubts(record, now);
+  const first = planUncertainOrders(record, now);
   if (first !== undefined) return first;
   const isStopping = wishes.some(({ kind }) => kind === "stop");
   if (record.isClosed) return isStopping ? WAIT : { kind: "done" };
@@ -84,12 +84,14 @@ export function planRun(record: RunRecord, facts: Facts, now: number): Step {
     return { kind: "close" };
   }
   if (runOf(record) === undefined)
-    return stopOf(record) || isGivenUp(record.retries.hire) || now > (record.controller?.waitsUntil ?? now)
+    return stopRequestOf(record) ||
+      isGivenUp(record.retries.hire) ||
+      now > (record.controller?.waitsUntil ?? now)
       ? { kind: "conclude" }
       : whenDue(record, { kind: "hire" }, now);
   // The run is not being watched, so its result stays at the provider.
-  if (facts.sites === undefined) return stopOf(record) && !isStopping ? { kind: "conclude" } : WAIT;
-  return planWatched(record, facts.sites, now);
+  if (facts.sites === undefined) return stopRequestOf(record) && !isStopping ? { kind: "conclude" } : WAIT;
+  return planWatchedRun(record, facts.sites, now);
 }
 
 /** Decides the next step for one request to stop, extend or move the run. */
@@ -98,13 +100,13 @@ export function planRequest(record: RunRecord, request: RunRequest, now: number)
   const refuse = (message: string) =>
     answer({ code: "WRONG_STATE", message, hint: "", details: {}, retryable: false });
   if (request.kind === "stop") return whenDue(record, { kind: "stop", request }, now);
-  const first = planDoubts(record, now);
+  const first = planUncertainOrders(record, now);
   if (first !== undefined) return first;
   const lease = runOf(record)?.leases[request.kind === "move" ? request.site : 0];
   if (request.kind === "move" && lease !== undefined && leaseKey(lease) !== request.from) return answer();
   const retry = record.retries[`wish ${request.id}`];
   if (isGivenUp(retry)) return answer(retry?.error);
-  if (stopOf(record)) return refuse("The run was stopped.");
+  if (stopRequestOf(record)) return refuse("The run was stopped.");
   // A kept machine can be extended after its run.
   if (record.end !== undefined && (request.kind === "move" || record.warmUntil === undefined))
     return refuse("The run has ended.");
@@ -113,21 +115,21 @@ export function planRequest(record: RunRecord, request: RunRequest, now: number)
   const vacancies = unassignedSitesOf(record);
   if (request.kind === "extend" ? vacancies.some(Boolean) : vacancies[request.site]) return WAIT;
   // Finish an extension that may be in flight first, or it would mistake the time added by a later one for its own.
-  const sent = record.wishes.find((other) => other.kind === "extend" && isOpen(other) && other.ends);
+  const sent = record.wishes.find((other) => other.kind === "extend" && isOpenRequest(other) && other.ends);
   if (sent !== undefined && sent.id !== request.id) return planRequest(record, sent, now);
   if (request.kind === "extend") return whenDue(record, { kind: "extend", request }, now);
   return whenDue(record, { kind: "drain", site: request.site, request }, now);
 }
 
 /** Resolves orders whose outcome the record does not know yet. Until then, the run must neither order nor conclude. */
-function planDoubts(record: RunRecord, now: number): Step | undefined {
+function planUncertainOrders(record: RunRecord, now: number): Step | undefined {
   const { unsureUntil, isClosed, pending } = record;
   if (unsureUntil !== undefined && !isClosed)
     return now < unsureUntil ? WAIT : whenDue(record, { kind: "catch-up" }, now);
   return pending && whenDue(record, { kind: "settle" }, now);
 }
 
-function planWatched(record: RunRecord, seen: readonly ObservedSite[], now: number): Step {
+function planWatchedRun(record: RunRecord, seen: readonly ObservedSite[], now: number): Step {
   const vacancies = unassignedSitesOf(record);
   const sites = seen.map((site, at) => (vacancies[at] ? asUnassigned(site) : site));
   // A supervisor decided to give up these sites, but may have died before it stopped them.
@@ -138,13 +140,13 @@ function planWatched(record: RunRecord, seen: readonly ObservedSite[], now: numb
   );
   if (doomed.length > 0) return { kind: "stop-sites", sites: doomed, reason: "lost" };
   const extension = record.wishes.reduce(
-    (sum, request) => sum + (request.kind === "extend" && isOpen(request) ? request.seconds : 0),
+    (sum, request) => sum + (request.kind === "extend" && isOpenRequest(request) ? request.seconds : 0),
     0,
   );
   const may = (change: SiteChange) => {
-    const retry = record.retries[keyOf(record, change)];
+    const retry = record.retries[retryKeyOf(record, change)];
     const isLate = now > (vacancies[change.site]?.until ?? now) + extension;
-    if (record.run === undefined || stopOf(record) || isGivenUp(retry) || isLate) return "never";
+    if (record.run === undefined || stopRequestOf(record) || isGivenUp(retry) || isLate) return "never";
     return (retry?.againAt ?? 0) > now ? "later" : "now";
   };
   const step = planSites(requireOrdered(record), sites, may, now);
@@ -157,20 +159,22 @@ function planWatched(record: RunRecord, seen: readonly ObservedSite[], now: numb
 /** Marks a site as lost if its node is silent or was not told why the lease stopped. Only the record knows the reason. */
 function asUnassigned(site: ObservedSite): ObservedSite {
   const { end, status } = site;
-  const isUnexplained = end?.kind === "silent" || (status?.ended === undefined && UNTOLD.includes(end?.kind));
+  const isUnexplained =
+    end?.kind === "silent" || (status?.ended === undefined && UNEXPLAINED_END_KINDS.includes(end?.kind));
   return isUnexplained ? { ...site, end: { kind: "lost", needsProvider: true } } : site;
 }
 
-const UNTOLD: readonly (string | undefined)[] = ["stopped", "abandoned"];
+const UNEXPLAINED_END_KINDS: readonly (string | undefined)[] = ["stopped", "abandoned"];
 
-const isGivenUp = (retry: Retry | undefined): boolean => retry !== undefined && retry.againAt === undefined;
+const isGivenUp = (retry: RetryState | undefined): boolean =>
+  retry !== undefined && retry.againAt === undefined;
 
 function whenDue(record: RunRecord, step: Step, now: number): Step {
-  return (record.retries[keyOf(record, step)]?.againAt ?? 0) > now ? WAIT : step;
+  return (record.retries[retryKeyOf(record, step)]?.againAt ?? 0) > now ? WAIT : step;
 }
 
 /** Returns a step's key in `retries`. Steps with the same goal share a key, so that their failures are counted together. */
-export function keyOf(record: RunRecord, step: Step): string {
+export function retryKeyOf(record: RunRecord, step: Step): string {
   if ("request" in step && step.request !== undefined) return `wish ${step.request.id}`;
   if (!("site" in step)) return step.kind;
   const kind = step.kind === "move" ? "replace" : step.kind;
@@ -178,9 +182,9 @@ export function keyOf(record: RunRecord, step: Step): string {
 }
 
 /** Seconds between two searches for a provider. */
-const searchWait = backoff(5, 60);
+const searchBackoff = backoff(5, 60);
 /** Seconds between retries of any other step. */
-const otherWait = backoff(2, 15);
+const defaultBackoff = backoff(2, 15);
 
 /** Decides whether a step that has failed is tried again, and when. */
 export function planRetry(
@@ -189,13 +193,13 @@ export function planRetry(
   step: Step,
   error: StoredError,
   now: number,
-): Retry {
+): RetryState {
   const tries = (record.retries[key]?.tries ?? 0) + 1;
-  const wait = "site" in step && !("request" in step) ? searchWait : otherWait;
-  return { tries, error, ...(mayPass(record, step, error, now) && { againAt: now + wait(tries) }) };
+  const wait = "site" in step && !("request" in step) ? searchBackoff : defaultBackoff;
+  return { tries, error, ...(shouldRetry(record, step, error, now) && { againAt: now + wait(tries) }) };
 }
 
-function mayPass(
+function shouldRetry(
   { terms, end }: RunRecord,
   step: Step,
   { code, retryable, details }: StoredError,

@@ -14,15 +14,15 @@ import { commonSize, withSize } from "../model/sizing.ts";
 import { type PreparedTask, withWorkerSize } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
-import type { Access, Account } from "./account.ts";
+import type { Account, AccountSigner } from "./account.ts";
 import type { ControllerProposal } from "./managed/proposal.ts";
 import type { RunOverview } from "./overview.ts";
-import { requireAt } from "./record.ts";
+import { requireStage } from "./record.ts";
 
 /** A waiting run is priced for this many providers, and takes whichever becomes free first. */
-const AWAITED = 3;
+const MAX_AWAITED_PROVIDERS = 3;
 /** The time allowed for the user to confirm. If a kept machine's lease would be too short by then, an extension is proposed. */
-const ANSWER_SECONDS = 60;
+const CONFIRM_MARGIN_SECONDS = 60;
 
 /**
  * The providers that a task would get, and what they would cost. `confirm` receives it before anything is paid. Amounts
@@ -59,7 +59,7 @@ export interface Proposal extends FoundOffers {
   readonly unused?: RunOverview | undefined;
 }
 
-interface Proposing {
+interface ProposalOptions {
   readonly stopped: readonly RunOverview[];
   readonly trials: number;
   readonly waits: boolean;
@@ -69,14 +69,14 @@ interface Proposing {
 /** Asks providers for offers, counting the capacity and money of the `stopped` runs as free. */
 export async function proposeOrder(
   account: Account,
-  access: Access,
+  access: AccountSigner,
   task: PreparedTask,
-  how: Proposing,
+  how: ProposalOptions,
 ): Promise<Proposal> {
   const { stopped, trials, waits, signal } = how;
   const [asked, money] = await Promise.all([
     findOffers({ ...access, task, signal }),
-    moneyOf(account, access, stopped),
+    readAvailableFunds(account, access, stopped),
   ]);
   const isWanted = asked.offers.length === 0 ? waits || stopped.length > 0 : trials > 1;
   const busy = isWanted ? await busyOffers(access, task, asked, how) : { freed: [], others: [] };
@@ -95,7 +95,7 @@ export async function proposeOrder(
   // Each trial may fill its providers, which forces the next trial onto more expensive ones.
   const candidates = (isLater ? later : [...found.offers, ...later]).slice(
     0,
-    Math.max(trials, isWaiting ? AWAITED : 1) * found.hires,
+    Math.max(trials, isWaiting ? MAX_AWAITED_PROVIDERS : 1) * found.hires,
   );
   const ratePerHour = totalRateOf(
     candidates.toSorted((one, other) => Number(other.ratePerHour - one.ratePerHour)).slice(0, found.hires),
@@ -107,23 +107,23 @@ export async function proposeOrder(
   return {
     ...proposal,
     price: { ratePerHour, atMost: costOf(ratePerHour, task.order.duration) },
-    problem: prepaid > money.account.free ? tooPoor(prepaid, money) : undefined,
+    problem: prepaid > money.account.free ? insufficientFundsError(prepaid, money) : undefined,
   };
 }
 
 /** Prices one more run on a kept machine. Throws as `rerunCostOf` does. */
 export async function proposeRerun(
   account: Account,
-  access: Access,
+  access: AccountSigner,
   task: PreparedTask,
   run: RunOverview,
 ): Promise<Proposal> {
-  const launched = requireAt("launched", run.record).run;
+  const launched = requireStage("launched", run.record).run;
   const lease = leaseAt(launched, 0);
   const { node, provider, workers, ratePerHour, features } = lease;
   const [{ seconds, atMost }, money] = await Promise.all([
-    rerunCostOf(access.market, lease, task, ANSWER_SECONDS),
-    moneyOf(account, access, [run]),
+    rerunCostOf(access.market, lease, task, CONFIRM_MARGIN_SECONDS),
+    readAvailableFunds(account, access, [run]),
   ]);
   const offers = [{ node, provider, workers, ratePerHour, features, hasImage: true, paid: 0n }];
   const found = { offers, hires: 1, ways: [], declined: [] };
@@ -140,9 +140,9 @@ export async function proposeRerun(
 }
 
 /** Adds up the funds of the ordering key and the current key, because the current key covers a former key's shortfall. */
-async function moneyOf(
+async function readAvailableFunds(
   account: Account,
-  access: Access,
+  access: AccountSigner,
   stopped: readonly RunOverview[],
 ): Promise<Pick<Proposal, "account" | "token">> {
   const [current] = account.signers;
@@ -169,10 +169,10 @@ async function moneyOf(
  * that are busy with a run that is about to be stopped.
  */
 async function busyOffers(
-  { market, links, otherKeys }: Access,
+  { market, links, otherKeys }: AccountSigner,
   task: PreparedTask,
   { declined }: FoundOffers,
-  { stopped, signal }: Proposing,
+  { stopped, signal }: ProposalOptions,
 ) {
   const { spec, rateCap } = task;
   const [present, silent] = partition(
@@ -224,7 +224,7 @@ async function busyOffers(
   return { freed: freed.map(({ found }) => found), others: others.map(({ found }) => found) };
 }
 
-function tooPoor(
+function insufficientFundsError(
   needs: bigint,
   { account: { free }, token }: Pick<Proposal, "account" | "token">,
 ): DekuperError {

@@ -7,7 +7,7 @@ export interface StoredRecord extends Omit<RunRecord, "run" | "pending"> {
   readonly pending?: (Omit<PendingOrder, "before"> & { readonly before?: StoredRun | undefined }) | undefined;
 }
 
-export const RECORD: RecordFormat<StoredRecord> = {
+export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
   name: "run record",
   version: 1,
   fields: {
@@ -53,13 +53,13 @@ export function toStored({ run, pending, ...record }: RunRecord): StoredRecord {
 /** @throws `VERSION_UNSUPPORTED`, `STATE_DAMAGED` */
 export function fromStored({ run, pending, ...record }: StoredRecord, path?: string): RunRecord {
   if (run !== undefined && !(Array.isArray(run.leases) && Array.isArray(run.orders)))
-    throw damagedRecordError(RECORD, path, "run is not valid");
+    throw damagedRecordError(RUN_RECORD_FORMAT, path, "run is not valid");
   const before = pending?.before && fromStoredRun(pending.before, path);
   return { ...record, run: run && fromStoredRun(run, path), pending: pending && { ...pending, before } };
 }
 
 /** Converts a run record to and from text, for stores that have no files. `decode` throws as `fromStored` does. */
 export const recordText = {
-  encode: (record: RunRecord): string => encodeRecord(RECORD, toStored(record)).text,
-  decode: (text: string): RunRecord => fromStored(decodeRecord(RECORD, text)),
+  encode: (record: RunRecord): string => encodeRecord(RUN_RECORD_FORMAT, toStored(record)).text,
+  decode: (text: string): RunRecord => fromStored(decodeRecord(RUN_RECORD_FORMAT, text)),
 };

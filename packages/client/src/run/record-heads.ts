@@ -5,10 +5,10 @@ import { ordersIn, type RecordHead, type RunRecord, runOf } from "./record.ts";
 import { hasSecrets } from "./secrets.ts";
 
 /** Picks the records to read, given their summaries sorted newest first. */
-export type Choose = (heads: readonly RecordHead[]) => readonly RecordHead[];
+export type RecordSelector = (heads: readonly RecordHead[]) => readonly RecordHead[];
 
 /** Tells whether a record was last written by an earlier release, which left the secrets in it. */
-export const hasFormerSecrets = ({ revision, run }: RunRecord): boolean =>
+export const hasLegacySecrets = ({ revision, run }: RunRecord): boolean =>
   revision === 0 && run !== undefined && hasSecrets(run);
 
 export function headOf(record: RunRecord): RecordHead {
@@ -16,13 +16,17 @@ export function headOf(record: RunRecord): RecordHead {
   const run = runOf(record);
   const ordered = run && { taskId: run.taskId, orders: ordersIn(record) };
   const hasSucceeded = record.end?.kind === "succeeded";
-  const isAtRest = record.isClosed === true && !hasFormerSecrets(record);
+  const isAtRest = record.isClosed === true && !hasLegacySecrets(record);
   const head = { id, consumer, name, createdAt, origin, round, reuses, folder, hasSucceeded, isAtRest };
   return { ...head, ...ordered, ...(parent && { parent }) };
 }
 
 /** Reads the records that `choose` picks. See `RecordStore` for `isStrict`. */
-export async function recordsIn(store: RecordStore, isStrict: boolean, choose: Choose): Promise<RunRecord[]> {
+export async function loadSelectedRecords(
+  store: RecordStore,
+  isStrict: boolean,
+  choose: RecordSelector,
+): Promise<RunRecord[]> {
   const all = store.heads === undefined ? await store.all(isStrict) : undefined;
   const heads = all?.map(headOf) ?? (await store.heads?.(isStrict)) ?? [];
   const chosen = choose(heads.sort((one, other) => other.createdAt - one.createdAt));
@@ -32,7 +36,7 @@ export async function recordsIn(store: RecordStore, isStrict: boolean, choose: C
 }
 
 /** Returns the latest run on each machine. That run's record lists all of the machine's orders. */
-export function lastRuns(heads: readonly RecordHead[]): RecordHead[] {
+export function lastRunPerMachine(heads: readonly RecordHead[]): RecordHead[] {
   const last = new Map<Hex, RecordHead>();
   for (const head of heads) {
     const { taskId, round = 1 } = head;
@@ -46,15 +50,15 @@ export function lastRuns(heads: readonly RecordHead[]): RecordHead[] {
  * Adds the records that still need work to `chosen`. It also adds the latest run on each of their machines, because an
  * earlier run would otherwise appear to still occupy the machine.
  */
-export function withOpenOnes(heads: readonly RecordHead[], chosen: readonly RecordHead[]): RecordHead[] {
+export function withOpenRecords(heads: readonly RecordHead[], chosen: readonly RecordHead[]): RecordHead[] {
   const wanted = new Set([...chosen, ...heads.filter(({ isAtRest }) => !isAtRest)]);
   const machines = new Set([...wanted].map(({ taskId }) => taskId));
-  for (const last of lastRuns(heads.filter(({ taskId }) => machines.has(taskId)))) wanted.add(last);
+  for (const last of lastRunPerMachine(heads.filter(({ taskId }) => machines.has(taskId)))) wanted.add(last);
   return heads.filter((head) => wanted.has(head));
 }
 
 /** Selects the runs that asked to reuse this run's kept machine directly after it. */
-export const heirsOf =
-  (id: Hex): Choose =>
+export const runsReusing =
+  (id: Hex): RecordSelector =>
   (heads) =>
     heads.filter(({ reuses }) => reuses === id);

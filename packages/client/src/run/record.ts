@@ -85,7 +85,7 @@ export interface Trial {
 }
 
 /** What the user agreed to before the first order. */
-export interface Terms {
+export interface AgreedTerms {
   /** True if the run waits for a free provider, for as long as that takes. */
   readonly waits?: boolean | undefined;
   /** Without `waits`, the run may still wait until this Unix time, such as for a replaced run to free its machine. */
@@ -152,7 +152,7 @@ export interface MoveRequest extends BaseRequest {
 export type RunRequest = StopRequest | ExtendRequest | MoveRequest;
 
 /** The retry state of a failed step. */
-export interface Retry {
+export interface RetryState {
   readonly tries: number;
   /** The Unix time of the next try. Missing if the step will not be retried. */
   readonly againAt?: number | undefined;
@@ -223,7 +223,7 @@ export interface RunRecord {
   readonly task?: StoredTask | undefined;
   /** The values of the run's secrets, encrypted with the spending key. They are deleted when the run is closed. */
   readonly secrets?: Hex | undefined;
-  readonly terms?: Terms | undefined;
+  readonly terms?: AgreedTerms | undefined;
   /** The record id of the run that this one resumes from, or that run's task id if it has no record. */
   readonly resumes?: Hex | undefined;
   /** The record id of the run whose kept machine this one reuses. `round` is this run's sequence number on the machine. */
@@ -239,8 +239,8 @@ export interface RunRecord {
   /** The sites that need a new provider, keyed by the `leaseKey` of their last lease. */
   readonly vacancies: Readonly<Record<string, UnassignedSite>>;
   readonly wishes: readonly RunRequest[];
-  /** The failed steps, under the keys that `keyOf` returns. */
-  readonly retries: Readonly<Record<string, Retry>>;
+  /** The failed steps, under the keys that `retryKeyOf` returns. */
+  readonly retries: Readonly<Record<string, RetryState>>;
   /** What the run has saved, according to its providers. */
   readonly saved?: { readonly hasCheckpoint: boolean; readonly hasFiles: boolean } | undefined;
   /** The message to show while the supervisor's copies are waiting for local disk space. */
@@ -266,22 +266,22 @@ interface StageFields {
   ended: { readonly end: RunEnd };
 }
 
-export type RecordAt<Stage extends keyof StageFields> = RunRecord & StageFields[Stage];
+export type RecordAtStage<Stage extends keyof StageFields> = RunRecord & StageFields[Stage];
 
-export function isAt<Stage extends keyof StageFields>(
+export function isAtStage<Stage extends keyof StageFields>(
   stage: Stage,
   record: RunRecord | undefined,
-): record is RecordAt<Stage> {
+): record is RecordAtStage<Stage> {
   const { run, pending, end } = record ?? {};
   return { ordering: run && pending, launched: run, ended: end }[stage] !== undefined;
 }
 
 /** Narrows a record's type to the stage that the caller expects. Throws `INTERNAL` if the record is not at that stage. */
-export function requireAt<Stage extends keyof StageFields>(
+export function requireStage<Stage extends keyof StageFields>(
   stage: Stage,
   record: RunRecord | undefined,
-): RecordAt<Stage> {
-  if (isAt(stage, record)) return record;
+): RecordAtStage<Stage> {
+  if (isAtStage(stage, record)) return record;
   throw new DekuperError("INTERNAL", `The run's record is not at the stage "${stage}".`, {
     details: { run: record?.id },
   });
@@ -321,10 +321,10 @@ const LABEL_BYTES = 32;
 export const labelOf = (name: string): string =>
   name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(LABEL_BYTES)).read);
 
-export const isOpen = ({ settledAt }: RunRequest): boolean => settledAt === undefined;
+export const isOpenRequest = ({ settledAt }: RunRequest): boolean => settledAt === undefined;
 
 /** Returns the first stop request. A run that has one never orders again. */
-export const stopOf = ({ wishes }: RunRecord): StopRequest | undefined =>
+export const stopRequestOf = ({ wishes }: RunRecord): StopRequest | undefined =>
   wishes.find((request) => request.kind === "stop");
 
 /** Returns one entry per site, which is undefined unless the site needs a new provider. */
@@ -342,6 +342,6 @@ export function budgetOf({ run, wishes }: RunRecord): bigint | undefined {
 /** Updates one request, unless it is already settled. */
 export function withRequest(record: RunRecord, id: string, change: Partial<RunRequest>): RunRecord {
   const changed = (request: RunRequest) =>
-    request.id === id && isOpen(request) ? ({ ...request, ...change } as RunRequest) : request;
+    request.id === id && isOpenRequest(request) ? ({ ...request, ...change } as RunRequest) : request;
   return { ...record, wishes: record.wishes.map(changed) };
 }

@@ -12,32 +12,32 @@ import { leaseAt, leaseKey, type Run } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
-import { agreeToExtend, type ExtensionProposal } from "./extension.ts";
+import { type ExtensionProposal, prepareExtendRequest } from "./extension.ts";
 import type { Delivery } from "./host.ts";
-import { isControlled } from "./managed/control.ts";
-import { inheritCopies } from "./managed/held.ts";
-import { POLL_INTERVAL_MS, placeResult } from "./observer.ts";
+import { hasRemoteController } from "./managed/control.ts";
+import { fetchControllerCopies } from "./managed/held.ts";
+import { assignResultFolder, POLL_INTERVAL_MS } from "./observer.ts";
 import type { RunOverview } from "./overview.ts";
 import { foreignRecord } from "./phase.ts";
 import type { Proposal } from "./proposal.ts";
 import type { Advice } from "./read/advice.ts";
 import type { RunDetails } from "./read/details.ts";
 import type { Metrics } from "./read/metrics.ts";
-import { type LogOptions, RunReader, requireAtProvider } from "./read/reader.ts";
+import { type LogOptions, RunReader, requireNotSuperseded } from "./read/reader.ts";
 import {
-  isOpen,
+  isOpenRequest,
   type RunRecord,
   type RunRequest,
-  requireAt,
   requireOrdered,
+  requireStage,
   runOf,
   unassignedSitesOf,
 } from "./record.ts";
-import { heirsOf } from "./record-heads.ts";
+import { runsReusing } from "./record-heads.ts";
 import { copiesOf, hasSavedWork } from "./saved-work.ts";
-import type { Questions, Submitted } from "./steps/context.ts";
-import { answered } from "./steps/requests.ts";
-import { busyWith, type RunOptions } from "./submission.ts";
+import type { ConfirmCallbacks, SubmittedTask } from "./steps/context.ts";
+import { withSettledRequest } from "./steps/requests.ts";
+import { type RunOptions, reportActivity } from "./submission.ts";
 import { Supervisor, type SupervisorOptions } from "./supervisor.ts";
 
 /**
@@ -73,13 +73,13 @@ export interface Admission {
   /** Missing if the run executes a different task from the one that was submitted. */
   readonly task?: PreparedTask | undefined;
   readonly proposal?: Proposal | undefined;
-  readonly submitted?: Submitted | undefined;
+  readonly submitted?: SubmittedTask | undefined;
   readonly copying?: Promise<void> | undefined;
   readonly to?: string | undefined;
 }
 
 /** Returns a run's record, creating one if another machine ordered the run. */
-export async function recordOf(account: Account, run: RunOverview): Promise<RunRecord> {
+export async function ensureRecord(account: Account, run: RunOverview): Promise<RunRecord> {
   const { record = foreignRecord(run) } = run;
   return record.foreign !== undefined && record.revision === 0 ? account.create(record) : record;
 }
@@ -119,7 +119,7 @@ export class RunHandle {
 
   /** @internal */
   static async of(account: Account, run: RunOverview, options: RunOptions): Promise<RunHandle> {
-    return new RunHandle(account.of(run.consumer), (await recordOf(account, run)).id, options);
+    return new RunHandle(account.of(run.consumer), (await ensureRecord(account, run)).id, options);
   }
 
   /** @internal */
@@ -137,7 +137,7 @@ export class RunHandle {
     try {
       const record = await this.#supervisor.advance(this.#signal);
       if (record.end !== undefined && runOf(record) === undefined) throw this.#notOrdered(record);
-      await placeResult(account, record);
+      await assignResultFolder(account, record);
     } catch (error) {
       await this.admission.copying;
       // A user who interrupts the upload does not want the run, so cancel it.
@@ -187,7 +187,7 @@ export class RunHandle {
         await this.#account.host.clock.sleep(POLL_INTERVAL_MS, signal);
         reader = await this.#reader(signal);
       }
-      requireAtProvider(reader.run);
+      requireNotSuperseded(reader.run);
       await reader.logs(options, (event) => queue.push(event));
     };
     read().then(() => queue.end(), fail);
@@ -219,7 +219,7 @@ export class RunHandle {
   /** Downloads the output into memory, by path: the verified result, or before that the last snapshot. Use `fetch` for large results. */
   async files(): Promise<ReadonlyMap<string, Uint8Array>> {
     const reader = await this.#reader();
-    requireAtProvider(reader.run);
+    requireNotSuperseded(reader.run);
     const sink = memorySink();
     const status = await reader.status();
     if (status !== undefined) await reader.preview(status, sink);
@@ -293,10 +293,10 @@ export class RunHandle {
     return copy && { ...copy, folder };
   }
 
-  /** @internal Fetches the controller's copies with `inheritCopies`. `to` is used if the run has no result folder yet. */
+  /** @internal Fetches the controller's copies with `fetchControllerCopies`. `to` is used if the run has no result folder yet. */
   async inherit(to?: string): Promise<boolean> {
     const record = await this.record();
-    return inheritCopies(this.#account, { ...record, folder: record.folder ?? to }, this.#signal);
+    return fetchControllerCopies(this.#account, { ...record, folder: record.folder ?? to }, this.#signal);
   }
 
   /** Stops the run, and returns once billing has ended. With `now`, billing ends immediately and the latest output is lost. */
@@ -330,10 +330,10 @@ export class RunHandle {
       );
     // A user who repeats an unanswered request wants the time added only once.
     const open = record.wishes.find(
-      (request) => request.kind === "extend" && isOpen(request) && request.seconds === seconds,
+      (request) => request.kind === "extend" && isOpenRequest(request) && request.seconds === seconds,
     );
     const request =
-      open ?? (await agreeToExtend(this.#account, run, seconds, { ...how, signal: this.#signal }));
+      open ?? (await prepareExtendRequest(this.#account, run, seconds, { ...how, signal: this.#signal }));
     const supervisor = this.#supervisorWith({});
     await this.#fulfil(supervisor, request, how, this.#signal);
     return supervisor.extension;
@@ -342,7 +342,10 @@ export class RunHandle {
   /** Moves the run, or one `site` of it, to another provider: see `moveRun`. If the signal aborts, the run stays where it is. */
   async move(
     how: RequestOptions &
-      Pick<Questions, "confirmProvider"> & { readonly site?: number; readonly to?: Address | undefined } = {},
+      Pick<ConfirmCallbacks, "confirmProvider"> & {
+        readonly site?: number;
+        readonly to?: Address | undefined;
+      } = {},
   ): Promise<Run> {
     const account = this.#account;
     const { site = 0, to, confirmProvider } = how;
@@ -360,16 +363,16 @@ export class RunHandle {
       site,
       from,
       to,
-      needsConsent: confirmProvider !== undefined && !isControlled(record), // a controller cannot prompt
+      needsConsent: confirmProvider !== undefined && !hasRemoteController(record), // a controller cannot prompt
     };
     try {
       await this.#fulfil(this.#supervisorWith({ confirmProvider }), request, how, this.#signal);
     } catch (error) {
-      if (this.#signal.aborted && !isControlled(record))
-        await account.update(this.id, (now) => answered(now, request, account.now()));
+      if (this.#signal.aborted && !hasRemoteController(record))
+        await account.update(this.id, (now) => withSettledRequest(now, request, account.now()));
       throw error;
     }
-    return requireAt("launched", await this.record()).run;
+    return requireStage("launched", await this.record()).run;
   }
 
   /** Stops supervising the run, which keeps running. Another supervisor can then take it over. */
@@ -386,10 +389,10 @@ export class RunHandle {
   /** Waits for the controller's first report, after which the user can safely turn this machine off. */
   async #untilControlled(): Promise<void> {
     const account = this.#account;
-    await busyWith(this.#options, "waiting for the controller to start");
+    await reportActivity(this.#options, "waiting for the controller to start");
     const isStarted = async (): Promise<boolean> => {
       const record = await account.current(this.id);
-      return !isControlled(record) || record.controller?.toldAt !== undefined;
+      return !hasRemoteController(record) || record.controller?.toldAt !== undefined;
     };
     await poll(isStarted, { everyMs: 500, signal: this.#signal, clock: account.host.clock });
   }
@@ -405,7 +408,7 @@ export class RunHandle {
   ): Promise<void> {
     const account = this.#account;
     const record = await this.record();
-    const others = record.run?.spec.keep === undefined ? [] : await account.recent(heirsOf(this.id));
+    const others = record.run?.spec.keep === undefined ? [] : await account.recent(runsReusing(this.id));
     if (others.some(({ reuses, run }) => reuses === this.id && run !== undefined)) return; // a later run has the machine
     const why = { reason, by: this.#options.by ?? "program" };
     await this.#fulfil(

@@ -2,14 +2,14 @@ import type { Hex } from "viem";
 import { findSavedWork, type SavedWork, type SavedWorkOptions } from "../lease/resume/find-saved.ts";
 import type { KnownRun } from "../model/run.ts";
 import type { Account } from "./account.ts";
-import { inheritCopies } from "./managed/held.ts";
+import { fetchControllerCopies } from "./managed/held.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Origin, RunRecord } from "./record.ts";
 
-type Wanted = Pick<SavedWorkOptions, "earlier" | "signal">;
+type WorkSearchOptions = Pick<SavedWorkOptions, "earlier" | "signal">;
 
 /** The maximum number of earlier runs that `--resume` searches for saved work. */
-export const MAX_RUNS = 20;
+export const MAX_SEARCHED_RUNS = 20;
 
 /** Returns this machine's copies of a run's checkpoints and output, along with its checkpoint bucket. */
 export function copiesOf(
@@ -26,10 +26,10 @@ export function copiesOf(
 }
 
 /** Finds what one run has saved. */
-export async function savedBy(
+export async function findWorkSavedBy(
   account: Account,
   { record, ...run }: Pick<RunOverview, "taskId" | "leases" | "consumer" | "record">,
-  { earlier, signal }: Wanted,
+  { earlier, signal }: WorkSearchOptions,
 ): Promise<SavedWork | undefined> {
   const { links, key } = account.access(run.consumer);
   const known: KnownRun = record?.run ?? { taskId: run.taskId, leases: run.leases };
@@ -39,30 +39,34 @@ export async function savedBy(
   if (
     record?.controller &&
     (saved?.silent?.length ?? 1) > 0 &&
-    (await inheritCopies(account, record, signal))
+    (await fetchControllerCopies(account, record, signal))
   )
     saved = await find(await account.load(record.id));
   return saved && { ...saved, reached: saved.reached ?? (earlier ? undefined : record?.end?.reached) };
 }
 
-/** Like `savedBy`, but takes the id stored in a record's `resumes`. */
-export async function savedById(account: Account, id: Hex, wanted: Wanted): Promise<SavedWork | undefined> {
+/** Like `findWorkSavedBy`, but takes the id stored in a record's `resumes`. */
+export async function findSavedWorkById(
+  account: Account,
+  id: Hex,
+  wanted: WorkSearchOptions,
+): Promise<SavedWork | undefined> {
   const record = await account.host.store.load(id);
   const run = record?.run ?? (await account.access().market.run(id));
-  return savedBy(account, { ...run, leases: run.leases as RunOverview["leases"], record }, wanted);
+  return findWorkSavedBy(account, { ...run, leases: run.leases as RunOverview["leases"], record }, wanted);
 }
 
 /** Tells whether a run belongs to a task's project. Release 0.1.0 stored only the user's working directory. */
-export function isOfProject({ origin }: Pick<RunRecord, "origin">, own: Origin): boolean {
+export function belongsToProject({ origin }: Pick<RunRecord, "origin">, own: Origin): boolean {
   if (origin.project !== undefined || origin.startedIn === undefined) return origin.project === own.project;
   return origin.startedIn === own.project || origin.startedIn === own.startedIn;
 }
 
 /** Returns the runs with this name that this machine ordered for a project, newest first. */
-export const runsCalled = (runs: readonly RunOverview[], name: string, origin: Origin): RunOverview[] =>
+export const projectRunsNamed = (runs: readonly RunOverview[], name: string, origin: Origin): RunOverview[] =>
   runs.filter(
     ({ record, tasks }) =>
-      tasks.length > 0 && record?.run && record.name === name && isOfProject(record, origin),
+      tasks.length > 0 && record?.run && record.name === name && belongsToProject(record, origin),
   );
 
 export interface FoundWork {
@@ -76,15 +80,15 @@ export interface FoundWork {
  * Finds the newest saved work among `runs`, which are sorted newest first. An older checkpoint of the same script beats a
  * newer run that saved only files, because that run did not get far.
  */
-export async function newestWork(
+export async function findNewestSavedWork(
   account: Account,
   runs: readonly RunOverview[],
   signal?: AbortSignal,
 ): Promise<FoundWork | undefined> {
   let files: FoundWork | undefined;
-  for (const from of runs.slice(0, MAX_RUNS)) {
+  for (const from of runs.slice(0, MAX_SEARCHED_RUNS)) {
     if (files !== undefined && !isSameScript(from, files.from)) continue;
-    const saved = await savedBy(account, from, { signal });
+    const saved = await findWorkSavedBy(account, from, { signal });
     if (saved?.checkpoints.flat().some(Boolean)) return { from, saved, passed: files?.from };
     if (saved?.outputs.some((tree) => tree !== undefined && tree.index.files.length > 0))
       files ??= { from, saved };

@@ -14,27 +14,37 @@ import { hasSecretName, isSecret, tokensIn } from "../task/env/is-secret.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 
 /** A fingerprint has the format of a key, so it is valid anywhere that a spec holds a secret. */
-const MARK = "0x5ec2e7";
-const FINGERPRINTS = new RegExp(`${MARK}[0-9a-f]{58}`, "g");
+const FINGERPRINT_PREFIX = "0x5ec2e7";
+const FINGERPRINT_PATTERN = new RegExp(`${FINGERPRINT_PREFIX}[0-9a-f]{58}`, "g");
 
 /** Maps fingerprints to secret values. */
 type Secrets = Readonly<Record<string, string>>;
-type Secretive = Pick<StoredTask, "spec" | "secrets" | "notify">;
+type TaskWithSecrets = Pick<StoredTask, "spec" | "secrets" | "notify">;
 
 /** Tells whether a variable of a task is secret. */
-export const isSecretOf = ({ secrets }: Pick<Secretive, "secrets">, name: string, value: string): boolean =>
-  secrets?.includes(name) || hasSecretName(name) || isSecret(name, value);
+export const isSecretVariable = (
+  { secrets }: Pick<TaskWithSecrets, "secrets">,
+  name: string,
+  value: string,
+): boolean => secrets?.includes(name) || hasSecretName(name) || isSecret(name, value);
 
 /** Masks the access tokens and the fingerprints in a text. */
 export const withTokensMasked = (text: string, mask: string): string =>
-  tokensIn(text).reduce((rest, token) => rest.replaceAll(token, mask), text.replace(FINGERPRINTS, mask));
+  tokensIn(text).reduce(
+    (rest, token) => rest.replaceAll(token, mask),
+    text.replace(FINGERPRINT_PATTERN, mask),
+  );
 
 /** Replaces the secrets of a task or run with fingerprints, and adds their values to `found`. */
-function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Record<string, string>): Task {
+function conceal<Task extends TaskWithSecrets>(
+  task: Task,
+  key: SpendingKey,
+  found: Record<string, string>,
+): Task {
   const hide = <Text extends string>(value: Text): Text => {
-    if (value === "" || value.startsWith(MARK)) return value;
+    if (value === "" || value.startsWith(FINGERPRINT_PREFIX)) return value;
     const digest = bytesToHex(hmac(sha256, key.reveal(), stringToBytes(`secret of a run: ${value}`)));
-    const fingerprint = MARK + digest.slice(MARK.length);
+    const fingerprint = FINGERPRINT_PREFIX + digest.slice(FINGERPRINT_PREFIX.length);
     found[fingerprint] = value;
     return fingerprint as Text;
   };
@@ -46,7 +56,7 @@ function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Re
     env: Object.fromEntries(
       Object.entries(env).map(([name, value]) => [
         name,
-        isSecretOf(task, name, value) ? hide(value) : hideTokens(value),
+        isSecretVariable(task, name, value) ? hide(value) : hideTokens(value),
       ]),
     ),
     command: command.map(hideTokens),
@@ -67,11 +77,13 @@ function conceal<Task extends Secretive>(task: Task, key: SpendingKey, found: Re
 /** Replaces the fingerprints in JSON data with their values. Unknown fingerprints are left as they are. */
 function reveal<Value>(value: Value, secrets: Secrets): Value {
   return JSON.parse(JSON.stringify(value), (_, inner) =>
-    typeof inner === "string" ? inner.replace(FINGERPRINTS, (found) => secrets[found] ?? found) : inner,
+    typeof inner === "string"
+      ? inner.replace(FINGERPRINT_PATTERN, (found) => secrets[found] ?? found)
+      : inner,
   );
 }
 
-export const isConcealed = (value: object): boolean => JSON.stringify(value).includes(MARK);
+export const isConcealed = (value: object): boolean => JSON.stringify(value).includes(FINGERPRINT_PREFIX);
 
 async function secretsOf({ id, secrets }: RunRecord, key: SpendingKey): Promise<Secrets> {
   return secrets === undefined
@@ -114,9 +126,9 @@ export async function revealRecord(record: RunRecord, key: SpendingKey): Promise
 }
 
 /** Restores the secrets that a stored spec shares with `task`, so that the two can be compared. */
-export function revealLike<Stored extends { readonly spec: TaskSpec }>(
+export function revealSharedSecrets<Stored extends { readonly spec: TaskSpec }>(
   stored: Stored,
-  task: Secretive,
+  task: TaskWithSecrets,
   key: SpendingKey,
 ): Stored {
   const secrets = {};
@@ -125,5 +137,5 @@ export function revealLike<Stored extends { readonly spec: TaskSpec }>(
 }
 
 /** Tells whether a task has secrets that a provider could misuse. */
-export const hasSecrets = ({ spec, secrets = [] }: Secretive): boolean =>
+export const hasSecrets = ({ spec, secrets = [] }: TaskWithSecrets): boolean =>
   secrets.length > 0 || spec.login !== undefined;

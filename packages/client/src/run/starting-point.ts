@@ -10,21 +10,28 @@ import { leaseAt } from "../model/run.ts";
 import type { PreparedTask } from "../task/task.ts";
 import { addressOf } from "../transport/signer.ts";
 import { askStatus } from "../transport/status.ts";
-import type { Access, Account } from "./account.ts";
-import { findIn } from "./find-run.ts";
+import type { Account, AccountSigner } from "./account.ts";
+import { findRunByNameOrId } from "./find-run.ts";
 import { requireResumable } from "./managed/resume.ts";
 import type { RunOverview } from "./overview.ts";
 import { type Proposal, proposeRerun } from "./proposal.ts";
-import { requireAt } from "./record.ts";
-import { type FoundWork, hasSavedWork, isOfProject, newestWork, runsCalled, savedBy } from "./saved-work.ts";
-import { revealLike } from "./secrets.ts";
-import { busyWith, type RunOptions, type Submission, say, shortIdOf } from "./submission.ts";
+import { requireStage } from "./record.ts";
+import {
+  belongsToProject,
+  type FoundWork,
+  findNewestSavedWork,
+  findWorkSavedBy,
+  hasSavedWork,
+  projectRunsNamed,
+} from "./saved-work.ts";
+import { revealSharedSecrets } from "./secrets.ts";
+import { type RunOptions, reportActivity, reportMessage, type Submission, shortIdOf } from "./submission.ts";
 
 const POLL_INTERVAL_MS = 100;
 
 /** A prepared task, the key that will order it, and the run that it resumes from, if any. */
-export interface Start {
-  readonly access: Access;
+export interface StartingPoint {
+  readonly access: AccountSigner;
   readonly task: PreparedTask;
   readonly resume?: ResumeSummary | undefined;
   readonly resumes?: RunOverview | undefined;
@@ -43,30 +50,37 @@ export async function untilClosed(
 }
 
 /** Proposes reusing one of the project's kept machines. If none fits the task, it tells the user why and returns undefined. */
-export async function onWarmMachine(
+export async function proposeWarmMachine(
   account: Account,
   runs: readonly RunOverview[],
   { submission, task: read }: { readonly submission: Submission; readonly task: PreparedTask },
   options: RunOptions,
-): Promise<(Start & { readonly proposal: Proposal }) | undefined> {
+): Promise<(StartingPoint & { readonly proposal: Proposal }) | undefined> {
   for (const listed of runs) {
     const { record: stale, isActive, consumer } = listed;
     if (options.managed) break;
     if (!isActive || stale?.run?.spec.keep === undefined) continue;
     const { root } = submission.origin;
-    if (!isOfProject(stale, submission.origin) && (root === undefined || stale.origin.root !== root))
+    if (!belongsToProject(stale, submission.origin) && (root === undefined || stale.origin.root !== root))
       continue;
-    const run = await onceWarm(account, listed, options.signal);
+    const run = await waitUntilWarm(account, listed, options.signal);
     if (run === undefined) continue;
     const access = account.access(consumer);
     const task = consumer === addressOf(account.signers[0]) ? read : await submission.load(access, undefined);
-    const problem = whyNotReusable(revealLike(requireAt("launched", run.record).run, task, access.key), task);
+    const problem = whyNotReusable(
+      revealSharedSecrets(requireStage("launched", run.record).run, task, access.key),
+      task,
+    );
     if (problem !== undefined) {
       const fate =
         run.name === task.spec.name
           ? ""
           : ` You keep paying for that one, until \`dekuper stop ${run.taskId.slice(0, 10)}\`.`;
-      await say(options, `The kept machine does not fit: the task differs in its ${problem}.${fate}`, true);
+      await reportMessage(
+        options,
+        `The kept machine does not fit: the task differs in its ${problem}.${fate}`,
+        true,
+      );
       continue;
     }
     try {
@@ -83,14 +97,14 @@ export const isMachineGone = (error: unknown): boolean =>
   isDekuperError(error, "NOT_FOUND") || (isDekuperError(error) && error.details.reason === "not-kept");
 
 /** Returns the run if its machine is ready for reuse. If its supervisor is about to fetch the result, it waits for that. */
-async function onceWarm(
+async function waitUntilWarm(
   account: Account,
   run: RunOverview,
   signal?: AbortSignal,
 ): Promise<RunOverview | undefined> {
   if (run.phase === "warm") return run.record?.isDelivered ? run : undefined;
   if (run.supervisor === undefined) return undefined;
-  const { id, run: ordered } = requireAt("launched", run.record);
+  const { id, run: ordered } = requireStage("launched", run.record);
   const status = await askStatus(account.access(run.consumer).links, leaseAt(ordered, 0), signal).catch(
     () => undefined,
   );
@@ -101,22 +115,31 @@ async function onceWarm(
 }
 
 /** Prepares a task to resume from saved work, or to start from scratch if there is none. Nothing is written or ordered. */
-export async function onSavedWork(
+export async function prepareResume(
   account: Account,
   runs: readonly RunOverview[],
   { submission, task: read }: { readonly submission: Submission; readonly task: PreparedTask },
   options: RunOptions,
-): Promise<Start> {
+): Promise<StartingPoint> {
   const { resume: named, signal } = options;
-  await busyWith(options, "looking for saved files");
-  const earlier = runsCalled(runs, typeof named === "string" ? named : read.spec.name, submission.origin);
+  await reportActivity(options, "looking for saved files");
+  const earlier = projectRunsNamed(
+    runs,
+    typeof named === "string" ? named : read.spec.name,
+    submission.origin,
+  );
   const one =
-    typeof named === "string" && earlier.length === 0 ? findIn(runs, named) : options.earlier && earlier[0];
+    typeof named === "string" && earlier.length === 0
+      ? findRunByNameOrId(runs, named)
+      : options.earlier && earlier[0];
   if (options.earlier && !one) throw noEarlierSaveError();
-  const found = one ? await workOfOne(account, one, options) : await newestWork(account, earlier, signal);
+  const found = one
+    ? await requireSavedWork(account, one, options)
+    : await findNewestSavedWork(account, earlier, signal);
   if (found === undefined) {
     const [last] = earlier;
-    const why = last === undefined ? "This project has no earlier run of this name." : nothingSaved(last);
+    const why =
+      last === undefined ? "This project has no earlier run of this name." : nothingSavedMessage(last);
     if (typeof named === "string")
       throw new DekuperError("INPUT_MISSING", why, {
         hint: msg`Without ${option("resume")}, the task starts from the beginning.`,
@@ -147,7 +170,7 @@ export async function onSavedWork(
       : undefined,
     passed &&
       `Run ${shortIdOf(passed)} is newer, but has no checkpoint. --resume ${shortIdOf(passed)} takes its files.`,
-    skipped && `Run ${shortIdOf(skipped)} is newer, but ${NOTHING}.`,
+    skipped && `Run ${shortIdOf(skipped)} is newer, but ${NOTHING_SAVED_TEXT}.`,
     access.fund && from.record?.parent === undefined
       ? "Your former key has encrypted this work, so it orders the run. Your current key pays."
       : undefined,
@@ -155,26 +178,30 @@ export async function onSavedWork(
   return { access, task, resumes: from, resume: { ...facts, notes: [...facts.notes, ...notes] } };
 }
 
-const NOTHING = "saved nothing, or neither its provider nor this machine has it any more";
-const nothingSaved = (run: RunOverview): string => `Run ${shortIdOf(run)} ${NOTHING}.`;
+const NOTHING_SAVED_TEXT = "saved nothing, or neither its provider nor this machine has it any more";
+const nothingSavedMessage = (run: RunOverview): string => `Run ${shortIdOf(run)} ${NOTHING_SAVED_TEXT}.`;
 
-async function workOfOne(account: Account, from: RunOverview, options: RunOptions): Promise<FoundWork> {
-  const saved = from.tasks.length > 0 ? await savedBy(account, from, options) : undefined;
+async function requireSavedWork(
+  account: Account,
+  from: RunOverview,
+  options: RunOptions,
+): Promise<FoundWork> {
+  const saved = from.tasks.length > 0 ? await findWorkSavedBy(account, from, options) : undefined;
   if (saved !== undefined) return { from, saved };
   if (options.earlier) throw noEarlierSaveError();
-  throw new DekuperError("INPUT_MISSING", nothingSaved(from), {
+  throw new DekuperError("INPUT_MISSING", nothingSavedMessage(from), {
     hint: "`dekuper list` shows your other runs.",
   });
 }
 
 /** Returns the run whose unfinished work a fresh start would ignore, as far as this machine knows. */
-export async function unusedWork(
+export async function findResumableRun(
   account: Account,
   runs: readonly RunOverview[],
   name: string,
   { origin }: Submission,
 ): Promise<RunOverview | undefined> {
-  for (const run of runsCalled(runs, name, origin)) {
+  for (const run of projectRunsNamed(runs, name, origin)) {
     if (run.isActive || run.end === undefined || run.end.kind === "succeeded") return undefined;
     if (run.record && (await hasSavedWork(account, run.record))) return run;
   }

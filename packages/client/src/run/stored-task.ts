@@ -54,7 +54,7 @@ const blankSecretsOf = ({ spec, secrets = [] }: Pick<StoredTask, "spec" | "secre
   secrets.filter((name) => spec.env[name] === "");
 
 /** Adds the task to the record of a run that an earlier release ordered, if the host can still rebuild that task. */
-export async function withFormerTask(
+export async function withLegacyTask(
   account: Account,
   record: RunRecord,
   signal?: AbortSignal,
@@ -94,8 +94,8 @@ export async function restoreTask(
   const { files } = account.host;
   const access = account.access(record.consumer);
   const stored = record.task ?? (record.run && taskOfRecord(record.run));
-  if (stored === undefined || isConcealed(stored.spec)) throw lacks("its task");
-  if (record.task === undefined && blankSecretsOf(stored).length > 0) throw lacks("its secrets");
+  if (stored === undefined || isConcealed(stored.spec)) throw inputMissingError("its task");
+  if (record.task === undefined && blankSecretsOf(stored).length > 0) throw inputMissingError("its secrets");
   const {
     spec,
     sources = [],
@@ -107,7 +107,7 @@ export async function restoreTask(
     ...settings
   } = stored;
   const folder = copy && (await files.loadInputs({ ...record, task: stored }));
-  if (copy !== undefined && folder === undefined) throw lacks("the files of its inputs");
+  if (copy !== undefined && folder === undefined) throw inputMissingError("the files of its inputs");
   const volumes = Object.fromEntries((spec.volumes ?? []).map((name, at) => [name, spec.mounts?.[at] ?? ""]));
   const { inputs, project } = createInputTrees(
     {
@@ -146,7 +146,7 @@ export async function restoreTask(
   };
 }
 
-const lacks = (what: string): DekuperError =>
+const inputMissingError = (what: string): DekuperError =>
   new DekuperError("INPUT_MISSING", `The run cannot go to another provider: this machine lacks ${what}.`, {
     hint: "Do it on the machine that started the run. Or stop the run, and resume with `dekuper run TASK --resume`.",
   });

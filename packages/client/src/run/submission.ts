@@ -1,19 +1,19 @@
 import type { Address, Hex } from "viem";
 import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
-import type { Access } from "./account.ts";
+import type { AccountSigner } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
-import type { Choice, Namesake } from "./namesakes.ts";
+import type { IfRunningChoice, Namesake } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";
 import type { Origin } from "./record.ts";
-import type { Questions } from "./steps/context.ts";
+import type { ConfirmCallbacks } from "./steps/context.ts";
 
 /** A task that the user wants to run. */
 export interface Submission {
   readonly origin: Origin;
   /** Loads the task for one of the account's keys. Pass the `salt` of an earlier run to continue with that run's data. */
-  load(access: Access, salt: Hex | undefined): Promise<PreparedTask>;
+  load(access: AccountSigner, salt: Hex | undefined): Promise<PreparedTask>;
   /** The folder for the result. */
   readonly to?: string | undefined;
   /** Set for a trial of a sweep. */
@@ -23,7 +23,7 @@ export interface Submission {
 }
 
 /** How to launch or attach a run, and the callbacks through which a program answers questions and hears of events. */
-export interface RunOptions extends Questions {
+export interface RunOptions extends ConfirmCallbacks {
   /** Resumes from the newest work saved by a run of the same name and project. A string selects the run by name or id. */
   readonly resume?: boolean | string | undefined;
   /** With `resume`, uses the snapshot that the run saved before its commands were restarted. */
@@ -42,8 +42,8 @@ export interface RunOptions extends Questions {
    * `RUN_EXISTS` is thrown otherwise. A function receives this default as `preset`.
    */
   readonly ifRunning?:
-    | Choice
-    | ((namesakes: readonly Namesake[], preset: "follow" | undefined) => Promise<Choice | undefined>)
+    | IfRunningChoice
+    | ((namesakes: readonly Namesake[], preset: "follow" | undefined) => Promise<IfRunningChoice | undefined>)
     | undefined;
   /** Called before anything is stopped or paid for, even if the proposal has a `problem`. Throw to cancel the run. */
   readonly confirm?: ((proposal: Proposal) => Promise<void>) | undefined;
@@ -57,10 +57,13 @@ export interface RunOptions extends Questions {
   readonly by?: string | undefined;
 }
 
-export const say = async ({ onEvent }: RunOptions, words: string, isWarning = false): Promise<void> =>
-  void (await onEvent?.({ kind: "message", words, isWarning }));
+export const reportMessage = async (
+  { onEvent }: RunOptions,
+  words: string,
+  isWarning = false,
+): Promise<void> => void (await onEvent?.({ kind: "message", words, isWarning }));
 
-export const busyWith = async ({ onEvent }: RunOptions, doing: string): Promise<void> =>
+export const reportActivity = async ({ onEvent }: RunOptions, doing: string): Promise<void> =>
   void (await onEvent?.({ kind: "activity", doing }));
 
 /** Returns the abbreviated run id that users type. */

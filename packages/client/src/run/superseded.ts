@@ -6,12 +6,12 @@ const hasSucceeded = ({ end, isDelivered }: RunRecord): boolean =>
   end?.kind === "succeeded" && isDelivered === true;
 
 /** Prunes a run's checkpoints when it is closed. After a success, the second newest checkpoint is no longer needed. */
-export async function dropAtEnd(account: Account, record: RunRecord): Promise<void> {
+export async function pruneCheckpointsAtEnd(account: Account, record: RunRecord): Promise<void> {
   const isSpare =
     hasSucceeded(record) &&
     record.run?.leases.every(({ features }) => features?.includes("previous-checkpoint"));
   await account.host.files.dropCheckpoints?.(record, isSpare ? "previous" : "partial").catch(() => undefined);
-  await dropResumed(account, record);
+  await dropSupersededCheckpoints(account, record);
 }
 
 /**
@@ -19,7 +19,7 @@ export async function dropAtEnd(account: Account, record: RunRecord): Promise<vo
  * a later step. A run with a different name is a branch, and supersedes nothing. Returns false if it should be called
  * again later.
  */
-export async function dropResumed(account: Account, record: RunRecord): Promise<boolean> {
+export async function dropSupersededCheckpoints(account: Account, record: RunRecord): Promise<boolean> {
   const { files, store } = account.host;
   const { id, name, resumes, run } = record;
   if (files.dropCheckpoints === undefined || resumes === undefined || run === undefined) return true;

@@ -14,28 +14,49 @@ import type { ExtendedRun } from "../lease/order/extend.ts";
 import { leaseAt } from "../model/run.ts";
 import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
-import { stopUnrecorded, waitingForRoom } from "./full-disk.ts";
-import type { Delivery, Release } from "./host.ts";
+import { diskFullWarning, stopWithoutRecording } from "./full-disk.ts";
+import type { Delivery, ReleaseLock } from "./host.ts";
 import { catchUp } from "./managed/catch-up.ts";
-import { describeTakeover, isControlled } from "./managed/control.ts";
-import { Observer, POLL_INTERVAL_MS } from "./observer.ts";
-import { keyOf, planRequest, planRetry, planRun, type Step } from "./plan.ts";
-import { isOpen, type RunRecord, type RunRequest, requireAt, runOf, stopOf } from "./record.ts";
-import { isKeyRefused, type Questions, type StepContext, type Submitted, say } from "./steps/context.ts";
-import { close, conclude, deliver, notify } from "./steps/finish.ts";
-import { launch, settle } from "./steps/launch.ts";
-import { move, moveEnded, replace, unassignSites } from "./steps/relocate.ts";
-import { answered, extend, stop, UNANSWERED } from "./steps/requests.ts";
+import { describeTakeover, hasRemoteController } from "./managed/control.ts";
+import { POLL_INTERVAL_MS, RunObserver } from "./observer.ts";
+import { planRequest, planRetry, planRun, retryKeyOf, type Step } from "./plan.ts";
+import {
+  isOpenRequest,
+  type RunRecord,
+  type RunRequest,
+  requireStage,
+  runOf,
+  stopRequestOf,
+} from "./record.ts";
+import {
+  type ConfirmCallbacks,
+  emitMessage,
+  isKeyRefused,
+  type StepContext,
+  type SubmittedTask,
+} from "./steps/context.ts";
+import { closeRun, deliver, notify, recordRunEnd } from "./steps/finish.ts";
+import { launch, settlePendingOrder } from "./steps/launch.ts";
+import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./steps/relocate.ts";
+import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
 import { errorOf, type StoredError, storedError } from "./stored-error.ts";
-import { withFormerTask } from "./stored-task.ts";
+import { withLegacyTask } from "./stored-task.ts";
 
 /** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
-const CHANGES: readonly Step["kind"][] = ["hire", "settle", "catch-up", "replace", "move", "drain", "extend"];
+const LEASE_CHANGING_STEPS: readonly Step["kind"][] = [
+  "hire",
+  "settle",
+  "catch-up",
+  "replace",
+  "move",
+  "drain",
+  "extend",
+];
 
-export interface SupervisorOptions extends Questions {
+export interface SupervisorOptions extends ConfirmCallbacks {
   /** True if this program has submitted the run. */
   readonly isNew?: boolean | undefined;
-  readonly submitted?: Submitted | undefined;
+  readonly submitted?: SubmittedTask | undefined;
   readonly onEvent: (event: SupervisorEvent) => Promise<void>;
 }
 
@@ -47,11 +68,11 @@ export class Supervisor {
   readonly #account: Account;
   readonly #id: Hex;
   readonly #options: SupervisorOptions;
-  readonly #observer: Observer;
-  #submitted: Submitted | undefined;
-  #lock: Release | undefined;
+  readonly #observer: RunObserver;
+  #submitted: SubmittedTask | undefined;
+  #lock: ReleaseLock | undefined;
   /** The lock that makes a sweep's trials launch in turn, because a node prepares only a few orders per account at a time. */
-  #turn: Release | undefined;
+  #turn: ReleaseLock | undefined;
   #lastError: unknown;
 
   constructor(account: Account, id: Hex, options: SupervisorOptions) {
@@ -59,7 +80,7 @@ export class Supervisor {
     this.#id = id;
     this.#options = options;
     this.#submitted = options.submitted;
-    this.#observer = new Observer(account, id, options.onEvent, options.isNew);
+    this.#observer = new RunObserver(account, id, options.onEvent, options.isNew);
   }
 
   /** Becomes the run's supervisor. Returns false if the run already has another one. */
@@ -91,12 +112,12 @@ export class Supervisor {
     const { clock } = account.host;
     try {
       const begin = () => this.claim().then(() => account.check());
-      await retry(begin, { everyMs: 5_000, mayPass: isPassing, signal, clock });
+      await retry(begin, { everyMs: 5_000, mayPass: isRetryable, signal, clock });
       for (let wasControlled = false; this.#lock === undefined; ) {
         const record = await account.current(this.#id);
         if (wasControlled && record.controller?.goneAt !== undefined && !account.host.onTakeover)
-          say({ emit: (event) => this.#emit(event) }, describeTakeover(record), true);
-        wasControlled = isControlled(record);
+          emitMessage({ emit: (event) => this.#emit(event) }, describeTakeover(record), true);
+        wasControlled = hasRemoteController(record);
         const isOver = await this.#observer.lookOn(record, signal);
         if (isOver && record.isClosed) return record;
         if ((record.end === undefined || isOver) && (await this.claim())) await this.#observer.close();
@@ -126,12 +147,12 @@ export class Supervisor {
   ): Promise<Kind> {
     const account = this.#account;
     const { clock, locks } = account.host;
-    let release: Release | undefined;
+    let release: ReleaseLock | undefined;
     // If a run ends without an order, a resubmission of its task reuses the id, and must not inherit this request.
     const requestIn = ({ wishes }: RunRecord) =>
       (wishes.find(({ id }) => id === request.id) ?? { ...request, settledAt: account.now() }) as Kind;
     try {
-      release = await locks.take(lockOf(request), { signal });
+      release = await locks.take(requestLockOf(request), { signal });
       const recorded = await this.#update((record) =>
         record.wishes.some(({ id }) => id === request.id)
           ? record
@@ -139,16 +160,21 @@ export class Supervisor {
       );
       const until = clock.now() + patienceMs;
       const forwarded =
-        isControlled(recorded) && (await account.controllers.forward(this.#id, request.id, until, signal));
-      if (forwarded && isControlled(forwarded)) return requestIn(forwarded);
+        hasRemoteController(recorded) &&
+        (await account.controllers.forward(this.#id, request.id, until, signal));
+      if (forwarded && hasRemoteController(forwarded)) return requestIn(forwarded);
       const plan = async (record: RunRecord, now: number): Promise<Step> =>
-        isOpen(requestIn(record)) ? planRequest(record, requestIn(record), now) : { kind: "done" };
+        isOpenRequest(requestIn(record)) ? planRequest(record, requestIn(record), now) : { kind: "done" };
       const isReached = (_: RunRecord, { kind }: Step) =>
         kind === "done" || (kind === "wait" && clock.now() >= until);
       return requestIn(await this.#drive(plan, isReached, signal));
     } catch (error) {
       if (request.kind !== "stop" || !isLocalDiskFull(error)) throw error;
-      return await stopUnrecorded(this.#contextFor(await account.load(this.#id), signal), request, error);
+      return await stopWithoutRecording(
+        this.#contextFor(await account.load(this.#id), signal),
+        request,
+        error,
+      );
     } finally {
       release?.();
     }
@@ -167,7 +193,7 @@ export class Supervisor {
 
   /** Loads the record, and rebuilds its task if an earlier release ordered the run. */
   async adopt(signal: AbortSignal): Promise<RunRecord> {
-    return withFormerTask(this.#account, await this.#account.load(this.#id), signal);
+    return withLegacyTask(this.#account, await this.#account.load(this.#id), signal);
   }
 
   /** Tells whether a stored error was thrown in this process. */
@@ -200,7 +226,7 @@ export class Supervisor {
         // Only the run's supervisor waits for disk space, and only if the run is ordered or waiting for a provider.
         if (!isLocalDiskFull(error) || this.#lock === undefined || !(runOf(record) ?? record.terms?.waits))
           throw error;
-        if (!isFull) this.#emit(waitingForRoom(error));
+        if (!isFull) this.#emit(diskFullWarning(error));
         isFull = true;
         await this.#account.host.clock.sleep(5 * POLL_INTERVAL_MS, signal);
       }
@@ -210,10 +236,10 @@ export class Supervisor {
   async #plan(record: RunRecord, now: number): Promise<Step> {
     const { locks, files } = this.#account.host;
     const taken = new Set<string>();
-    for (const request of record.wishes.filter(isOpen)) {
-      if ((await locks.holderOf(lockOf(request))) !== undefined) taken.add(request.id);
+    for (const request of record.wishes.filter(isOpenRequest)) {
+      if ((await locks.holderOf(requestLockOf(request))) !== undefined) taken.add(request.id);
       else if (request.kind === "move" && request.needsConsent)
-        return { kind: "answer", request, refusal: UNANSWERED };
+        return { kind: "answer", request, refusal: MOVE_UNCONFIRMED_ERROR };
     }
     return planRun(
       record,
@@ -224,17 +250,17 @@ export class Supervisor {
 
   /** Takes one step. A failure is saved in the record, where the planner will see it. */
   async #take(step: Step, record: RunRecord, outer: AbortSignal): Promise<void> {
-    const key = keyOf(record, step);
+    const key = retryKeyOf(record, step);
     const over = new AbortController();
     const signal = AbortSignal.any([outer, over.signal]);
-    const releases: Release[] = [];
+    const releases: ReleaseLock[] = [];
     try {
       this.#endIfOvertaken(step, record, over, signal);
       if (!(await this.#enter(step, record, releases, signal))) return;
       await this.#act(step, this.#contextFor(record, signal), record.retries[key] === undefined);
       await this.#update((now) => {
         const { [key]: failed, ...retries } = now.retries;
-        return failed || (now.isPreparing && CHANGES.includes(step.kind))
+        return failed || (now.isPreparing && LEASE_CHANGING_STEPS.includes(step.kind))
           ? { ...now, retries, isPreparing: undefined }
           : now;
       });
@@ -248,13 +274,18 @@ export class Supervisor {
   }
 
   /** Takes a step's locks. Returns false if the record has changed meanwhile, so that the step must be planned again. */
-  async #enter(step: Step, record: RunRecord, releases: Release[], signal: AbortSignal): Promise<boolean> {
+  async #enter(
+    step: Step,
+    record: RunRecord,
+    releases: ReleaseLock[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const account = this.#account;
     const { locks } = account.host;
     if (step.kind === "hire" && record.trial)
       this.#turn ??= await locks.take(`sweep ${record.trial.sweepId}`, { signal });
     if (step.kind === "deliver") releases.push(await locks.take(`result ${record.id}`, { signal }));
-    else if (CHANGES.includes(step.kind)) {
+    else if (LEASE_CHANGING_STEPS.includes(step.kind)) {
       const machine = runOf(record.reuses === undefined ? record : await account.load(record.reuses));
       releases.push(await locks.take(`${record.consumer} ${machine?.taskId ?? record.id}`, { signal }));
     } else return true;
@@ -263,7 +294,12 @@ export class Supervisor {
 
   /** Aborts a long step when the user stops the run, and aborts a graceful stop when the user asks for an immediate one. */
   #endIfOvertaken(step: Step, planned: RunRecord, over: AbortController, signal: AbortSignal): void {
-    if (step.kind === "stop" ? step.request.now : !CHANGES.includes(step.kind) || stopOf(planned)) return;
+    if (
+      step.kind === "stop"
+        ? step.request.now
+        : !LEASE_CHANGING_STEPS.includes(step.kind) || stopRequestOf(planned)
+    )
+      return;
     const { clock } = this.#account.host;
     const isOvertaken = async (): Promise<boolean> => {
       const { wishes } = await this.#account.load(planned.id);
@@ -271,7 +307,7 @@ export class Supervisor {
       if (step.kind !== "stop") return stops.length > 0;
       const isNew = ({ id }: RunRequest) => !planned.wishes.some((request) => request.id === id);
       return stops.some((request) =>
-        request.id === step.request.id ? !isOpen(request) : request.now && isNew(request),
+        request.id === step.request.id ? !isOpenRequest(request) : request.now && isNew(request),
       );
     };
     clock
@@ -283,7 +319,8 @@ export class Supervisor {
 
   async #act(step: Step, context: StepContext, isFirstTry: boolean): Promise<unknown> {
     const { record, watch } = context;
-    if (step.kind === "stop" ? runOf(record) : CHANGES.includes(step.kind)) await this.#account.check();
+    if (step.kind === "stop" ? runOf(record) : LEASE_CHANGING_STEPS.includes(step.kind))
+      await this.#account.check();
     switch (step.kind) {
       case "hire": {
         const submitted = this.#submitted;
@@ -291,23 +328,23 @@ export class Supervisor {
         return launch(context, submitted, this.#options.submitted === undefined);
       }
       case "settle":
-        return settle({ ...context, record: requireAt("ordering", record) });
+        return settlePendingOrder({ ...context, record: requireStage("ordering", record) });
       case "catch-up":
         return catchUp(this.#account, record);
       case "vacate": {
         const { end, wasLive = false } = watch?.sites[step.site] ?? {};
-        const { run } = requireAt("launched", record);
+        const { run } = requireStage("launched", record);
         return unassignSites(context, run, [leaseAt(run, step.site)], {
           kind: end?.kind ?? "lost",
           isNews: wasLive,
         });
       }
       case "replace":
-        return replace(context, step.site, isFirstTry);
+        return replaceLostProvider(context, step.site, isFirstTry);
       case "move":
-        return moveEnded(context, step.site, isFirstTry);
+        return moveEndedSite(context, step.site, isFirstTry);
       case "drain":
-        return move(context, step.site, step.request);
+        return moveSite(context, step.site, step.request);
       case "stop-sites":
         return watch?.stopSites(step.sites, step.reason);
       case "stop":
@@ -316,15 +353,17 @@ export class Supervisor {
         this.extension = await extend(context, step.request);
         return;
       case "answer":
-        return context.update((now) => answered(now, step.request, this.#account.now(), step.refusal));
+        return context.update((now) =>
+          withSettledRequest(now, step.request, this.#account.now(), step.refusal),
+        );
       case "conclude":
-        await conclude(context);
+        await recordRunEnd(context);
         return this.#observer.close();
       case "deliver":
         this.delivery = await deliver(context);
         return;
       case "close":
-        return close({ ...context, record: requireAt("ended", record) });
+        return closeRun({ ...context, record: requireStage("ended", record) });
       case "wait":
       case "done":
     }
@@ -349,7 +388,7 @@ export class Supervisor {
     const isRepeated = record.retries[key]?.againAt !== undefined;
     const isSearch = step.kind === "replace" || step.kind === "move";
     if (step.kind === "drain" && step.request === undefined) {
-      if (before !== error.message) say(context, `The run cannot move now. ${error.message}`, true);
+      if (before !== error.message) emitMessage(context, `The run cannot move now. ${error.message}`, true);
     } else if (isRepeated) {
       const activity =
         step.kind === "hire"
@@ -360,7 +399,7 @@ export class Supervisor {
       this.#emit({ kind: "activity", doing: activity, detail: `${error.details.busy ?? error.message}` });
     }
     if (isSearch && error.code === "INSUFFICIENT_FUNDS" && before !== error.message) {
-      say(context, `${error.message} Add money, and the run continues.`, true);
+      emitMessage(context, `${error.message} Add money, and the run continues.`, true);
       await notify(context, { event: "money-short", words: error.message });
     }
   }
@@ -400,6 +439,6 @@ export class Supervisor {
 }
 
 /** Names the lock that a process holds while it works on a request that it recorded. */
-const lockOf = ({ id }: RunRequest): string => `wish ${id}`;
+const requestLockOf = ({ id }: RunRequest): string => `wish ${id}`;
 
-const isPassing = (error: unknown): boolean => isDekuperError(error) && error.retryable;
+const isRetryable = (error: unknown): boolean => isDekuperError(error) && error.retryable;

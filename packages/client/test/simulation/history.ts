@@ -1,4 +1,4 @@
-import { stopOf } from "../../src/run/record.ts";
+import { stopRequestOf } from "../../src/run/record.ts";
 import { Chain } from "./chain.ts";
 import { EVENTS } from "./events.ts";
 import { takeOverGlobals } from "./globals.ts";
@@ -131,7 +131,7 @@ class History {
 
   #isLeft(entry: Entry): boolean {
     const { record } = entry;
-    const isOwed = stopOf(record) && !record.isDelivered && this.#invariants.hasResult(entry);
+    const isOwed = stopRequestOf(record) && !record.isDelivered && this.#invariants.hasResult(entry);
     return Boolean(isOwed) && !this.#fetched.has(entry);
   }
 

@@ -1,7 +1,7 @@
 import type { BundleInfo, Digest, Outcome } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { Proposal } from "../../src/run/proposal.ts";
-import { isOpen, type RunRecord } from "../../src/run/record.ts";
+import { isOpenRequest, type RunRecord } from "../../src/run/record.ts";
 import type { Lease } from "./chain.ts";
 import type { Pod, Saved } from "./pod.ts";
 import type { Program } from "./program.ts";
@@ -108,6 +108,6 @@ export function leasesOf(entry: Entry): Lease[] {
 /** Returns the seconds that a run's record confirms as added. */
 export const confirmedSeconds = ({ wishes }: RunRecord): number =>
   wishes.reduce(
-    (sum, wish) => sum + (wish.kind === "extend" && !isOpen(wish) && !wish.refusal ? wish.seconds : 0),
+    (sum, wish) => sum + (wish.kind === "extend" && !isOpenRequest(wish) && !wish.refusal ? wish.seconds : 0),
     0,
   );

@@ -4,7 +4,7 @@ import { Alarm } from "../../src/base/clock.ts";
 import type { CheckpointStore } from "../../src/data/checkpoint.ts";
 import { type MemorySink, memorySink } from "../../src/data/sink.ts";
 import { bytesFile } from "../../src/data/sources.ts";
-import type { Files, Holder, Host, Locks, RecordStore, Release } from "../../src/run/host.ts";
+import type { Host, HostFiles, LockHolder, Locks, RecordStore, ReleaseLock } from "../../src/run/host.ts";
 import type { RunRecord } from "../../src/run/record.ts";
 import { recordText } from "../../src/run/record-format.ts";
 import { memoryCheckpoints } from "../memory-stores.ts";
@@ -27,7 +27,7 @@ export class Machine {
   observer: MachineObserver | undefined;
   readonly #inputs = new Map<Hex, SourceFolder>();
   readonly #checkpoints = new Map<string, CheckpointStore>();
-  readonly #holders = new Map<string, Holder>();
+  readonly #holders = new Map<string, LockHolder>();
   readonly #waiting = new Set<Alarm>();
 
   hostOf(program: Program): Host {
@@ -53,7 +53,7 @@ export class Machine {
   }
 
   #locks(program: Program): Locks {
-    const claim = (name: string): Release | undefined => {
+    const claim = (name: string): ReleaseLock | undefined => {
       if (this.#holders.has(name)) return undefined;
       const holder = { pid: program.pid };
       const release = (): void => {
@@ -84,9 +84,9 @@ export class Machine {
     };
   }
 
-  #files(program: Program): Files {
+  #files(program: Program): HostFiles {
     const defaultFolder = ({ id }: RunRecord): string => `/results/${id}`;
-    const output: Files["output"] = async (record, folder = record.folder ?? defaultFolder(record)) => {
+    const output: HostFiles["output"] = async (record, folder = record.folder ?? defaultFolder(record)) => {
       const sink = memorySink();
       const commit = async (): Promise<void> => {
         await sink.commit();

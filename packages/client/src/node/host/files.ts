@@ -4,9 +4,9 @@ import { DekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
-import type { Files, RecordStore } from "../../run/host.ts";
+import type { HostFiles, RecordStore } from "../../run/host.ts";
 import { type RunRecord, runOf } from "../../run/record.ts";
-import { recordsIn } from "../../run/record-heads.ts";
+import { loadSelectedRecords } from "../../run/record-heads.ts";
 import type { Env } from "../bucket/address.ts";
 import { checkpointBucket } from "../bucket/checkpoints.ts";
 import { checkpointsAt } from "../checkpoint-folder.ts";
@@ -44,7 +44,7 @@ const nameOf = (record: RunRecord): string =>
  * The supervisor's file storage in Node.js. Inputs and checkpoints go into the market's state folder, and results into a
  * folder of the user's choice. `env` supplies the user's credentials.
  */
-export function filesIn(state: string, store: RecordStore, env: Env): Files {
+export function filesIn(state: string, store: RecordStore, env: Env): HostFiles {
   const inputsAt = (id: Hex): string => join(state, "inputs", id);
   const memoFolder = join(state, "sent");
   const defaultFolder = (record: RunRecord): string =>
@@ -58,7 +58,7 @@ export function filesIn(state: string, store: RecordStore, env: Env): Files {
     { id, run, createdAt }: RunRecord,
   ): Promise<RunRecord | undefined> => {
     if (run === undefined) return undefined;
-    const later = await recordsIn(store, false, (heads) =>
+    const later = await loadSelectedRecords(store, false, (heads) =>
       heads.filter((other) => other.folder === folder && other.id !== id && other.createdAt > createdAt),
     );
     return later.find((other) => other.run?.spec.salt === run.spec.salt);

@@ -19,7 +19,7 @@ import {
   toStoredRun,
 } from "../../model/stored-run.ts";
 import { newRecord, withPhase } from "../../run/phase.ts";
-import { type RunRecord, runOf, type StopRequest, stopOf } from "../../run/record.ts";
+import { type RunRecord, runOf, type StopRequest, stopRequestOf } from "../../run/record.ts";
 import { isConcealed } from "../../run/secrets.ts";
 import type { ProcessIdentity } from "../processes.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
@@ -187,7 +187,7 @@ export class FormerRecords {
     } else if (run.budget !== undefined && BigInt(stored.budget ?? 0) > run.budget)
       merged = { ...merged, run: { ...run, budget: BigInt(stored.budget ?? 0) } };
     const { wishes = [], origin: _, folder, ...ended } = this.notesOf(run.taskId) ?? {};
-    if (!stopOf(merged) && (merged.end === undefined || merged.isClosed))
+    if (!stopRequestOf(merged) && (merged.end === undefined || merged.isClosed))
       merged = { ...merged, wishes: [...merged.wishes, ...wishes] };
     if (merged.end === undefined && ended.isDelivered) merged = { ...merged, ...ended, folder };
     return withPhase(merged);
@@ -211,7 +211,7 @@ export class FormerRecords {
       const copy: Copy = { ...own, ...spec, copyOf: { id, round, state: stateOf(run) } };
       this.#replace(STORED_RUN_FORMAT, this.#path("", taskId), copy);
     }
-    const stop = stopOf(record);
+    const stop = stopRequestOf(record);
     const isSettled = stop !== undefined || record.isClosed === true;
     const [outcome, keepsUntil] = record.isDelivered
       ? [end?.outcome, stop ? undefined : record.warmUntil]

@@ -5,7 +5,7 @@ import type { Hex } from "viem";
 import { Alarm, systemClock } from "../../base/clock.ts";
 import { backoff } from "../../base/polling.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
-import type { Holder, Locks, Release } from "../../run/host.ts";
+import type { LockHolder, Locks, ReleaseLock } from "../../run/host.ts";
 import { type RunRecord, runOf } from "../../run/record.ts";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 import { replaceFile, tryReadRecord } from "../record-file.ts";
@@ -45,7 +45,7 @@ export class FileLocks implements Locks {
     this.#logFile = logFile;
   }
 
-  async take(name: string, { signal, onHeld }: Parameters<Locks["take"]>[1] = {}): Promise<Release> {
+  async take(name: string, { signal, onHeld }: Parameters<Locks["take"]>[1] = {}): Promise<ReleaseLock> {
     const lock = this.#lockOf("ordering", name);
     const turn = new Alarm(systemClock);
     const queue = queues.get(join(...lock)) ?? [];
@@ -69,17 +69,17 @@ export class FileLocks implements Locks {
     }
   }
 
-  async holderOf(name: string): Promise<Holder | undefined> {
+  async holderOf(name: string): Promise<LockHolder | undefined> {
     return holderOf(claimsOf(this.#lockOf("ordering", name))[0]);
   }
 
-  async supervise(record: RunRecord): Promise<Release | undefined> {
+  async supervise(record: RunRecord): Promise<ReleaseLock | undefined> {
     if (this.followerOf(record).follower !== undefined) return undefined;
     const taken = this.#claim(this.#lockOf("supervisors", record.id));
     return typeof taken === "function" ? taken : undefined;
   }
 
-  async supervisorOf(record: RunRecord): Promise<Holder | undefined> {
+  async supervisorOf(record: RunRecord): Promise<LockHolder | undefined> {
     const { follower, logFile } = this.followerOf(record);
     return holderOf({ process: follower, logFile });
   }
@@ -99,7 +99,7 @@ export class FileLocks implements Locks {
   }
 
   /** Tries to take a lock. Returns a function that releases it, or else the competing claim. */
-  #claim(lock: Lock): Release | Claim {
+  #claim(lock: Lock): ReleaseLock | Claim {
     const [folder, prefix] = lock;
     const own = `${prefix}-${randomUUID()}.json`;
     const path = join(folder, own);
@@ -114,7 +114,7 @@ export class FileLocks implements Locks {
 
 type Lock = readonly [folder: string, prefix: string];
 
-const holderOf = ({ process: own, logFile }: Claim = {}): Holder | undefined =>
+const holderOf = ({ process: own, logFile }: Claim = {}): LockHolder | undefined =>
   own && { pid: own.pid, logFile };
 
 function namesIn(folder: string): string[] {

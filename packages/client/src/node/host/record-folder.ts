@@ -4,7 +4,7 @@ import type { Hex } from "viem";
 import { isUnreadableRecord } from "../../model/record-format.ts";
 import type { RecordStore } from "../../run/host.ts";
 import type { RecordHead, RunRecord } from "../../run/record.ts";
-import { fromStored, RECORD, toStored } from "../../run/record-format.ts";
+import { fromStored, RUN_RECORD_FORMAT, toStored } from "../../run/record-format.ts";
 import { headOf } from "../../run/record-heads.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 import { taskIdsIn } from "../run-folder.ts";
@@ -24,7 +24,7 @@ export function recordFolder(
 ): RecordStore {
   const pathOf = (id: Hex) => join(folder, "records", `${id}.json`);
   const readOwn = (id: Hex): RunRecord | undefined => {
-    const stored = readRecord(RECORD, pathOf(id));
+    const stored = readRecord(RUN_RECORD_FORMAT, pathOf(id));
     return stored && former.merge(fromStored(stored, pathOf(id)));
   };
   const tried = (read: () => RunRecord | undefined, isStrict: boolean): RunRecord | undefined => {
@@ -65,8 +65,8 @@ export function recordFolder(
     save: async (record) => {
       const { isShared, ...follower } = locks.followerOf(record);
       former.write(record, follower, isShared);
-      const wasClosed = tryReadRecord(RECORD, pathOf(record.id))?.isClosed;
-      writeRecord(RECORD, pathOf(record.id), toStored(record));
+      const wasClosed = tryReadRecord(RUN_RECORD_FORMAT, pathOf(record.id))?.isClosed;
+      writeRecord(RUN_RECORD_FORMAT, pathOf(record.id), toStored(record));
       if (wasClosed) index.noteChange();
     },
     all: async (isStrict) => each(await listed(), isStrict, (_shelf, _id, read) => read(), headOf),

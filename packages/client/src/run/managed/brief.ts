@@ -8,7 +8,7 @@ import { bytesFile } from "../../data/sources.ts";
 import { encodeRecord, type RecordFormat } from "../../model/record-format.ts";
 import { cliTaskSettings } from "../../task/hiring-task.ts";
 
-export interface Brief {
+export interface ControllerBrief {
   /** The allowance's name. `key` is its secret key. */
   readonly allowance: string;
   readonly key: Hex;
@@ -26,7 +26,7 @@ export interface Brief {
   readonly pages?: number | undefined;
 }
 
-export const BRIEF: RecordFormat<Brief> = {
+export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
   name: "brief of a controller",
   version: 1,
   fields: {
@@ -42,14 +42,14 @@ export const BRIEF: RecordFormat<Brief> = {
 };
 
 /** One page of the list of input files. The first page also lists the symlinks and folders. */
-export interface Page extends Omit<SourceFolder, "files"> {
+export interface InputListPage extends Omit<SourceFolder, "files"> {
   readonly files: readonly Pick<SourceFile, "path" | "mode" | "mtime" | "rank">[];
 }
 
-export const PAGE_FILES = 50_000;
+export const FILES_PER_PAGE = 50_000;
 
 /** Paths in the controller's working folder. Nodes do not snapshot `.cache`, and return the files in `held` as output. */
-export const PLACES = {
+export const CONTROLLER_PATHS = {
   brief: "brief.json",
   page: (page: number): string => `inputs/${page}.json`,
   file: (page: number, at: number): string => `inputs/${page}/${at}`,
@@ -61,17 +61,22 @@ export const PLACES = {
  * Converts a brief into the controller's input files. The runs' inputs are stored under numbers, so that their ranks,
  * modes and names have no effect on the controller's own pod.
  */
-export function filesOf(brief: Omit<Brief, "pages">, inputs: SourceFolder | undefined): SourceFolder {
+export function controllerInputsOf(
+  brief: Omit<ControllerBrief, "pages">,
+  inputs: SourceFolder | undefined,
+): SourceFolder {
   const { files: own = [], ...others } = inputs ?? {};
-  const pages = inputs && Math.max(1, Math.ceil(own.length / PAGE_FILES));
-  const files = [bytesFile(PLACES.brief, stringToBytes(encodeRecord(BRIEF, { ...brief, pages }).text))];
+  const pages = inputs && Math.max(1, Math.ceil(own.length / FILES_PER_PAGE));
+  const files = [
+    bytesFile(CONTROLLER_PATHS.brief, stringToBytes(encodeRecord(BRIEF_FORMAT, { ...brief, pages }).text)),
+  ];
   for (let page = 0; page < (pages ?? 0); page++) {
-    const some = own.slice(page * PAGE_FILES, (page + 1) * PAGE_FILES);
+    const some = own.slice(page * FILES_PER_PAGE, (page + 1) * FILES_PER_PAGE);
     const listed = some.map(({ path, mode, mtime, rank }) => ({ path, mode, mtime, rank }));
-    const text = JSON.stringify({ ...(page === 0 && others), files: listed } satisfies Page);
-    files.push(bytesFile(PLACES.page(page), stringToBytes(text)));
+    const text = JSON.stringify({ ...(page === 0 && others), files: listed } satisfies InputListPage);
+    files.push(bytesFile(CONTROLLER_PATHS.page(page), stringToBytes(text)));
     for (const [at, { rank: _, ...file }] of some.entries())
-      files.push({ ...file, path: PLACES.file(page, at), mode: 0o644 });
+      files.push({ ...file, path: CONTROLLER_PATHS.file(page, at), mode: 0o644 });
   }
   return { files };
 }
@@ -84,8 +89,8 @@ export interface ControllerSize {
 }
 
 /** Returns a controller's task file. Throws `CONFIG_INVALID` if the market names no image that contains the CLI. */
-export function controllerFile(network: Network, name: string, size: ControllerSize): TaskFile {
-  const { prelude, ...task } = cliTaskSettings(network, `/input/${PLACES.state}`);
+export function controllerTaskFile(network: Network, name: string, size: ControllerSize): TaskFile {
+  const { prelude, ...task } = cliTaskSettings(network, `/input/${CONTROLLER_PATHS.state}`);
   const { seconds, memoryMiB, storageMiB } = size;
   return {
     ...task,

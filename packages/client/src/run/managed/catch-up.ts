@@ -16,10 +16,10 @@ import { withWorkerLayout } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { labelOf, ordersIn, type RunRecord, runOf, type UnassignedSite } from "../record.ts";
-import { QUIET_SECONDS } from "./control.ts";
+import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 
 /** The parts of an account that are needed to adopt orders. */
-export interface Records {
+export interface RecordAccess {
   /** Returns the Unix time in seconds. */
   now(): number;
   access(consumer: Hex): Signer;
@@ -27,7 +27,7 @@ export interface Records {
 }
 
 /** An order that is on the chain but not in the record, with what its nodes report about it. */
-interface Unknown {
+interface UnrecordedOrder {
   readonly order: RunSummary;
   readonly spec: TaskSpec | undefined;
   readonly leases: readonly (LeaseSummary & {
@@ -43,11 +43,13 @@ interface Unknown {
  * has only one controller at a time.
  */
 export function ordersBetween(orders: readonly RunSummary[], from: number, goneAt = Infinity): RunSummary[] {
-  return orders.filter(({ orderedAt }) => orderedAt >= from && orderedAt <= goneAt + QUIET_SECONDS).reverse();
+  return orders
+    .filter(({ orderedAt }) => orderedAt >= from && orderedAt <= goneAt + ORDER_IN_FLIGHT_SECONDS)
+    .reverse();
 }
 
 /** Returns a managed run's mined orders, oldest first. The run's name distinguishes them from those of other trials. */
-async function minedFor({ market, key }: Signer, record: RunRecord): Promise<RunSummary[]> {
+async function minedOrdersOf({ market, key }: Signer, record: RunRecord): Promise<RunSummary[]> {
   const { lease, goneAt } = record.controller ?? {};
   const [orders, first] = await Promise.all([
     market.runs(addressOf({ key })),
@@ -61,7 +63,7 @@ async function minedFor({ market, key }: Signer, record: RunRecord): Promise<Run
  * Rolls back a pending order that was not mined. A retry may have sent the same order to another node, so the node must
  * match as well as the id.
  */
-function withoutUnmined(record: RunRecord, mined: readonly RunSummary[]): RunRecord {
+function withoutUnminedOrder(record: RunRecord, mined: readonly RunSummary[]): RunRecord {
   const { lease, before } = record.pending ?? {};
   const isMined = mined.some(
     ({ taskId, leases }) => taskId === lease?.taskId && leases[lease.index]?.node === lease.node,
@@ -69,29 +71,31 @@ function withoutUnmined(record: RunRecord, mined: readonly RunSummary[]): RunRec
   return lease === undefined || isMined ? record : { ...record, run: before, pending: undefined };
 }
 
-function unknownTo(record: RunRecord, mined: readonly RunSummary[]): RunSummary[] {
-  const known = ordersIn(withoutUnmined(record, mined));
+function ordersMissingFrom(record: RunRecord, mined: readonly RunSummary[]): RunSummary[] {
+  const known = ordersIn(withoutUnminedOrder(record, mined));
   return mined.filter(({ taskId }) => !known.includes(taskId));
 }
 
 /** Adds the orders that are missing from a record. Only a machine that has the task can then order more for the run. */
-export async function adoptOrders(records: Records, stale: RunRecord): Promise<RunRecord> {
+export async function adoptOrders(records: RecordAccess, stale: RunRecord): Promise<RunRecord> {
   const signer = records.access(stale.consumer);
-  const mined = await minedFor(signer, stale);
-  const unknown = await Promise.all(unknownTo(stale, mined).map((order) => describe(signer, order)));
+  const mined = await minedOrdersOf(signer, stale);
+  const unknown = await Promise.all(
+    ordersMissingFrom(stale, mined).map((order) => fetchOrderDetails(signer, order)),
+  );
   return records.update(stale.id, (record) => {
-    const lacking = unknownTo(record, mined);
+    const lacking = ordersMissingFrom(record, mined);
     const news = unknown.filter(({ order }) => lacking.includes(order));
     // Once an order is mined, `settle` has nothing left to do unless the order was for a move.
     const isSettled =
-      record.pending?.kind !== "move" && record.pending && withoutUnmined(record, mined).pending;
+      record.pending?.kind !== "move" && record.pending && withoutUnminedOrder(record, mined).pending;
     if ((news.length === 0 && !isSettled) || record.isClosed) return record;
-    const base = { ...withoutUnmined(record, mined), pending: undefined, isPreparing: undefined };
+    const base = { ...withoutUnminedOrder(record, mined), pending: undefined, isPreparing: undefined };
     return news.reduce<RunRecord>((next, one) => withOrder(next, one, mined, records.now()), base);
   });
 }
 
-async function describe(signer: Signer, order: RunSummary): Promise<Unknown> {
+async function fetchOrderDetails(signer: Signer, order: RunSummary): Promise<UnrecordedOrder> {
   const { market, links } = signer;
   const unlessSilent = <Value>(asked: Promise<Value>) => asked.catch(() => undefined);
   const leases = order.leases.map(async (lease) => {
@@ -114,14 +118,14 @@ async function describe(signer: Signer, order: RunSummary): Promise<Unknown> {
 
 function withOrder(
   record: RunRecord,
-  unknown: Unknown,
+  unknown: UnrecordedOrder,
   mined: readonly RunSummary[],
   now: number,
 ): RunRecord {
   const { order, spec, leases } = unknown;
   const { run, foreign, task } = record;
   const before = runOf(record);
-  const [lease] = leases as [Unknown["leases"][number]];
+  const [lease] = leases as [UnrecordedOrder["leases"][number]];
   const stateOf = (own: { taskId: Hex; index: number }) =>
     mined.find(({ taskId }) => taskId === own.taskId)?.leases[own.index];
   const ended = before?.leases.findIndex((own) => stateOf(own)?.state !== "running") ?? 0;
@@ -187,7 +191,7 @@ function withOrder(
  * Reconciles the record a final time, once no order can still be in flight. It stops the leases that the run no longer
  * uses, and allows the run to order again.
  */
-export async function catchUp(records: Records, stale: RunRecord): Promise<RunRecord> {
+export async function catchUp(records: RecordAccess, stale: RunRecord): Promise<RunRecord> {
   const record = await adoptOrders(records, stale);
   const { market } = records.access(record.consumer);
   const present = new Set(runOf(record)?.leases.map(leaseKey));
@@ -206,21 +210,21 @@ export async function catchUp(records: Records, stale: RunRecord): Promise<RunRe
 }
 
 /** Throws if the controller's lease has ended, because one of the user's machines may then have taken over its runs. */
-export async function requirePaid({ market }: Signer, taskId: Hex, now: number): Promise<void> {
+export async function requireControllerLease({ market }: Signer, taskId: Hex, now: number): Promise<void> {
   const [lease, head] = await Promise.all([market.lease(taskId, 0), market.head()]);
   if ((lease?.endsAt ?? 0) <= Math.max(now, Number(head.timestamp)))
     throw new DekuperError("WRONG_STATE", "The controller's own lease is over.", { retryable: true });
 }
 
 /** The last check before each order of a managed run. Throws if another supervisor has ordered for the run, or could. */
-export async function requireSole(records: Records, record: RunRecord): Promise<void> {
+export async function requireSoleSupervisor(records: RecordAccess, record: RunRecord): Promise<void> {
   const { isHere, lease } = record.controller ?? {};
   const signer = records.access(record.consumer);
   const [mined] = await Promise.all([
-    minedFor(signer, record),
-    isHere && lease && requirePaid(signer, lease.taskId, records.now()),
+    minedOrdersOf(signer, record),
+    isHere && lease && requireControllerLease(signer, lease.taskId, records.now()),
   ]);
-  if (unknownTo(record, mined).length === 0) return;
+  if (ordersMissingFrom(record, mined).length === 0) return;
   await records.update(record.id, (now) => ({ ...now, unsureUntil: now.unsureUntil ?? records.now() }));
   throw new DekuperError("WRONG_STATE", "The chain has an order that the record lacks.", { retryable: true });
 }

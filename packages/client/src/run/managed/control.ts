@@ -4,7 +4,7 @@ import type { Host } from "../host.ts";
 import type { RunRecord } from "../record.ts";
 
 /** How long after a controller's end its last order may still be mined: a quote's lifetime, plus a margin for clock skew. */
-export const QUIET_SECONDS = QUOTE_SECONDS + 60;
+export const ORDER_IN_FLIGHT_SECONDS = QUOTE_SECONDS + 60;
 
 /** Matches the name shared by a managed run's allowance and its controller's order. Task names cannot contain the dot. */
 export const isManagedName = (name: string): boolean => /^managed\.[0-9a-f]{8}$/.test(name);
@@ -15,20 +15,21 @@ export const newManagedName = (): string => `managed.${crypto.randomUUID().slice
 export const launchLockOf = (allowance: string): string => `controller ${allowance}`;
 
 /** Tells whether a remote controller supervises the run, in which case this record is only a copy. */
-export const isControlled = ({ controller, isClosed }: RunRecord): boolean =>
+export const hasRemoteController = ({ controller, isClosed }: RunRecord): boolean =>
   controller !== undefined && !controller.isHere && controller.goneAt === undefined && !isClosed;
 
 /** Wraps a host so that a remote controller appears to hold its runs' supervisor locks, as a local process would. */
-export function withControllers(host: Host): Host {
+export function withControllerLocks(host: Host): Host {
   const { locks } = host;
   return {
     ...host,
     locks: {
       take: (name, waiting) => locks.take(name, waiting),
       holderOf: (name) => locks.holderOf(name),
-      supervise: (record) => (isControlled(record) ? Promise.resolve(undefined) : locks.supervise(record)),
+      supervise: (record) =>
+        hasRemoteController(record) ? Promise.resolve(undefined) : locks.supervise(record),
       supervisorOf: (record) =>
-        isControlled(record) ? Promise.resolve({ isController: true }) : locks.supervisorOf(record),
+        hasRemoteController(record) ? Promise.resolve({ isController: true }) : locks.supervisorOf(record),
     },
   };
 }

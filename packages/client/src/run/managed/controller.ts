@@ -9,16 +9,16 @@ import type { SupervisorEvent } from "../events.ts";
 import type { RunRecord } from "../record.ts";
 import { recordText } from "../record-format.ts";
 import { Supervisor } from "../supervisor.ts";
-import type { Brief } from "./brief.ts";
-import { adoptOrders, requirePaid } from "./catch-up.ts";
-import { QUIET_SECONDS } from "./control.ts";
+import type { ControllerBrief } from "./brief.ts";
+import { adoptOrders, requireControllerLease } from "./catch-up.ts";
+import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { areFinished } from "./money.ts";
 import { decodeReport, encodeReport, type ForwardedRequests, withReport, withRequests } from "./report.ts";
 
-const SAVE_MS = 1_000;
+const SAVE_INTERVAL_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;
 /** How long to wait for the last lease to release its money, and for the refund. After that, the user's machine reclaims it. */
-const SETTLE_MS = 90_000;
+const REFUND_TIMEOUT_MS = 90_000;
 
 /** The services that Node.js or a test supplies to a controller. */
 export interface ControllerPod {
@@ -42,16 +42,16 @@ export interface ControllerPod {
  * Supervises the runs in the brief until all are closed, then refunds the unspent money. `account` must have the
  * allowance's key. Throws the signal's reason if it aborts.
  */
-export async function control(
+export async function superviseManagedRuns(
   account: Account,
-  brief: Brief,
+  brief: ControllerBrief,
   pod: ControllerPod,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = account.host;
   const patiently = <Value>(work: () => Promise<Value>, forMs?: number) =>
-    retry(work, { everyMs: RETRY_DELAY_MS, forMs, mayPass: isPassing, signal, clock });
-  const ids = await patiently(() => takeUp(account, brief, pod));
+    retry(work, { everyMs: RETRY_DELAY_MS, forMs, mayPass: isRetryable, signal, clock });
+  const ids = await patiently(() => restoreRecords(account, brief, pod));
   const load = () => Promise.all(ids.map((id) => account.load(id)));
   let saved = { revisions: "", text: "" };
   let saving: Promise<unknown> = Promise.resolve();
@@ -83,7 +83,11 @@ export async function control(
   try {
     await report();
     await pod.serve(answer, until);
-    const keeping = poll(() => report().then(() => false), { everyMs: SAVE_MS, signal: until, clock });
+    const keeping = poll(() => report().then(() => false), {
+      everyMs: SAVE_INTERVAL_MS,
+      signal: until,
+      clock,
+    });
     following = (await load()).map(follow);
     await Promise.race([keeping, Promise.all(following)]);
     await report();
@@ -95,12 +99,12 @@ export async function control(
         (order) => isOver(order) || order.leases.every(({ node }) => holder.links.isSilent(node)),
       );
     };
-    await poll(isSettled, { everyMs: SAVE_MS, forMs: SETTLE_MS, signal, clock });
+    await poll(isSettled, { everyMs: SAVE_INTERVAL_MS, forMs: REFUND_TIMEOUT_MS, signal, clock });
     const giveBack = async (): Promise<void> => {
-      await requirePaid(holder, pod.taskId, account.now());
+      await requireControllerLease(holder, pod.taskId, account.now());
       await pod.giveBack(holder, brief.parent, areFinished(await load()));
     };
-    await patiently(giveBack, SETTLE_MS).catch((error: Error) => {
+    await patiently(giveBack, REFUND_TIMEOUT_MS).catch((error: Error) => {
       signal.throwIfAborted();
       const words = `The money stays for the user's next command. ${error.message}`;
       pod.onEvent(brief.allowance, { kind: "message", words, isWarning: true });
@@ -112,10 +116,10 @@ export async function control(
   }
 }
 
-const isPassing = (error: unknown): boolean => isDekuperError(error) && error.retryable;
+const isRetryable = (error: unknown): boolean => isDekuperError(error) && error.retryable;
 
 /** Stores the brief's records, updated from the last report and from the chain. Returns their ids. */
-async function takeUp(account: Account, brief: Brief, pod: ControllerPod): Promise<Hex[]> {
+async function restoreRecords(account: Account, brief: ControllerBrief, pod: ControllerPod): Promise<Hex[]> {
   const { store } = account.host;
   const { taskId, isRestart } = pod;
   await account.check();
@@ -139,7 +143,7 @@ async function takeUp(account: Account, brief: Brief, pod: ControllerPod): Promi
     // After a restart within the same pod, the records are still on disk.
     if ((await store.load(id)) === undefined)
       await store.save({ ...(last ? withReport(given, last) : given), folder: pod.folderOf(id) });
-    const unsureUntil = isRestart ? account.now() + QUIET_SECONDS : undefined;
+    const unsureUntil = isRestart ? account.now() + ORDER_IN_FLIGHT_SECONDS : undefined;
     const record = await account.update(id, (now) => (now.isClosed ? now : { ...now, unsureUntil }));
     if (isRestart && !record.isClosed) await adoptOrders(account, record);
     ids.push(id);

@@ -17,21 +17,28 @@ import { runName } from "../../model/keys.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import { addressOf } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
-import { harmless } from "../overview.ts";
+import { sanitizeName } from "../overview.ts";
 import { newRecord } from "../phase.ts";
-import { isOpen, labelOf, type RunRecord, type RunRequest, stopOf, unassignedSitesOf } from "../record.ts";
+import {
+  isOpenRequest,
+  labelOf,
+  type RunRecord,
+  type RunRequest,
+  stopRequestOf,
+  unassignedSitesOf,
+} from "../record.ts";
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
-import { isControlled, isManagedName, launchLockOf, QUIET_SECONDS } from "./control.ts";
+import { hasRemoteController, isManagedName, launchLockOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { isControllerLost } from "./lost.ts";
-import { ManagedAllowances, mayHaveRest, type Owner } from "./money.ts";
-import { askController, copiedReport, type Report, withReport } from "./report.ts";
+import { ManagedAllowances, mayNeedCollecting, type ParentAccount } from "./money.ts";
+import { askController, type ControllerReport, fetchSavedReport, withReport } from "./report.ts";
 
 /** The interval between two requests to a controller. */
 const POLL_INTERVAL_MS = 1_000;
 /** How long a stop waits for an unresponsive controller before going ahead without it. */
-const DEAF_MS = 20_000;
+const UNRESPONSIVE_TIMEOUT_MS = 20_000;
 /** The total time for a stop to reach the controller or go ahead without it. */
-const STOP_MS = 60_000;
+const STOP_TIMEOUT_MS = 60_000;
 
 /** Identifies a controller, which may only be planned so far: `lease` is missing until its order is signed. */
 interface ControllerAddress {
@@ -45,12 +52,12 @@ interface ControllerAddress {
 /** Tracks the controllers of an account's managed runs: it mirrors their records, and takes over from lost controllers. */
 export class Controllers {
   readonly allowances: ManagedAllowances;
-  readonly #owner: Owner;
+  readonly #owner: ParentAccount;
   /** The latest poll of each controller, keyed by its order id, or by its allowance if it has no order yet. */
   readonly #looks = new Map<string, { readonly done: Promise<void>; againAt: number }>();
   readonly #deafSince = new Map<Hex, number>();
 
-  constructor(owner: Owner) {
+  constructor(owner: ParentAccount) {
     this.#owner = owner;
     this.allowances = new ManagedAllowances(owner);
   }
@@ -71,14 +78,14 @@ export class Controllers {
     if (controllers.length === 0 && !records.some(({ parent }) => parent !== undefined)) return [];
     const allowances = await this.allowances.list(listing);
     const known = new Set(records.map(({ controller }) => controller?.lease?.taskId));
-    const posts = records.filter(isControlled).map(postOf);
+    const posts = records.filter(hasRemoteController).map(controllerAddressOf);
     for (const { name, address } of allowances)
       for (const { taskId, consumer, leases, endedAt = owner.now() } of named.get(name) ?? [])
         if (!known.has(taskId) && owner.now() < endedAt + KEPT_SECONDS)
           posts.push({ allowance: name, consumer: address, parent: consumer, lease: leases[0] });
     await Promise.all(posts.map((post) => this.#look(post)));
     const isDue = (one: Allowance) =>
-      mayHaveRest(one, owner.now()) && !named.get(one.name)?.some(({ state }) => state === "running");
+      mayNeedCollecting(one, owner.now()) && !named.get(one.name)?.some(({ state }) => state === "running");
     // Refund one at a time, because each refund may need gas from the account.
     for (const one of allowances.filter(isDue)) await this.allowances.collect(one.address);
     // A report may name an order that is newer than the list.
@@ -91,8 +98,8 @@ export class Controllers {
 
   /** Returns the record updated with its controller's latest report, or unchanged if the controller does not answer. */
   async refresh(record: RunRecord, isUrgent = false): Promise<RunRecord> {
-    if (!isControlled(record)) return record;
-    await this.#look(postOf(record), isUrgent);
+    if (!hasRemoteController(record)) return record;
+    await this.#look(controllerAddressOf(record), isUrgent);
     return this.#owner.load(record.id);
   }
 
@@ -105,12 +112,12 @@ export class Controllers {
     for (const startedAt = clock.now(); ; await clock.sleep(POLL_INTERVAL_MS, signal)) {
       const record = await this.refresh(await this.#owner.load(id), true);
       const request = record.wishes.find((one) => one.id === wishId);
-      if (!isControlled(record) || request === undefined || !isOpen(request)) return record;
+      if (!hasRemoteController(record) || request === undefined || !isOpenRequest(request)) return record;
       const isHeard = record.controller?.lease && !this.#deafSince.has(record.controller.lease.taskId);
       const isBusy = isHeard && !record.retries[`wish ${wishId}`];
       const isAwaited =
         request.kind === "stop"
-          ? isBusy || clock.now() < startedAt + STOP_MS
+          ? isBusy || clock.now() < startedAt + STOP_TIMEOUT_MS
           : isBusy && !unassignedSitesOf(record).some(Boolean);
       if (!isAwaited && clock.now() >= until) return record;
     }
@@ -144,15 +151,16 @@ export class Controllers {
     if (lease === undefined) return this.#abandon(post);
     const records = await this.#recordsOf(post);
     const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
-    const copied = () => copiedReport(parent, lease, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(unlessOurs);
+    const copied = () =>
+      fetchSavedReport(parent, lease, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(ignoreRequestFailure);
     const told = await askController(parent, lease, wishes, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(
-      unlessOurs,
+      ignoreRequestFailure,
     );
     if (told !== undefined) {
       this.#deafSince.delete(lease.taskId);
       const isStopping = records.some(({ wishes }) => wishes.some(isOpenStop));
       const isNew = records.every(({ controller }) => controller?.witnesses === undefined);
-      const status = isNew ? await askStatus(links, lease).catch(unlessOurs) : undefined;
+      const status = isNew ? await askStatus(links, lease).catch(ignoreRequestFailure) : undefined;
       return this.#take(post, told, isStopping ? await copied() : told, status && (status.witnesses ?? []));
     }
     const { clock } = owner.host;
@@ -165,10 +173,10 @@ export class Controllers {
       (controller?.toldAt ?? 0) >= (last?.at ?? 0) && !wishes.some(isOpenStop);
     if (last !== undefined && !(records.length > 0 && records.every(isKnown)))
       await this.#take(post, last, last);
-    const open = (await this.#recordsOf(post)).filter(isControlled);
+    const open = (await this.#recordsOf(post)).filter(hasRemoteController);
     if (open.length === 0 && (records.length > 0 || last !== undefined)) return;
     if (order.state === "running") {
-      const isWanted = clock.now() >= since + DEAF_MS && open.some(stopOf);
+      const isWanted = clock.now() >= since + UNRESPONSIVE_TIMEOUT_MS && open.some(stopRequestOf);
       const { witnesses } = open[0]?.controller ?? {};
       const isLost = isWanted || (await isControllerLost({ ...parent, clock }, order, witnesses));
       // Until the controller answers again, track its runs through their orders on the chain.
@@ -195,8 +203,8 @@ export class Controllers {
    */
   async #take(
     post: ControllerAddress,
-    told: Report,
-    copied: Report | undefined,
+    told: ControllerReport,
+    copied: ControllerReport | undefined,
     witnesses?: readonly Address[],
   ): Promise<void> {
     const owner = this.#owner;
@@ -207,13 +215,13 @@ export class Controllers {
         continue;
       const next = await owner.update(stored.id, (record) => {
         const { controller } = record;
-        if (!isControlled(record) || controller === undefined || told.at < (controller.toldAt ?? 0))
+        if (!hasRemoteController(record) || controller === undefined || told.at < (controller.toldAt ?? 0))
           return record;
         const held = record.wishes.filter((request) => isOpenStop(request) && !durable.has(request.id));
         const merged = withReport(record, reported);
         const wishes = merged.wishes.map((request) => held.find(({ id }) => id === request.id) ?? request);
         const changed = { ...merged, wishes, isClosed: held.length > 0 ? undefined : merged.isClosed };
-        if (controller.toldAt !== undefined && witnesses === undefined && isSame(changed, record))
+        if (controller.toldAt !== undefined && witnesses === undefined && isSameRecord(changed, record))
           return record;
         return {
           ...changed,
@@ -233,8 +241,8 @@ export class Controllers {
     const owner = this.#owner;
     const { id, createdAt } = run;
     const [name, trial] = [
-      harmless(run.name),
-      run.trial && { ...run.trial, sweep: harmless(`${run.trial.sweep}`) },
+      sanitizeName(run.name),
+      run.trial && { ...run.trial, sweep: sanitizeName(`${run.trial.sweep}`) },
     ];
     const { allowance, consumer, parent, lease } = post;
     const at = lease && { taskId: lease.taskId, index: lease.index, node: lease.node };
@@ -267,10 +275,10 @@ export class Controllers {
           byName.size,
         );
     const taken: RunRecord[] = [];
-    for (const { id } of (await this.#recordsOf(post)).filter(isControlled)) {
+    for (const { id } of (await this.#recordsOf(post)).filter(hasRemoteController)) {
       let isNews = false;
       const inherited = await owner.update(id, (record) => {
-        isNews = isControlled(record);
+        isNews = hasRemoteController(record);
         return isNews ? withoutController(record, goneAt) : record;
       });
       const record = await adoptOrders(owner, inherited).catch(() => inherited); // its supervisor tries again
@@ -284,7 +292,7 @@ export class Controllers {
   async #abandon(post: ControllerAddress): Promise<void> {
     const owner = this.#owner;
     const end = { kind: "cancelled", words: END_RULES.cancelled.words ?? "", at: owner.now() } as const;
-    for (const { id } of (await this.#recordsOf(post)).filter(isControlled)) {
+    for (const { id } of (await this.#recordsOf(post)).filter(hasRemoteController)) {
       const closed = await owner.update(id, (record) => {
         if (record.controller?.lease?.taskId !== post.lease?.taskId) return record;
         const wishes = record.wishes.map((request) => ({ settledAt: end.at, ...request }));
@@ -307,7 +315,7 @@ function withoutController(record: RunRecord, goneAt: number): RunRecord {
   const taken = {
     ...record,
     controller: controller && { ...controller, goneAt },
-    unsureUntil: goneAt + QUIET_SECONDS,
+    unsureUntil: goneAt + ORDER_IN_FLIGHT_SECONDS,
     isPreparing: undefined,
     diskProblem: undefined,
   };
@@ -318,7 +326,7 @@ function withoutController(record: RunRecord, goneAt: number): RunRecord {
   return { ...taken, run: undefined, pending: undefined, foreign };
 }
 
-function postOf({ controller, consumer, parent }: RunRecord): ControllerAddress {
+function controllerAddressOf({ controller, consumer, parent }: RunRecord): ControllerAddress {
   return {
     allowance: controller?.allowance ?? "",
     consumer,
@@ -327,9 +335,9 @@ function postOf({ controller, consumer, parent }: RunRecord): ControllerAddress 
   };
 }
 
-const isOpenStop = (request: RunRequest): boolean => request.kind === "stop" && isOpen(request);
+const isOpenStop = (request: RunRequest): boolean => request.kind === "stop" && isOpenRequest(request);
 
-const textOf = (record: RunRecord): string =>
+const comparableJsonOf = (record: RunRecord): string =>
   JSON.stringify(
     Object.entries(record)
       .filter(([, value]) => value !== undefined)
@@ -337,9 +345,10 @@ const textOf = (record: RunRecord): string =>
     (_, value) => (typeof value === "bigint" ? `${value}` : value),
   );
 
-const isSame = (one: RunRecord, other: RunRecord): boolean => textOf(one) === textOf(other);
+const isSameRecord = (one: RunRecord, other: RunRecord): boolean =>
+  comparableJsonOf(one) === comparableJsonOf(other);
 
 /** Treats a failed request as a missing answer, and rethrows only programming errors. */
-function unlessOurs(error: unknown): undefined {
+function ignoreRequestFailure(error: unknown): undefined {
   if (!isDekuperError(error) && !(error instanceof DOMException)) throw error;
 }

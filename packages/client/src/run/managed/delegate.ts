@@ -7,30 +7,30 @@ import { leaseAt } from "../../model/run.ts";
 import { encryptSpecForOrder, type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
-import type { Release } from "../host.ts";
+import type { ReleaseLock } from "../host.ts";
 import type { RunRecord } from "../record.ts";
 import { recordText } from "../record-format.ts";
-import type { Start } from "../starting-point.ts";
+import type { StartingPoint } from "../starting-point.ts";
 import { storedError } from "../stored-error.ts";
-import { busyWith, type RunOptions } from "../submission.ts";
-import { controllerFile, filesOf } from "./brief.ts";
+import { type RunOptions, reportActivity } from "../submission.ts";
+import { controllerInputsOf, controllerTaskFile } from "./brief.ts";
 import { launchLockOf, newManagedName } from "./control.ts";
 import type { ControllerProposal } from "./proposal.ts";
 
 /** The hand-over of one submission's runs to a controller. */
 export interface Delegation {
   /** Prepares a task to start under the allowance's key, and returns it with the extra fields for its record. */
-  startOf(start: Start): Promise<Start & { readonly managed: Partial<RunRecord> }>;
+  startOf(start: StartingPoint): Promise<StartingPoint & { readonly managed: Partial<RunRecord> }>;
   /** Funds the allowance and launches the controller for the stored records. On failure, the money is refunded. */
   hire(ids: readonly Hex[], task: PreparedTask): Promise<void>;
-  readonly release: Release;
+  readonly release: ReleaseLock;
 }
 
 /**
  * Opens the allowance without funding it yet. A resumed run reuses the earlier run's allowance, whose key encrypted the
  * saved work.
  */
-export async function delegate(
+export async function beginDelegation(
   account: Account,
   proposal: ControllerProposal,
   { runs, resumes }: { readonly runs: number; readonly resumes: RunRecord | undefined },
@@ -41,7 +41,7 @@ export async function delegate(
   const name = (resumes && controllers.allowances.at(resumes.consumer)?.name) ?? newManagedName();
   const release = await host.locks.take(launchLockOf(name), { signal: options.signal });
   const open = async () => {
-    await busyWith(options, "making the run's allowance");
+    await reportActivity(options, "making the run's allowance");
     const { address } = await allowances.give(name, 0n);
     await controllers.allowances.list();
     return account.access(address);
@@ -64,9 +64,9 @@ export async function delegate(
     }),
     hire: async (ids, task) => {
       try {
-        await busyWith(options, "funding the run's allowance");
+        await reportActivity(options, "funding the run's allowance");
         await allowances.give(name, proposal.allowance);
-        await launch(account, { name, proposal, ids, task, resumes }, options);
+        await launchController(account, { name, proposal, ids, task, resumes }, options);
       } catch (thrown) {
         const error = storedError(thrown);
         const end = { kind: "not-ordered", words: error.message, error, at: account.now() } as const;
@@ -80,7 +80,7 @@ export async function delegate(
   };
 }
 
-interface Hiring {
+interface ControllerLaunchOptions {
   readonly name: string;
   readonly proposal: ControllerProposal;
   readonly ids: readonly Hex[];
@@ -90,7 +90,11 @@ interface Hiring {
 }
 
 /** Orders the controller. If this throws, the controller never received its key. */
-async function launch(account: Account, hiring: Hiring, { onEvent, signal }: RunOptions): Promise<void> {
+async function launchController(
+  account: Account,
+  hiring: ControllerLaunchOptions,
+  { onEvent, signal }: RunOptions,
+): Promise<void> {
   const { name, proposal, ids, task: own, resumes } = hiring;
   const { waitSeconds, roomBytes, offer, node, ratePerHour } = proposal;
   const access = account.access();
@@ -112,8 +116,8 @@ async function launch(account: Account, hiring: Hiring, { onEvent, signal }: Run
     key,
     token: await market.token(),
     sealer: account.host.files.sealer,
-    file: controllerFile(network, name, proposal),
-    inputs: filesOf(brief, own.inputs?.folder),
+    file: controllerTaskFile(network, name, proposal),
+    inputs: controllerInputsOf(brief, own.inputs?.folder),
   });
   // Once the order may be in flight, the hand-over must not be interrupted.
   const interrupted = new AbortController();
@@ -130,7 +134,7 @@ async function launch(account: Account, hiring: Hiring, { onEvent, signal }: Run
   };
   signal?.throwIfAborted();
   signal?.addEventListener("abort", interrupt);
-  await busyWith({ onEvent }, `launching the controller on ${offer.provider}`);
+  await reportActivity({ onEvent }, `launching the controller on ${offer.provider}`);
   await startRun({
     ...access,
     task: { ...prepared, rateCap: ratePerHour, choice: { only: [node] } },

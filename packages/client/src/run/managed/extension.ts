@@ -3,27 +3,33 @@ import { extendRun } from "../../lease/order/extend.ts";
 import { transferToAccount } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
-import { isControlled } from "./control.ts";
-import { spareSeconds } from "./proposal.ts";
+import { hasRemoteController } from "./control.ts";
+import { controllerMarginSeconds } from "./proposal.ts";
 
 /** The extra controller time and allowance that a managed run needs when it is extended. */
-export interface Provision {
+export interface ControllerExtension {
   /** The maximum additional cost of the controller, in token base units. */
   readonly more: bigint;
   /** Extends the controller's lease, and pays the budget increase into the allowance. */
   provide(raise: bigint, signal: AbortSignal): Promise<void>;
 }
 
-export async function provisionFor(account: Account, run: RunOverview, seconds: number): Promise<Provision> {
+export async function planControllerExtension(
+  account: Account,
+  run: RunOverview,
+  seconds: number,
+): Promise<ControllerExtension> {
   const { record, consumer, timeLimitAt } = run;
   const now = account.now();
   const access = account.access(record?.parent);
-  const own = record && isControlled(record) ? record.controller?.lease : undefined;
+  const own = record && hasRemoteController(record) ? record.controller?.lease : undefined;
   const lease = own && (await access.market.lease(own.taskId, own.index));
   const left = Math.max(0, (timeLimitAt ?? now) - now) + seconds;
   // Nodes do not extend a lease beyond 30 days from now.
   const wanted =
-    now + Math.min(left + spareSeconds(left), MAX_RUN_SECONDS - 2 * HAND_OVER_SECONDS) + HAND_OVER_SECONDS;
+    now +
+    Math.min(left + controllerMarginSeconds(left), MAX_RUN_SECONDS - 2 * HAND_OVER_SECONDS) +
+    HAND_OVER_SECONDS;
   const lacking = Math.max(0, wanted - (lease?.endsAt ?? wanted));
   return {
     more: costOf(lease?.ratePerHour ?? 0n, lacking),

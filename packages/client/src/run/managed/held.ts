@@ -4,9 +4,9 @@ import { fetchRun } from "../../data/fetch-result.ts";
 import { OUTPUT_PREFIX, type ResultSink } from "../../data/sink.ts";
 import { isBillingStopped } from "../../lease/order/stop.ts";
 import type { Account } from "../account.ts";
-import { type RunRecord, stopOf } from "../record.ts";
-import { PLACES } from "./brief.ts";
-import { isControlled } from "./control.ts";
+import { type RunRecord, stopRequestOf } from "../record.ts";
+import { CONTROLLER_PATHS } from "./brief.ts";
+import { hasRemoteController } from "./control.ts";
 
 /** Waits for a run's controller to end. Returns false immediately if the controller still has a run to supervise. */
 export async function untilControllerEnds(
@@ -17,7 +17,8 @@ export async function untilControllerEnds(
   const { lease } = controller ?? {};
   if (lease === undefined) return true;
   const runs = (await account.recent()).filter((other) => other.controller?.lease?.taskId === lease.taskId);
-  if (runs.some((run) => isControlled(run) && run.end === undefined && !stopOf(run))) return false;
+  if (runs.some((run) => hasRemoteController(run) && run.end === undefined && !stopRequestOf(run)))
+    return false;
   const hasEnded = () => isBillingStopped(account.access().market, lease);
   return (
     (await poll(hasEnded, {
@@ -34,7 +35,7 @@ export async function untilControllerEnds(
  * longer have. Returns false if there is nothing new. The copies can be large, so call this only if the run's providers
  * have failed.
  */
-export async function inheritCopies(
+export async function fetchControllerCopies(
   account: Account,
   record: RunRecord | undefined,
   signal?: AbortSignal,
@@ -44,7 +45,7 @@ export async function inheritCopies(
   if (record === undefined || lease === undefined || isHere || isInherited || !files.inherit) return false;
   if (!(await untilControllerEnds(account, record, signal))) return false;
   const access = account.access(record.parent);
-  const prefix = `${OUTPUT_PREFIX}${PLACES.held(record.id)}/`;
+  const prefix = `${OUTPUT_PREFIX}${CONTROLLER_PATHS.held(record.id)}/`;
   const isOwn = (path: string) => path.startsWith(prefix);
   const run = { taskId: lease.taskId, leases: [lease] };
   const fetch = async (sink: ResultSink): Promise<string> => {

@@ -8,10 +8,10 @@ import type { Signer } from "../../transport/signer.ts";
 import { askStatus, isResponseError } from "../../transport/status.ts";
 
 /** A controller that has not received its key after this time never will. */
-const KEY_SECONDS = 240;
+const KEY_TIMEOUT_SECONDS = 240;
 /** The time that other nodes need to agree that a node has died. */
-const VERDICT_MS = 35_000;
-const ASK_MS = 3_000;
+const PEER_PROBE_TIMEOUT_MS = 35_000;
+const STATUS_TIMEOUT_MS = 3_000;
 
 /**
  * Tells whether an unresponsive controller with a running lease is gone for good. Its node counts as lost only if other
@@ -28,8 +28,8 @@ export async function isControllerLost(
   let asked = neighbours;
   const look = async (): Promise<"lost" | "there" | undefined> => {
     try {
-      const { phase } = await askStatus(links, lease, undefined, ASK_MS);
-      const isStuck = phase === "waiting" && unixSecondsOf(clock) > orderedAt + KEY_SECONDS;
+      const { phase } = await askStatus(links, lease, undefined, STATUS_TIMEOUT_MS);
+      const isStuck = phase === "waiting" && unixSecondsOf(clock) > orderedAt + KEY_TIMEOUT_SECONDS;
       return phase === "over" || isStuck ? "lost" : "there";
     } catch (error) {
       if (isResponseError(error)) return error.code === "NOT_FOUND" ? "lost" : "there";
@@ -40,5 +40,5 @@ export async function isControllerLost(
         .slice(0, MAX_WITNESSES);
     return (await witnesses.isGone(asked, [])) ? "lost" : undefined;
   };
-  return (await poll(look, { everyMs: 1_000, forMs: VERDICT_MS, clock })) === "lost";
+  return (await poll(look, { everyMs: 1_000, forMs: PEER_PROBE_TIMEOUT_MS, clock })) === "lost";
 }

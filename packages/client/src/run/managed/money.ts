@@ -7,22 +7,22 @@ import type { RunSummary } from "../../chain/runs.ts";
 import { runName } from "../../model/keys.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import type { Host } from "../host.ts";
-import { type RunRecord, stopOf } from "../record.ts";
-import type { Choose } from "../record-heads.ts";
-import type { Records } from "./catch-up.ts";
+import { type RunRecord, stopRequestOf } from "../record.ts";
+import type { RecordSelector } from "../record-heads.ts";
+import type { RecordAccess } from "./catch-up.ts";
 import { isManagedName, launchLockOf } from "./control.ts";
 
 /** An unfinished run can resume only with its allowance's key, so the allowance stays open as long as copies are kept. */
-const OPEN_SECONDS = 30 * 86_400;
+const ALLOWANCE_RETENTION_SECONDS = 30 * 86_400;
 
 /** The parts of the account that managed runs need. */
-export interface Owner extends Records {
+export interface ParentAccount extends RecordAccess {
   readonly host: Host;
   readonly signers: readonly [Signer, ...Signer[]];
   readonly allowances: Allowances | undefined;
   load(id: Hex): Promise<RunRecord>;
   create(record: RunRecord): Promise<RunRecord>;
-  recent(choose?: Choose): Promise<RunRecord[]>;
+  recent(choose?: RecordSelector): Promise<RunRecord[]>;
 }
 
 /** Tells whether none of these runs needs to be resumed, so that their allowance can be closed. */
@@ -31,23 +31,23 @@ export const areFinished = (records: readonly RunRecord[]): boolean =>
     ({ end, run, foreign, resumes }) => end?.kind === "succeeded" || !(run ?? foreign ?? resumes),
   );
 
-const areOld = (orders: readonly RunSummary[], now: number): boolean =>
-  orders.length > 0 && orders.every(({ endedAt = now }) => now > endedAt + OPEN_SECONDS);
+const arePastRetention = (orders: readonly RunSummary[], now: number): boolean =>
+  orders.length > 0 && orders.every(({ endedAt = now }) => now > endedAt + ALLOWANCE_RETENTION_SECONDS);
 
 /** Tells whether a provider has missed its one-day deadline to claim payment. */
-const isUnclaimed = (orders: readonly RunSummary[], now: number): boolean =>
+const hasOverdueClaim = (orders: readonly RunSummary[], now: number): boolean =>
   orders.some(({ leases }) => leases.some(({ fundedUntil = now }) => now > fundedUntil + CLAIM_SECONDS));
 
 /** Tells whether `collect` may have anything to do, without querying the chain. */
-export const mayHaveRest = ({ left, runs, isClosed }: Allowance, now: number): boolean =>
-  left > 0n || isUnclaimed(runs, now) || (!isClosed && areOld(runs, now));
+export const mayNeedCollecting = ({ left, runs, isClosed }: Allowance, now: number): boolean =>
+  left > 0n || hasOverdueClaim(runs, now) || (!isClosed && arePastRetention(runs, now));
 
 /** The allowances of an account's managed runs. Unlike other allowances, they count as the account's own keys. */
 export class ManagedAllowances {
-  readonly #owner: Owner;
+  readonly #owner: ParentAccount;
   readonly #found = new Map<Address, Allowance>();
 
-  constructor(owner: Owner) {
+  constructor(owner: ParentAccount) {
     this.#owner = owner;
   }
 
@@ -103,16 +103,17 @@ export class ManagedAllowances {
     const all = [...orders, ...own.flat()];
     const isPaid = own.flat().some(({ state }) => state === "running");
     if (isPaid || orders.some(({ state }) => state === "running")) return;
-    const isOld = areOld(all, owner.now());
+    const isOld = arePastRetention(all, owner.now());
     // A machine without the task cannot tell whether the original machine is still searching for a provider.
     const isDone = (record: RunRecord) =>
-      record.isClosed && (record.task || !record.controller?.goneAt || stopOf(record) || record.end?.outcome);
+      record.isClosed &&
+      (record.task || !record.controller?.goneAt || stopRequestOf(record) || record.end?.outcome);
     if (!isOld && !isClosed && (records.length === 0 || !records.every(isDone))) return;
     const isWhole = own
       .flat()
       .every(({ taskId }) => records.some((one) => one.controller?.lease?.taskId === taskId));
     const { free, tokens } = await market.funds(address);
-    const hasRest = free + tokens > 0n || isUnclaimed(orders, owner.now());
+    const hasRest = free + tokens > 0n || hasOverdueClaim(orders, owner.now());
     if (isClosed ? hasRest : isOld || (isWhole && areFinished(records)))
       await owner.allowances?.close(address);
     else if (hasRest) await moveBalance(market, addressOf(current));

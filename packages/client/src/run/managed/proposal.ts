@@ -16,18 +16,18 @@ import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { labelOf } from "../record.ts";
-import { type ControllerSize, controllerFile } from "./brief.ts";
+import { type ControllerSize, controllerTaskFile } from "./brief.ts";
 
 const [MIB, HOUR] = [2 ** 20, 3_600];
 /** How long a managed run waits for its first provider: normally, and at the least. */
-const WAIT_SECONDS = 24 * HOUR;
+const PROVIDER_WAIT_SECONDS = 24 * HOUR;
 const MIN_WAIT_SECONDS = 600;
 /** The disk space that a controller reserves for its records and file lists, and the minimum for its copies. */
-const OWN_MIB = 512;
-const MIN_ROOM_MIB = 512;
-const MEMORY_MIB = 1_024;
+const RESERVED_DISK_MIB = 512;
+const MIN_COPY_SPACE_MIB = 512;
+const BASE_MEMORY_MIB = 1_024;
 /** The memory that each input file takes in the file lists of the supervisor and of the pod's agent. */
-const FILE_BYTES = 2_560;
+const MEMORY_BYTES_PER_FILE = 2_560;
 
 /** The proposed controller of a managed run. Amounts are in token base units. */
 export interface ControllerProposal extends ControllerSize {
@@ -130,16 +130,16 @@ export function controllerTime(
   leaseSeconds: number,
   trials: number,
 ): Pick<ControllerProposal, "seconds" | "waitSeconds"> {
-  const running = leaseSeconds + spareSeconds(leaseSeconds);
-  const seconds = Math.min(MAX_RUN_SECONDS, WAIT_SECONDS + (trials - 1) * leaseSeconds + running);
+  const running = leaseSeconds + controllerMarginSeconds(leaseSeconds);
+  const seconds = Math.min(MAX_RUN_SECONDS, PROVIDER_WAIT_SECONDS + (trials - 1) * leaseSeconds + running);
   return { seconds, waitSeconds: Math.max(MIN_WAIT_SECONDS, seconds - running) };
 }
 
 /** Returns how much longer than its run a controller lasts, to cover work that is repeated after a provider is replaced. */
-export const spareSeconds = (seconds: number): number => Math.max(HOUR, Math.ceil(seconds / 4));
+export const controllerMarginSeconds = (seconds: number): number => Math.max(HOUR, Math.ceil(seconds / 4));
 
 /** The fields of a run's proposal that the choice of controller depends on. */
-interface Proposed extends FoundOffers {
+interface BaseProposal extends FoundOffers {
   readonly task: PreparedTask;
   readonly token: Parameters<typeof formatAmount>[1];
   readonly account: { readonly free: bigint };
@@ -151,7 +151,7 @@ interface Proposed extends FoundOffers {
  * Proposes a run together with its controller. They never share a provider, because losing it would end both, and a pod
  * cannot reach its own node. `propose` gets the offers for the run itself.
  */
-export async function proposeManaged<Proposal extends Proposed>(
+export async function proposeManaged<Proposal extends BaseProposal>(
   signer: Signer,
   task: PreparedTask,
   {
@@ -177,7 +177,7 @@ export async function proposeManaged<Proposal extends Proposed>(
   const { wantedMiB, ...found } = await findController(signer, first, time.seconds, { choice, signal });
   const hired = first.offers.slice(0, first.hires).map(({ node }) => node);
   const offer = found.offers.find(({ node }) => !hired.includes(node)) ?? found.offers[0];
-  if (offer === undefined) return { ...first, problem: noController(found) };
+  if (offer === undefined) return { ...first, problem: noControllerError(found) };
   const apart = without([offer.node]);
   const run = first.offers.some(({ node }) => node === offer.node)
     ? await propose(apart)
@@ -208,13 +208,17 @@ export async function proposeManaged<Proposal extends Proposed>(
   };
   const { free } = run.account;
   const isShort = run.offers.length > 0 && free < controller.total;
-  return { ...run, controller, problem: isShort ? tooPoor(controller.total, free, token) : run.problem };
+  return {
+    ...run,
+    controller,
+    problem: isShort ? insufficientFundsError(controller.total, free, token) : run.problem,
+  };
 }
 
 /** Asks for enough disk to hold two copies of everything the workers can save, then halves that until a provider accepts. */
 async function findController(
   signer: Signer,
-  { task: { spec, inputs }, trials, token }: Proposed,
+  { task: { spec, inputs }, trials, token }: BaseProposal,
   seconds: number,
   { choice, signal }: Pick<PreparedTask, "choice"> & { readonly signal: AbortSignal | undefined },
 ) {
@@ -222,13 +226,13 @@ async function findController(
   const { network } = market;
   const files = inputs?.folder.files ?? [];
   const inputMiB = Math.ceil(files.reduce((sum, { size, room = size }) => sum + room + 2 * 4_096, 0) / MIB);
-  const memoryMiB = MEMORY_MIB + Math.floor((files.length * FILE_BYTES) / MIB);
+  const memoryMiB = BASE_MEMORY_MIB + Math.floor((files.length * MEMORY_BYTES_PER_FILE) / MIB);
   const savedMiB = spec.workers * (spec.resources.storageMiB - Math.floor(spec.inputBytes / MIB));
-  const wantedMiB = Math.max(MIN_ROOM_MIB, 2 * trials * savedMiB);
-  for (let roomMiB = wantedMiB; ; roomMiB = Math.max(MIN_ROOM_MIB, Math.floor(roomMiB / 2))) {
-    const size = { seconds, memoryMiB, storageMiB: inputMiB + OWN_MIB + roomMiB };
+  const wantedMiB = Math.max(MIN_COPY_SPACE_MIB, 2 * trials * savedMiB);
+  for (let roomMiB = wantedMiB; ; roomMiB = Math.max(MIN_COPY_SPACE_MIB, Math.floor(roomMiB / 2))) {
+    const size = { seconds, memoryMiB, storageMiB: inputMiB + RESERVED_DISK_MIB + roomMiB };
     const task = await prepareTask({
-      file: controllerFile(network, "controller", size),
+      file: controllerTaskFile(network, "controller", size),
       network,
       token,
       key,
@@ -236,12 +240,12 @@ async function findController(
     // The node also needs space for the inputs on its own disk.
     const asked = { ...task, choice, spec: { ...task.spec, inputBytes: inputMiB * MIB } };
     const found = await findOffers({ ...signer, task: asked, signal });
-    if (found.offers.length > 0 || roomMiB === MIN_ROOM_MIB)
+    if (found.offers.length > 0 || roomMiB === MIN_COPY_SPACE_MIB)
       return { ...found, ...size, roomMiB, wantedMiB, orderSeconds: task.order.duration };
   }
 }
 
-function noController({ declined }: FoundOffers): DekuperError {
+function noControllerError({ declined }: FoundOffers): DekuperError {
   const why = declined.slice(0, 4).map(({ provider, words }) => ` ${provider}: ${words}.`);
   return new DekuperError("NO_NODE_FITS", `No provider that you trust takes the controller.${why.join("")}`, {
     details: { field: "controller" },
@@ -249,7 +253,7 @@ function noController({ declined }: FoundOffers): DekuperError {
   });
 }
 
-function tooPoor(needs: bigint, free: bigint, token: Proposed["token"]): DekuperError {
+function insufficientFundsError(needs: bigint, free: bigint, token: BaseProposal["token"]): DekuperError {
   const money = (amount: bigint) => formatAmount(amount, token);
   return new DekuperError(
     "INSUFFICIENT_FUNDS",

@@ -6,8 +6,8 @@ import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { newerRecordError } from "../../model/record-format.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { isOpen, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
-import { RECORD, recordText } from "../record-format.ts";
+import { isOpenRequest, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
+import { RUN_RECORD_FORMAT, recordText } from "../record-format.ts";
 
 /** The port that the controller listens on in its pod. Only its consumer can connect to it. */
 export const CONTROL_PORT = 7420;
@@ -15,7 +15,7 @@ export const CONTROL_PORT = 7420;
 export const REPORT_FILE = "report.json";
 export const MAX_REPORT_BYTES = 64 * 2 ** 20;
 
-export interface Report {
+export interface ControllerReport {
   /** Unix time in milliseconds, by the controller's clock. */
   readonly at: number;
   readonly records: readonly RunRecord[];
@@ -25,7 +25,7 @@ export interface Report {
 export type ForwardedRequests = Readonly<Record<Hex, readonly RunRequest[]>>;
 
 /** Serializes a report, leaving out the tasks and their secrets. */
-export function encodeReport({ at, records }: Report): string {
+export function encodeReport({ at, records }: ControllerReport): string {
   const texts = records.map(({ task: _, secrets: __, run, ...record }) =>
     recordText.encode({ ...record, run: run?.inputs ? { ...run, inputs: withoutFiles(run.inputs) } : run }),
   );
@@ -35,22 +35,23 @@ export function encodeReport({ at, records }: Report): string {
 const withoutFiles = <Inputs extends { readonly files?: unknown }>({ files: _, ...inputs }: Inputs) => inputs;
 
 /** Throws `MESSAGE_INVALID`, `STATE_DAMAGED` or `VERSION_UNSUPPORTED`. */
-export function decodeReport(text: string): Report {
+export function decodeReport(text: string): ControllerReport {
   const { version, at, records: texts } = tryParseJson<Record<string, unknown>>(text) ?? {};
   if (typeof version === "number" && version > 1)
-    throw newerRecordError(RECORD, undefined, "it is a controller's");
-  if (typeof at !== "number" || !Array.isArray(texts)) throw unreadable();
+    throw newerRecordError(RUN_RECORD_FORMAT, undefined, "it is a controller's");
+  if (typeof at !== "number" || !Array.isArray(texts)) throw unreadableReportError();
   const records = texts.map((one) => recordText.decode(`${one}`));
   // Validate the ids, because they are used as file names.
   for (const { id, run } of records) {
     const former = (run?.former ?? []).map(({ taskId, index }) => (Number.isInteger(index) ? taskId : ""));
     const ids = [id, ...(run ? [run.taskId, ...former] : []), ...ordersIn({ run })];
-    if (!ids.every((one) => typeof one === "string" && isHash(one))) throw unreadable();
+    if (!ids.every((one) => typeof one === "string" && isHash(one))) throw unreadableReportError();
   }
   return { at, records };
 }
 
-const unreadable = () => new DekuperError("MESSAGE_INVALID", "The controller's report cannot be read.");
+const unreadableReportError = () =>
+  new DekuperError("MESSAGE_INVALID", "The controller's report cannot be read.");
 
 /**
  * Merges a controller's report of a run into the local record. The task, secrets, paths and delivery state stay local.
@@ -63,7 +64,7 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
   const theirs = reported.wishes.map((request) => {
     const known = own.get(request.id);
     own.delete(request.id);
-    return known === undefined || isOpen(known) ? request : known;
+    return known === undefined || isOpenRequest(known) ? request : known;
   });
   return {
     ...record,
@@ -93,7 +94,7 @@ export async function askController(
   { node, taskId, index }: NodeLeaseRef,
   wishes: ForwardedRequests,
   signal: AbortSignal,
-): Promise<Report> {
+): Promise<ControllerReport> {
   const session = await links.dial(node, { taskId, index, rank: 0, port: CONTROL_PORT }, signal);
   const close = (): void => session.close();
   signal.addEventListener("abort", close);
@@ -105,7 +106,7 @@ export async function askController(
     for await (const piece of session.pieces()) {
       if ("exitCode" in piece || piece.bytes.length === 0) break;
       size += piece.bytes.length;
-      if (size > MAX_REPORT_BYTES) throw unreadable();
+      if (size > MAX_REPORT_BYTES) throw unreadableReportError();
       pieces.push(piece.bytes.slice());
     }
     return decodeReport(bytesToString(concatBytes(pieces)));
@@ -116,14 +117,14 @@ export async function askController(
 }
 
 /** Fetches the report in the node's last snapshot, even after the controller has ended. Throws as `fetchCheckpoint` does. */
-export async function copiedReport(
+export async function fetchSavedReport(
   { links, key }: Pick<Signer, "links" | "key">,
   lease: NodeLeaseRef,
   signal: AbortSignal,
-): Promise<Report> {
+): Promise<ControllerReport> {
   const sink = memorySink();
   const expect = (bytes: number): void => {
-    if (bytes > 2 * MAX_REPORT_BYTES) throw unreadable();
+    if (bytes > 2 * MAX_REPORT_BYTES) throw unreadableReportError();
   };
   const run = { taskId: lease.taskId, leases: [lease] };
   await fetchCheckpoint({ links, key, run, sink: { ...sink, expect }, signal });

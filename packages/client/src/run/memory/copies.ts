@@ -4,7 +4,7 @@ import { type MemorySink, memorySink, OUTPUT_PREFIX } from "../../data/sink.ts";
 import { mayHoldMetrics } from "../read/metrics.ts";
 
 /** The maximum size of one run's files that a page keeps in memory. */
-const COPIED_BYTES = 256 * 2 ** 20;
+const MAX_COPY_BYTES = 256 * 2 ** 20;
 
 /** An output file of a run. Its path is relative to `output/`. */
 export interface ListedFile {
@@ -33,14 +33,14 @@ export class RunCopies {
 
   /** True while this page holds everything that another provider would need. */
   get fits(): boolean {
-    return this.isWanted && this.#savedBytes <= COPIED_BYTES;
+    return this.isWanted && this.#savedBytes <= MAX_COPY_BYTES;
   }
 }
 
 /** Returns a sink that lists all of a run's files. It stores metrics files, and other files only while `wantsAll` is true. */
 export function listingSink(wantsAll: () => boolean): MemorySink & { listing(): readonly ListedFile[] } {
   const sink = memorySink();
-  const empty = () => ({ listing: [] as ListedFile[], room: COPIED_BYTES, isWhole: true });
+  const empty = () => ({ listing: [] as ListedFile[], room: MAX_COPY_BYTES, isWhole: true });
   let [shown, next] = [empty(), empty()];
   return {
     ...sink,

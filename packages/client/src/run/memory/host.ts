@@ -3,14 +3,14 @@ import { DekuperError, type Hex, type SourceFolder } from "@dekuper/protocol";
 import { getOrCreate } from "../../base/cached.ts";
 import { systemClock } from "../../base/clock.ts";
 import { runInputsOf } from "../../task/sources/run-inputs.ts";
-import type { Files, Holder, Host, Locks, Release } from "../host.ts";
+import type { Host, HostFiles, LockHolder, Locks, ReleaseLock } from "../host.ts";
 import type { RunRecord } from "../record.ts";
 import { RunCopies } from "./copies.ts";
 
 /** The part of a host that copies each run's output and checkpoints into memory, so that the run can outlive its provider. */
 export const filesInMemory = (
   copiesOf: (id: Hex) => RunCopies,
-): Omit<Files, "saveInputs" | "loadInputs" | "dropInputs"> => ({
+): Omit<HostFiles, "saveInputs" | "loadInputs" | "dropInputs"> => ({
   arePrivate: true,
   output: async ({ id }) => copiesOf(id).output,
   outputCopy: async ({ id }) => copiesOf(id).output.copy?.(),
@@ -54,8 +54,8 @@ export function memoryHost(): Host {
 const LOCK_POLL_MS = 20;
 
 function memoryLocks(): Locks {
-  const holders = new Map<string, Holder>();
-  const tryTake = (name: string): Release | undefined => {
+  const holders = new Map<string, LockHolder>();
+  const tryTake = (name: string): ReleaseLock | undefined => {
     if (holders.has(name)) return undefined;
     const holder = {};
     holders.set(name, holder);

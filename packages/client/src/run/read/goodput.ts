@@ -3,7 +3,7 @@ import type { RunSummary } from "../../chain/runs.ts";
 import { type LeaseProgress, leaseHistoryAt, type Run, type RunRef } from "../../model/run.ts";
 
 /** The categories of paid time, with their display labels. */
-const USES = {
+const TIME_CATEGORIES = {
   steps: "new steps",
   starting: "starting",
   restarts: "restarts",
@@ -14,20 +14,20 @@ const USES = {
   minimum: "left of the minimum minute",
   silent: "no word from the provider",
 } as const;
-type Use = keyof typeof USES;
+type TimeCategory = keyof typeof TIME_CATEGORIES;
 
 /** How much of a run's paid time was spent on new training steps. */
 export interface Goodput {
   /** From 0 to 1. */
   readonly share: number;
   /** The paid seconds of all providers, by category. */
-  readonly seconds: Readonly<Record<Use, number>>;
+  readonly seconds: Readonly<Record<TimeCategory, number>>;
   /** False if the log shows no increasing step numbers. `steps` then counts all the time in which the command ran. */
   readonly hasSteps: boolean;
 }
 
 /** The period for which a lease was billed, in Unix seconds. */
-interface Tenure {
+interface LeasePeriod {
   readonly from: number;
   readonly to: number;
   readonly isMoved: boolean;
@@ -60,7 +60,7 @@ export function goodputOf(from: {
     ),
   );
   const sites = run.leases.map((current, site) =>
-    leaseHistoryAt(run, site).flatMap((lease): Tenure[] => {
+    leaseHistoryAt(run, site).flatMap((lease): LeasePeriod[] => {
       const name = `${lease.taskId}/${lease.index}` as const;
       const paid = unplaced.get(name);
       unplaced.delete(name);
@@ -76,8 +76,11 @@ export function goodputOf(from: {
   const attempts = sites.flat().flatMap(attemptsOf);
   if (attempts.length === 0 || run.rerun || statuses.some((status) => status?.round !== undefined))
     return undefined;
-  const seconds = Object.fromEntries(Object.keys(USES).map((use) => [use, 0])) as Record<Use, number>;
-  for (const tenures of sites) for (const [use, time] of usesOf(tenures)) seconds[use] += time;
+  const seconds = Object.fromEntries(Object.keys(TIME_CATEGORIES).map((use) => [use, 0])) as Record<
+    TimeCategory,
+    number
+  >;
+  for (const tenures of sites) for (const [use, time] of categorizeTime(tenures)) seconds[use] += time;
   for (const { from, to } of unplaced.values()) seconds.moving += to - from; // a cancelled move
   const paid = Object.values(seconds).reduce((sum, time) => sum + time);
   return {
@@ -87,10 +90,10 @@ export function goodputOf(from: {
   };
 }
 
-const attemptsOf = ({ progress }: Tenure): readonly AttemptTime[] => progress?.attempts ?? [];
+const attemptsOf = ({ progress }: LeasePeriod): readonly AttemptTime[] => progress?.attempts ?? [];
 
 /** Assigns each paid second of one site to exactly one category, even if the providers' clocks are wrong. */
-function* usesOf(tenures: readonly Tenure[]): Generator<readonly [Use, number]> {
+function* categorizeTime(tenures: readonly LeasePeriod[]): Generator<readonly [TimeCategory, number]> {
   const all = tenures.flatMap(attemptsOf);
   const hasSteps = all.some(({ steps }) => steps !== undefined);
   for (const [number, tenure] of tenures.entries()) {
@@ -101,7 +104,8 @@ function* usesOf(tenures: readonly Tenure[]): Generator<readonly [Use, number]> 
       return seconds;
     };
     const knownAt = tenure.progress?.at ?? 0;
-    let waiting: Use = number === 0 ? "starting" : tenures[number - 1]?.isMoved ? "moving" : "restarts";
+    let waiting: TimeCategory =
+      number === 0 ? "starting" : tenures[number - 1]?.isMoved ? "moving" : "restarts";
     const [oldest] = attemptsOf(tenure);
     if (oldest !== undefined && oldest.attempt > 1) yield ["silent", until(oldest.from)];
     for (const attempt of attemptsOf(tenure)) {
@@ -150,11 +154,13 @@ export function describeGoodput({ share, seconds, hasSteps }: Goodput): {
   readonly rest: readonly (readonly [use: string, time: string])[];
 } {
   const percent = `${Math.floor(100 * share)} % of the paid time`;
-  const uses = (Object.keys(USES) as Use[]).filter((use) => use !== "steps" && seconds[use] >= 1);
+  const uses = (Object.keys(TIME_CATEGORIES) as TimeCategory[]).filter(
+    (use) => use !== "steps" && seconds[use] >= 1,
+  );
   return {
     share: hasSteps ? `${percent} made new steps` : `${percent} ran the command; its log names no steps`,
     rest: uses
       .sort((one, other) => seconds[other] - seconds[one])
-      .map((use) => [USES[use], formatSeconds(Math.round(seconds[use]))]),
+      .map((use) => [TIME_CATEGORIES[use], formatSeconds(Math.round(seconds[use]))]),
   };
 }

@@ -14,16 +14,16 @@ export type Shortage =
   | { readonly kind: "setup" };
 
 const SETUP_FAILED = "setup failed, so the command did not start";
-const NO_CONNECTION =
+const CONNECTION_ERROR =
   /name resolution|not resolve host|Name or service not known|bad address|Network is unreachable|tunnel (connection )?failed|ProxyError|dns error|(?<!^dekuper: .*)is not in the task's network|couldn't connect to|tunnel error|\b403\b/i;
-const REFUSED = /^.{0,40}dekuper: network: ([\w.-]+) is not in the task's network/gm;
-const HOST = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
-const NO_FILE = /No such file|FileNotFoundError|does not exist|not found|can(no|')t (open|find)/i;
+const BLOCKED_HOST_PATTERN = /^.{0,40}dekuper: network: ([\w.-]+) is not in the task's network/gm;
+const HOST_PATTERN = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
+const MISSING_FILE_ERROR = /No such file|FileNotFoundError|does not exist|not found|can(no|')t (open|find)/i;
 /** An unrelated error ends the backward search, because the command survived everything before it. */
 const OTHER_ERROR =
   /^(\S+ )?(\[\w+\]: )?(Name|Type|Key|Index|Attribute|Syntax|ZeroDivision|Assertion)Error\b/;
 const MAX_LINES = 200;
-const LINE_LENGTH = 1_000;
+const MAX_LINE_LENGTH = 1_000;
 
 /** Searches the end of a failed run's log for the cause. The last error counts. */
 export function shortageInLog(
@@ -33,23 +33,23 @@ export function shortageInLog(
   const lines = log.split("\n").slice(-MAX_LINES);
   const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
   const setup = log.includes(SETUP_FAILED) ? ({ kind: "setup" } as const) : undefined;
-  for (const line of lines.toReversed().map((whole) => whole.slice(0, LINE_LENGTH))) {
+  for (const line of lines.toReversed().map((whole) => whole.slice(0, MAX_LINE_LENGTH))) {
     if (/CUDA (error: )?out of memory/.test(line)) return { kind: "gpu-memory" };
     if (/Torch not compiled with CUDA|Found no NVIDIA driver|No CUDA GPUs are/.test(line))
       return { kind: "gpu" };
     const [, module] = /No module named '?([A-Za-z]\w{0,40})(?![\w.])/.exec(line) ?? [];
     if (module !== undefined)
       return setup ?? { kind: "module", module, package: distributionOf(module) ?? module };
-    if (NO_CONNECTION.test(line) && !network.includes("*")) {
-      const refused = [...log.matchAll(REFUSED)].at(-1)?.[1];
+    if (CONNECTION_ERROR.test(line) && !network.includes("*")) {
+      const refused = [...log.matchAll(BLOCKED_HOST_PATTERN)].at(-1)?.[1];
       // If the task has a `network` allowlist, every blocked connection is logged, so this failure has another cause.
       if (refused === undefined && (network.length > 0 || /\b403\b/.test(line))) continue;
-      const named = [line, log].map((text) => [...text.matchAll(HOST)].at(-1)?.[1]).find(Boolean);
+      const named = [line, log].map((text) => [...text.matchAll(HOST_PATTERN)].at(-1)?.[1]).find(Boolean);
       const isPackage = /\bpip\b|\/simple\//.test(log) && refused === undefined;
       const host = isPackage ? "*" : allowlistEntryFor(refused ?? named ?? "*");
       if (isClosed(host)) return { kind: "host", host };
     }
-    if (NO_FILE.test(line)) return setup ?? { kind: "file", words: wordsOf(line) };
+    if (MISSING_FILE_ERROR.test(line)) return setup ?? { kind: "file", words: wordsOf(line) };
     if (OTHER_ERROR.test(line)) break;
   }
   return setup;

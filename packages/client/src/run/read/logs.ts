@@ -4,8 +4,8 @@ import type { NodeLeaseRef, RunRef } from "../../model/run.ts";
 import type { LogPiece, PeerConnections } from "../../transport/connections.ts";
 
 /** Maximum number of logs to follow at the same time, slightly fewer than a node's limit for one consumer. */
-const MAX_FOLLOWED = 32;
-const TURN_MS = 1_000;
+const MAX_LOG_STREAMS = 32;
+const POLL_INTERVAL_MS = 1_000;
 
 /**
  * Reads the workers' logs one after another. With `follow`, it streams them all until the run ends, or polls them in turn
@@ -41,12 +41,12 @@ export async function readLogs(
     };
     if (!follow) {
       for (const rank of own) await read(rank, false);
-    } else if (own.length <= MAX_FOLLOWED) {
+    } else if (own.length <= MAX_LOG_STREAMS) {
       await Promise.all(own.map((rank) => read(rank, true)));
     } else {
-      for (let isOver = false; !isOver; await pause(isOver ? 0 : TURN_MS, signal)) {
+      for (let isOver = false; !isOver; await pause(isOver ? 0 : POLL_INTERVAL_MS, signal)) {
         isOver = (await links.ask(node, "status", { taskId, index }, signal)).phase === "over";
-        await inParallel(own, MAX_FOLLOWED, (rank) => read(rank, false));
+        await inParallel(own, MAX_LOG_STREAMS, (rank) => read(rank, false));
       }
     }
   };
@@ -60,7 +60,7 @@ export async function readLogs(
         follow && !signal.aborted ? await successorOf?.(lease, site, failure !== undefined) : undefined;
       if (next === undefined && failure !== undefined) throw failure.error;
       if (next === undefined) return;
-      if (next === lease) await pause(TURN_MS, signal);
+      if (next === lease) await pause(POLL_INTERVAL_MS, signal);
       else [lease, ends] = [next, new Map()];
     }
   };

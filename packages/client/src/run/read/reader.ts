@@ -23,7 +23,7 @@ import { type KnownRun, leaseAt, type NodeLeaseRef, totalWorkersOf } from "../..
 import { mergeSiteStatuses } from "../../model/whole-status.ts";
 import type { LogPiece } from "../../transport/connections.ts";
 import { askStatus } from "../../transport/status.ts";
-import type { Access, Account } from "../account.ts";
+import type { Account, AccountSigner } from "../account.ts";
 import { listingSink } from "../memory/copies.ts";
 import { readNote } from "../note.ts";
 import type { RunOverview } from "../overview.ts";
@@ -57,7 +57,7 @@ export class RunReader {
   /** The run as it was when the reader was made. */
   readonly run: RunOverview;
   /** The key that ordered the run, with its connections. Providers answer only that key. */
-  readonly access: Access;
+  readonly access: AccountSigner;
   readonly #account: Account;
   readonly #signal: AbortSignal;
   #workerCount: number | undefined;
@@ -216,7 +216,7 @@ export class RunReader {
 
   /** Downloads only the files that may hold curves, for a host that has no result folders. */
   async #metricsFiles(): Promise<SavedOutput> {
-    requireAtProvider(this.run);
+    requireNotSuperseded(this.run);
     const sink = listingSink(() => false);
     const status = await this.status();
     if (status !== undefined) await this.preview(status, sink);
@@ -279,7 +279,7 @@ export class RunReader {
 }
 
 /** Throws `WRONG_STATE` if the provider now has the logs and files of a later run on the same warm machine. */
-export function requireAtProvider(run: RunOverview): void {
+export function requireNotSuperseded(run: RunOverview): void {
   if (!run.isSuperseded) return;
   const { folder } = run.record ?? {};
   throw new DekuperError("WRONG_STATE", `A later run has taken the machine of ${shortIdOf(run)}.`, {

@@ -5,28 +5,28 @@ import type { RunWatch } from "../../lease/watch/run-watch.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { leaseKey, type OrderedLease, type Run, type RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import type { Access, Account } from "../account.ts";
+import type { Account, AccountSigner } from "../account.ts";
 import type { SupervisorEvent } from "../events.ts";
-import { requireSole } from "../managed/catch-up.ts";
-import { sealNote } from "../note.ts";
-import { type PendingOrder, type RunRecord, stopOf } from "../record.ts";
+import { requireSoleSupervisor } from "../managed/catch-up.ts";
+import { encryptNote } from "../note.ts";
+import { type PendingOrder, type RunRecord, stopRequestOf } from "../record.ts";
 
 /** Callbacks that ask the user for confirmation while a run is being ordered. */
-export interface Questions extends Pick<StartOptions, "confirmRate"> {
+export interface ConfirmCallbacks extends Pick<StartOptions, "confirmRate"> {
   /** Called before a provider receives any of the task's data. Throw to abort this try. */
   readonly confirmProvider?: ((offer: FoundOffer, task: PreparedTask) => Promise<void>) | undefined;
 }
 
 /** The task as the user has just submitted it, and the offers that the user has seen. */
-export interface Submitted {
+export interface SubmittedTask {
   readonly task: PreparedTask & ResumableTask;
   readonly offers?: readonly FoundOffer[] | undefined;
 }
 
 /** The state and services that a supervisor passes to each step. */
-export interface StepContext<Planned extends RunRecord = RunRecord> extends Questions {
+export interface StepContext<Planned extends RunRecord = RunRecord> extends ConfirmCallbacks {
   readonly account: Account;
-  readonly access: Access;
+  readonly access: AccountSigner;
   /** The record as it was when the step was planned. */
   readonly record: Planned;
   readonly watch?: RunWatch | undefined;
@@ -36,11 +36,11 @@ export interface StepContext<Planned extends RunRecord = RunRecord> extends Ques
   emit(event: SupervisorEvent): void;
 }
 
-export const say = ({ emit }: Pick<StepContext, "emit">, words: string, isWarning = false): void =>
+export const emitMessage = ({ emit }: Pick<StepContext, "emit">, words: string, isWarning = false): void =>
   emit({ kind: "message", words, isWarning });
 
 /** Undoes a pending order that will never be mined. */
-export function withoutOrder(record: RunRecord): RunRecord {
+export function withoutPendingOrder(record: RunRecord): RunRecord {
   return record.pending === undefined
     ? record
     : { ...record, run: record.pending.before, pending: undefined };
@@ -50,7 +50,7 @@ export function withoutOrder(record: RunRecord): RunRecord {
  * Returns the options for the SDK functions that send a run's orders. Their `store` writes each order into the record
  * before it is sent, and rejects it if the run has been stopped or `guard` throws.
  */
-export function ordering(
+export function orderOptionsFor(
   context: StepContext,
   kind: PendingOrder["kind"],
   task: PreparedTask,
@@ -62,15 +62,15 @@ export function ordering(
     const lease = run.leases.find((one) => !known.has(leaseKey(one)));
     const isOwn = run.spec.salt === task.spec.salt; // after a refusal, `rerun` saves the previous run again
     if (lease !== undefined && isOwn) await guard?.();
-    if (lease !== undefined && planned.controller) await requireSole(context.account, planned);
+    if (lease !== undefined && planned.controller) await requireSoleSupervisor(context.account, planned);
     // Skip the write, so that a move that could not record its order can roll back even on a full disk.
     if (lease === undefined && isOwn && (await context.account.load(planned.id)).pending === undefined)
       return;
     await context.update((record) => {
-      if (!isOwn) return withoutOrder(record);
+      if (!isOwn) return withoutPendingOrder(record);
       // The move was cancelled. Its order stays pending, so that its lease is stopped if it is ever mined.
       if (lease === undefined) return record.pending === undefined ? record : { ...record, run };
-      if (stopOf(record)) throw new DekuperError("WRONG_STATE", "The run was stopped.");
+      if (stopRequestOf(record)) throw new DekuperError("WRONG_STATE", "The run was stopped.");
       const { taskId, index, node, orderBefore } = lease satisfies OrderedLease;
       return {
         ...record,
@@ -86,7 +86,7 @@ export function ordering(
     store,
     task,
     signal,
-    noteFor: (run, site) => sealNote(context.account, planned, run, site),
+    noteFor: (run, site) => encryptNote(context.account, planned, run, site),
     confirmRate: context.confirmRate,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
       await context.confirmProvider?.(offer, task);
@@ -94,7 +94,7 @@ export function ordering(
       if (kind === "move" || planned.phase === "waiting")
         await context.update((record) => (record.isPreparing ? record : { ...record, isPreparing: true }));
     },
-    onUnordered: async (): Promise<void> => void (await context.update(withoutOrder)),
+    onUnordered: async (): Promise<void> => void (await context.update(withoutPendingOrder)),
     onProgress: (progress) => context.emit({ kind: "progress", progress }),
   } satisfies Omit<StartOptions, "offers">;
 }

@@ -12,31 +12,33 @@ import { savedProgressOf } from "../../model/steps.ts";
 import { callWebhook, type RunNotification } from "../../task/webhook.ts";
 import type { Delivery } from "../host.ts";
 import {
-  type RecordAt,
+  type RecordAtStage,
   type RunEnd,
   type RunRecord,
   requireOrdered,
   runOf,
-  stopOf,
+  stopRequestOf,
   unassignedSitesOf,
 } from "../record.ts";
-import { dropAtEnd } from "../superseded.ts";
-import { type StepContext, say } from "./context.ts";
+import { pruneCheckpointsAtEnd } from "../superseded.ts";
+import { emitMessage, type StepContext } from "./context.ts";
 
-type Over = RunEvent & { readonly kind: "over" };
+type RunOverEvent = RunEvent & { readonly kind: "over" };
 
 /** How long to wait for a silent provider that has recorded a result on the chain, in seconds. */
-const SILENT_SECONDS = 600;
+const RESULT_WAIT_SECONDS = 600;
 /** The timeout for checking an ended run's volumes for conflicts. */
-const CONFLICTS_MS = 10_000;
+const CONFLICT_CHECK_TIMEOUT_MS = 10_000;
 
 /** Records how a run has ended. */
-export async function conclude(context: StepContext): Promise<void> {
+export async function recordRunEnd(context: StepContext): Promise<void> {
   const over = await context.watch?.conclude();
   const at = context.account.now();
   const isUnseen =
-    over !== undefined && (over.status?.result ?? over.status?.left) === undefined && !stopOf(context.record);
-  const isAwaited = isUnseen && (await isCompleted(context));
+    over !== undefined &&
+    (over.status?.result ?? over.status?.left) === undefined &&
+    !stopRequestOf(context.record);
+  const isAwaited = isUnseen && (await hasResultOnChain(context));
   const { attempts } = context.watch?.sites[0]?.status ?? {};
   const { end } = await context.update((record) => {
     if (record.end !== undefined) return record;
@@ -44,7 +46,7 @@ export async function conclude(context: StepContext): Promise<void> {
     const end = {
       ...endOf(record, over, at),
       ...(reached && { reached }),
-      ...(isAwaited && { askUntil: at + SILENT_SECONDS }),
+      ...(isAwaited && { askUntil: at + RESULT_WAIT_SECONDS }),
     };
     return { ...record, end, warmUntil: over?.status?.keepsUntil };
   });
@@ -52,7 +54,7 @@ export async function conclude(context: StepContext): Promise<void> {
 }
 
 /** Tells whether the chain has a result for any of the run's current leases. */
-async function isCompleted({ access, record }: StepContext): Promise<boolean> {
+async function hasResultOnChain({ access, record }: StepContext): Promise<boolean> {
   const { leases } = requireOrdered(record);
   const orders = await readMinedOrders(
     access.market,
@@ -65,8 +67,8 @@ async function isCompleted({ access, record }: StepContext): Promise<boolean> {
 }
 
 /** Works out how a run ended. `over` is undefined if the run was not being watched. */
-function endOf(record: RunRecord, over: Over | undefined, at: number): RunEnd {
-  const request = stopOf(record);
+function endOf(record: RunRecord, over: RunOverEvent | undefined, at: number): RunEnd {
+  const request = stopRequestOf(record);
   const run = runOf(record);
   if (run === undefined) {
     const error = request ? undefined : record.retries.hire?.error;
@@ -100,7 +102,7 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
   const { account, access, record, signal } = context;
   const onProgress = (what: string, done: number, total: number) =>
     context.emit({ kind: "activity", doing: what, detail: `${formatBytes(done)} of ${formatBytes(total)}` });
-  context.emit({ kind: "activity", doing: FETCHING });
+  context.emit({ kind: "activity", doing: FETCHING_LABEL });
   const run = requireOrdered(record);
   const delivery = await account.host.files
     .deliver?.(record, {
@@ -113,12 +115,12 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
           sink,
           signal,
           isPreview: record.controller?.isHere, // so the provider keeps it for the user
-          onProgress: (done, total) => onProgress(FETCHING, done, total),
-        }).catch((error: unknown) => unlessOfOtherRun(error, record)),
+          onProgress: (done, total) => onProgress(FETCHING_LABEL, done, total),
+        }).catch((error: unknown) => explainRoundMismatch(error, record)),
       onProgress,
       signal,
     })
-    .catch((error: unknown) => Promise.reject(withWayOn(error, run)));
+    .catch((error: unknown) => Promise.reject(withDiskFullHint(error, run)));
   if (delivery === undefined) return undefined;
   const { statement, ended, keepsUntil } = delivery;
   const status = { result: { statement }, ended };
@@ -126,14 +128,14 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
     // A lease that ended for a move or a drain also has a result, but the run may continue elsewhere.
     const goesOn =
       now.end === undefined &&
-      !stopOf(now) &&
+      !stopRequestOf(now) &&
       (now.pending || unassignedSitesOf(now).some(Boolean) || endRuleOf(endKindOf(status)).next === "move");
     if (goesOn) return { ...now, folder: delivery.folder };
     const end = now.end?.outcome
       ? now.end
       : {
           ...(now.end?.reached && { reached: now.end.reached }),
-          ...endOf(now, { kind: "over", status, words: describeEnd(status) } as Over, account.now()),
+          ...endOf(now, { kind: "over", status, words: describeEnd(status) } as RunOverEvent, account.now()),
         };
     // A provider also snapshots an output that has only empty folders, which is nothing to resume from.
     const saved = { hasCheckpoint: now.saved?.hasCheckpoint ?? false, hasFiles: delivery.files.length > 0 };
@@ -142,13 +144,13 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
   return delivery;
 }
 
-const FETCHING = "fetching the result";
+const FETCHING_LABEL = "fetching the result";
 
 /**
  * Adds recovery advice to a disk-full error. The download was not confirmed, so the provider keeps the result for the full
  * time.
  */
-function withWayOn(error: unknown, { taskId }: KnownRun): unknown {
+function withDiskFullHint(error: unknown, { taskId }: KnownRun): unknown {
   if (!isLocalDiskFull(error)) return error;
   const fetch = `dekuper fetch ${taskId.slice(0, 10)}`;
   return new DekuperError("DISK_FULL", error.message, {
@@ -160,7 +162,7 @@ function withWayOn(error: unknown, { taskId }: KnownRun): unknown {
   });
 }
 
-function unlessOfOtherRun(cause: unknown, { end }: RunRecord): never {
+function explainRoundMismatch(cause: unknown, { end }: RunRecord): never {
   const { what, got, expected } = isDekuperError(cause, "RESULT_INVALID") ? cause.details : {};
   const isEarlier = Number(got) < Number(expected);
   if (what !== "round" || (isEarlier && end?.askUntil === undefined)) throw cause;
@@ -185,25 +187,25 @@ export async function notify(
   context.emit({ kind: "news", news: whole });
   const url = record.task?.notify && (await account.reveal(record)).task?.notify;
   const failure = url && (await callWebhook(url, whole));
-  if (failure) say(context, `The webhook was not told: ${failure}.`, true);
+  if (failure) emitMessage(context, `The webhook was not told: ${failure}.`, true);
 }
 
 /** Warns about volume conflicts. Errors are ignored, because the next run and the volume list report conflicts too. */
-async function tellConflicts(context: StepContext): Promise<void> {
+async function warnOfVolumeConflicts(context: StepContext): Promise<void> {
   const { access, record, signal } = context;
   const [lease] = record.run?.leases ?? [];
   if (!record.run || !lease?.volumes?.named.length) return;
-  const search = { ...access, signal: timeoutSignal(CONFLICTS_MS, signal) };
+  const search = { ...access, signal: timeoutSignal(CONFLICT_CHECK_TIMEOUT_MS, signal) };
   for (const words of await conflictWarningsAfterRun(search, lease, record.run.spec).catch(() => []))
-    say(context, words, true);
+    emitMessage(context, words, true);
 }
 
 /** Reports the run's end to the webhook, and deletes the data that was kept only for a change of provider. */
-export async function close(context: StepContext<RecordAt<"ended">>): Promise<void> {
+export async function closeRun(context: StepContext<RecordAtStage<"ended">>): Promise<void> {
   const { account, record } = context;
   const { kind, words } = record.end;
   const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
-  await tellConflicts(context);
+  await warnOfVolumeConflicts(context);
   // Skip the webhook if the run failed before its order without waiting, because the user has just seen that error.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
     await notify(context, {
@@ -212,7 +214,7 @@ export async function close(context: StepContext<RecordAt<"ended">>): Promise<vo
     });
   await context.update((now) => ({ ...now, isClosed: true, isPreparing: undefined, diskProblem: undefined }));
   if (record.parent !== undefined) await account.controllers.allowances.collect(record.consumer);
-  if (account.host.files.dropCheckpoints !== undefined) await dropAtEnd(account, record);
+  if (account.host.files.dropCheckpoints !== undefined) await pruneCheckpointsAtEnd(account, record);
   const inputs = record.task === undefined ? record.run?.taskId : record.task.inputs;
   if (inputs === undefined) return;
   const isShared =

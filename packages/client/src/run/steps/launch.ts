@@ -16,26 +16,27 @@ import { leaseAt, leaseKey, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { askStatus } from "../../transport/status.ts";
 import { namesakesOf, RunExists } from "../namesakes.ts";
-import { type RecordAt, type RunRecord, stopOf } from "../record.ts";
-import { heirsOf } from "../record-heads.ts";
-import { savedById } from "../saved-work.ts";
-import { revealLike } from "../secrets.ts";
+import { type RecordAtStage, type RunRecord, stopRequestOf } from "../record.ts";
+import { runsReusing } from "../record-heads.ts";
+import { findSavedWorkById } from "../saved-work.ts";
+import { revealSharedSecrets } from "../secrets.ts";
 import { restoreTask } from "../stored-task.ts";
-import { ordering, type StepContext, type Submitted, withoutOrder } from "./context.ts";
+import { orderOptionsFor, type StepContext, type SubmittedTask, withoutPendingOrder } from "./context.ts";
 
 /** Sends a run's first order, or starts it on a kept machine. `isHeir` is true if another process showed the user the price. */
 export async function launch(
   context: StepContext,
-  submitted: Submitted | undefined,
+  submitted: SubmittedTask | undefined,
   isHeir: boolean,
 ): Promise<void> {
   const { account, access, record, signal } = context;
   let task =
     submitted?.task ??
-    (await resumed(context, await restoreTask(account, await account.reveal(record), signal)));
+    (await withSavedWork(context, await restoreTask(account, await account.reveal(record), signal)));
   // Locate the volumes again: a run that was just replaced, or that ran in the meantime, may have saved one.
   if (submitted?.offers === undefined) task = await locateVolumes(task, { ...access, signal });
-  if (record.reuses !== undefined) return reuse(context, task, await account.load(record.reuses), isHeir);
+  if (record.reuses !== undefined)
+    return launchOnKeptMachine(context, task, await account.load(record.reuses), isHeir);
   // A waiting or background run cannot prompt the user, so the price that was shown is its limit.
   if (record.terms?.waits || (isHeir && context.confirmRate === undefined))
     task = withAgreedRate(task, record);
@@ -50,18 +51,21 @@ export async function launch(
     );
     if (others.length > 0) throw new RunExists(others, true);
   };
-  await startRun({ ...ordering(context, "first", task, guard), offers });
+  await startRun({ ...orderOptionsFor(context, "first", task, guard), offers });
   await context.update((now) => ({ ...now, pending: undefined }));
 }
 
 /** Attaches the saved work to the task of a resumed run. Throws `INPUT_MISSING` if that work is gone. */
-export async function resumed(
+export async function withSavedWork(
   context: StepContext,
   task: PreparedTask,
 ): Promise<PreparedTask & ResumableTask> {
   const { account, access, record, signal } = context;
   if (record.resumes === undefined) return task;
-  const saved = await savedById(account, record.resumes, { earlier: record.terms?.isEarlier, signal });
+  const saved = await findSavedWorkById(account, record.resumes, {
+    earlier: record.terms?.isEarlier,
+    signal,
+  });
   if (saved?.salt === task.spec.salt)
     return (await resumeTask({ ...access, task, saved, after: task.spec.after, signal })).task;
   throw new DekuperError("INPUT_MISSING", "The saved work from which the run resumes cannot be found.", {
@@ -91,17 +95,17 @@ async function offersFor(context: StepContext, task: PreparedTask): Promise<read
   return found.offers;
 }
 
-async function reuse(
+async function launchOnKeptMachine(
   context: StepContext,
   task: PreparedTask,
   before: RunRecord,
   isHeir: boolean,
 ): Promise<void> {
   const { account, access, record } = context;
-  const others = (await account.recent(heirsOf(before.id))).filter(
+  const others = (await account.recent(runsReusing(before.id))).filter(
     ({ id, reuses, run }) => id !== record.id && reuses === before.id && run,
   );
-  if (before.run === undefined || stopOf(before) || others.length > 0)
+  if (before.run === undefined || stopRequestOf(before) || others.length > 0)
     throw new DekuperError("WRONG_STATE", "The machine is no longer kept.", {
       details: { reason: "not-kept" },
     });
@@ -112,8 +116,8 @@ async function reuse(
       hint: "Submit the task again.",
     });
   await rerun({
-    ...ordering(context, "rerun", task),
-    run: revealLike({ ...before.run, specDigest: undefined }, task, access.key),
+    ...orderOptionsFor(context, "rerun", task),
+    run: revealSharedSecrets({ ...before.run, specDigest: undefined }, task, access.key),
   });
   await context.update((now) => ({ ...now, pending: undefined }));
 }
@@ -122,12 +126,12 @@ async function reuse(
  * Finds out whether the pending order was mined. After a move it stops the old lease, or the new one if the move was
  * cancelled.
  */
-export async function settle(context: StepContext<RecordAt<"ordering">>): Promise<void> {
+export async function settlePendingOrder(context: StepContext<RecordAtStage<"ordering">>): Promise<void> {
   const { access, record, signal } = context;
   const { market } = access;
   const { pending, run } = record;
   const isMined = await (pending.kind === "rerun"
-    ? hasRerun(context, run)
+    ? wasRerunAccepted(context, run)
     : wasOrdered(market, pending.lease, signal));
   if (isMined && pending.kind === "move") {
     const current = new Set(run.leases.map(leaseKey));
@@ -140,13 +144,13 @@ export async function settle(context: StepContext<RecordAt<"ordering">>): Promis
   }
   await context.update((now) => {
     if (now.pending?.lease.taskId !== pending.lease.taskId) return now;
-    return isMined ? { ...now, pending: undefined } : withoutOrder(now);
+    return isMined ? { ...now, pending: undefined } : withoutPendingOrder(now);
   });
 }
 
 /** Tells whether a kept machine has accepted the run. */
-async function hasRerun(
-  { access: { market, links }, record, signal }: StepContext<RecordAt<"ordering">>,
+async function wasRerunAccepted(
+  { access: { market, links }, record, signal }: StepContext<RecordAtStage<"ordering">>,
   { round }: Run,
 ): Promise<boolean> {
   const { lease } = record.pending;

@@ -9,12 +9,12 @@ import { formatPathList } from "../../lease/resume/resume-task.ts";
 import type { EndKind } from "../../model/ends.ts";
 import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
-import { inheritCopies } from "../managed/held.ts";
-import { budgetOf, type MoveRequest, type RunRecord, requireAt, withRequest } from "../record.ts";
+import { fetchControllerCopies } from "../managed/held.ts";
+import { budgetOf, type MoveRequest, type RunRecord, requireStage, withRequest } from "../record.ts";
 import { copiesOf } from "../saved-work.ts";
 import { restoreTask } from "../stored-task.ts";
-import { ordering, type StepContext, say } from "./context.ts";
-import { resumed } from "./launch.ts";
+import { emitMessage, orderOptionsFor, type StepContext } from "./context.ts";
+import { withSavedWork } from "./launch.ts";
 
 /** The search for another provider lasts for the run's remaining time, but at least this long. */
 const MIN_SEARCH_SECONDS = 600;
@@ -49,11 +49,14 @@ export async function unassignSites(
 }
 
 /** Prepares the run and its task for a new provider, with their secrets, any raised budget and the site's last progress. */
-async function prepare(context: StepContext, site: number): Promise<{ run: Run; task: PreparedTask }> {
+async function prepareRelocation(
+  context: StepContext,
+  site: number,
+): Promise<{ run: Run; task: PreparedTask }> {
   const { account, watch, signal } = context;
   const record = await account.reveal(context.record);
   const task = await restoreTask(account, record, signal);
-  const own = requireAt("launched", record).run;
+  const own = requireStage("launched", record).run;
   // An order that was adopted from the chain does not list its inputs.
   const inputs = own.inputs ?? (record.controller && (await recordedInputs(task, leaseAt(own, site))));
   const run = { ...own, ...(inputs && { inputs }), budget: budgetOf(record) };
@@ -61,7 +64,7 @@ async function prepare(context: StepContext, site: number): Promise<{ run: Run; 
 }
 
 /** Refuses to order a new provider if the user started another run of this name while this one appeared to have ended. */
-async function requireNewest({ account, record }: StepContext): Promise<void> {
+async function requireNoNewerRun({ account, record }: StepContext): Promise<void> {
   const isNewer = ({ name, createdAt, terms, reuses }: RunRecord) =>
     name === record.name && createdAt > record.createdAt && terms && !terms.isAdded && reuses === undefined;
   for (const other of (await account.records()).filter(isNewer)) {
@@ -75,16 +78,20 @@ async function requireNewest({ account, record }: StepContext): Promise<void> {
 }
 
 /** Orders a replacement for a lost provider. With `isFirstTry`, it also tells the user about the loss. */
-export async function replace(context: StepContext, site: number, isFirstTry: boolean): Promise<void> {
+export async function replaceLostProvider(
+  context: StepContext,
+  site: number,
+  isFirstTry: boolean,
+): Promise<void> {
   const { account, record, watch } = context;
   account.host.files.requireCopies?.(record);
-  if (record.controller?.goneAt !== undefined) await inheritCopies(account, record, context.signal);
+  if (record.controller?.goneAt !== undefined) await fetchControllerCopies(account, record, context.signal);
   await watch?.copies.preserve();
-  const { run, task: fresh } = await prepare(context, site);
+  const { run, task: fresh } = await prepareRelocation(context, site);
   const { checkpoints, output } = copiesOf(account, record);
   const hasOwnCheckpoint = (await checkpoints?.(site).newest()) !== undefined;
   // A resumed run relies on the earlier run's work until it has saved its own, but that work may be gone by now.
-  const task = await resumed(context, fresh).catch((error: unknown) => {
+  const task = await withSavedWork(context, fresh).catch((error: unknown) => {
     if (!isDekuperError(error) || (error.retryable && error.code !== "INPUT_MISSING")) throw error;
     return { ...fresh, restore: undefined };
   });
@@ -100,25 +107,29 @@ export async function replace(context: StepContext, site: number, isFirstTry: bo
       : hasFiles || task.bucket
         ? ""
         : " from the beginning";
-    say(context, `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`);
+    emitMessage(
+      context,
+      `${run.leases[site]?.provider} is lost. The run continues${from} at another provider.`,
+    );
     if (edited.length > 0)
-      say(context, `Left out, because they were changed on this machine: ${formatPathList(edited)}.`);
+      emitMessage(context, `Left out, because they were changed on this machine: ${formatPathList(edited)}.`);
   }
-  const options = ordering(context, "replace", task, () => requireNewest(context));
+  const options = orderOptionsFor(context, "replace", task, () => requireNoNewerRun(context));
   const replaced = await replaceRun({ ...options, run, site, checkpoints, output });
   await context.update((now) => ({ ...now, pending: undefined }));
   const lease = leaseAt(replaced, site);
-  if (hasFiles) say(context, describeFiles(lease));
+  if (hasFiles) emitMessage(context, describeRestoredFiles(lease));
   for (const { name, missed, savedAt } of lease.volumes?.named ?? [])
-    if (missed !== undefined) say(context, missedVolumeWarning(name, missed, savedAt !== undefined), true);
+    if (missed !== undefined)
+      emitMessage(context, missedVolumeWarning(name, missed, savedAt !== undefined), true);
   if (task.bucket)
-    say(
+    emitMessage(
       context,
       `${lease.provider} ${lease.checkpoint ? "has the last checkpoint" : "has found no checkpoint"}.`,
     );
 }
 
-function describeFiles({ provider, checkpoint, output }: OrderedLease): string {
+function describeRestoredFiles({ provider, checkpoint, output }: OrderedLease): string {
   if (output !== undefined) return `${provider} restores the saved files of the working folder and /output.`;
   const from = checkpoint === undefined ? "from the beginning" : "with the checkpoint alone";
   return (
@@ -128,10 +139,10 @@ function describeFiles({ provider, checkpoint, output }: OrderedLease): string {
 }
 
 /** Moves a site with its state, from node to node. The order stays pending until `settle` has seen the old lease end. */
-export async function move(context: StepContext, site: number, request?: MoveRequest): Promise<void> {
+export async function moveSite(context: StepContext, site: number, request?: MoveRequest): Promise<void> {
   const { account, access, signal } = context;
-  const { run, task } = await prepare(context, site);
-  const options = ordering(context, "move", task, () => requireNewest(context));
+  const { run, task } = await prepareRelocation(context, site);
+  const options = orderOptionsFor(context, "move", task, () => requireNoNewerRun(context));
   const { provider } = leaseAt(run, site);
   await moveRun({
     ...options,
@@ -155,19 +166,19 @@ export async function move(context: StepContext, site: number, request?: MoveReq
 }
 
 /** Moves a site whose lease has ended. If its provider is already down for maintenance, this machine's copies are used. */
-export async function moveEnded(context: StepContext, site: number, isFirstTry: boolean): Promise<void> {
+export async function moveEndedSite(context: StepContext, site: number, isFirstTry: boolean): Promise<void> {
   try {
-    await move(context, site);
+    await moveSite(context, site);
   } catch (error) {
     context.signal.throwIfAborted();
     if (isFirstTry) await context.watch?.copyLast(site);
     const isOrdered = (await context.account.load(context.record.id)).pending !== undefined;
-    if (isOrdered || !isDekuperError(error) || !OF_OLD_PROVIDER.includes(error.code)) throw error;
-    await replace(context, site, isFirstTry);
+    if (isOrdered || !isDekuperError(error) || !OLD_PROVIDER_ERROR_CODES.includes(error.code)) throw error;
+    await replaceLostProvider(context, site, isFirstTry);
   }
 }
 
-const OF_OLD_PROVIDER: readonly string[] = [
+const OLD_PROVIDER_ERROR_CODES: readonly string[] = [
   "PEER_UNREACHABLE",
   "TIMED_OUT",
   "NOT_FOUND",

@@ -8,7 +8,7 @@ import { catchUp } from "../managed/catch-up.ts";
 import {
   budgetOf,
   type ExtendRequest,
-  isOpen,
+  isOpenRequest,
   type RunRecord,
   type RunRequest,
   requireOrdered,
@@ -29,7 +29,7 @@ export async function stop(context: StepContext, request: StopRequest): Promise<
     await stopLeases({ ...context, record: await catchUp(account, record) }, request);
   }
   const settled = (one: RunRequest) =>
-    one.kind === "stop" && isOpen(one) ? { ...one, settledAt: account.now() } : one;
+    one.kind === "stop" && isOpenRequest(one) ? { ...one, settledAt: account.now() } : one;
   await context.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
 }
 
@@ -100,11 +100,11 @@ export async function extend(context: StepContext, request: ExtendRequest): Prom
         if (signal.aborted || isTooLate || !(await isMined())) throw error;
         return undefined;
       });
-  await context.update((now) => answered(now, request, context.account.now()));
+  await context.update((now) => withSettledRequest(now, request, context.account.now()));
   return extended;
 }
 
-export const UNANSWERED: StoredError = {
+export const MOVE_UNCONFIRMED_ERROR: StoredError = {
   code: "NOT_ALLOWED",
   message: "You did not confirm the move.",
   hint: "",
@@ -113,7 +113,7 @@ export const UNANSWERED: StoredError = {
 };
 
 /** Marks a request as settled, and drops old settled requests from the record. */
-export function answered(
+export function withSettledRequest(
   record: RunRecord,
   request: RunRequest,
   settledAt: number,
@@ -121,9 +121,9 @@ export function answered(
 ): RunRecord {
   const next = withRequest(record, request.id, { settledAt, refusal });
   const isRecent = (one: RunRequest, at: number) =>
-    isOpen(one) || one.kind === "stop" || at >= next.wishes.length - 16;
+    isOpenRequest(one) || one.kind === "stop" || at >= next.wishes.length - 16;
   // An open extension may still be refused, so its budget is not stored in the run yet. `budgetOf` accounts for it.
-  const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpen(one)) });
+  const budget = budgetOf({ ...next, wishes: next.wishes.filter((one) => !isOpenRequest(one)) });
   const { [`wish ${request.id}`]: _, ...retries } = next.retries;
   // An interrupted move may have left `isPreparing` set.
   const isPreparing = request.kind === "move" ? undefined : next.isPreparing;

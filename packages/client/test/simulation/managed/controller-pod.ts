@@ -4,8 +4,12 @@ import { moveBalance } from "../../../src/account/move-balance.ts";
 import { bytesFile } from "../../../src/data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../../src/model/keys.ts";
 import { Account } from "../../../src/run/account.ts";
-import { type Brief, type Page, PLACES } from "../../../src/run/managed/brief.ts";
-import { type ControllerPod, control } from "../../../src/run/managed/controller.ts";
+import {
+  CONTROLLER_PATHS,
+  type ControllerBrief,
+  type InputListPage,
+} from "../../../src/run/managed/brief.ts";
+import { type ControllerPod, superviseManagedRuns } from "../../../src/run/managed/controller.ts";
 import { REPORT_FILE } from "../../../src/run/managed/report.ts";
 import type { Signer } from "../../../src/transport/signer.ts";
 import { Machine, type MachineObserver } from "../machine.ts";
@@ -85,7 +89,7 @@ export class RunningController {
       if (world.isUnlucky(0.5)) this.losePod();
       world.clock.after(world.random.between(1_000, 20_000), () => this.#start(true));
     });
-    const brief: Brief = JSON.parse(this.#input(PLACES.brief).toString());
+    const brief: ControllerBrief = JSON.parse(this.#input(CONTROLLER_PATHS.brief).toString());
     this.machine.observer = around.observer;
     const host = this.machine.hostOf(program);
     const files = { ...host.files, loadInputs: async () => this.#inputs() };
@@ -104,7 +108,7 @@ export class RunningController {
         isFinal ? returnAllowance(holder, parent) : moveBalance(holder.market, parent),
       onEvent: (_, event) => (event.kind === "message" ? program.note(`says: ${event.words}`) : undefined),
     };
-    void control(account, brief, own, program.interrupt.signal).then(
+    void superviseManagedRuns(account, brief, own, program.interrupt.signal).then(
       () => {
         if (!program.isAlive) return;
         this.#copy();
@@ -120,9 +124,12 @@ export class RunningController {
   }
 
   #inputs(): SourceFolder {
-    const { files }: Page = JSON.parse(this.#input(PLACES.page(0)).toString());
+    const { files }: InputListPage = JSON.parse(this.#input(CONTROLLER_PATHS.page(0)).toString());
     return {
-      files: files.map((file, at) => ({ ...bytesFile(file.path, this.#input(PLACES.file(0, at))), ...file })),
+      files: files.map((file, at) => ({
+        ...bytesFile(file.path, this.#input(CONTROLLER_PATHS.file(0, at))),
+        ...file,
+      })),
     };
   }
 

@@ -3,8 +3,8 @@ import type { Hex } from "viem";
 import { bytesFile } from "../../../src/data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../../src/model/keys.ts";
 import { Dekuper } from "../../../src/run/dekuper.ts";
-import { isControlled } from "../../../src/run/managed/control.ts";
-import { isOpen, stopOf } from "../../../src/run/record.ts";
+import { hasRemoteController } from "../../../src/run/managed/control.ts";
+import { isOpenRequest, stopRequestOf } from "../../../src/run/record.ts";
 import type { RunHandle } from "../../../src/run/run-handle.ts";
 import type { Submission } from "../../../src/run/submission.ts";
 import { prepareTask } from "../../../src/task/task.ts";
@@ -224,7 +224,7 @@ class ManagedHistory {
       const atHome = this.#machines.home.records.get(run.id);
       // Without a controller, a machine that lacks the task can stop only the leases that it sees.
       if (task !== undefined || (controller !== undefined && controller.goneAt === undefined))
-        this.#invariants.onStopped(run.id, atHome !== undefined && stopOf(atHome) !== undefined);
+        this.#invariants.onStopped(run.id, atHome !== undefined && stopRequestOf(atHome) !== undefined);
     });
   }
 
@@ -234,7 +234,7 @@ class ManagedHistory {
     const records = [...this.#machines.home.records.values()];
     const open = records.filter(
       ({ id, isClosed, wishes, isDelivered }) =>
-        !isClosed || wishes.some(isOpen) || (invariants.hasSucceeded(id) && !isDelivered),
+        !isClosed || wishes.some(isOpenRequest) || (invariants.hasSucceeded(id) && !isDelivered),
     );
     // While a controller works, the user need not be there.
     const isAway = world.now < calmSince + 600 && this.#controllers.some(({ pod }) => pod.isWorking);
@@ -250,7 +250,8 @@ class ManagedHistory {
     if (this.#isOver) invariants.requireSettled();
     else if (world.now > calmSince + END_SECONDS) {
       const runs = open.map(
-        (record) => `${record.name} is ${record.phase}${isControlled(record) ? " under its controller" : ""}`,
+        (record) =>
+          `${record.name} is ${record.phase}${hasRemoteController(record) ? " under its controller" : ""}`,
       );
       if (open.length + paid.length === 0)
         world.fail("the unused money comes back", `An allowance still holds ${held}.`);
