@@ -8,7 +8,7 @@ import { linkTo } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { Bucket } from "../src/node/bucket/bucket.ts";
 import { bucketLogin } from "../src/node/bucket/login.ts";
-import { checkTarget } from "../src/node/results.ts";
+import { checkOutputTarget } from "../src/node/results.ts";
 
 const KEYS = { AWS_ACCESS_KEY_ID: "someone", AWS_SECRET_ACCESS_KEY: "secret", HOME: "/nonexistent" };
 const withConfig = (config: string, more = {}) => ({
@@ -85,7 +85,7 @@ describe("a bucket for results", () => {
         .writeHead(method === "GET" ? 200 : 403)
         .end("<Error><Code>AccessDenied</Code><Message>No</Message></Error>"),
     );
-    await assert.rejects(checkTarget("s3://mine/results", { ...KEYS, AWS_ENDPOINT_URL }), {
+    await assert.rejects(checkOutputTarget("s3://mine/results", { ...KEYS, AWS_ENDPOINT_URL }), {
       code: "BUCKET_REFUSED",
       message: /AccessDenied/,
     });

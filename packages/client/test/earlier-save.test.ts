@@ -10,7 +10,7 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
 import { type OrderedLease, withProgress } from "../src/model/run.ts";
 import { detectProgressReset } from "../src/model/steps.ts";
-import { checkpointsAt } from "../src/node/checkpoint-folder.ts";
+import { openCheckpointStore } from "../src/node/checkpoint-folder.ts";
 import { address, aRun, aSpec } from "./builders.ts";
 import { copyCheckpoint } from "./memory-stores.ts";
 import { away, key, linksOf, marketOf, outputOf, outputs, over, running, watch } from "./watch-builders.ts";
@@ -150,7 +150,7 @@ describe("this machine's checkpoints", () => {
       downloads++;
       return outputs.get(...asked);
     };
-    const store = checkpointsAt(after, { lender: async () => before });
+    const store = openCheckpointStore(after, { lender: async () => before });
     await copy(store, "weights", 7, { get });
     equal(downloads, ((await store.newest())?.parts.length ?? 0) - 1);
   });

@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { inspect } from "node:util";
 import { parseTaskFile } from "@dekuper/protocol";
 import { scratchFolder, writeFiles } from "../../protocol/test/scratch.ts";
-import { factsOf, readInputs } from "../src/node/inputs.ts";
+import { readInputs, summariseInputs } from "../src/node/inputs.ts";
 import { newHome, withEnv } from "./project-folder.ts";
 
 describe("a git repository as an input", () => {
@@ -53,7 +53,7 @@ describe("a git repository as an input", () => {
     );
     assert.deepEqual(found.links, [{ path: "code/link", target: "train.py" }]);
     assert.deepEqual(found.leftOut, ["code/outside", "code/submodule"]);
-    assert.deepEqual(factsOf(found)?.commits, [`${address}@${first}`]);
+    assert.deepEqual(summariseInputs(found)?.commits, [`${address}@${first}`]);
     assert.equal(await textOf(found), "one");
     assert.equal(await textOf(await read(`${address}@${first}`)), "one");
     assert.equal(await textOf(await read(address)), "two");

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { checkTarget, copyResult } from "../src/node/results.ts";
+import { checkOutputTarget, copyResult } from "../src/node/results.ts";
 
 /** Files from this size on go to the hub's large-file store. */
 const LARGE_BYTES = 1_000;
@@ -84,7 +84,7 @@ describe("a result goes to a repository of Hugging Face", () => {
   });
 
   it("in one commit, with large files as LFS objects", async () => {
-    await checkTarget("hf://org/results", env);
+    await checkOutputTarget("hf://org/results", env);
     await copyResult({ folder, to: "hf://org/results/train-1234abcd", env });
     const oid = createHash("sha256").update(weights).digest("hex");
     assert.deepEqual(
@@ -116,20 +116,20 @@ describe("a result goes to a repository of Hugging Face", () => {
   });
 
   it("unless the token may only read, which shows before anything is paid", async () => {
-    await assert.rejects(checkTarget("hf://org/results", { ...env, HF_TOKEN: "hf_reader" }), {
+    await assert.rejects(checkOutputTarget("hf://org/results", { ...env, HF_TOKEN: "hf_reader" }), {
       code: "BUCKET_REFUSED",
       message: /may not write/,
     });
   });
 
   it("unless the repository or the login is missing, which shows before anything is paid", async () => {
-    await assert.rejects(checkTarget("hf://org/none", env), {
+    await assert.rejects(checkOutputTarget("hf://org/none", env), {
       code: "BUCKET_REFUSED",
       message: /^hf:\/\/org\/none: Repository not found/,
     });
-    await assert.rejects(checkTarget("hf://org/results", { ...env, HF_TOKEN: "", HF_HOME: folder }), {
+    await assert.rejects(checkOutputTarget("hf://org/results", { ...env, HF_TOKEN: "", HF_HOME: folder }), {
       code: "LOGIN_MISSING",
     });
-    await assert.rejects(checkTarget("hf://results", env), { code: "TASK_FILE_INVALID" });
+    await assert.rejects(checkOutputTarget("hf://results", env), { code: "TASK_FILE_INVALID" });
   });
 });

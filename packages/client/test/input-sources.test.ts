@@ -5,7 +5,7 @@ import { newSpendingKey } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { envelopeOf, inputLinksSchema, linkTo, remoteInputsSchema } from "@dekuper/protocol";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
-import { type LinkingStore, pinBucketInput } from "../src/node/bucket/inputs.ts";
+import { type PresigningStore, pinBucketInput } from "../src/node/bucket/inputs.ts";
 import { inputSources } from "../src/node/sources/table.ts";
 import type { InputSource } from "../src/task/sources/source.ts";
 import { aNetwork } from "./builders.ts";
@@ -32,7 +32,7 @@ function load(inputs: string) {
 }
 
 describe("a new row in the table of sources", () => {
-  const store: LinkingStore = {
+  const store: PresigningStore = {
     list: async (prefix) =>
       [{ key: "train/a b", size: 3, etag: "v1" }].filter(({ key }) => key.startsWith(prefix)),
     addressOf: (key) => `https://store.example/mine/${key}`,

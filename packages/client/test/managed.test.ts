@@ -10,11 +10,11 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import type { ResultSink } from "../src/data/sink.ts";
 import { bytesFile } from "../src/data/sources.ts";
 import { leaseKey } from "../src/model/run.ts";
-import { checkpointsAt } from "../src/node/checkpoint-folder.ts";
-import { withinRoom } from "../src/node/controller.ts";
+import { openCheckpointStore } from "../src/node/checkpoint-folder.ts";
+import { withStorageLimit } from "../src/node/controller.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
 import { checkpointsFolder } from "../src/node/host/copy-folders.ts";
-import { holdCopies, takeHeldCopies } from "../src/node/host/held-copies.ts";
+import { exportControllerCopies, importControllerCopies } from "../src/node/host/held-copies.ts";
 import { readOutputCopy } from "../src/node/output-copy.ts";
 import { CONTROLLER_PATHS, controllerInputsOf } from "../src/run/managed/brief.ts";
 import {
@@ -238,7 +238,11 @@ describe("a controller's files", () => {
     deepEqual(listed.files, [{ path: "brief.json", mode: 0o755, mtime: 0, rank: 1 }]);
   });
 
-  async function save(store: ReturnType<typeof withinRoom>, fill: number, size: number): Promise<Digest> {
+  async function save(
+    store: ReturnType<typeof withStorageLimit>,
+    fill: number,
+    size: number,
+  ): Promise<Digest> {
     const bytes = new Uint8Array(size).fill(fill);
     const digest = digestOf(bytes);
     await store.expect?.(new Set([digest]), size);
@@ -249,7 +253,7 @@ describe("a controller's files", () => {
 
   it("stay within its storage: the older checkpoint gives way, and one that is too large is refused", async () => {
     const folder = scratchFolder();
-    const store = withinRoom(checkpointsAt(folder), folder, 25_000);
+    const store = withStorageLimit(openCheckpointStore(folder), folder, 25_000);
     const [first, , third] = [
       await save(store, 1, 10_000),
       await save(store, 2, 10_000),
@@ -264,20 +268,20 @@ describe("a controller's files", () => {
     const [pod, held, home] = [scratchFolder(), scratchFolder(), scratchFolder()];
     const vacancies = { [leaseKey(run.leases[0] as never)]: { kind: "lost", until: NOW } as const };
     const record = aRecord({ run, folder: join(pod, "result") });
-    const digest = await save(checkpointsAt(join(checkpointsFolder(pod, record), "0")), 1, 100);
+    const digest = await save(openCheckpointStore(join(checkpointsFolder(pod, record), "0")), 1, 100);
     const sink = await folderSink(join(pod, "result"));
     await sink.begin(run.spec.salt);
     const file = await sink.file({ path: "output/model", size: 1, mode: 0o644, mtime: 0, content: digest });
     await file.write(stringToBytes("w")).then(file.close);
     await sink.commit();
-    await holdCopies(pod, record, held);
+    await exportControllerCopies(pod, record, held);
     ok(!existsSync(join(held, "result")), "a provider that works has all");
-    await holdCopies(pod, { ...record, vacancies }, held);
+    await exportControllerCopies(pod, { ...record, vacancies }, held);
     // A download gives the files other dates.
     const fetch = (to: ResultSink) =>
       cp(held, join((to as typeof sink).folder, "own"), { recursive: true }).then(() => "own");
-    await takeHeldCopies(home, record, join(home, "got"), fetch);
-    equal((await checkpointsAt(join(checkpointsFolder(home, record), "0")).newest())?.digest, digest);
+    await importControllerCopies(home, record, join(home, "got"), fetch);
+    equal((await openCheckpointStore(join(checkpointsFolder(home, record), "0")).newest())?.digest, digest);
     const { files = [], edited } = (await readOutputCopy(join(home, "got"))) ?? {};
     deepEqual([files.map(({ onDisk = "" }) => readFileSync(onDisk, "utf8")), edited], [["w"], []]);
   });

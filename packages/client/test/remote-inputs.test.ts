@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { closedTo, destinationsOf, parseTaskFile, remoteInputsSchema } from "@dekuper/protocol";
-import { fetchedInputsOf } from "../src/node/sources/table.ts";
+import { pinRemoteInputs } from "../src/node/sources/table.ts";
 
 const commit = "0123456789abcdef0123456789abcdef01234567";
 const digest = "ab".repeat(32);
@@ -24,7 +24,7 @@ const hub = (async (url: string) => {
 async function read(inputs: string) {
   asked.length = 0;
   const file = parseTaskFile(`name: a\nduration: 1h\ninputs: ${inputs}\n`);
-  return (await fetchedInputsOf({ file, env: { HF_TOKEN: "t" }, request: hub })).remoteInputs;
+  return (await pinRemoteInputs({ file, env: { HF_TOKEN: "t" }, request: hub })).remoteInputs;
 }
 
 describe("inputs on the Internet", () => {

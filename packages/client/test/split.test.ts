@@ -12,7 +12,7 @@ import { zeroAddress, zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { withRestoreFeatures } from "../src/data/restore.ts";
 import { sendTask } from "../src/lease/upload/inputs.ts";
-import { factsOf, readInputs } from "../src/node/inputs.ts";
+import { readInputs, summariseInputs } from "../src/node/inputs.ts";
 import { copyInputs, readInputsCopy } from "../src/node/inputs-copy.ts";
 import { layOutPicked } from "../src/task/inputs/picked.ts";
 import { aNetwork } from "./builders.ts";
@@ -44,7 +44,7 @@ describe("an input with `split`", () => {
     const fields = { workers: 2, inputs: ["train.py", SPLIT] };
     const { inputs } = await load(fields);
     assert.deepEqual(ranksIn(inputs.files), { ...ranks, "train.py": undefined });
-    assert.deepEqual(factsOf(inputs)?.shares, [
+    assert.deepEqual(summariseInputs(inputs)?.shares, [
       { files: 2, bytes: 70_000 },
       { files: 4, bytes: 70_000 },
     ]);

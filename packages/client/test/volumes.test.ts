@@ -13,7 +13,7 @@ import { newSpendingKey } from "../src/model/keys.ts";
 import type { FoundOffer } from "../src/model/offer.ts";
 import { volumeKeyOf, volumeKeysOf, volumeNameOf } from "../src/model/volume-keys.ts";
 import { chunkCache } from "../src/node/chunk-cache.ts";
-import { fileOn } from "../src/node/source-file.ts";
+import { sourceFileFromDisk } from "../src/node/source-file.ts";
 import { warningsOf } from "../src/task/preview.ts";
 import { aSpec } from "./builders.ts";
 
@@ -110,7 +110,7 @@ describe("the next run's inputs", () => {
       for (const name of ["a", "b"]) {
         const facts = await stat(join(folder, name));
         t.mock.method(Date, "now", () => facts.ctimeMs + ageMs, { times: 1 });
-        files.push(fileOn(join(folder, name), name, facts));
+        files.push(sourceFileFromDisk(join(folder, name), name, facts));
       }
       read.length = 0;
       return (await namesOf(files, { memo: chunkCache(join(folder, "memo"), own) }, seal)).at(-1)?.name;

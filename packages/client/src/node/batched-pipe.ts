@@ -1,11 +1,11 @@
 import type { OnReadOpts, Socket } from "node:net";
 import type { Writable } from "node:stream";
 
-const READ_BYTES = 64 * 1024;
+const READ_BUFFER_BYTES = 64 * 1024;
 const BATCH_BYTES = 512 * 1024;
 /** A read this large suggests that more data follows. The batch waits for it, so downstream programs wake up less often. */
-const BULK_BYTES = 16 * 1024;
-const BULK_WAITS_MS = 2;
+const BULK_READ_BYTES = 16 * 1024;
+const BULK_FLUSH_DELAY_MS = 2;
 
 /**
  * Forwards a socket's data in batches, using reusable buffers. Node's `pipe` allocates for every read, which costs more
@@ -14,7 +14,7 @@ const BULK_WAITS_MS = 2;
 export class BatchedPipe {
   /** Pass this as the socket's `onread` option. */
   readonly onread: OnReadOpts = {
-    buffer: Buffer.allocUnsafe(READ_BYTES),
+    buffer: Buffer.allocUnsafe(READ_BUFFER_BYTES),
     callback: (length, bytes) => this.add(bytes.subarray(0, length)),
   };
   private readonly from: () => Socket;
@@ -47,8 +47,8 @@ export class BatchedPipe {
   /** Adds bytes to the batch. Returns false to pause the socket, though TLS may still deliver data that it has already read. */
   private add(bytes: Uint8Array): boolean {
     if (this.length + bytes.length > BATCH_BYTES) this.flush();
-    if (bytes.length < BULK_BYTES) setImmediate(this.flush);
-    else if (this.length === 0) this.timer = setTimeout(this.flush, BULK_WAITS_MS);
+    if (bytes.length < BULK_READ_BYTES) setImmediate(this.flush);
+    else if (this.length === 0) this.timer = setTimeout(this.flush, BULK_FLUSH_DELAY_MS);
     this.batch.set(bytes, this.length);
     this.length += bytes.length;
     return this.writing < 2;

@@ -3,19 +3,26 @@ import { join } from "node:path";
 import { type Digest, inParallel, isDekuperError } from "@dekuper/protocol";
 import type { CheckpointStore, StoredCheckpoint } from "../data/checkpoint.ts";
 import type { RecordFormat } from "../model/record-format.ts";
-import { diskError, freeBytesAt, HEADROOM_BYTES, isFull, type Need, requireRoom } from "./disk.ts";
+import {
+  freeBytesAt,
+  HEADROOM_BYTES,
+  isDiskFullError,
+  requireDiskSpace,
+  type SpaceRequirement,
+  translateDiskError,
+} from "./disk.ts";
 import { readRecord, writeRecord } from "./record-file.ts";
-import { writeWhole } from "./write-whole.ts";
+import { writeFileAtomically } from "./write-whole.ts";
 
-const CHECKPOINT: RecordFormat<StoredCheckpoint> = {
+const MANIFEST_FORMAT: RecordFormat<StoredCheckpoint> = {
   name: "list of a checkpoint",
   version: 1,
   fields: { digest: "string", size: "number", takenAt: "number", parts: "array", step: "number?" },
 };
 /** Matches the file name of an encrypted chunk, or of its temporary file. */
-const PART = /^0x[0-9a-f]{64}/;
+const CHUNK_FILE_PATTERN = /^0x[0-9a-f]{64}/;
 /** Number of files to check concurrently. */
-const AT_A_TIME = 16;
+const STAT_CONCURRENCY = 16;
 
 /**
  * Stores a run's last two checkpoints in a folder, with a file for each encrypted chunk and a manifest for each
@@ -23,31 +30,31 @@ const AT_A_TIME = 16;
  * step.
  */
 export function checkpointFolder(folder: string): CheckpointStore {
-  return checkpointsAt(folder);
+  return openCheckpointStore(folder);
 }
 
-interface Place {
+interface CheckpointStoreOptions {
   /** The folder to name in errors, if it is more familiar to the user than the store's own. */
   readonly within?: string;
   /** Returns the checkpoint folder of the run being resumed, whose chunks are hard-linked instead of downloaded again. */
   lender?(): Promise<string | undefined>;
 }
 
-export function checkpointsAt(
+export function openCheckpointStore(
   folder: string,
-  { within = folder, lender }: Place = {},
+  { within = folder, lender }: CheckpointStoreOptions = {},
 ): CheckpointStore & Required<Pick<CheckpointStore, "dropPrevious">> {
   const pathOf = (part: Digest) => join(folder, part);
   const listOf = (name: string) => join(folder, `${name}.json`);
   const [newest, previous, earlier] = [listOf("newest"), listOf("previous"), listOf("earlier")];
   const size = async (part: Digest) => (await stat(pathOf(part)).catch(() => undefined))?.size;
-  const need = (bytes: number): Need => ({ folder: within, what: "The checkpoint", bytes });
+  const need = (bytes: number): SpaceRequirement => ({ folder: within, what: "The checkpoint", bytes });
   const namesOf = (...lists: string[]) =>
-    lists.flatMap((list) => undamaged(list)?.parts ?? []).map(({ name }) => name);
+    lists.flatMap((list) => readIntactManifest(list)?.parts ?? []).map(({ name }) => name);
   const retain = async (parts: ReadonlySet<Digest> = new Set()) => {
     const kept = new Set<string>([...parts, ...namesOf(newest, previous, earlier)]);
     for (const name of await readdir(folder).catch(() => []))
-      if (PART.test(name) && !kept.has(name)) await rm(join(folder, name), { force: true });
+      if (CHUNK_FILE_PATTERN.test(name) && !kept.has(name)) await rm(join(folder, name), { force: true });
   };
   const dropPrevious = async (parts?: ReadonlySet<Digest>) => {
     await rm(previous, { force: true });
@@ -55,13 +62,13 @@ export function checkpointsAt(
   };
   let expected = 0;
   return {
-    newest: async () => readRecord(CHECKPOINT, newest),
+    newest: async () => readRecord(MANIFEST_FORMAT, newest),
     previous: async () => {
-      const before = readRecord(CHECKPOINT, previous);
-      if (before === undefined || before.digest === undamaged(newest)?.digest) return undefined;
+      const before = readRecord(MANIFEST_FORMAT, previous);
+      if (before === undefined || before.digest === readIntactManifest(newest)?.digest) return undefined;
       return before;
     },
-    earlier: async () => undamaged(earlier),
+    earlier: async () => readIntactManifest(earlier),
     size,
     read: (part) => readFile(pathOf(part)),
     isCopying: true,
@@ -70,7 +77,7 @@ export function checkpointsAt(
     expect: async (parts, bytes) => {
       const lent = await lender?.();
       let here = 0;
-      await inParallel(parts, AT_A_TIME, async (part) => {
+      await inParallel(parts, STAT_CONCURRENCY, async (part) => {
         if (lent !== undefined) await link(join(lent, part), pathOf(part)).catch(() => undefined);
         const found = await size(part);
         here += found ?? 0;
@@ -80,36 +87,37 @@ export function checkpointsAt(
       if (lacking <= 0) return;
       // Delete the previous checkpoint, but only if that frees enough space.
       const needed = new Set([...parts, ...namesOf(newest, earlier)]);
-      const spare = (undamaged(previous)?.parts ?? []).filter(({ name }) => !needed.has(name));
+      const spare = (readIntactManifest(previous)?.parts ?? []).filter(({ name }) => !needed.has(name));
       if (spare.reduce((sum, { size }) => sum + size, 0) >= lacking) await dropPrevious(parts);
-      requireRoom(need(expected));
+      requireDiskSpace(need(expected));
     },
     save: async (part, bytes) => {
       try {
         await mkdir(folder, { recursive: true, mode: 0o700 });
-        await writeWhole(pathOf(part), bytes);
+        await writeFileAtomically(pathOf(part), bytes);
       } catch (error) {
-        if (isFull(error)) await retain(); // free the space taken by the incomplete checkpoint
-        throw diskError(error, need(Math.max(expected, bytes.length)));
+        if (isDiskFullError(error)) await retain(); // free the space taken by the incomplete checkpoint
+        throw translateDiskError(error, need(Math.max(expected, bytes.length)));
       }
     },
     commit: async (given) => {
-      const [last, kept] = [undamaged(newest), undamaged(earlier)];
+      const [last, kept] = [readIntactManifest(newest), readIntactManifest(earlier)];
       const checkpoint = { ...(last?.step !== undefined && { step: last.step }), ...given };
       const [{ step = 0 }, lastStep] = [checkpoint, last?.step ?? 0];
       if (last !== undefined && step < lastStep && lastStep >= (kept?.step ?? 0))
-        writeRecord(CHECKPOINT, earlier, last);
-      if (last !== undefined && last.digest !== checkpoint.digest) writeRecord(CHECKPOINT, previous, last);
-      writeRecord(CHECKPOINT, newest, checkpoint);
-      if (step > (undamaged(earlier)?.step ?? step)) await rm(earlier, { force: true });
+        writeRecord(MANIFEST_FORMAT, earlier, last);
+      if (last !== undefined && last.digest !== checkpoint.digest)
+        writeRecord(MANIFEST_FORMAT, previous, last);
+      writeRecord(MANIFEST_FORMAT, newest, checkpoint);
+      if (step > (readIntactManifest(earlier)?.step ?? step)) await rm(earlier, { force: true });
     },
   };
 }
 
 /** Reads a manifest, treating a damaged one as missing so that it cannot block the next checkpoint. */
-function undamaged(path: string): StoredCheckpoint | undefined {
+function readIntactManifest(path: string): StoredCheckpoint | undefined {
   try {
-    return readRecord(CHECKPOINT, path);
+    return readRecord(MANIFEST_FORMAT, path);
   } catch (error) {
     if (isDekuperError(error, "STATE_DAMAGED")) return undefined;
     throw error;

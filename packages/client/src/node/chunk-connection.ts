@@ -4,10 +4,10 @@ import { Threads } from "@dekuper/protocol/node";
 import { PARALLEL_TRANSFERS } from "../base/prefetch.ts";
 import type { ChunkConnection } from "../transport/chunk-connections.ts";
 import { ChunkServerAgent } from "./chunk-server-agent.ts";
-import type { GetWork, Got } from "./get-thread.ts";
+import type { ChunkDownloadRequest, ChunkDownloadResult } from "./get-thread.ts";
 
 /** Time limit for connecting to a chunk server, in milliseconds. */
-const CONNECT_MS = 3_000;
+const CONNECT_TIMEOUT_MS = 3_000;
 
 /** Connects to a node's chunk server. Throws if the server does not answer in time, or presents an unexpected key. */
 export async function openChunkConnection(
@@ -18,7 +18,7 @@ export async function openChunkConnection(
   const way = { ...access, host };
   const agent = new ChunkServerAgent(way);
   try {
-    const late = AbortSignal.timeout(CONNECT_MS);
+    const late = AbortSignal.timeout(CONNECT_TIMEOUT_MS);
     const { isFine } = await agent.ask({
       method: "HEAD",
       path: "/",
@@ -30,7 +30,7 @@ export async function openChunkConnection(
     throw error;
   }
   const script = new URL(`./get-thread${extname(import.meta.url)}`, import.meta.url);
-  const threads = new Threads<GetWork, Got>(script, way, PARALLEL_TRANSFERS);
+  const threads = new Threads<ChunkDownloadRequest, ChunkDownloadResult>(script, way, PARALLEL_TRANSFERS);
   return {
     async put({ digest, taskId, index, size, rank }, read, signal, onSent) {
       const path = `/parts/${digest}?${new URLSearchParams({ taskId, index: `${index}`, size: `${size}`, ...(rank !== undefined && { rank: `${rank}` }) })}`;

@@ -10,11 +10,11 @@ import { toUnreachableError } from "../transport/retries.ts";
 import { type Target, tunnelTo } from "./tunnel.ts";
 
 /** Maximum time without a byte in either direction, in milliseconds. */
-export const IDLE_MS = 60_000;
+export const IDLE_TIMEOUT_MS = 60_000;
 /** Number of bytes to upload between two progress reports. */
-const STEP_BYTES = 256 * 1024;
+const PROGRESS_STEP_BYTES = 256 * 1024;
 
-export interface Asked {
+export interface ChunkServerRequest {
   readonly method: "HEAD" | "GET" | "POST" | "PUT";
   readonly path: string;
   readonly signal: AbortSignal;
@@ -28,7 +28,7 @@ class TunnellingAgent extends Agent {
     options: RequestOptions & Target & { readonly until: AbortSignal },
     done: (error: Error | null, socket: Duplex) => void,
   ): Duplex | null | undefined {
-    const tunnel = tunnelTo(options, AbortSignal.any([options.until, AbortSignal.timeout(IDLE_MS)]));
+    const tunnel = tunnelTo(options, AbortSignal.any([options.until, AbortSignal.timeout(IDLE_TIMEOUT_MS)]));
     if (tunnel === undefined) return super.createConnection(options);
     tunnel
       .then((socket) => super.createConnection({ ...options, socket } as RequestOptions) as Duplex)
@@ -44,10 +44,10 @@ export class ChunkServerAgent {
   private readonly ticket: Readonly<Record<string, string>>;
 
   constructor(way: PartServerWay) {
-    this.ticket = ticketOf(way);
+    this.ticket = authHeadersOf(way);
     this.server = { host: way.host, port: way.port };
     this.agent = new TunnellingAgent({
-      ...tlsOf(way),
+      ...tlsOptionsOf(way),
       keepAlive: true,
       maxSockets: PARALLEL_TRANSFERS,
       maxCachedSessions: 0, // a resumed session does not identify the client
@@ -59,25 +59,31 @@ export class ChunkServerAgent {
   }
 
   /** Sends a request. Throws `PEER_UNREACHABLE` or `TIMED_OUT`. If the node refuses, the response says why. */
-  async ask({ method, path, signal, body, onSent }: Asked): Promise<{ isFine: boolean; bytes: Uint8Array }> {
+  async ask({
+    method,
+    path,
+    signal,
+    body,
+    onSent,
+  }: ChunkServerRequest): Promise<{ isFine: boolean; bytes: Uint8Array }> {
     const headers = { ...this.ticket, "content-length": body?.length ?? 0 };
     const options = { ...this.server, agent: this.agent, method, path, headers, signal, until: signal };
     const sent = request(options);
-    sent.setTimeout(IDLE_MS, () =>
-      sent.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_MS / 1000} s.`)),
+    sent.setTimeout(IDLE_TIMEOUT_MS, () =>
+      sent.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_TIMEOUT_MS / 1000} s.`)),
     );
     const answered = once(sent, "response") as Promise<[IncomingMessage]>;
     answered.catch(() => undefined);
     try {
-      for (let at = 0; body !== undefined && at < body.length; at += STEP_BYTES) {
-        const piece = body.subarray(at, at + STEP_BYTES);
+      for (let at = 0; body !== undefined && at < body.length; at += PROGRESS_STEP_BYTES) {
+        const piece = body.subarray(at, at + PROGRESS_STEP_BYTES);
         const written = new Promise<void>((resolve) => sent.write(piece, () => resolve()));
         await Promise.race([written, answered]); // a failed write surfaces through `answered`
         onSent?.(at + piece.length);
       }
       sent.end();
       const [answer] = await answered;
-      const bytes = method === "HEAD" ? new Uint8Array() : await bytesOf(answer);
+      const bytes = method === "HEAD" ? new Uint8Array() : await readResponseBody(answer);
       return { isFine: answer.statusCode === 200, bytes };
     } catch (error) {
       sent.destroy();
@@ -87,7 +93,7 @@ export class ChunkServerAgent {
 }
 
 /** Returns TLS options that accept only the server's own certificate, under any host name. Older servers have no certificate. */
-export function tlsOf({ certificate, ...way }: PartServerWay): ConnectionOptions {
+export function tlsOptionsOf({ certificate, ...way }: PartServerWay): ConnectionOptions {
   if (certificate === undefined) return partServerTls(way);
   return {
     minVersion: "TLSv1.3",
@@ -97,11 +103,11 @@ export function tlsOf({ certificate, ...way }: PartServerWay): ConnectionOptions
 }
 
 /** Returns the authorization header for each request. Older servers check the access ticket in the TLS handshake instead. */
-export const ticketOf = ({ identity, key, certificate }: PartServerWay): Record<string, string> =>
+export const authHeadersOf = ({ identity, key, certificate }: PartServerWay): Record<string, string> =>
   certificate === undefined ? {} : { authorization: `Bearer ${identity} ${key}` };
 
 /** Reads a response body, which must not be larger than a chunk. */
-async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
+async function readResponseBody(answer: IncomingMessage): Promise<Uint8Array> {
   const size = Number(answer.headers["content-length"]);
   const wrong = () =>
     new DekuperError("BLOB_CORRUPT", "The node's answer is longer than a part, or not as long as it said.");

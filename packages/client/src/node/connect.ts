@@ -28,8 +28,8 @@ import { taskOfTrial, trialsOf } from "../task/trials.ts";
 import type { Signer } from "../transport/signer.ts";
 import type { Env } from "./bucket/address.ts";
 import { createNodeConnections } from "./connections.ts";
-import { filesIn } from "./host/files.ts";
-import { FormerRecords } from "./host/former-records.ts";
+import { createDiskFiles } from "./host/files.ts";
+import { LegacyRecords } from "./host/former-records.ts";
 import { FileLocks } from "./host/locks.ts";
 import { recordFolder } from "./host/record-folder.ts";
 import { RecordIndex } from "./host/record-index.ts";
@@ -90,13 +90,15 @@ export interface TaskOptions extends RunOptions {
 export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   const { network: given, formerKeys = [], env = process.env, onUnreadable, scan, logFile } = options;
   const network =
-    typeof given === "string" ? parseNetwork(JSON.parse(await textOf(given, "network")), given) : given;
+    typeof given === "string"
+      ? parseNetwork(JSON.parse(await readConfigFile(given, "network")), given)
+      : given;
   // A local market keeps its runs beside its network file.
   const usual = typeof given === "string" && network.local ? dirname(resolve(given)) : stateFolder(env);
   const folder = runsFolder(resolve(options.stateFolder ?? usual), network);
   const keys = await Promise.all(
     [options.key, ...formerKeys].map(async (key) =>
-      typeof key === "string" ? readKeyFile(await textOf(key, "key")) : key,
+      typeof key === "string" ? readKeyFile(await readConfigFile(key, "key")) : key,
     ),
   );
   const logStore = logFolder(join(folder, "chain-logs"));
@@ -105,14 +107,16 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   );
   const { after } = options;
   const before =
-    after?.folder === folder && isSame(after.account.signers, own, network) ? after.account : undefined;
+    after?.folder === folder && hasSameKeysAndNetwork(after.account.signers, own, network)
+      ? after.account
+      : undefined;
   if (before === undefined) await after?.close();
   const signerOf = (key: SpendingKey): Signer => {
     const market = createMarket({ network, logStore, scan, wallet: walletClientOf(network, key.account) });
     return { key, market, links: createNodeConnections({ network, key, directory: market.directory }) };
   };
   const signers = before?.signers ?? own.map(signerOf);
-  const former = new FormerRecords(folder, onUnreadable);
+  const former = new LegacyRecords(folder, onUnreadable);
   const locks = new FileLocks(folder, former, logFile);
   const index = after?.folder === folder ? after.index : new RecordIndex(folder);
   const store = recordFolder(folder, former, locks, index, onUnreadable);
@@ -123,7 +127,7 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
         words: describeTakeover(records[0] as RunRecord),
         ids: records.flatMap(({ id, task }) => (task ? id : [])),
       }));
-  const host = { clock: systemClock, store, locks, files: filesIn(folder, store, env), onTakeover };
+  const host = { clock: systemClock, store, locks, files: createDiskFiles(folder, store, env), onTakeover };
   const dekuper = new NodeDekuper(
     host,
     signers as [Signer],
@@ -134,13 +138,17 @@ export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   return dekuper;
 }
 
-const isSame = (signers: readonly Signer[], keys: readonly SpendingKey[], network: Network): boolean =>
+const hasSameKeysAndNetwork = (
+  signers: readonly Signer[],
+  keys: readonly SpendingKey[],
+  network: Network,
+): boolean =>
   isDeepStrictEqual(
     signers.map(({ key, market }) => [key.account.address, market.network]),
     keys.map(({ account }) => [account.address, network]),
   );
 
-function textOf(path: string, kind: "network" | "key"): Promise<string> {
+function readConfigFile(path: string, kind: "network" | "key"): Promise<string> {
   return readFile(path)
     .then(decodeText)
     .catch(({ code }: NodeJS.ErrnoException) => {

@@ -2,10 +2,10 @@ import { holdDataChannels, openInThread, useProxy } from "@dekuper/protocol/node
 import { type ConnectionOptions, createConnections, type PeerConnections } from "../transport/connections.ts";
 import type { LoadWebRtc } from "../transport/webrtc.ts";
 import { openChunkConnection } from "./chunk-connection.ts";
-import { owningSockets } from "./owned-sockets.ts";
+import { withSocketCleanup } from "./owned-sockets.ts";
 import { proxiedTcp, proxiedWebSockets } from "./proxied-transports.ts";
 
-const webRtc: LoadWebRtc = async () => {
+const loadWebRtc: LoadWebRtc = async () => {
   // Bundlers treat imports inside `try` as optional.
   try {
     const transports = await import("@libp2p/webrtc");
@@ -30,8 +30,8 @@ export function createNodeConnections(
   useProxy();
   return createConnections({
     ...options,
-    transports: [proxiedTcp, proxiedWebSockets].map(owningSockets),
-    webRtc,
+    transports: [proxiedTcp, proxiedWebSockets].map(withSocketCleanup),
+    webRtc: loadWebRtc,
     openPartLine: openChunkConnection,
     openPart: openInThread,
   });

@@ -31,13 +31,13 @@ import { type ControllerPod, superviseManagedRuns } from "../run/managed/control
 import { CONTROL_PORT, MAX_REPORT_BYTES, REPORT_FILE } from "../run/managed/report.ts";
 import type { Env } from "./bucket/address.ts";
 import { connect } from "./connect.ts";
-import { bytesOf } from "./host/copy-folders.ts";
-import { holdCopies } from "./host/held-copies.ts";
+import { diskUsageOf } from "./host/copy-folders.ts";
+import { exportControllerCopies } from "./host/held-copies.ts";
 import { readRecord, replaceFile } from "./record-file.ts";
-import { fileOn } from "./source-file.ts";
+import { sourceFileFromDisk } from "./source-file.ts";
 
 /** Idle connections are closed after this many milliseconds. */
-const SILENT_MS = 30_000;
+const IDLE_TIMEOUT_MS = 30_000;
 
 /** Supervises the runs assigned to this pod in its input folder until they end. Throws `USAGE` outside a controller's pod. */
 export async function runController(options: {
@@ -59,16 +59,16 @@ export async function runController(options: {
   let inputs: Promise<SourceFolder> | undefined;
   const files: HostFiles = {
     ...host.files,
-    loadInputs: () => (inputs ??= inputsIn(work, brief)),
+    loadInputs: () => (inputs ??= readUploadedInputs(work, brief)),
     checkpoints: (record) => (site) =>
-      withinRoom(host.files.checkpoints(record)(site), stateFolder, brief.roomBytes),
+      withStorageLimit(host.files.checkpoints(record)(site), stateFolder, brief.roomBytes),
   };
   const account = new Account({ ...host, files }, signers);
   const path = join(saves, REPORT_FILE);
   const pod: ControllerPod = {
     taskId,
     onEvent,
-    serve,
+    serve: serveControlPort,
     isRestart: ATTEMPT !== "1",
     report: await readFile(path, "utf8").catch(() => undefined),
     save: async (report) => replaceFile(path, report, false),
@@ -79,7 +79,7 @@ export async function runController(options: {
   const hold = async (): Promise<void> => {
     for (const record of await account.records())
       if (record.controller)
-        await holdCopies(dekuper.folder, record, join(work, CONTROLLER_PATHS.held(record.id)));
+        await exportControllerCopies(dekuper.folder, record, join(work, CONTROLLER_PATHS.held(record.id)));
   };
   // After an error the controller is restarted and still needs its copies, so they must not be moved.
   await superviseManagedRuns(account, brief, pod, signal).catch((error: unknown) => {
@@ -88,7 +88,7 @@ export async function runController(options: {
   await hold();
 }
 
-async function inputsIn(work: string, { pages = 0 }: ControllerBrief): Promise<SourceFolder> {
+async function readUploadedInputs(work: string, { pages = 0 }: ControllerBrief): Promise<SourceFolder> {
   const files: SourceFile[] = [];
   let first: InputListPage | undefined;
   for (let number = 0; number < pages; number++) {
@@ -96,7 +96,7 @@ async function inputsIn(work: string, { pages = 0 }: ControllerBrief): Promise<S
     first ??= { ...page, files: [] };
     for (const [at, file] of page.files.entries()) {
       const path = join(work, CONTROLLER_PATHS.file(number, at));
-      files.push({ ...fileOn(path, file.path, await stat(path)), ...file });
+      files.push({ ...sourceFileFromDisk(path, file.path, await stat(path)), ...file });
     }
   }
   return { ...first, files };
@@ -106,11 +106,11 @@ async function inputsIn(work: string, { pages = 0 }: ControllerBrief): Promise<S
  * Makes a store refuse a checkpoint that would exceed `roomBytes`. Free disk space is no guide here: a pod sees its
  * machine's whole disk, but is evicted if it uses more than its `storage`.
  */
-export function withinRoom(store: CheckpointStore, folder: string, roomBytes: number): CheckpointStore {
+export function withStorageLimit(store: CheckpointStore, folder: string, roomBytes: number): CheckpointStore {
   const expect: CheckpointStore["expect"] = async (parts, bytes) => {
     let missing = bytes;
     for (const part of parts) missing -= (await store.size(part)) ?? 0;
-    const free = async () => roomBytes - (await bytesOf({ paths: [folder] }));
+    const free = async () => roomBytes - (await diskUsageOf({ paths: [folder] }));
     if (missing > (await free())) await store.dropPrevious?.(parts);
     const left = await free();
     if (missing > left)
@@ -124,7 +124,7 @@ export function withinRoom(store: CheckpointStore, folder: string, roomBytes: nu
   return { ...store, expect };
 }
 
-const serve: ControllerPod["serve"] = async (answer, signal) => {
+const serveControlPort: ControllerPod["serve"] = async (answer, signal) => {
   const talk = async (socket: Socket): Promise<void> => {
     const pieces: Buffer[] = [];
     for await (const piece of socket.iterator({ destroyOnReturn: false })) {
@@ -134,7 +134,7 @@ const serve: ControllerPod["serve"] = async (answer, signal) => {
     socket.end(await answer(Buffer.concat(pieces).toString()));
   };
   const server = createServer({ allowHalfOpen: true }, (socket) => {
-    socket.on("error", () => undefined).setTimeout(SILENT_MS, () => socket.destroy());
+    socket.on("error", () => undefined).setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy());
     talk(socket).catch(() => socket.destroy());
   });
   await once(server.listen({ port: CONTROL_PORT, host: "127.0.0.1", signal }), "listening");

@@ -7,7 +7,7 @@ import type { Message } from "@dekuper/protocol/internal";
 export const HEADROOM_BYTES = 4 * 2 ** 20;
 
 /** Describes a planned write, for the error message if the disk is too full. */
-export interface Need {
+export interface SpaceRequirement {
   readonly folder: string;
   /** The subject of the error message, such as `The checkpoint`. */
   readonly what: string;
@@ -26,19 +26,19 @@ export function freeBytesAt(folder: string): number {
 }
 
 /** Throws `DISK_FULL` if a planned write would fill the disk. */
-export function requireRoom(need: Need, headroom: number = HEADROOM_BYTES): void {
+export function requireDiskSpace(need: SpaceRequirement, headroom: number = HEADROOM_BYTES): void {
   const bytes = need.bytes + headroom;
-  if (freeBytesAt(need.folder) < bytes) throw diskFull({ ...need, bytes });
+  if (freeBytesAt(need.folder) < bytes) throw diskFullError({ ...need, bytes });
 }
 
-export const isFull = (error: unknown): boolean =>
+export const isDiskFullError = (error: unknown): boolean =>
   ["ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException | undefined)?.code ?? "");
 
 /** Turns the error of a full disk or quota into `DISK_FULL`. Returns other errors as they are. */
-export const diskError = (error: unknown, need: Need): unknown =>
-  isFull(error) ? diskFull(need, error) : error;
+export const translateDiskError = (error: unknown, need: SpaceRequirement): unknown =>
+  isDiskFullError(error) ? diskFullError(need, error) : error;
 
-function diskFull({ folder, what, bytes, hint }: Need, cause?: unknown): DekuperError {
+function diskFullError({ folder, what, bytes, hint }: SpaceRequirement, cause?: unknown): DekuperError {
   const free = freeBytesAt(folder);
   // An exhausted quota or a lack of inodes does not show in the free bytes.
   const has = free < bytes ? `has ${formatBytes(free)} free` : "takes no more";

@@ -8,7 +8,7 @@ import { decodeText, msg, subject } from "@dekuper/protocol/internal";
 /** The name of Docker Hub in Docker's configuration. */
 const DOCKER_HUB = "https://index.docker.io/v1/";
 /** Time limit for a credential helper, in milliseconds. */
-const HELPER_MS = 30_000;
+const HELPER_TIMEOUT_MS = 30_000;
 
 interface DockerConfig {
   readonly auths?: Readonly<Record<string, { readonly auth?: string } | undefined>>;
@@ -33,8 +33,8 @@ export async function dockerLogin(
   const { auths = {}, credHelpers = {}, credsStore } = config ?? {};
   const server = host === "docker.io" ? DOCKER_HUB : host;
   const helper = credHelpers[server] ?? credsStore;
-  const stored = helper ? await askHelper(helper, server, env) : undefined;
-  const login = stored ?? decoded(auths[server]?.auth ?? auths[`https://${server}`]?.auth);
+  const stored = helper ? await queryCredentialHelper(helper, server, env) : undefined;
+  const login = stored ?? decodeAuthField(auths[server]?.auth ?? auths[`https://${server}`]?.auth);
   if (login !== undefined) return login;
   throw new DekuperError("LOGIN_MISSING", msg`${subject("login")}Docker has no login for ${host}.`, {
     details: { field: "login", host, path },
@@ -43,19 +43,19 @@ export async function dockerLogin(
 }
 
 /** Decodes Docker's `auth` field, which is `user:password` in base64. */
-function decoded(auth: string | undefined): RegistryLogin | undefined {
+function decodeAuthField(auth: string | undefined): RegistryLogin | undefined {
   const [, username, password] = /^([^:]+):(.+)$/s.exec(Buffer.from(auth ?? "", "base64").toString()) ?? [];
   return username === undefined || password === undefined ? undefined : { username, password };
 }
 
 /** Queries a Docker credential helper. Returns undefined if it has no login that a provider can use. */
-function askHelper(
+function queryCredentialHelper(
   name: string,
   server: string,
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<RegistryLogin | undefined> {
   return new Promise((resolve) => {
-    const options = { env: { ...process.env, ...env }, timeout: HELPER_MS };
+    const options = { env: { ...process.env, ...env }, timeout: HELPER_TIMEOUT_MS };
     const helper = execFile(`docker-credential-${name}`, ["get"], options, (_, answer) => {
       const { Username: username, Secret: password } = tryParseJson<Record<string, string>>(answer) ?? {};
       // `<token>` marks a login that has to be renewed, which kubelets cannot do.

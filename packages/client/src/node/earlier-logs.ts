@@ -15,9 +15,9 @@ export interface EarlierLog {
   readonly path: string;
 }
 
-const FOLDER = "earlier-logs";
+const EARLIER_LOGS_FOLDER = "earlier-logs";
 /** Time limit for downloading one log, in milliseconds. */
-const READ_MS = 30_000;
+const DOWNLOAD_TIMEOUT_MS = 30_000;
 
 /**
  * Returns the local copies of a run's logs from former providers, oldest first. Missing logs are downloaded, because a
@@ -36,9 +36,9 @@ export async function earlierLogs(
     if (!isMoved) continue;
     try {
       for (const [place, rank] of ranksOfSite(shape, site).entries()) {
-        const path = join(folder, FOLDER, `${taskId}-${index}`, `worker-${rank}`);
+        const path = join(folder, EARLIER_LOGS_FOLDER, `${taskId}-${index}`, `worker-${rank}`);
         if (!existsSync(path)) {
-          const until = timeoutSignal(READ_MS, signal);
+          const until = timeoutSignal(DOWNLOAD_TIMEOUT_MS, signal);
           const pieces: Uint8Array[] = [];
           const request = { taskId, index, rank: place, offset: 0, follow: false };
           for await (const { bytes } of links.logs(node, request, until)) pieces.push(bytes);
@@ -57,6 +57,6 @@ export async function earlierLogs(
 /** Copies earlier logs into a result folder. Returns the subfolder that holds them, or undefined if there are none. */
 export async function deliverLogs(logs: readonly EarlierLog[], result: string): Promise<string | undefined> {
   for (const { rank, change, path } of logs)
-    await cp(path, join(result, FOLDER, `${change}`, `worker-${rank}`));
-  return logs.length > 0 ? join(result, FOLDER) : undefined;
+    await cp(path, join(result, EARLIER_LOGS_FOLDER, `${change}`, `worker-${rank}`));
+  return logs.length > 0 ? join(result, EARLIER_LOGS_FOLDER) : undefined;
 }

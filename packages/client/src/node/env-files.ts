@@ -11,10 +11,10 @@ export function readEnvFiles(
   folder: string,
   shell: Readonly<Record<string, string | undefined>> = {},
 ): Promise<EnvFiles> {
-  return parseEnvFiles(file, (name) => textOf(name, folder), shell);
+  return parseEnvFiles(file, (name) => readEnvFileText(name, folder), shell);
 }
 
-async function textOf(name: string, folder: string): Promise<string> {
+async function readEnvFileText(name: string, folder: string): Promise<string> {
   const path = resolve(folder, name);
   return readSettingsFile(path, name).catch((cause) => {
     if (isDekuperError(cause)) throw cause;

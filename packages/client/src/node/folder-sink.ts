@@ -33,7 +33,7 @@ import {
   type ResultSink,
   SNAPSHOT_PREFIX,
 } from "../data/sink.ts";
-import { diskError, isFull, type Need, requireRoom } from "./disk.ts";
+import { isDiskFullError, requireDiskSpace, type SpaceRequirement, translateDiskError } from "./disk.ts";
 import {
   type Entry,
   type FileEntry,
@@ -42,9 +42,9 @@ import {
   readState,
   writeState,
 } from "./folder-state.ts";
-import { GIT_IGNORE, hideFromGit, isHiddenFromGit, showToGit } from "./git-ignore.ts";
+import { GIT_IGNORE, hideFromGit, isHiddenFromGit, unhideFromGit } from "./git-ignore.ts";
 import { readOutputCopy } from "./output-copy.ts";
-import { placeIn, targetIn } from "./place-in.ts";
+import { localPathIn, localSymlinkTarget } from "./place-in.ts";
 
 /**
  * Opens a folder for the results of one run. It may be new, or contain earlier results of the same run: then
@@ -72,7 +72,7 @@ export async function folderSink(
 /** Permissions added to every folder, so that the user can edit and delete results, and later updates can be written. */
 const OWNER_MODE = 0o700;
 /** Upper estimate of the bytes that one entry takes in the folder's state file. */
-const ENTRY_BYTES = 512;
+const STATE_ENTRY_BYTES = 512;
 
 /** A sink that writes a result into a folder. */
 export class FolderSink implements ResultSink {
@@ -124,13 +124,13 @@ export class FolderSink implements ResultSink {
 
   expect(bytes: number): void {
     this.expected = bytes;
-    requireRoom(this.need(bytes));
+    requireDiskSpace(this.need(bytes));
   }
 
   async has(file: ResultFile): Promise<boolean> {
     const isHere =
       (await this.isInPlace(file)) ||
-      (await factsOf(this.placeOf(file))) !== undefined ||
+      (await tryLstat(this.placeOf(file))) !== undefined ||
       (await this.cloneOutput(file));
     if (isHere) this.files.push(file);
     return isHere;
@@ -169,8 +169,8 @@ export class FolderSink implements ResultSink {
 
   async commit(): Promise<void> {
     // Make sure that the state file fits. Files that it does not list would later count as edited by the user.
-    const bytes = ENTRY_BYTES * (this.next.size + this.files.length);
-    requireRoom(this.need(bytes), 0);
+    const bytes = STATE_ENTRY_BYTES * (this.next.size + this.files.length);
+    requireDiskSpace(this.need(bytes), 0);
     await this.show().catch(this.failed);
   }
 
@@ -190,7 +190,7 @@ export class FolderSink implements ResultSink {
       if (entry.kind === "file") continue;
       await this.makeFolders(entry.kind === "folder" ? `${path}/` : path, folders);
       if (entry.kind === "link") await this.makeLink(path, entry.target);
-      else await chmod(placeIn(this.folder, path), entry.mode | OWNER_MODE);
+      else await chmod(localPathIn(this.folder, path), entry.mode | OWNER_MODE);
     }
     const entries = Object.fromEntries(this.next);
     this.state = { ...this.state, salt: this.salt, entries, starts: [...this.starts] };
@@ -224,18 +224,18 @@ export class FolderSink implements ResultSink {
   async abort(): Promise<void> {
     await rm(this.incoming, { recursive: true, force: true });
     if (this.state !== undefined) return;
-    await showToGit(this.folder);
+    await unhideFromGit(this.folder);
     await rmdir(join(this.folder, METADATA_FOLDER)).catch(() => undefined);
     await rmdir(this.folder).catch(() => undefined);
   }
 
-  private need(bytes: number): Need {
+  private need(bytes: number): SpaceRequirement {
     const hint = msg`Free some space there, or give a folder on another disk with ${option("to")}.`;
     return { folder: this.folder, what: "The download", bytes, hint };
   }
 
   private readonly failed = (error: unknown): never => {
-    throw diskError(error, this.need(this.expected));
+    throw translateDiskError(error, this.need(this.expected));
   };
 
   /** Returns the temporary path of a file before `commit`. */
@@ -250,7 +250,7 @@ export class FolderSink implements ResultSink {
   private async cloneOutput(file: ResultFile): Promise<boolean> {
     if (!file.path.startsWith(SNAPSHOT_PREFIX)) return false;
     const twin = { ...file, path: OUTPUT_PREFIX + file.path.slice(SNAPSHOT_PREFIX.length) };
-    const source = (await this.isInPlace(twin)) ? placeIn(this.folder, twin.path) : this.placeOf(twin);
+    const source = (await this.isInPlace(twin)) ? localPathIn(this.folder, twin.path) : this.placeOf(twin);
     const place = this.placeOf(file);
     return copyFile(source, `${place}.part`, constants.COPYFILE_FICLONE)
       .then(() => rename(`${place}.part`, place))
@@ -263,17 +263,18 @@ export class FolderSink implements ResultSink {
   private async isInPlace({ path, content }: Pick<ResultFile, "path" | "content">): Promise<boolean> {
     const known = this.state?.entries[path];
     if (known?.kind !== "file" || known.content !== content) return false;
-    const facts = await factsOf(placeIn(this.folder, path));
+    const facts = await tryLstat(localPathIn(this.folder, path));
     return facts !== undefined && isUnchanged(known, facts);
   }
 
   private async place(file: ResultFile): Promise<FileEntry> {
     const { path, content, mode, mtime, origin } = file;
-    const absolute = placeIn(this.folder, path);
+    const absolute = localPathIn(this.folder, path);
     const known = this.state?.entries[path];
     const isNew = !(await this.isInPlace(file));
     if (isNew) await this.setAside(path);
-    if (isNew) await rename(this.placeOf(file), absolute).catch((cause) => inTheWay(absolute, cause));
+    if (isNew)
+      await rename(this.placeOf(file), absolute).catch((cause) => throwPathConflict(absolute, cause));
     if (isNew || known?.kind !== "file" || known.mode !== mode || known.mtime !== mtime) {
       await chmod(absolute, mode);
       if (mtime > 0) await utimes(absolute, mtime / 1000, mtime / 1000);
@@ -286,7 +287,7 @@ export class FolderSink implements ResultSink {
   private async freeName(reserved: ReadonlySet<string>): Promise<string> {
     for (let number = 1; ; number++) {
       const name = `earlier-${number}`;
-      if (!reserved.has(name) && (await factsOf(join(this.folder, name))) === undefined) return name;
+      if (!reserved.has(name) && (await tryLstat(join(this.folder, name))) === undefined) return name;
     }
   }
 
@@ -294,9 +295,9 @@ export class FolderSink implements ResultSink {
   private async setAside(path: string): Promise<void> {
     const folder = this.state?.earlier?.[path];
     if (folder === undefined) return;
-    const [from, to] = [placeIn(this.folder, path), placeIn(this.folder, `${folder}/${path}`)];
+    const [from, to] = [localPathIn(this.folder, path), localPathIn(this.folder, `${folder}/${path}`)];
     // If the target exists, an interrupted commit has already moved the file.
-    if ((await factsOf(from))?.isFile() && (await factsOf(to)) === undefined) {
+    if ((await tryLstat(from))?.isFile() && (await tryLstat(to)) === undefined) {
       await mkdir(dirname(to), { recursive: true });
       await rename(from, to);
     }
@@ -307,38 +308,38 @@ export class FolderSink implements ResultSink {
   private async makeFolders(path: string, made: Set<string>): Promise<void> {
     for (const parent of parentsOf(path)) {
       if (made.has(parent)) continue;
-      const absolute = placeIn(this.folder, parent);
-      const facts = await factsOf(absolute);
+      const absolute = localPathIn(this.folder, parent);
+      const facts = await tryLstat(absolute);
       if (facts === undefined) await mkdir(absolute);
-      else if (!facts.isDirectory()) inTheWay(absolute);
+      else if (!facts.isDirectory()) throwPathConflict(absolute);
       made.add(parent);
     }
   }
 
   private async makeLink(path: string, target: string): Promise<void> {
-    const absolute = placeIn(this.folder, path);
-    if ((await factsOf(absolute))?.isSymbolicLink()) await rm(absolute);
-    await symlink(targetIn(target), absolute).catch((cause) => {
+    const absolute = localPathIn(this.folder, path);
+    if ((await tryLstat(absolute))?.isSymbolicLink()) await rm(absolute);
+    await symlink(localSymlinkTarget(target), absolute).catch((cause) => {
       // On Windows, only some users can create symlinks.
-      if (process.platform !== "win32" || cause.code !== "EPERM") inTheWay(absolute, cause);
+      if (process.platform !== "win32" || cause.code !== "EPERM") throwPathConflict(absolute, cause);
     });
   }
 
   /** Removes an entry that an earlier commit wrote, and any parent folders that become empty. */
   private async remove(path: string): Promise<void> {
-    const absolute = placeIn(this.folder, path);
+    const absolute = localPathIn(this.folder, path);
     await this.setAside(path);
-    if ((await factsOf(absolute))?.isDirectory()) await rmdir(absolute).catch(() => undefined);
+    if ((await tryLstat(absolute))?.isDirectory()) await rmdir(absolute).catch(() => undefined);
     else await rm(absolute, { force: true }).catch(() => undefined);
     for (const parent of parentsOf(path).reverse())
-      await rmdir(placeIn(this.folder, parent)).catch(() => undefined);
+      await rmdir(localPathIn(this.folder, parent)).catch(() => undefined);
   }
 }
 
-const factsOf = (path: string) => lstat(path).catch(() => undefined);
+const tryLstat = (path: string) => lstat(path).catch(() => undefined);
 
-function inTheWay(path: string, cause?: unknown): never {
-  if (isFull(cause)) throw cause;
+function throwPathConflict(path: string, cause?: unknown): never {
+  if (isDiskFullError(cause)) throw cause;
   throw new DekuperError("PATH_INVALID", `${path} is in the way of the run's output.`, {
     details: { path },
     hint: "Move it away, and fetch the result again.",

@@ -20,17 +20,17 @@ export interface FolderState {
   readonly starts?: readonly string[];
 }
 
-interface Written {
+interface EntryBase {
   /** Undefined for logs, and in folders written by release 0.1.0. */
   readonly origin?: EntryOrigin | undefined;
 }
 
 export type Entry =
   | FileEntry
-  | (Written & { readonly kind: "link"; readonly target: string })
-  | (Written & { readonly kind: "folder"; readonly mode: number });
+  | (EntryBase & { readonly kind: "link"; readonly target: string })
+  | (EntryBase & { readonly kind: "folder"; readonly mode: number });
 
-export interface FileEntry extends Written {
+export interface FileEntry extends EntryBase {
   readonly kind: "file";
   readonly content: Digest;
   readonly mode: number;
@@ -44,7 +44,7 @@ export function isUnchanged({ onDisk }: FileEntry, found: Stats): boolean {
   return found.isFile() && onDisk.size === found.size && onDisk.mtimeMs === found.mtimeMs;
 }
 
-const STATE: RecordFormat<FolderState> = {
+const STATE_FORMAT: RecordFormat<FolderState> = {
   name: "state of the result folder",
   version: 1,
   fields: { salt: "string", entries: "object", preserved: "array?", earlier: "object?", starts: "array?" },
@@ -52,9 +52,9 @@ const STATE: RecordFormat<FolderState> = {
 
 /** Returns undefined if the folder contains no result. Throws `VERSION_UNSUPPORTED` or `STATE_DAMAGED`. */
 export async function readState(folder: string): Promise<FolderState | undefined> {
-  return readRecord(STATE, join(folder, METADATA_FOLDER, "state.json"));
+  return readRecord(STATE_FORMAT, join(folder, METADATA_FOLDER, "state.json"));
 }
 
 export async function writeState(folder: string, state: FolderState): Promise<void> {
-  writeRecord(STATE, join(folder, METADATA_FOLDER, "state.json"), state);
+  writeRecord(STATE_FORMAT, join(folder, METADATA_FOLDER, "state.json"), state);
 }

@@ -6,10 +6,10 @@ import { pause } from "../base/clock.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 
 /** Maximum number of open connections, about as many streams as a node allows one consumer. Others wait. */
-const MAX_OPEN = 48;
+const MAX_OPEN_CONNECTIONS = 48;
 /** Maximum number of waiting connections. Others are refused. */
-const MAX_WAITING = 1_000;
-const RETRY_MS = 500;
+const MAX_WAITING_CONNECTIONS = 1_000;
+const RETRY_DELAY_MS = 500;
 
 /**
  * The state of a forwarded port.
@@ -47,11 +47,11 @@ export interface PortForward {
 /** Forwards a port of this machine to a worker's port. Throws `PORT_TAKEN`. */
 export async function forwardPort(options: ForwardOptions): Promise<PortForward> {
   const { localPort, signal } = options;
-  const forward = new Forward(options);
+  const forward = new PortForwarder(options);
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (socket) =>
     forward.take(socket),
   );
-  server.maxConnections = MAX_WAITING;
+  server.maxConnections = MAX_WAITING_CONNECTIONS;
   server.listen(localPort, "127.0.0.1");
   try {
     await once(server, "listening", { signal });
@@ -63,7 +63,7 @@ export async function forwardPort(options: ForwardOptions): Promise<PortForward>
   return { localPort: (server.address() as AddressInfo).port, ended: forward.over.finally(close) };
 }
 
-class Forward {
+class PortForwarder {
   /** Settles when new connections have become impossible. */
   readonly over: Promise<void>;
   private readonly options: ForwardOptions;
@@ -102,7 +102,7 @@ class Forward {
   }
 
   private async serve(socket: Socket, signal: AbortSignal): Promise<void> {
-    if (this.open >= MAX_OPEN) await new Promise<void>((resolve) => this.waiting.push(resolve));
+    if (this.open >= MAX_OPEN_CONNECTIONS) await new Promise<void>((resolve) => this.waiting.push(resolve));
     this.open++;
     try {
       const session = await this.join(signal);
@@ -136,7 +136,7 @@ class Forward {
           throw error;
         }
         this.tell(error.code === "PORT_CLOSED" ? "closed" : "unreachable");
-        await pause(RETRY_MS, signal);
+        await pause(RETRY_DELAY_MS, signal);
       }
     }
   }

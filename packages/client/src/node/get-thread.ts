@@ -7,11 +7,11 @@ import type { TLSSocket } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
 import { DekuperError, type PartServerWay } from "@dekuper/protocol/thread";
 import { toUnreachableError } from "../transport/retries.ts";
-import { IDLE_MS, ticketOf, tlsOf } from "./chunk-server-agent.ts";
+import { authHeadersOf, IDLE_TIMEOUT_MS, tlsOptionsOf } from "./chunk-server-agent.ts";
 import { connectTls, tunnelTo } from "./tunnel.ts";
 
 /** A request to download one chunk. `memory` is large enough for any chunk. */
-export interface GetWork {
+export interface ChunkDownloadRequest {
   readonly path: string;
   readonly memory: Uint8Array;
 }
@@ -20,27 +20,29 @@ export interface GetWork {
  * The outcome of a download. The response body is at the start of the shared memory, and `name` is its digest. If `isFine`
  * is false, the body describes the error.
  */
-export type Got =
+export type ChunkDownloadResult =
   | { readonly kind: "got"; readonly isFine: boolean; readonly size: number; readonly name: string }
   | { readonly kind: "failed"; readonly code: DekuperError["code"]; readonly message: string };
 
 /** A TLS record holds at most 16 KiB. */
-const SOCKET_BYTES = 16 * 1024;
-const MAX_HEAD_BYTES = 16 * 1024;
+const SOCKET_BUFFER_BYTES = 16 * 1024;
+const MAX_HEADER_BYTES = 16 * 1024;
 
-const way = workerData as PartServerWay;
-const headers = Object.entries({ host: "node", ...ticketOf(way) }).map(
+const endpoint = workerData as PartServerWay;
+const headers = Object.entries({ host: "node", ...authHeadersOf(endpoint) }).map(
   ([name, value]) => `${name}: ${value}\r\n`,
 );
 let socket: TLSSocket | undefined;
 /** Receives the bytes of the pending response. */
-let take: (bytes: Buffer) => void = () => undefined;
+let onResponseBytes: (bytes: Buffer) => void = () => undefined;
 
-parentPort?.on("message", async (work: GetWork) => parentPort?.postMessage(await get(work)));
+parentPort?.on("message", async (work: ChunkDownloadRequest) =>
+  parentPort?.postMessage(await downloadChunk(work)),
+);
 
-async function get({ path, memory }: GetWork): Promise<Got> {
+async function downloadChunk({ path, memory }: ChunkDownloadRequest): Promise<ChunkDownloadResult> {
   try {
-    const { isFine, size } = await answerTo(`GET ${path} HTTP/1.1\r\n${headers.join("")}\r\n`, memory);
+    const { isFine, size } = await sendRequest(`GET ${path} HTTP/1.1\r\n${headers.join("")}\r\n`, memory);
     const name = `0x${createHash("sha256").update(memory.subarray(0, size)).digest("hex")}`;
     return { kind: "got", isFine, size, name };
   } catch (error) {
@@ -51,23 +53,23 @@ async function get({ path, memory }: GetWork): Promise<Got> {
 }
 
 /** Sends a request, and reads the body of its answer into `memory`. */
-async function answerTo(request: string, memory: Uint8Array): Promise<{ isFine: boolean; size: number }> {
+async function sendRequest(request: string, memory: Uint8Array): Promise<{ isFine: boolean; size: number }> {
   const { promise, resolve, reject } = Promise.withResolvers<{ isFine: boolean; size: number }>();
-  const open = socket === undefined || socket.destroyed ? await connected() : socket;
+  const open = socket === undefined || socket.destroyed ? await openSocket() : socket;
   socket = open;
   const onClose = () => reject(new Error("the connection was closed"));
   open.once("error", reject).once("close", onClose);
   let head = "";
   let answer: { readonly isFine: boolean; readonly size: number } | undefined;
   let at = 0;
-  take = (bytes) => {
+  onResponseBytes = (bytes) => {
     let body = bytes;
     if (answer === undefined) {
       const before = head.length;
       head += bytes.toString("latin1");
       const end = head.indexOf("\r\n\r\n");
-      if (end === -1 && head.length < MAX_HEAD_BYTES) return;
-      answer = { isFine: head.startsWith("HTTP/1.1 200 "), size: sizeIn(head.slice(0, end + 2)) };
+      if (end === -1 && head.length < MAX_HEADER_BYTES) return;
+      answer = { isFine: head.startsWith("HTTP/1.1 200 "), size: contentLengthOf(head.slice(0, end + 2)) };
       body = bytes.subarray(end + 4 - before);
     }
     if (!(answer.size <= memory.length) || at + body.length > answer.size)
@@ -87,18 +89,23 @@ async function answerTo(request: string, memory: Uint8Array): Promise<{ isFine: 
 }
 
 /** Returns the Content-Length of a response, or NaN if the header is missing. */
-const sizeIn = (head: string) => Number(/\r\ncontent-length: *(\d+)\r\n/i.exec(head)?.[1]);
+const contentLengthOf = (head: string) => Number(/\r\ncontent-length: *(\d+)\r\n/i.exec(head)?.[1]);
 
-async function connected(): Promise<TLSSocket> {
-  const buffer = Buffer.allocUnsafeSlow(SOCKET_BYTES);
+async function openSocket(): Promise<TLSSocket> {
+  const buffer = Buffer.allocUnsafeSlow(SOCKET_BUFFER_BYTES);
   const callback = (size: number, bytes: Uint8Array) => {
-    take((bytes as Buffer).subarray(0, size));
+    onResponseBytes((bytes as Buffer).subarray(0, size));
     return true;
   };
-  const options = { ...tlsOf(way), host: way.host, port: way.port, onread: { buffer, callback } };
-  const opened = connectTls(options, await tunnelTo(way, AbortSignal.timeout(IDLE_MS)));
+  const options = {
+    ...tlsOptionsOf(endpoint),
+    host: endpoint.host,
+    port: endpoint.port,
+    onread: { buffer, callback },
+  };
+  const opened = connectTls(options, await tunnelTo(endpoint, AbortSignal.timeout(IDLE_TIMEOUT_MS)));
   opened.on("error", () => undefined); // the pending request reports the error
-  return opened.setTimeout(IDLE_MS, () =>
-    opened.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_MS / 1000} s.`)),
+  return opened.setTimeout(IDLE_TIMEOUT_MS, () =>
+    opened.destroy(new DekuperError("TIMED_OUT", `The node was silent for ${IDLE_TIMEOUT_MS / 1000} s.`)),
   );
 }

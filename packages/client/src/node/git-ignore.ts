@@ -2,7 +2,7 @@
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { METADATA_FOLDER } from "../data/sink.ts";
-import { topOf } from "./inputs/git-settings.ts";
+import { findGitRoot } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";
 
@@ -20,13 +20,13 @@ const RULES = `${RELEASED_RULES}/snapshot/\n`;
 
 /** Writes a .gitignore into a result folder, unless the folder is outside a repository or already has one. */
 export async function hideFromGit(folder: string): Promise<void> {
-  if ((await topOf(folder)) === undefined) return;
+  if ((await findGitRoot(folder)) === undefined) return;
   await writeFile(join(folder, GIT_IGNORE), RULES, { flag: "wx" }).catch(() => undefined);
 }
 
 export const isHiddenFromGit = async (folder: string): Promise<boolean> =>
   [RULES, RELEASED_RULES].includes(await readFile(join(folder, GIT_IGNORE), "utf8").catch(() => ""));
 
-export async function showToGit(folder: string): Promise<void> {
+export async function unhideFromGit(folder: string): Promise<void> {
   if (await isHiddenFromGit(folder)) await rm(join(folder, GIT_IGNORE), { force: true });
 }

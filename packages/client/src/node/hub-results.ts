@@ -6,19 +6,19 @@ import { DekuperError } from "@dekuper/protocol";
 import { decodeText } from "@dekuper/protocol/internal";
 import { invalidFieldError } from "../model/task-problems.ts";
 import type { Env } from "./bucket/address.ts";
-import { type CopiedResult, isLog, type ResultCopy } from "./result-files.ts";
+import { type CopiedResult, type CopyResultOptions, isLog } from "./result-files.ts";
 
 /** Time limit for checking a Hugging Face repository, in milliseconds. */
-const CHECK_MS = 20_000;
+const CHECK_TIMEOUT_MS = 20_000;
 
 /** A folder in a Hugging Face repository. */
-interface HubPlace {
+interface HubLocation {
   readonly repo: { readonly type: "model" | "dataset"; readonly name: string };
   readonly path: string;
 }
 
 /** Parses `hf://org/name/folder` or `hf://datasets/org/name/folder`. Throws `TASK_FILE_INVALID`. */
-function placeOf(address: string): HubPlace {
+function parseHubAddress(address: string): HubLocation {
   const [, kind, name, path = ""] = /^hf:\/\/(datasets\/)?([\w.-]+\/[\w.-]+)(?:\/(.*))?$/.exec(address) ?? [];
   if (name !== undefined) return { repo: { type: kind ? "dataset" : "model", name }, path };
   throw invalidFieldError("output.to", address, "hf://ORG/NAME or hf://datasets/ORG/NAME");
@@ -46,14 +46,14 @@ async function loginOf(env: Env = process.env): Promise<HubLogin> {
 
 /** Checks before anything is paid that a repository exists, and that the login may write to it. Throws `BUCKET_REFUSED`. */
 export async function checkHubTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
-  const { repo } = placeOf(address);
+  const { repo } = parseHubAddress(address);
   const login = await loginOf(env);
   const { checkRepoAccess } = await import("@huggingface/hub");
-  const until = AbortSignal.any([AbortSignal.timeout(CHECK_MS), ...(signal ? [signal] : [])]);
+  const until = AbortSignal.any([AbortSignal.timeout(CHECK_TIMEOUT_MS), ...(signal ? [signal] : [])]);
   const request: typeof fetch = (url, options) => fetch(url, { ...options, signal: until });
   await checkRepoAccess({ repo, ...login, fetch: request }).catch((error: unknown) => {
     signal?.throwIfAborted();
-    throw refused(address, error, "Create the repository first: `hf repos create ORG/NAME`.");
+    throw hubRefusedError(address, error, "Create the repository first: `hf repos create ORG/NAME`.");
   });
   const headers = { authorization: `Bearer ${login.accessToken}` };
   const check = await request(`${login.hubUrl}/api/${repo.type}s/${repo.name}/auth-check/write`, {
@@ -62,7 +62,7 @@ export async function checkHubTarget(address: string, env?: Env, signal?: AbortS
   await check?.body?.cancel();
   // Ignore other statuses, which come from mirrors that lack this endpoint.
   if (check?.status === 401 || check?.status === 403)
-    throw refused(
+    throw hubRefusedError(
       address,
       new Error("your token may not write to it"),
       "Use a token with the right to write. HF_TOKEN wins over `hf auth login`.",
@@ -70,9 +70,9 @@ export async function checkHubTarget(address: string, env?: Env, signal?: AbortS
 }
 
 /** Uploads the files of a result as one commit, with the user's own token. Throws `BUCKET_REFUSED`. */
-export async function copyToHub(options: ResultCopy): Promise<CopiedResult> {
+export async function copyToHub(options: CopyResultOptions): Promise<CopiedResult> {
   const { to, env, signal } = options;
-  const { repo, path } = placeOf(to);
+  const { repo, path } = parseHubAddress(to);
   const login = await loginOf(env);
   const isLogWithheld =
     options.files.some(isLog) && !options.publicLog && !(await isPrivate(to, login, signal));
@@ -92,28 +92,28 @@ export async function copyToHub(options: ResultCopy): Promise<CopiedResult> {
     ...(signal && { abortSignal: signal }),
   }).catch((error: unknown) => {
     signal?.throwIfAborted();
-    throw refused(to, error, "The token needs the right to write to the repository.");
+    throw hubRefusedError(to, error, "The token needs the right to write to the repository.");
   });
   return { isLogWithheld };
 }
 
 /** Tells whether a repository is private. A gated one is not, because strangers can get access. Throws `BUCKET_REFUSED`. */
 async function isPrivate(address: string, login: HubLogin, signal?: AbortSignal): Promise<boolean> {
-  const { repo } = placeOf(address);
+  const { repo } = parseHubAddress(address);
   try {
     const answer = await fetch(`${login.hubUrl}/api/${repo.type}s/${repo.name}`, {
       headers: { authorization: `Bearer ${login.accessToken}` },
-      signal: AbortSignal.any([AbortSignal.timeout(CHECK_MS), ...(signal ? [signal] : [])]),
+      signal: AbortSignal.any([AbortSignal.timeout(CHECK_TIMEOUT_MS), ...(signal ? [signal] : [])]),
     });
     if (!answer.ok) throw new Error(`Hugging Face answers ${answer.status}`);
     return ((await answer.json()) as { readonly private?: unknown }).private === true;
   } catch (error) {
     signal?.throwIfAborted();
-    throw refused(address, error, "Check that the repository exists and that the token may read it.");
+    throw hubRefusedError(address, error, "Check that the repository exists and that the token may read it.");
   }
 }
 
-const refused = (address: string, cause: unknown, hint: string) =>
+const hubRefusedError = (address: string, cause: unknown, hint: string) =>
   new DekuperError("BUCKET_REFUSED", `${address}: ${(cause as Error).message.replace(/\.$/, "")}.`, {
     details: { address },
     hint,

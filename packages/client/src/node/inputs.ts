@@ -10,12 +10,12 @@ import { lfsPointersError } from "../task/inputs/lfs.ts";
 import { assignFilesToRanks, sharesOf } from "../task/inputs/split.ts";
 import { detectPathUsage, fileNamesInCommand } from "../task/inputs/uses.ts";
 import { type WalkContext, type WalkResult, walk } from "../task/inputs/walk.ts";
-import { disk, requireHeap } from "./inputs/disk.ts";
-import { folderRulesOf, type RulesContext, unreadRulesOf } from "./inputs/folder-rules.ts";
+import { localFileSystem, requireHeapSpace } from "./inputs/disk.ts";
+import { folderRulesOf, type RulesContext, unusedIgnoreFileWarnings } from "./inputs/folder-rules.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
-import { leftOutOf } from "./inputs/left-out.ts";
-import { namedBy } from "./inputs/named.ts";
-import { fetchedPlaceOf, sourceOf } from "./sources/table.ts";
+import { listExcludedPaths } from "./inputs/left-out.ts";
+import { resolveInputPaths } from "./inputs/named.ts";
+import { remoteInputPathOf, sourceOf } from "./sources/table.ts";
 
 /** A task's inputs, and the files that are excluded from the upload. */
 export interface FoundInputs extends SourceFolder, Pick<InputSummary, "leftOut" | "commits"> {
@@ -25,7 +25,7 @@ export interface FoundInputs extends SourceFolder, Pick<InputSummary, "leftOut" 
   readonly asReleased?: SourceFolder;
 }
 
-const PULL =
+const LFS_PULL_HINT =
   "Install git-lfs and run `git lfs install && git lfs pull` in their repository or submodule, or name them in .dekuperignore.";
 
 /**
@@ -47,7 +47,7 @@ export async function readInputs(
   const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
   const warnings: TaskWarning[] = [];
   const context: WalkContext & RulesContext = {
-    fs: disk,
+    fs: localFileSystem,
     project: await real(folder),
     taskFile: own === undefined ? undefined : join(await real(dirname(own)), basename(own)),
     tool: file.translated?.tool,
@@ -60,25 +60,25 @@ export async function readInputs(
       const message = `The folder behind the link ${path} is uploaded, unlike with ${context.tool}. To exclude it, name it in .dekuperignore.`;
       if (context.tool !== undefined) context.warn({ kind: "link-followed", message });
     },
-    onProgress: requireHeap,
+    onProgress: requireHeapSpace,
     signal,
   };
   const written = file.inputs ?? [];
   const inputs: (WalkResult & Pick<LocalInput, "split">)[] = [];
   for (const input of written.filter(({ from }) => !isRemote(from)))
-    for (const named of await namedBy(input, folder, context.project))
+    for (const named of await resolveInputPaths(input, folder, context.project))
       inputs.push({ ...(await walk(named, context)), split: input.split ? input : undefined });
   const pointers = new Set(inputs.flatMap(({ pointers }) => pointers));
-  if (pointers.size > 0) throw lfsPointersError([...pointers], PULL);
+  if (pointers.size > 0) throw lfsPointersError([...pointers], LFS_PULL_HINT);
   if (context.tool === undefined) await warnOfIgnored(inputs, context);
   for (const { root, entries } of inputs)
-    if (entries.length > 1) unreadRulesOf(root, context.tool).forEach(context.warn);
+    if (entries.length > 1) unusedIgnoreFileWarnings(root, context.tool).forEach(context.warn);
   const commits: string[] = [];
   const remote: string[] = [];
   for (const input of written.filter(({ from }) => isRemote(from))) {
     const source = sourceOf(input.from);
     if (source === undefined || "pin" in source) {
-      remote.push(fetchedPlaceOf(input));
+      remote.push(remoteInputPathOf(input));
       continue;
     }
     const { folder, name, address, commit } = await source.checkOut(input.from, signal);
@@ -87,7 +87,7 @@ export async function readInputs(
     commits.push(`${address}@${commit}`);
   }
   const empty = await placeholdersFor(
-    disk,
+    localFileSystem,
     inputs.flatMap(({ leftOut }) => leftOut),
   );
   const sent = layOutInputs(
@@ -99,14 +99,14 @@ export async function readInputs(
   const layout = withEmptyFolders(sent, empty, remote);
   return {
     ...layout,
-    leftOut: await leftOutOf(inputs),
+    leftOut: await listExcludedPaths(inputs),
     commits,
     warnings: [...warnings, ...layout.warnings],
   };
 }
 
 /** Summarises the inputs for a plan. Returns undefined if the task has none. */
-export function factsOf({ files, leftOut, commits }: FoundInputs): InputSummary | undefined {
+export function summariseInputs({ files, leftOut, commits }: FoundInputs): InputSummary | undefined {
   if (files.length + leftOut.length === 0) return undefined;
   const largest = files.reduce((most, file) => (most && most.size >= file.size ? most : file), files[0]);
   const shares = sharesOf(files);

@@ -10,7 +10,13 @@ import type { Account } from "../run/account.ts";
 import { endedAtOf, expireSecrets, expiryOf } from "../run/expiry.ts";
 import { type RunRecord, runOf } from "../run/record.ts";
 import { addressOf } from "../transport/signer.ts";
-import { bytesOf, noteTold, removeCopy, type StoredCopy, storedCopies } from "./host/copy-folders.ts";
+import {
+  diskUsageOf,
+  recordExpiryWarning,
+  removeCopy,
+  type StoredCopy,
+  storedCopies,
+} from "./host/copy-folders.ts";
 
 /** What this machine stores for one run outside its result folder: checkpoints, inputs and logs. */
 export interface LocalCopy {
@@ -28,7 +34,7 @@ export interface LocalCopy {
   readonly paths: readonly string[];
 }
 
-interface Judged extends Omit<LocalCopy, "bytes"> {
+interface ClassifiedCopy extends Omit<LocalCopy, "bytes"> {
   readonly stored: StoredCopy;
   readonly mustTell: boolean;
 }
@@ -46,7 +52,7 @@ export class LocalCopies {
 
   /** Lists the copies, newest run first. */
   async list(): Promise<LocalCopy[]> {
-    return measured(await this.#judged(await this.#records()));
+    return withDiskUsage(await this.#judged(await this.#records()));
   }
 
   /**
@@ -62,8 +68,8 @@ export class LocalCopies {
       if (keptUntil !== null && keptUntil <= now) for (const path of paths) await removeCopy(path);
     const due = all.filter(({ mustTell }) => mustTell);
     if (tell !== undefined && due.length > 0) {
-      await tell(await measured(due));
-      for (const { stored } of due) noteTold(stored, now);
+      await tell(await withDiskUsage(due));
+      for (const { stored } of due) recordExpiryWarning(stored, now);
     }
     const own = new Set(account.signers.map(addressOf));
     // Ignore errors, so that a full disk does not stop the user from freeing space.
@@ -97,10 +103,10 @@ export class LocalCopies {
     );
   }
 
-  async #judged(records: readonly RunRecord[]): Promise<Judged[]> {
+  async #judged(records: readonly RunRecord[]): Promise<ClassifiedCopy[]> {
     const account = this.#account;
     const isLive = async (record: RunRecord) => (await endedAtOf(account, record)) === undefined;
-    const judge = async (stored: StoredCopy): Promise<Judged> => {
+    const judge = async (stored: StoredCopy): Promise<ClassifiedCopy> => {
       const { record, paths, hasCheckpoint, changedAt, toldAt } = stored;
       const kept = { stored, paths, hasCheckpoint, keptUntil: null, mustTell: false };
       if (record === undefined) return { ...kept, id: basename(paths[0]), name: null, state: "unknown" };
@@ -126,7 +132,7 @@ export class LocalCopies {
   }
 }
 
-const measured = (copies: readonly Judged[]): Promise<LocalCopy[]> =>
+const withDiskUsage = (copies: readonly ClassifiedCopy[]): Promise<LocalCopy[]> =>
   Promise.all(
-    copies.map(async ({ stored, mustTell: _, ...copy }) => ({ ...copy, bytes: await bytesOf(stored) })),
+    copies.map(async ({ stored, mustTell: _, ...copy }) => ({ ...copy, bytes: await diskUsageOf(stored) })),
   );

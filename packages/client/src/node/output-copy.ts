@@ -3,8 +3,8 @@ import { threadSealer } from "@dekuper/protocol/node";
 import type { OutputCopy } from "../data/output-copy.ts";
 import { restartFoldersOf } from "../data/sink.ts";
 import { isUnchanged, readState } from "./folder-state.ts";
-import { placeIn } from "./place-in.ts";
-import { fileOn } from "./source-file.ts";
+import { localPathIn } from "./place-in.ts";
+import { sourceFileFromDisk } from "./source-file.ts";
 
 /** Returns what a run wrote into a result folder, except files that the user added or edited. Undefined if there is no result. */
 export async function readOutputCopy(folder: string): Promise<OutputCopy | undefined> {
@@ -24,12 +24,12 @@ export async function readOutputCopy(folder: string): Promise<OutputCopy | undef
     if (entry.kind === "link") links.push({ path, target: entry.target, origin });
     else if (entry.kind === "folder") folders.push({ path, mode: entry.mode, origin });
     else {
-      const absolute = placeIn(folder, whole);
+      const absolute = localPathIn(folder, whole);
       const facts = await lstat(absolute).catch(() => undefined);
       if (facts === undefined || !isUnchanged(entry, facts)) edited.push(path);
       else
         (below === roots[0] ? files : shadowed).push({
-          ...fileOn(absolute, path, facts),
+          ...sourceFileFromDisk(absolute, path, facts),
           mode: entry.mode,
           mtime: entry.mtime,
           origin,

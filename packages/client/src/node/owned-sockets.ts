@@ -5,17 +5,17 @@ import type { Transport } from "@libp2p/interface";
 import type { TransportFactory } from "../transport/libp2p.ts";
 
 /** How long connections may take to close gracefully when libp2p stops, in milliseconds. */
-const CLOSE_MS = 1_000;
+const CLOSE_GRACE_MS = 1_000;
 
 /** Holds the callback that receives the socket of the current dial. */
-let dials: AsyncLocalStorage<(socket: Socket) => void> | undefined;
+let dialContext: AsyncLocalStorage<(socket: Socket) => void> | undefined;
 
 /**
  * Makes a transport destroy its sockets when a dial fails or libp2p stops. The `WebSocket` of Node.js hides its socket and
  * keeps it open until the peer answers, which a frozen peer never does. Each dial's first socket is therefore captured
  * from a diagnostics channel.
  */
-export function owningSockets(factory: TransportFactory): TransportFactory {
+export function withSocketCleanup(factory: TransportFactory): TransportFactory {
   return (components) => {
     const transport = factory(components);
     const open = transport.dial.bind(transport);
@@ -27,7 +27,7 @@ export function owningSockets(factory: TransportFactory): TransportFactory {
       const first = Promise.withResolvers<Socket>();
       void first.promise.then((socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
       try {
-        return await currentDials().run(first.resolve, open, address, options);
+        return await ensureDialContext().run(first.resolve, open, address, options);
       } catch (error) {
         void first.promise.then(destroy);
         throw error;
@@ -38,20 +38,20 @@ export function owningSockets(factory: TransportFactory): TransportFactory {
       start: () => undefined,
       stop: () => undefined,
       // libp2p's shutdown may never reach `afterStop`: see `stopLibp2p`.
-      beforeStop: () => void setTimeout(destroyAll, CLOSE_MS).unref(),
+      beforeStop: () => void setTimeout(destroyAll, CLOSE_GRACE_MS).unref(),
       afterStop: destroyAll,
     });
   };
 }
 
-function currentDials(): NonNullable<typeof dials> {
-  if (dials === undefined) {
-    dials = new AsyncLocalStorage();
+function ensureDialContext(): NonNullable<typeof dialContext> {
+  if (dialContext === undefined) {
+    dialContext = new AsyncLocalStorage();
     // Node.js 22 publishes a TLS socket only on the second channel, after its handshake.
     for (const channel of ["net.client.socket", "undici:client:connected"])
-      subscribe(channel, (message) => dials?.getStore()?.((message as { socket: Socket }).socket));
+      subscribe(channel, (message) => dialContext?.getStore()?.((message as { socket: Socket }).socket));
   }
-  return dials;
+  return dialContext;
 }
 
 /** Destroys a socket with an error, because a `WebSocket` that is still connecting would not notice otherwise. */

@@ -13,7 +13,7 @@ export function identify(
   pid: number,
   platform: NodeJS.Platform = process.platform,
 ): ProcessIdentity | undefined {
-  const startedAt = platform === "linux" ? startOnLinux(pid) : startElsewhere(pid, platform);
+  const startedAt = platform === "linux" ? startTimeOnLinux(pid) : startTimeFromCommand(pid, platform);
   return startedAt === undefined ? undefined : { pid, startedAt };
 }
 
@@ -23,7 +23,7 @@ export function isAlive({ pid, startedAt }: ProcessIdentity): boolean {
 }
 
 /** Returns the boot id and the process's start time in clock ticks since boot. A zombie counts as ended. */
-function startOnLinux(pid: number): string | undefined {
+function startTimeOnLinux(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
     // The command name is in parentheses, and may itself contain spaces and parentheses.
@@ -35,7 +35,7 @@ function startOnLinux(pid: number): string | undefined {
   }
 }
 
-function startElsewhere(pid: number, platform: NodeJS.Platform): string | undefined {
+function startTimeFromCommand(pid: number, platform: NodeJS.Platform): string | undefined {
   const [file, ...args] =
     platform === "win32"
       ? ["powershell.exe", "-NoProfile", "-Command", `(Get-Process -Id ${pid}).StartTime.Ticks`]

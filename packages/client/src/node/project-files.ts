@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { dekuperRules, type GitRules } from "../task/inputs/ignore-rules.ts";
 import type { ProjectFiles, ResolvedPath } from "../task/inputs/project-files.ts";
-import { disk, isWithin } from "./inputs/disk.ts";
+import { isWithin, localFileSystem } from "./inputs/disk.ts";
 import { gitRulesOf } from "./inputs/git-rules.ts";
 import { indexHostsOf } from "./package-index.ts";
 
@@ -21,21 +21,21 @@ export function projectFiles(folder: string): ProjectFiles {
   return {
     list: (path) => readdir(join(root, path)).catch(() => []),
     indexHosts: () => indexHostsOf(process.env),
-    read: (path, maxBytes) => beginningOf(join(root, path), maxBytes).catch(() => undefined),
+    read: (path, maxBytes) => readFirstBytes(join(root, path), maxBytes).catch(() => undefined),
     locate: async (typed, from): Promise<ResolvedPath> => {
       const named = resolve(root, from, typed.replace(/^~(?=$|\/)/, homedir()));
       const facts = await stat(named).catch(() => undefined);
       const isFolder = facts?.isDirectory() === true;
       const exists = isFolder ? (await readdir(named).catch(() => [])).length > 0 : facts?.isFile() === true;
-      const names = await namesBelow(root, named);
+      const names = await relativeSegments(root, named);
       const isIgnored =
-        exists && names !== undefined && (await ignores(await gitRules(), root, names, isFolder));
+        exists && names !== undefined && (await isIgnoredByGit(await gitRules(), root, names, isFolder));
       return { path: names?.join("/"), exists, isIgnored };
     },
   };
 }
 
-async function beginningOf(path: string, maxBytes: number): Promise<Uint8Array | undefined> {
+async function readFirstBytes(path: string, maxBytes: number): Promise<Uint8Array | undefined> {
   const facts = await stat(path);
   if (!facts.isFile()) return undefined;
   await using file = await open(path);
@@ -44,21 +44,21 @@ async function beginningOf(path: string, maxBytes: number): Promise<Uint8Array |
 }
 
 /** Returns a path's segments below `root`, or undefined if it is outside. The shell's `$PWD` may reach `root` via a symlink. */
-async function namesBelow(root: string, path: string): Promise<string[] | undefined> {
+async function relativeSegments(root: string, path: string): Promise<string[] | undefined> {
   if (isWithin(path, root)) return relative(root, path).split(sep).filter(Boolean);
   if (dirname(path) === path) return undefined;
   const [real, realRoot] = await Promise.all([path, root].map((one) => realpath(one).catch(() => one)));
-  return real === realRoot ? [] : (await namesBelow(root, dirname(path)))?.concat(basename(path));
+  return real === realRoot ? [] : (await relativeSegments(root, dirname(path)))?.concat(basename(path));
 }
 
 /** True if git ignores a path or one of its folders, and .dekuperignore says nothing about them. */
-async function ignores(
+async function isIgnoredByGit(
   rootRules: GitRules,
   root: string,
   names: readonly string[],
   isFolder: boolean,
 ): Promise<boolean> {
-  let [folder, git, own, isIgnored] = [root, rootRules, dekuperRules(disk), false];
+  let [folder, git, own, isIgnored] = [root, rootRules, dekuperRules(localFileSystem), false];
   for (const [depth, name] of names.entries()) {
     const entry = { name, isFolder: isFolder || depth < names.length - 1 };
     own = await own.enter(folder);

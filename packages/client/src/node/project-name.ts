@@ -33,17 +33,17 @@ export interface ProjectSearch {
   readonly existing?: ((volumes: VolumeName[]) => Promise<readonly VolumeName[]>) | undefined;
 }
 
-interface Choice {
+interface ProjectChoice {
   readonly name: string;
   readonly warnings: readonly TaskWarning[];
 }
 
-interface Note extends Repository {
+interface RememberedProject extends Repository {
   readonly name: string;
 }
 
 /** An earlier run's use of a default project name. */
-interface Use {
+interface PastProjectUse {
   readonly name: string;
   readonly volumes: readonly string[];
   readonly folder: string;
@@ -51,12 +51,12 @@ interface Use {
   readonly by: "us" | "other" | "gone";
 }
 
-const NOTES: RecordFormat<{ readonly projects: readonly Note[] }> = {
+const PROJECT_LIST_FORMAT: RecordFormat<{ readonly projects: readonly RememberedProject[] }> = {
   name: "list of projects",
   version: 1,
   fields: { projects: "array" },
 };
-const MAX_NOTES = 1_000;
+const MAX_REMEMBERED_PROJECTS = 1_000;
 
 /**
  * Returns a task file's default project name, derived from its repository. A machine keeps using an earlier name that has
@@ -65,35 +65,37 @@ const MAX_NOTES = 1_000;
 export const projectNameOf = (path: string): string => nameOfRepository(repositoryOf(dirname(resolve(path))));
 
 /** Returns the default project name that releases up to 0.2.0 gave a task file in this folder. */
-export const releasedProjectOf = (folder: string): string => basename(resolve(folder)).slice(0, 63) || "root";
+export const legacyProjectNameOf = (folder: string): string =>
+  basename(resolve(folder)).slice(0, 63) || "root";
 
-const isOfRepository = (name: string): boolean => /-[0-9a-f]{8}$/.test(name);
+const hasRepositoryHash = (name: string): boolean => /-[0-9a-f]{8}$/.test(name);
 
 /**
  * Chooses a project and remembers it for the repository's next task. Run records are read only the first time, or if the
  * task has volumes.
  */
-export async function chooseProject(search: ProjectSearch): Promise<Choice> {
+export async function chooseProject(search: ProjectSearch): Promise<ProjectChoice> {
   const { folder, volumes, known } = search;
   const own = repositoryOf(folder);
-  const notes = notesIn(known);
+  const notes = readRememberedProjects(known);
   const noted = notes.find((note) => isSameRepository(note, own));
   const isTaken = (name: string) => notes.some((note) => note !== noted && note.name === name);
   const usual = nameOfRepository(own);
   const fresh = own.remote === undefined && isTaken(usual) ? nameOfRepository(own, own.inode) : usual;
-  const uses = noted !== undefined && volumes.length === 0 ? [] : await usesOf(search, own, noted, isTaken);
+  const uses =
+    noted !== undefined && volumes.length === 0 ? [] : await findPastUses(search, own, noted, isTaken);
   const ours = uses.filter(({ by, name }) => by === "us" && !isTaken(name));
   // Without a remote, the name derives from the path and would change with a move, so prefer the remembered name.
-  const lasting = own.remote === undefined && noted && isOfRepository(noted.name) ? noted.name : fresh;
+  const lasting = own.remote === undefined && noted && hasRepositoryHash(noted.name) ? noted.name : fresh;
   const choice =
     volumes.length === 0
       ? {
           name: noted?.name ?? (ours.find((use) => use.volumes.length > 0) ?? ours[0])?.name ?? fresh,
           warnings: [],
         }
-      : await withVolumes(search, own, uses, lasting);
+      : await chooseProjectForVolumes(search, own, uses, lasting);
   const note = { ...own, name: choice.name };
-  if (known !== undefined && JSON.stringify(note) !== JSON.stringify(noted)) save(known, note);
+  if (known !== undefined && JSON.stringify(note) !== JSON.stringify(noted)) rememberProject(known, note);
   return choice;
 }
 
@@ -103,55 +105,61 @@ export const existingVolumes =
   async (only) =>
     (await surveyVolumes({ ...search, only })).copies.map(({ volume }) => volume);
 
-function notesIn(known: KnownProjects | undefined): readonly Note[] {
-  return (known && tryReadRecord(NOTES, known.path)?.projects.filter((note) => note?.name)) ?? [];
+function readRememberedProjects(known: KnownProjects | undefined): readonly RememberedProject[] {
+  return (
+    (known && tryReadRecord(PROJECT_LIST_FORMAT, known.path)?.projects.filter((note) => note?.name)) ?? []
+  );
 }
 
-function save(known: KnownProjects, note: Note): void {
-  const others = notesIn(known).filter((other) => !isSameRepository(other, note));
+function rememberProject(known: KnownProjects, note: RememberedProject): void {
+  const others = readRememberedProjects(known).filter((other) => !isSameRepository(other, note));
   try {
-    writeRecord(NOTES, known.path, { projects: [note, ...others].slice(0, MAX_NOTES) });
+    writeRecord(PROJECT_LIST_FORMAT, known.path, {
+      projects: [note, ...others].slice(0, MAX_REMEMBERED_PROJECTS),
+    });
   } catch {
     // A failed write is harmless: the next task derives the same name, unless the repository changes first.
   }
 }
 
-async function usesOf(
+async function findPastUses(
   { known }: ProjectSearch,
   own: Repository,
-  noted: Note | undefined,
+  noted: RememberedProject | undefined,
   isTaken: (name: string) => boolean,
-): Promise<Use[]> {
-  const owners = new Map<string, Use["by"]>();
-  const ownerOf = (folder: string): Use["by"] => {
+): Promise<PastProjectUse[]> {
+  const owners = new Map<string, PastProjectUse["by"]>();
+  const ownerOf = (folder: string): PastProjectUse["by"] => {
     const by =
       owners.get(folder) ??
       (!existsSync(folder) ? "gone" : isSameRepository(repositoryOf(folder), own) ? "us" : "other");
     owners.set(folder, by);
     return by;
   };
-  return ((await known?.records()) ?? []).flatMap(({ origin: { file, project: folder }, run }): Use[] => {
-    const { project: name, named = [] } = run?.leases[0]?.volumes ?? {};
-    if (name === undefined || folder === undefined) return [];
-    const use = { name, folder, volumes: named.map((volume) => volume.name) };
-    if (name === noted?.name && isOfRepository(name)) return [{ ...use, by: "us" }];
-    if (name === releasedProjectOf(file === undefined ? folder : dirname(file)))
-      return [{ ...use, by: ownerOf(folder) }];
-    // Another repository may have been in this folder.
-    const isLeft = isOfRepository(name) && (ownerOf(folder) === "gone" || !isTaken(name));
-    return isLeft ? [{ ...use, by: ownerOf(folder) }] : [];
-  });
+  return ((await known?.records()) ?? []).flatMap(
+    ({ origin: { file, project: folder }, run }): PastProjectUse[] => {
+      const { project: name, named = [] } = run?.leases[0]?.volumes ?? {};
+      if (name === undefined || folder === undefined) return [];
+      const use = { name, folder, volumes: named.map((volume) => volume.name) };
+      if (name === noted?.name && hasRepositoryHash(name)) return [{ ...use, by: "us" }];
+      if (name === legacyProjectNameOf(file === undefined ? folder : dirname(file)))
+        return [{ ...use, by: ownerOf(folder) }];
+      // Another repository may have been in this folder.
+      const isLeft = hasRepositoryHash(name) && (ownerOf(folder) === "gone" || !isTaken(name));
+      return isLeft ? [{ ...use, by: ownerOf(folder) }] : [];
+    },
+  );
 }
 
 /** Chooses the project for a task with volumes. Existing volumes stay in their project, and new ones go into `usual`. */
-async function withVolumes(
+async function chooseProjectForVolumes(
   search: ProjectSearch,
   own: Repository,
-  uses: readonly Use[],
+  uses: readonly PastProjectUse[],
   usual: string,
-): Promise<Choice> {
+): Promise<ProjectChoice> {
   const { folder, volumes, existing = async () => [] } = search;
-  const released = releasedProjectOf(folder);
+  const released = legacyProjectNameOf(folder);
   const wanted = uses.filter((use) => use.volumes.some((volume) => volumes.includes(volume)));
   const otherOf = (name: string) => wanted.find((use) => use.by === "other" && use.name === name);
   const ours = wanted.filter(({ by }) => by === "us");
@@ -163,15 +171,15 @@ async function withVolumes(
   const other = otherOf(name);
   const apart = msg`For volumes of its own, write ${inTaskFile(`\`project: ${usual}\``)}.`;
   if (other !== undefined)
-    return warned(
+    return choiceWithWarning(
       name,
       "project-shared",
       msg`${other.folder} has used the same ones, of the project ${name}. ${apart}`,
     );
   if (ours.length > 0)
-    return name === usual || name === released || own.remote === undefined || !isOfRepository(name)
+    return name === usual || name === released || own.remote === undefined || !hasRepositoryHash(name)
       ? { name, warnings: [] }
-      : warned(
+      : choiceWithWarning(
           name,
           "project-renamed",
           msg`they are older than this repository's remote. Its clones find them only with ${inTaskFile(`\`project: ${name}\``)}.`,
@@ -187,19 +195,19 @@ async function withVolumes(
   if (first === undefined || first.project === name) return { name, warnings: [] };
   const maker = otherOf(first.project) ?? left.find((use) => use.name === first.project);
   if (maker !== undefined)
-    return warned(
+    return choiceWithWarning(
       name,
       "project-apart",
       msg`${first.name} begins empty. For the one of ${maker.folder}, write ${inTaskFile(`\`project: ${first.project}\``)}.`,
     );
-  return warned(
+  return choiceWithWarning(
     released,
     "project-by-folder",
     msg`${first.name} is that of the project ${released}, which only has the name of this folder. If it is another repository's, write ${inTaskFile(`\`project: ${usual}\``)}; else ${inTaskFile(`\`project: ${released}\``)}.`,
   );
 }
 
-const warned = (name: string, kind: string, words: Message): Choice => ({
+const choiceWithWarning = (name: string, kind: string, words: Message): ProjectChoice => ({
   name,
   warnings: [taskWarning(kind, msg`volumes: ${words}`)],
 });

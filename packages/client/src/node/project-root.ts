@@ -3,7 +3,7 @@ import { homedir, tmpdir } from "node:os";
 import { dirname, resolve } from "node:path";
 
 /** Outside a git repository, any of these files marks a folder as a project root. */
-export const PROJECT_MARKS: readonly string[] = [
+export const PROJECT_MARKER_FILES: readonly string[] = [
   "pyproject.toml",
   "requirements.txt",
   "setup.py",
@@ -12,7 +12,7 @@ export const PROJECT_MARKS: readonly string[] = [
 ];
 
 /** How many parent folders of a script are searched for a marker file. */
-const MARK_LEVELS = 3;
+const MAX_PARENT_LEVELS = 3;
 
 /**
  * Returns the root of the project that a folder belongs to: its repository's, or else the nearest folder with a package file.
@@ -22,11 +22,13 @@ export function projectRootOf(folder: string): string | undefined {
   const start = resolve(folder);
   const folders = [start];
   for (let above = dirname(start); !isSharedFolder(above); above = dirname(above)) folders.push(above);
-  const names = folders.map(namesIn);
+  const names = folders.map(listFolder);
   const repository = names.findIndex((own) => own.includes(".git"));
   if (repository >= 0) return folders[repository];
   return folders[
-    names.findIndex((own, level) => level <= MARK_LEVELS && PROJECT_MARKS.some((mark) => own.includes(mark)))
+    names.findIndex(
+      (own, level) => level <= MAX_PARENT_LEVELS && PROJECT_MARKER_FILES.some((mark) => own.includes(mark)),
+    )
   ];
 }
 
@@ -34,7 +36,7 @@ export function projectRootOf(folder: string): string | undefined {
 export const isSharedFolder = (folder: string): boolean =>
   [dirname(folder), homedir(), dirname(homedir()), tmpdir(), "/tmp"].includes(folder);
 
-function namesIn(folder: string): string[] {
+function listFolder(folder: string): string[] {
   try {
     return readdirSync(folder);
   } catch {

@@ -10,16 +10,16 @@ import { PROXY_FAILED } from "../transport/retries.ts";
 import { type Target, tunnelTo } from "./tunnel.ts";
 
 /** The private method that both transports use to connect. It is overridden because they offer no option for that. */
-interface Connecting<Opened> {
+interface TransportInternals<Opened> {
   _connect(address: Multiaddr, options: DialTransportOptions): Promise<Opened>;
 }
 
 export const proxiedTcp: TransportFactory = (components) => {
-  const transport = tcp()(components) as Transport & Connecting<Socket>;
+  const transport = tcp()(components) as Transport & TransportInternals<Socket>;
   const directly = transport._connect.bind(transport);
   transport._connect = (address, options) => {
     const target = targetOf(address);
-    const tunnel = target && tunnelTo(target, options.signal, (error) => tell(options, error));
+    const tunnel = target && tunnelTo(target, options.signal, (error) => reportProxyFailure(options, error));
     return tunnel ?? directly(address, options);
   };
   return transport;
@@ -27,7 +27,7 @@ export const proxiedTcp: TransportFactory = (components) => {
 
 /** The `WebSocket` of Node.js already honours `useProxy`, but never says why it failed, so this adds the proxy error. */
 export const proxiedWebSockets: TransportFactory = (components) => {
-  const transport = webSockets()(components) as Transport & Connecting<unknown>;
+  const transport = webSockets()(components) as Transport & TransportInternals<unknown>;
   const open = transport._connect.bind(transport);
   transport._connect = (address, options) =>
     open(address, options).catch((error: unknown) => {
@@ -35,7 +35,8 @@ export const proxiedWebSockets: TransportFactory = (components) => {
       const isPlain = !/\/(tls|wss)\b/.test(address.toString());
       const proxy = target && proxyFor(target.host, target.port, process.env, isPlain)?.host;
       const message = `The proxy ${proxy} gives no WebSocket to ${target?.host}:${target?.port}.`;
-      if (proxy) tell(options, new DekuperError("PEER_UNREACHABLE", message, { details: { proxy } }));
+      if (proxy)
+        reportProxyFailure(options, new DekuperError("PEER_UNREACHABLE", message, { details: { proxy } }));
       throw error;
     });
   return transport;
@@ -49,6 +50,6 @@ function targetOf(address: Multiaddr): Target | undefined {
     : { host, port: Number(parts.find(({ name }) => name === "tcp")?.value) };
 }
 
-function tell({ onProgress }: DialTransportOptions, detail: DekuperError): void {
+function reportProxyFailure({ onProgress }: DialTransportOptions, detail: DekuperError): void {
   onProgress?.({ type: PROXY_FAILED, detail } as never);
 }

@@ -15,7 +15,7 @@ import {
   isUnreadableRecord,
   type RecordFormat,
 } from "../model/record-format.ts";
-import { diskError } from "./disk.ts";
+import { translateDiskError } from "./disk.ts";
 
 /**
  * Reads a record from a file, and changes nothing. Returns undefined if the file is missing.
@@ -74,7 +74,11 @@ export function replaceFile(path: string, content: string | Uint8Array, isFlushe
     writeFileSync(draft, content, { flag: "wx", mode: 0o600, flush: isFlushed });
     renameSync(draft, path);
   } catch (error) {
-    throw diskError(error, { folder, what: "A record", bytes: Math.max(content.length, BLOCK_BYTES) });
+    throw translateDiskError(error, {
+      folder,
+      what: "A record",
+      bytes: Math.max(content.length, BLOCK_BYTES),
+    });
   } finally {
     rmSync(draft, { force: true });
   }

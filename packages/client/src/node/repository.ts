@@ -17,9 +17,9 @@ export interface Repository {
   readonly born: string;
 }
 
-const LABEL_LENGTH = 54;
+const MAX_LABEL_LENGTH = 54;
 /** Maximum length of a chain of local clones to follow to the original remote. */
-const MAX_HOPS = 4;
+const MAX_CLONE_DEPTH = 4;
 
 export function realFolder(path: string): string {
   try {
@@ -35,18 +35,18 @@ export function rootOf(folder: string): string {
   return projectRootOf(real) ?? real;
 }
 
-export function repositoryOf(folder: string, hops = MAX_HOPS): Repository {
+export function repositoryOf(folder: string, hops = MAX_CLONE_DEPTH): Repository {
   const top = rootOf(folder);
-  const [, linked = ".git"] = /^gitdir: *(.+)$/m.exec(textOf(join(top, ".git"))) ?? [];
+  const [, linked = ".git"] = /^gitdir: *(.+)$/m.exec(readTextOrEmpty(join(top, ".git"))) ?? [];
   const own = resolve(top, linked);
-  const common = resolve(own, textOf(join(own, "commondir")).trim());
+  const common = resolve(own, readTextOrEmpty(join(own, "commondir")).trim());
   const root = common !== own && basename(common) === ".git" ? realFolder(dirname(common)) : top;
-  const config = textOf(join(common, "config"));
-  const url = urlIn(config);
+  const config = readTextOrEmpty(join(common, "config"));
+  const url = remoteUrlIn(config);
   const facts = statSync(root, { bigint: true, throwIfNoEntry: false });
   return {
     root,
-    remote: url === undefined ? undefined : remoteOf(url, root, hops),
+    remote: url === undefined ? undefined : normaliseRemote(url, root, hops),
     hasGit: config !== "",
     inode: `${facts?.ino ?? 0}`,
     born: `${facts?.birthtimeNs ?? 0}`,
@@ -54,14 +54,14 @@ export function repositoryOf(folder: string, hops = MAX_HOPS): Repository {
 }
 
 /** Returns the address of `origin`, or else of the first remote. */
-function urlIn(config: string): string | undefined {
+function remoteUrlIn(config: string): string | undefined {
   const remotes = config.split(/^\s*(?=\[)/m).filter((section) => /^\[remote\s/i.test(section));
   const section = remotes.find((one) => /^\[remote\s+"origin"/i.test(one)) ?? remotes[0] ?? "";
   return /^\s*url\s*=\s*"?(.+?)"?\s*$/im.exec(section)?.[1];
 }
 
 /** Normalises a remote URL by dropping the protocol, credentials and port. A local clone inherits its source's remote, if any. */
-function remoteOf(url: string, root: string, hops: number): string {
+function normaliseRemote(url: string, root: string, hops: number): string {
   const local = /^file:\/\/\//.test(url) ? fileURLToPath(url) : url;
   const [, host, path = ""] = isAbsolute(local)
     ? []
@@ -79,7 +79,7 @@ function remoteOf(url: string, root: string, hops: number): string {
 export const labelOf = ({ root, remote }: Pick<Repository, "root" | "remote">): string =>
   basename(remote ?? root)
     .replace(/\.git$/, "")
-    .slice(0, LABEL_LENGTH) || "root";
+    .slice(0, MAX_LABEL_LENGTH) || "root";
 
 /** Returns a name unique to this repository and its clones. A different `salt` gives a different name. */
 export function nameOfRepository(repository: Repository, salt = ""): string {
@@ -97,7 +97,7 @@ export function isSameRepository(seen: Repository, now: Repository): boolean {
   return !seen.hasGit || hasInode || hasBirth;
 }
 
-function textOf(path: string): string {
+function readTextOrEmpty(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {

@@ -14,7 +14,7 @@ export interface ResultFile {
 }
 
 /** The files of a result, and the place to copy them to. */
-export interface ResultCopy {
+export interface CopyResultOptions {
   readonly files: readonly ResultFile[];
   /** For example `s3://bucket/results` or `hf://org/name`. */
   readonly to: string;

@@ -1,13 +1,17 @@
 import type { Env } from "./bucket/address.ts";
 import { checkHubTarget, copyToHub } from "./hub-results.ts";
-import { type CopiedResult, type ResultCopy, resultFiles } from "./result-files.ts";
+import { type CopiedResult, type CopyResultOptions, resultFiles } from "./result-files.ts";
 
-const buckets = () => import("./bucket/results.ts");
-const isHub = (address: string) => address.startsWith("hf://");
+const importBucketModule = () => import("./bucket/results.ts");
+const isHuggingFaceAddress = (address: string) => address.startsWith("hf://");
 
 /** Checks before anything is paid that a result can go to `output.to`. Throws `TASK_FILE_INVALID`, `LOGIN_MISSING` or `BUCKET_REFUSED`. */
-export async function checkTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
-  return (isHub(address) ? checkHubTarget : (await buckets()).checkBucketTarget)(address, env, signal);
+export async function checkOutputTarget(address: string, env?: Env, signal?: AbortSignal): Promise<void> {
+  return (isHuggingFaceAddress(address) ? checkHubTarget : (await importBucketModule()).checkBucketTarget)(
+    address,
+    env,
+    signal,
+  );
 }
 
 /**
@@ -15,8 +19,11 @@ export async function checkTarget(address: string, env?: Env, signal?: AbortSign
  * paths. Logs are not copied to a public destination unless `publicLog` is set. Throws `BUCKET_REFUSED`.
  */
 export async function copyResult(
-  options: Omit<ResultCopy, "files"> & { readonly folder: string },
+  options: Omit<CopyResultOptions, "files"> & { readonly folder: string },
 ): Promise<CopiedResult> {
   const files = await resultFiles(options.folder);
-  return (isHub(options.to) ? copyToHub : (await buckets()).copyToBucket)({ ...options, files });
+  return (isHuggingFaceAddress(options.to) ? copyToHub : (await importBucketModule()).copyToBucket)({
+    ...options,
+    files,
+  });
 }

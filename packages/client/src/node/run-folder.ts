@@ -17,7 +17,7 @@ export function runFolder(
   options: { readonly onUnreadable?: ((error: DekuperError) => void) | undefined } = {},
 ): ListableRuns {
   const pathOf = (taskId: Hex) => join(folder, `${taskId}.json`);
-  const read = (taskId: Hex, isLeftOut: IsLeftOut): Run | undefined => {
+  const read = (taskId: Hex, isLeftOut: IsSkippableError): Run | undefined => {
     try {
       const record = readRecord(STORED_RUN_FORMAT, pathOf(taskId));
       return record && fromStoredRun(record, pathOf(taskId));
@@ -27,7 +27,7 @@ export function runFolder(
       return undefined;
     }
   };
-  const readAll = async (isLeftOut: IsLeftOut): Promise<Run[]> =>
+  const readAll = async (isLeftOut: IsSkippableError): Promise<Run[]> =>
     (await taskIdsIn(folder, options.onUnreadable))
       .flatMap((taskId) => read(taskId, isLeftOut) ?? [])
       .sort((left, right) => orderedAt(right) - orderedAt(left));
@@ -42,9 +42,9 @@ export function runFolder(
   };
 }
 
-type IsLeftOut = (error: unknown) => error is DekuperError;
+type IsSkippableError = (error: unknown) => error is DekuperError;
 
-const isDamaged: IsLeftOut = (error) => isDekuperError(error, "STATE_DAMAGED");
+const isDamaged: IsSkippableError = (error) => isDekuperError(error, "STATE_DAMAGED");
 
 /** Returns the ids of the files `ID.json` in a folder. */
 export async function taskIdsIn(

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 
 /** Variables with which a caller, such as a hook, points git at its own repository or changes what paths mean. */
-const OF_THE_CALLER =
+const GIT_OVERRIDE_VARIABLES =
   /^GIT_(DIR|WORK_TREE|COMMON_DIR|INDEX_FILE|OBJECT_DIRECTORY|PREFIX|NAMESPACE|\w+_PATHSPECS)$/;
 
 /** Thrown if git is not installed or fails. The message quotes git's error output. */
@@ -26,7 +26,7 @@ export function runGit(
   args: readonly string[],
   { input = "", env, signal }: GitOptions = {},
 ): Promise<string> {
-  const inherited = Object.entries(process.env).filter(([name]) => !OF_THE_CALLER.test(name));
+  const inherited = Object.entries(process.env).filter(([name]) => !GIT_OVERRIDE_VARIABLES.test(name));
   const options = {
     env: { ...(Object.fromEntries(inherited) as NodeJS.ProcessEnv), GIT_TERMINAL_PROMPT: "0", ...env },
     maxBuffer: Number.POSITIVE_INFINITY,

@@ -14,7 +14,7 @@ export async function readSettingsFile(path: string, name = basename(path)): Pro
   if (bytes.length > MAX_TASK_FILE_BYTES) throw tooLargeError(name);
   const text = decode(bytes, name);
   const zero = text.indexOf("\0");
-  if (zero >= 0) throw notText(name, text.slice(0, zero).split(/\r\n?|\n/).length);
+  if (zero >= 0) throw notTextError(name, text.slice(0, zero).split(/\r\n?|\n/).length);
   return text;
 }
 
@@ -22,16 +22,16 @@ function decode(bytes: Buffer, name: string): string {
   try {
     return decodeText(bytes, { fatal: true });
   } catch {
-    if (detectEncoding(bytes).encoding !== "UTF-8") throw notText(name, 1);
+    if (detectEncoding(bytes).encoding !== "UTF-8") throw notTextError(name, 1);
     // Tolerate a legacy encoding in comment lines, since they affect no value.
     const lines = bytes.toString("latin1").split(/\r\n?|\n/);
     const bad = lines.findIndex((line) => !/^[ \t]*#/.test(line) && !isUtf8(Buffer.from(line, "latin1")));
-    if (bad >= 0) throw notText(name, bad + 1);
+    if (bad >= 0) throw notTextError(name, bad + 1);
     return decodeText(bytes);
   }
 }
 
-function notText(name: string, line: number): DekuperError {
+function notTextError(name: string, line: number): DekuperError {
   return new DekuperError("TASK_FILE_INVALID", `${name}:${line}: this is not text in UTF-8 or UTF-16.`, {
     details: { line },
     hint: "Save the file with the encoding UTF-8.",

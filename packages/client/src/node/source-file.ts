@@ -5,25 +5,25 @@ import { DekuperError, MAX_PART_BYTES, type SourceFile } from "@dekuper/protocol
 import { msg, subject } from "@dekuper/protocol/internal";
 
 /** Files below this size are read synchronously, which is faster for many small files. */
-const SMALL_BYTES = 64 * 1024;
+const SMALL_FILE_BYTES = 64 * 1024;
 /** Minimum size for treating a file as sparse. A file that occupies less than its size has holes, unless it is compressed. */
 const MIN_SPARSE_BYTES = 2 ** 20;
 /** Unit of `Stats.blocks`, in bytes. */
 const BLOCK_BYTES = 512;
 /** The coarsest timestamp resolution of file systems, in milliseconds. A newer file can change again and keep its timestamp. */
-const CLOCK_TICK_MS = 2_000;
+const TIMESTAMP_RESOLUTION_MS = 2_000;
 const zeros = Buffer.alloc(MAX_PART_BYTES);
 /** Number of bytes to search for the end of a script's first line. */
 const FIRST_LINE_BYTES = 256;
 
 /** Wraps a file on disk as a `SourceFile`. Reads stop at the size in `facts`, even if the file has grown since. */
-export function fileOn(
+export function sourceFileFromDisk(
   absolute: string,
   path: string,
   facts: Pick<Stats, "size" | "mode" | "mtimeMs" | "blocks"> & Partial<Pick<Stats, "ctimeMs" | "ino">>,
 ): SourceFile {
   const { size, mode, mtimeMs, blocks, ino, ctimeMs = Number.POSITIVE_INFINITY } = facts;
-  const isSettled = Date.now() - ctimeMs > CLOCK_TICK_MS;
+  const isSettled = Date.now() - ctimeMs > TIMESTAMP_RESOLUTION_MS;
   const room = Math.min(size, blocks * BLOCK_BYTES);
   const isSparse = size >= MIN_SPARSE_BYTES && room < size;
   return {
@@ -36,14 +36,16 @@ export function fileOn(
     mtime: Math.max(0, Math.floor(mtimeMs)),
     read: (offset, length) => {
       const wanted = Math.min(length, size - offset);
-      return size < SMALL_BYTES ? readNow(absolute, wanted) : readSoon(absolute, offset, wanted);
+      return size < SMALL_FILE_BYTES
+        ? readFirstBytesSync(absolute, wanted)
+        : readRange(absolute, offset, wanted);
     },
     ...(size > MAX_PART_BYTES && { isRewritten: () => isRewritten(absolute, size, mtimeMs) }),
     ...(isSparse && {
       room,
       isHole: (offset: number, length: number) =>
-        readsZeros(absolute, offset, length).catch(async () =>
-          isZeros(await readSoon(absolute, offset, length), length),
+        isZeroRange(absolute, offset, length).catch(async () =>
+          isZeros(await readRange(absolute, offset, length), length),
         ),
     }),
   };
@@ -57,18 +59,24 @@ async function isRewritten(path: string, size: number, mtimeMs: number): Promise
 const isZeros = (bytes: Uint8Array, length: number) => zeros.subarray(0, length).equals(bytes);
 
 /** `O_DIRECT` reads need page-aligned memory, which a resizable `ArrayBuffer` provides. */
-const aligned = new Uint8Array(new ArrayBuffer(MAX_PART_BYTES, { maxByteLength: MAX_PART_BYTES }));
+const pageAlignedBuffer = new Uint8Array(new ArrayBuffer(MAX_PART_BYTES, { maxByteLength: MAX_PART_BYTES }));
 
 /**
  * Tells whether a range of a file is all zeros. Node.js cannot seek to holes, so they are read with `O_DIRECT`, which is
  * 20 times faster than through the page cache. Not all file systems support it.
  */
-async function readsZeros(path: string, offset: number, length: number): Promise<boolean> {
+async function isZeroRange(path: string, offset: number, length: number): Promise<boolean> {
   const file = await open(path, constants.O_RDONLY | constants.O_DIRECT);
   try {
     // Check the first bytes first, since they reveal most chunks that contain data.
-    for (const wanted of [Math.min(SMALL_BYTES, length), length])
-      if (!isZeros(aligned.subarray(0, readSync(file.fd, aligned, 0, wanted, offset)), wanted)) return false;
+    for (const wanted of [Math.min(SMALL_FILE_BYTES, length), length])
+      if (
+        !isZeros(
+          pageAlignedBuffer.subarray(0, readSync(file.fd, pageAlignedBuffer, 0, wanted, offset)),
+          wanted,
+        )
+      )
+        return false;
     return true;
   } finally {
     await file.close();
@@ -76,7 +84,7 @@ async function readsZeros(path: string, offset: number, length: number): Promise
 }
 
 /** Reads the first bytes of a small file. */
-export function readNow(path: string, length: number): Uint8Array {
+export function readFirstBytesSync(path: string, length: number): Uint8Array {
   const file = openSync(path, "r");
   try {
     const bytes = Buffer.allocUnsafe(length);
@@ -86,7 +94,7 @@ export function readNow(path: string, length: number): Uint8Array {
   }
 }
 
-async function readSoon(path: string, offset: number, length: number): Promise<Uint8Array> {
+async function readRange(path: string, offset: number, length: number): Promise<Uint8Array> {
   const file = await open(path, "r");
   try {
     const bytes = Buffer.allocUnsafeSlow(length);
@@ -109,7 +117,7 @@ async function readSoon(path: string, offset: number, length: number): Promise<U
 export async function scriptMode(path: string, { mode, size }: Stats, isNamed: boolean): Promise<number> {
   const isShell = /\.(sh|bash)$/i.test(path);
   if (size === 0 || !(isShell || isNamed)) return mode;
-  const [line = ""] = Buffer.from(await readSoon(path, 0, FIRST_LINE_BYTES))
+  const [line = ""] = Buffer.from(await readRange(path, 0, FIRST_LINE_BYTES))
     .toString("latin1")
     .split("\n");
   const isScript = line.startsWith("#!");

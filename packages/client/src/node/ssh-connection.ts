@@ -5,9 +5,9 @@ import { BatchedPipe } from "./batched-pipe.ts";
 import { connectTls, tunnelTo } from "./tunnel.ts";
 
 /** Time limit for connecting to the node, in milliseconds. If a firewall blocks the port, every SSH session waits this long. */
-const CONNECT_MS = 3_000;
+const CONNECT_TIMEOUT_MS = 3_000;
 /** Time for the pod to answer and start its sshd, in milliseconds. */
-const GREET_MS = 15_000;
+const HANDSHAKE_TIMEOUT_MS = 15_000;
 /** Idle time before TCP keepalive probes start, in milliseconds. The probes also keep NAT mappings alive. */
 const KEEP_ALIVE_MS = 15_000;
 
@@ -30,7 +30,10 @@ export async function connectSsh(
   signal: AbortSignal,
 ): Promise<{ readonly ended: Promise<void> }> {
   signal.throwIfAborted();
-  const tunnel = await tunnelTo({ host, port }, AbortSignal.any([signal, AbortSignal.timeout(CONNECT_MS)]));
+  const tunnel = await tunnelTo(
+    { host, port },
+    AbortSignal.any([signal, AbortSignal.timeout(CONNECT_TIMEOUT_MS)]),
+  );
   const down: BatchedPipe = new BatchedPipe(() => socket, streams.output);
   const spoken = Promise.withResolvers<boolean>();
   let isTrusted = false;
@@ -53,11 +56,11 @@ export async function connectSsh(
   const closed = new Promise<void>((resolve) => socket.once("close", () => resolve()));
   signal.addEventListener("abort", close, { once: true });
   void closed.then(() => signal.removeEventListener("abort", close));
-  let timer = setTimeout(close, CONNECT_MS);
+  let timer = setTimeout(close, CONNECT_TIMEOUT_MS);
   const onConnected = () => {
     socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
     clearTimeout(timer);
-    timer = setTimeout(close, GREET_MS);
+    timer = setTimeout(close, HANDSHAKE_TIMEOUT_MS);
   };
   if (tunnel === undefined) socket.once("connect", onConnected);
   else onConnected();

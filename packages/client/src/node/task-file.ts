@@ -36,15 +36,15 @@ import { checkCheckpointBucket, checkpointBucket } from "./bucket/checkpoints.ts
 import { chunkCache } from "./chunk-cache.ts";
 import { dockerLogin } from "./docker-login.ts";
 import { readEnvFiles } from "./env-files.ts";
-import { factsOf, readInputs } from "./inputs.ts";
+import { readInputs, summariseInputs } from "./inputs.ts";
 import { indexHostsOf } from "./package-index.ts";
 import { chooseProject, existingVolumes, type KnownProjects } from "./project-name.ts";
-import { checkTarget } from "./results.ts";
+import { checkOutputTarget } from "./results.ts";
 import { readSettingsFile, whyUnreadable } from "./settings-file.ts";
-import { fetchedInputsOf } from "./sources/table.ts";
+import { pinRemoteInputs } from "./sources/table.ts";
 
 /** File names that say nothing about a task. The folder's name is used instead. */
-const GENERIC = /^(task|dekuper|job|config)$/i;
+const GENERIC_FILE_NAME = /^(task|dekuper|job|config)$/i;
 
 interface ReadOptions {
   /** Replaces the file's time limit. */
@@ -61,10 +61,10 @@ interface ReadOptions {
  * const run = await dekuper.run("task.yaml", { file });
  */
 export async function readTaskFile(path: string, options: ReadOptions = {}): Promise<TaskFile> {
-  return parseAt(path, await textOf(path), options);
+  return parseTaskFileAt(path, await readTaskFileText(path), options);
 }
 
-async function textOf(path: string): Promise<string> {
+async function readTaskFileText(path: string): Promise<string> {
   return readSettingsFile(path).catch((cause) => {
     if (isDekuperError(cause)) throw cause;
     const why = whyUnreadable(cause);
@@ -73,11 +73,11 @@ async function textOf(path: string): Promise<string> {
   });
 }
 
-function parseAt(path: string, text: string, { duration, env }: ReadOptions = {}): TaskFile {
+function parseTaskFileAt(path: string, text: string, { duration, env }: ReadOptions = {}): TaskFile {
   const { base, name, dir } = parse(resolve(path));
   const own = name.replace(/\.?dstack$/, "");
   const context = { duration, env, workingFolder: relative(dir, ".") };
-  return parseTaskFile(text, base, own === "" || GENERIC.test(own) ? basename(dir) : own, context);
+  return parseTaskFile(text, base, own === "" || GENERIC_FILE_NAME.test(own) ? basename(dir) : own, context);
 }
 
 /** Prepares a task file for ordering: reads it, resolves its image and collects its inputs. */
@@ -106,8 +106,8 @@ export async function loadTask(from: {
   readonly signal?: AbortSignal | undefined;
 }): Promise<PreparedTask> {
   const { path, network, key, memoFolder, signal } = from;
-  const text = from.file === undefined ? await textOf(path) : "";
-  const read = from.file ?? parseAt(path, text);
+  const text = from.file === undefined ? await readTaskFileText(path) : "";
+  const read = from.file ?? parseTaskFileAt(path, text);
   const folder = dirname(resolve(path));
   try {
     const envFiles = await readEnvFiles(read, folder, from.env);
@@ -127,10 +127,10 @@ export async function loadTask(from: {
       from.inputs
         ? { ...from.inputs, leftOut: [], commits: [], warnings: [] }
         : readInputs(file, folder, path, signal),
-      fetchedInputsOf({ file, env: from.env, runs: from.runs && { ...from.runs, key }, signal }),
+      pinRemoteInputs({ file, env: from.env, runs: from.runs && { ...from.runs, key }, signal }),
       isShared ? chooseProject({ folder, volumes, known: from.projects, existing }) : undefined,
       file.checkpoints && checkCheckpointBucket(file.checkpoints, from.env, signal),
-      copyTo && checkTarget(copyTo, from.env, signal),
+      copyTo && checkOutputTarget(copyTo, from.env, signal),
     ]);
     const task = await prepareTask({
       ...from,
@@ -156,10 +156,10 @@ export async function loadTask(from: {
         ...(project?.warnings ?? []),
         ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)))),
         ...(read.inferred
-          ? await excludedPathWarnings(String(read.command), inputs, typedIn(read, folder))
+          ? await excludedPathWarnings(String(read.command), inputs, localPathFormatter(read, folder))
           : []),
       ],
-      inputFacts: factsOf(inputs),
+      inputFacts: summariseInputs(inputs),
       signInputs,
       ...(file.checkpoints && { bucket: checkpointBucket(file.checkpoints, from.env) }),
     };
@@ -170,7 +170,7 @@ export async function loadTask(from: {
 }
 
 /** Returns a function that converts a path below /input into a local path relative to the working directory. */
-function typedIn({ inputs = [] }: TaskFile, folder: string): (path: string) => string {
+function localPathFormatter({ inputs = [] }: TaskFile, folder: string): (path: string) => string {
   const root = resolve(folder, inputs.find(({ to }) => to === "")?.from ?? ".");
   return (path) => relative(".", resolve(root, path)) || ".";
 }

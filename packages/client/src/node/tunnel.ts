@@ -11,9 +11,9 @@ import { DekuperError, proxyFor, proxyWords } from "@dekuper/protocol/thread";
 import { pause } from "../base/clock.ts";
 
 /** How long to wait for the proxy before also trying a direct connection, in milliseconds. */
-const HEAD_START_MS = 1_000;
+const PROXY_HEAD_START_MS = 1_000;
 /** Time limit for a direct connection, in milliseconds. A firewall may drop the packets silently. */
-const DIRECT_MS = 2_000;
+const DIRECT_CONNECT_TIMEOUT_MS = 2_000;
 
 export interface Target {
   readonly host: string;
@@ -34,7 +34,7 @@ export function tunnelTo(
   // A local market's nodes announce their machine's loopback address, which has another name in a pod.
   const host = (given === "127.0.0.1" && process.env.DEKUPER_LOOPBACK) || given;
   const proxy = proxyFor(host, port, process.env);
-  return proxy && firstWay(proxy, { host, port }, signal, onRefused);
+  return proxy && raceProxyAndDirect(proxy, { host, port }, signal, onRefused);
 }
 
 /**
@@ -51,7 +51,7 @@ export function connectTls(
   return socket.on("data", (bytes: Buffer) => onread.callback(bytes.length, bytes) || socket.pause());
 }
 
-async function firstWay(
+async function raceProxyAndDirect(
   proxy: URL,
   target: Target,
   signal: AbortSignal,
@@ -60,14 +60,16 @@ async function firstWay(
   signal.throwIfAborted();
   const decided = new AbortController();
   const until = AbortSignal.any([signal, decided.signal]);
-  const proxied = throughProxy(proxy, target, until);
+  const proxied = connectThroughProxy(proxy, target, until);
   const refused = new Promise<void>((resolve) =>
     proxied.catch((error: DekuperError) => {
       if (!decided.signal.aborted) onRefused?.(error);
       resolve();
     }),
   );
-  const direct = Promise.race([refused, pause(HEAD_START_MS, until)]).then(() => directly(target, until));
+  const direct = Promise.race([refused, pause(PROXY_HEAD_START_MS, until)]).then(() =>
+    connectDirectly(target, until),
+  );
   try {
     const socket = await Promise.any([proxied, direct]);
     for (const way of [proxied, direct])
@@ -83,10 +85,10 @@ async function firstWay(
   }
 }
 
-async function directly({ host, port }: Target, until: AbortSignal): Promise<Socket> {
+async function connectDirectly({ host, port }: Target, until: AbortSignal): Promise<Socket> {
   until.throwIfAborted();
   const socket = connect({ host, port }).on("error", () => undefined);
-  const late = setTimeout(() => socket.destroy(new Error("no answer")), DIRECT_MS);
+  const late = setTimeout(() => socket.destroy(new Error("no answer")), DIRECT_CONNECT_TIMEOUT_MS);
   try {
     await once(socket, "connect", { signal: until });
     return socket;
@@ -98,7 +100,7 @@ async function directly({ host, port }: Target, until: AbortSignal): Promise<Soc
   }
 }
 
-async function throughProxy(proxy: URL, { host, port }: Target, signal: AbortSignal): Promise<Socket> {
+async function connectThroughProxy(proxy: URL, { host, port }: Target, signal: AbortSignal): Promise<Socket> {
   const path = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
   const failure = (answer: string) =>
     new DekuperError("PEER_UNREACHABLE", `${proxyWords(proxy, path, answer)}.`, {

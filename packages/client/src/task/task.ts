@@ -128,7 +128,7 @@ export async function prepareTask(
     readonly inputs?: SourceFolder | undefined;
     /** @internal Returns the hosts of pip's default index, so that providers can check that they are reachable. */
     readonly defaultIndex?: (() => Promise<readonly string[] | undefined>) | undefined;
-    /** Inputs that the provider downloads from the Internet: see `fetchedInputsOf`. Default: none. */
+    /** Inputs that the provider downloads from the Internet: see `pinRemoteInputs`. Default: none. */
     readonly remoteInputs?: readonly RemoteInput[] | undefined;
     /** Outputs of earlier runs: see `runInputsOf`. Default: none. */
     readonly runInputs?: RunInputs | undefined;

@@ -10,9 +10,9 @@ import {
 import { unless } from "../../../../test/lib/needs.ts";
 import { scratchFolder } from "../../../protocol/test/scratch.ts";
 import { encodeKey } from "../../src/node/bucket/address.ts";
-import { Bucket, placeOf } from "../../src/node/bucket/bucket.ts";
-import { checkTarget, copyResult } from "../../src/node/results.ts";
-import { fetchedInputsOf } from "../../src/node/sources/table.ts";
+import { Bucket, locateBucket } from "../../src/node/bucket/bucket.ts";
+import { checkOutputTarget, copyResult } from "../../src/node/results.ts";
+import { pinRemoteInputs } from "../../src/node/sources/table.ts";
 import { type S3Server, startS3 } from "../s3-server.ts";
 
 const skip = unless("python-venv");
@@ -23,7 +23,7 @@ if (!skip) {
 }
 
 const read = (inputs: string, env: S3Server["env"]) =>
-  fetchedInputsOf({ file: parseTaskFile(`name: a\nresources: { duration: 1h }\ninputs: ${inputs}\n`), env });
+  pinRemoteInputs({ file: parseTaskFile(`name: a\nresources: { duration: 1h }\ninputs: ${inputs}\n`), env });
 
 describe("inputs from a bucket", { skip }, () => {
   before(async () => {
@@ -85,7 +85,7 @@ describe("inputs from a bucket", { skip }, () => {
     await assert.rejects(read("[s3://my-data/tra]", s3.env), { code: "INPUT_MISSING" });
     await assert.rejects(read("[s3://My_Data]", s3.env), { code: "TASK_FILE_INVALID" });
     const { AWS_ACCESS_KEY_ID: _, ...stranger } = s3.env;
-    await assert.rejects(checkTarget("s3://my-data", stranger), { code: "LOGIN_MISSING" });
+    await assert.rejects(checkOutputTarget("s3://my-data", stranger), { code: "LOGIN_MISSING" });
   });
 
   it("become several pages of links if there are many, each as large as a request may be", async () => {
@@ -113,7 +113,7 @@ it("a bucket of AWS is asked in its own region", async () => {
   const request = async () =>
     new Response(null, { status: 403, headers: { "x-amz-bucket-region": "eu-north-1" } });
   const place = async (name: string) =>
-    (await placeOf(name, { region: "us-east-1" }, undefined, request)).base;
+    (await locateBucket(name, { region: "us-east-1" }, undefined, request)).base;
   assert.equal(await place("data"), "https://data.s3.eu-north-1.amazonaws.com");
   assert.equal(await place("my.data"), "https://s3.eu-north-1.amazonaws.com/my.data");
 });
@@ -143,8 +143,8 @@ it("a result is copied into a bucket, a large file in parts", { skip }, async ()
   await assert.rejects(copyResult({ folder, to: "s3://none-such", env: s3.env }), {
     code: "BUCKET_REFUSED",
   });
-  await assert.rejects(checkTarget("s3://none-such/x", s3.env), { message: /NoSuchBucket/ });
-  await checkTarget("s3://mine/new", s3.env);
+  await assert.rejects(checkOutputTarget("s3://none-such/x", s3.env), { message: /NoSuchBucket/ });
+  await checkOutputTarget("s3://mine/new", s3.env);
 });
 
 it("a listing has all files, whatever their names are", { skip }, async () => {

@@ -21,17 +21,17 @@ import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { DekuperError, isDekuperError, NO_COPY } from "@dekuper/protocol";
 import { type Env, encodeKey } from "./address.ts";
 import { type BucketFile, IncompleteListing, listFiles } from "./listing.ts";
-import { type BucketLogin, bucketLogin, loginMissing } from "./login.ts";
+import { type BucketLogin, bucketLogin, loginMissingError } from "./login.ts";
 
 /** How long a presigned download URL is valid, in seconds. */
-const LINK_SECONDS = 3_600;
+const PRESIGNED_URL_SECONDS = 3_600;
 /** Larger files use a multipart upload, for which S3 allows up to 10,000 parts. */
-const PART_BYTES = 16 * 2 ** 20;
-const MAX_CHUNKS = 10_000;
-const REGION_MS = 20_000;
-const SILENCE_MS = 120_000;
+const UPLOAD_PART_BYTES = 16 * 2 ** 20;
+const MAX_UPLOAD_PARTS = 10_000;
+const REGION_LOOKUP_TIMEOUT_MS = 20_000;
+const SOCKET_TIMEOUT_MS = 120_000;
 /** Maximum number of tries if the bucket is busy, or a connection breaks. */
-const TRIES = 6;
+const MAX_ATTEMPTS = 6;
 
 /** A bucket in S3 or a compatible store, opened with the consumer's own credentials. */
 export class Bucket {
@@ -47,13 +47,13 @@ export class Bucket {
     this.login = login;
     this.base = base;
     this.signal = signal;
-    this.client = clientOf(base, login);
+    this.client = createS3Client(base, login);
   }
 
   /** Resolves the bucket's endpoint and region. Without credentials, only a public bucket is readable. Throws `LOGIN_MISSING`. */
   static async open(name: string, env?: Env, signal?: AbortSignal): Promise<Bucket> {
     const login = await bucketLogin(env);
-    const { base, region } = await placeOf(name, login, signal);
+    const { base, region } = await locateBucket(name, login, signal);
     return new Bucket(name, { ...login, region }, base, signal);
   }
 
@@ -95,7 +95,7 @@ export class Bucket {
 
   /** Checks write permission without creating a file, by starting a multipart upload and aborting it. */
   async requireWritable(Key: string): Promise<void> {
-    if (this.login.credentials === undefined) throw loginMissing(this.login.profile);
+    if (this.login.credentials === undefined) throw loginMissingError(this.login.profile);
     const file = { Bucket: this.name, Key };
     const { UploadId } = await this.ask(
       Key,
@@ -137,18 +137,18 @@ export class Bucket {
     keys: readonly string[],
     { writeSeconds }: { readonly writeSeconds?: number } = {},
   ): Promise<{ readonly query: string; readonly signatures: string[] }> {
-    if (this.login.credentials === undefined && writeSeconds) throw loginMissing(this.login.profile);
+    if (this.login.credentials === undefined && writeSeconds) throw loginMissingError(this.login.profile);
     // A public bucket needs no signature, and ignores these placeholder parameters: see `linkTo`.
     if (this.login.credentials === undefined)
       return { query: "X-Public-Algorithm=none", signatures: keys.map(() => "0".repeat(64)) };
     const signing = {
-      expiresIn: writeSeconds ?? LINK_SECONDS,
+      expiresIn: writeSeconds ?? PRESIGNED_URL_SECONDS,
       signingDate: new Date(),
       unhoistableHeaders: new Set([NO_COPY.name]),
     };
     // Resolve the credentials once, so that temporary ones are not refreshed between two URLs.
     const credentials = await this.ask("", this.client.config.credentials());
-    const signer = clientOf(this.base, { ...this.login, credentials });
+    const signer = createS3Client(this.base, { ...this.login, credentials });
     if (writeSeconds && this.login.endpoint !== undefined)
       signer.middlewareStack.add(
         (next) => (args) => {
@@ -175,7 +175,7 @@ export class Bucket {
     const upload = new Upload({
       client: this.client,
       params: { Bucket: this.name, Key, Body: createReadStream(path), ContentLength: size },
-      partSize: Math.max(PART_BYTES, Math.ceil(size / MAX_CHUNKS)),
+      partSize: Math.max(UPLOAD_PART_BYTES, Math.ceil(size / MAX_UPLOAD_PARTS)),
     });
     let sent = 0;
     upload.on("httpUploadProgress", ({ loaded = sent }) => {
@@ -202,10 +202,10 @@ export class Bucket {
     if (signal?.aborted) return signal.reason;
     if (isDekuperError(cause)) return cause;
     if (cause instanceof Error && cause.name.endsWith("ProviderError"))
-      return loginMissing(login.profile, cause);
+      return loginMissingError(login.profile, cause);
     const answer = cause instanceof S3ServiceException ? cause : undefined;
     if (login.credentials === undefined && answer?.$metadata.httpStatusCode === 403)
-      return loginMissing(login.profile);
+      return loginMissingError(login.profile);
     const why = answer
       ? `${answer.name}: ${answer.message.replace(/\.$/, "")}`
       : `${new URL(this.base).host} does not answer: ${cause instanceof Error ? cause.message.split("\n")[0] : cause}`;
@@ -216,7 +216,7 @@ export class Bucket {
   }
 }
 
-function clientOf(base: string, { credentials, region }: BucketLogin): S3Client {
+function createS3Client(base: string, { credentials, region }: BucketLogin): S3Client {
   const scheme = { name: "sigv4", signingName: "s3", signingRegion: region, disableDoubleEncoding: true };
   return new S3Client({
     region,
@@ -230,17 +230,21 @@ function clientOf(base: string, { credentials, region }: BucketLogin): S3Client 
           credentials: { accessKeyId: "", secretAccessKey: "" },
           signer: { sign: async (request) => request },
         }),
-    maxAttempts: TRIES,
+    maxAttempts: MAX_ATTEMPTS,
     // Many compatible stores refuse the checksums that AWS's library would add.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     // `useProxy` replaces these agents with ones that honour HTTPS_PROXY. A named import would keep the old agents.
-    requestHandler: { httpAgent: http.globalAgent, httpsAgent: https.globalAgent, socketTimeout: SILENCE_MS },
+    requestHandler: {
+      httpAgent: http.globalAgent,
+      httpsAgent: https.globalAgent,
+      socketTimeout: SOCKET_TIMEOUT_MS,
+    },
   });
 }
 
 /** Returns a bucket's base URL and region. AWS reports the region of any bucket without credentials. */
-export async function placeOf(
+export async function locateBucket(
   name: string,
   {
     endpoint,
@@ -256,7 +260,7 @@ export async function placeOf(
       base: isVirtualHosted ? store.replace("://", `://${name}.`) : `${store}/${name}`,
       region: usual,
     };
-  const until = AbortSignal.any([AbortSignal.timeout(REGION_MS), ...(signal ? [signal] : [])]);
+  const until = AbortSignal.any([AbortSignal.timeout(REGION_LOOKUP_TIMEOUT_MS), ...(signal ? [signal] : [])]);
   const asked = { method: "HEAD", redirect: "manual", signal: until } as const;
   const answer = await request(`https://s3.amazonaws.com/${name}`, asked).catch(() => undefined);
   signal?.throwIfAborted();

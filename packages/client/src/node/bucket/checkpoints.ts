@@ -2,7 +2,7 @@ import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import { type Env, parseBucketAddress } from "./address.ts";
 import type { Bucket } from "./bucket.ts";
 
-function folderAt(
+function lazyBucketFolder(
   address: string,
   env?: Env,
   signal?: AbortSignal,
@@ -20,7 +20,7 @@ function folderAt(
 
 /** Gives access to the bucket folder in a task's `checkpoints` field. Credentials are looked up on first use. */
 export function checkpointBucket(address: string, env?: Env, signal?: AbortSignal): CheckpointBucket {
-  const { open, keyOf } = folderAt(address, env, signal);
+  const { open, keyOf } = lazyBucketFolder(address, env, signal);
   return {
     signWrites: async (folder, count, seconds) => {
       const bucket = await open();
@@ -41,14 +41,14 @@ export function checkpointBucket(address: string, env?: Env, signal?: AbortSigna
 
 /**
  * Checks, before anything is paid, that the user may read and write the checkpoint folder. Returns the bucket's host name.
- * Throws the same errors as `checkTarget`.
+ * Throws the same errors as `checkOutputTarget`.
  */
 export async function checkCheckpointBucket(
   address: string,
   env?: Env,
   signal?: AbortSignal,
 ): Promise<string> {
-  const { open, keyOf } = folderAt(address, env, signal);
+  const { open, keyOf } = lazyBucketFolder(address, env, signal);
   const bucket = await open();
   await bucket.requireWritable(keyOf("0"));
   await bucket.read(keyOf("0"), 0, 1);

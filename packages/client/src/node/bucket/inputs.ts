@@ -7,12 +7,12 @@ import type { Bucket } from "./bucket.ts";
 import type { BucketFile } from "./listing.ts";
 
 /** An object store that can list files and presign URLs for them. */
-export type LinkingStore = Pick<Bucket, "list" | "addressOf" | "linksTo">;
+export type PresigningStore = Pick<Bucket, "list" | "addressOf" | "linksTo">;
 
 /** Maximum number of files of an input. Providers have the same limit. */
 const MAX_FILES = 200_000;
 /** The bytes that one presigned URL adds to a request, not counting its path and ETag. */
-const LINK_BYTES = 150;
+const URL_OVERHEAD_BYTES = 150;
 
 /**
  * Lists the folder or file at `path` in the bucket `name`, and pins the input to the digest of that listing. Throws
@@ -20,7 +20,7 @@ const LINK_BYTES = 150;
  */
 export async function pinBucketInput(
   { from: address, to }: TaskFileInput,
-  bucket: LinkingStore,
+  bucket: PresigningStore,
   { name, path, lister }: { readonly name: string; readonly path: string; readonly lister: string },
 ): Promise<PinnedInput> {
   const folder = path === "" ? "" : `${path}/`;
@@ -61,7 +61,7 @@ export async function pinBucketInput(
   return {
     remote: { from, to: to || path.split("/").at(-1) || name },
     sign: async ({ first }) => {
-      const page = fitting(files.slice(first));
+      const page = filesForOneRequest(files.slice(first));
       const { query, signatures } = await bucket.linksTo(page.map(({ key }) => key));
       const links = page.map(({ key, size, etag }, index) => ({
         path: key === path ? "" : `/${encodeKey(key.slice(folder.length))}`,
@@ -75,10 +75,10 @@ export async function pinBucketInput(
 }
 
 /** Returns as many of the leading files as fit into one request with their presigned URLs. */
-function fitting(files: readonly BucketFile[]): readonly BucketFile[] {
+function filesForOneRequest(files: readonly BucketFile[]): readonly BucketFile[] {
   let room = MAX_LINK_BYTES;
   const end = files.findIndex(({ key, etag }) => {
-    room -= LINK_BYTES + encodeKey(key).length + etag.length;
+    room -= URL_OVERHEAD_BYTES + encodeKey(key).length + etag.length;
     return room < 0;
   });
   return end < 0 ? files : files.slice(0, Math.max(1, end));

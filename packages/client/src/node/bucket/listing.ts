@@ -15,7 +15,7 @@ export class IncompleteListing extends Error {}
 const MAX_EMPTY_PAGES = 10_000;
 
 /** Number of keys in a full page. */
-const FULL_PAGE = 1_000;
+const KEYS_PER_PAGE = 1_000;
 
 /** One response to ListObjectsV2. */
 interface Page {
@@ -66,7 +66,7 @@ function readPage(page: ListObjectsV2Output): Page {
   const next = page.NextContinuationToken || undefined;
   if (next === undefined && IsTruncated === true)
     throw new IncompleteListing("a page is not the last, but has no token for the next");
-  if (next === undefined && IsTruncated === undefined && entries.length >= FULL_PAGE)
+  if (next === undefined && IsTruncated === undefined && entries.length >= KEYS_PER_PAGE)
     throw new IncompleteListing("a full page does not say whether it is the last");
   return { entries, next: IsTruncated === false ? undefined : next };
 }

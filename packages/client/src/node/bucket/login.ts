@@ -66,11 +66,11 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
     return { ...place, credentials };
   } catch (cause) {
     if (!isConfigured) return place;
-    throw loginMissing(profile, cause);
+    throw loginMissingError(profile, cause);
   }
 }
 
-export function loginMissing(profile: string, cause?: unknown): DekuperError {
+export function loginMissingError(profile: string, cause?: unknown): DekuperError {
   const words =
     cause instanceof Error
       ? `The login of profile ${profile} does not work: ${cause.message.replace(/\.$/, "")}.`

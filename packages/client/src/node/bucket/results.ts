@@ -1,9 +1,9 @@
-import { type CopiedResult, isLog, type ResultCopy, type ResultFile } from "../result-files.ts";
+import { type CopiedResult, type CopyResultOptions, isLog, type ResultFile } from "../result-files.ts";
 import { type Env, parseBucketAddress } from "./address.ts";
 import { Bucket } from "./bucket.ts";
 
 /** Number of files that are copied at the same time. */
-const AT_ONCE = 4;
+const UPLOAD_CONCURRENCY = 4;
 
 /**
  * Checks before anything is paid that a bucket exists and that the login may write there. Throws
@@ -16,7 +16,7 @@ export async function checkBucketTarget(address: string, env?: Env, signal?: Abo
 }
 
 /** Copies the files of a result into a bucket, with the user's own login. Throws `BUCKET_REFUSED`. */
-export async function copyToBucket(options: ResultCopy): Promise<CopiedResult> {
+export async function copyToBucket(options: CopyResultOptions): Promise<CopiedResult> {
   const { files, env, onProgress } = options;
   const { name, path } = parseBucketAddress(options.to, "output.to");
   const failed = new AbortController();
@@ -34,7 +34,7 @@ export async function copyToBucket(options: ResultCopy): Promise<CopiedResult> {
           onProgress?.(done, total);
         });
     };
-    await Promise.all(Array.from({ length: AT_ONCE }, next));
+    await Promise.all(Array.from({ length: UPLOAD_CONCURRENCY }, next));
   };
   const [logs, others] = [files.filter(isLog), files.filter((file) => !isLog(file))];
   try {

@@ -17,8 +17,8 @@ export interface StoredCopy {
   readonly toldAt: number | undefined;
 }
 
-const KINDS = ["checkpoints", "inputs", "earlier-logs", "supervisors"] as const;
-const TOLD = "told";
+const COPY_SUBFOLDERS = ["checkpoints", "inputs", "earlier-logs", "supervisors"] as const;
+const EXPIRY_WARNING_FILE = "told";
 
 export function checkpointsFolder(state: string, { id, run }: RunRecord): string {
   // A resumed run shares its salt with the earlier one.
@@ -40,13 +40,13 @@ export function pathsOf(state: string, record: RunRecord): string[] {
   ];
 }
 
-const namesIn = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
-const factsOf = (path: string) => lstat(path).catch(() => undefined);
+const listFolder = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
+const tryLstat = (path: string) => lstat(path).catch(() => undefined);
 
 /** Finds the copies of these runs, and orphaned checkpoints. A shared path is assigned to the first record that uses it. */
 export async function storedCopies(state: string, records: readonly RunRecord[]): Promise<StoredCopy[]> {
-  const listed = KINDS.map(async (kind) =>
-    (await namesIn(join(state, kind))).map((name) => join(state, kind, name)),
+  const listed = COPY_SUBFOLDERS.map(async (kind) =>
+    (await listFolder(join(state, kind))).map((name) => join(state, kind, name)),
   );
   const [checkpoints = [], ...others] = await Promise.all(listed);
   const unclaimed = new Set([...checkpoints, ...others.flat()]);
@@ -61,16 +61,17 @@ export async function storedCopies(state: string, records: readonly RunRecord[])
   for (const { record, paths } of [...owned, ...orphans]) {
     const [first, ...rest] = paths;
     if (first === undefined) continue;
-    const sites = checkpoints.includes(first) ? await namesIn(first) : [];
-    const lists = await Promise.all(sites.map((site) => factsOf(join(first, site, "newest.json"))));
+    const sites = checkpoints.includes(first) ? await listFolder(first) : [];
+    const lists = await Promise.all(sites.map((site) => tryLstat(join(first, site, "newest.json"))));
     const newest = lists.find(Boolean);
     copies.push({
       record,
       paths: [first, ...rest],
       hasCheckpoint: newest !== undefined,
-      changedAt: Math.floor(((newest ?? (await factsOf(first)))?.mtimeMs ?? 0) / 1000),
+      changedAt: Math.floor(((newest ?? (await tryLstat(first)))?.mtimeMs ?? 0) / 1000),
       toldAt:
-        (sites.includes(TOLD) && Number(await readFile(join(first, TOLD), "utf8").catch(() => 0))) ||
+        (sites.includes(EXPIRY_WARNING_FILE) &&
+          Number(await readFile(join(first, EXPIRY_WARNING_FILE), "utf8").catch(() => 0))) ||
         undefined,
     });
   }
@@ -78,20 +79,20 @@ export async function storedCopies(state: string, records: readonly RunRecord[])
 }
 
 /** Records that the user was warned of a checkpoint's expiry. Without this marker, the checkpoint never expires. */
-export function noteTold({ paths: [folder] }: StoredCopy, now: number): void {
+export function recordExpiryWarning({ paths: [folder] }: StoredCopy, now: number): void {
   try {
-    replaceFile(join(folder, TOLD), `${now}`);
+    replaceFile(join(folder, EXPIRY_WARNING_FILE), `${now}`);
   } catch {
     // If the marker cannot be written, the user is simply warned again.
   }
 }
 
-export async function bytesOf({ paths }: Pick<StoredCopy, "paths">): Promise<number> {
+export async function diskUsageOf({ paths }: Pick<StoredCopy, "paths">): Promise<number> {
   let bytes = 0;
   for (const path of paths) {
     const below = await readdir(path, { recursive: true }).catch(() => [""]);
     await inParallel(below, 16, async (name) => {
-      const facts = await factsOf(join(path, name));
+      const facts = await tryLstat(join(path, name));
       bytes += facts?.isFile() ? facts.size : 0;
     });
   }
@@ -100,8 +101,8 @@ export async function bytesOf({ paths }: Pick<StoredCopy, "paths">): Promise<num
 
 /** Deletes a file or folder. Checkpoint manifests go first, so that an interruption leaves no manifest without its chunks. */
 export async function removeCopy(path: string): Promise<void> {
-  for (const site of await namesIn(path))
-    for (const name of await namesIn(join(path, site)))
+  for (const site of await listFolder(path))
+    for (const name of await listFolder(join(path, site)))
       if (name.endsWith(".json")) await rm(join(path, site, name), { force: true });
   await rm(path, { recursive: true, force: true });
 }

@@ -9,19 +9,19 @@ import { type RunRecord, runOf } from "../../run/record.ts";
 import { loadSelectedRecords } from "../../run/record-heads.ts";
 import type { Env } from "../bucket/address.ts";
 import { checkpointBucket } from "../bucket/checkpoints.ts";
-import { checkpointsAt } from "../checkpoint-folder.ts";
+import { openCheckpointStore } from "../checkpoint-folder.ts";
 import { chunkCache } from "../chunk-cache.ts";
 import { deliverLogs, earlierLogs } from "../earlier-logs.ts";
 import { folderSink } from "../folder-sink.ts";
 import { copyInputs, readInputsCopy } from "../inputs-copy.ts";
 import { readOutputCopy } from "../output-copy.ts";
-import { releasedProjectOf } from "../project-name.ts";
+import { legacyProjectNameOf } from "../project-name.ts";
 import { copyResult } from "../results.ts";
 import { outputOnDisk } from "../saved-output.ts";
-import { fetchedInputsOf } from "../sources/table.ts";
+import { pinRemoteInputs } from "../sources/table.ts";
 import { loadTask, readTaskFile } from "../task-file.ts";
 import { checkpointsFolder, removeCopy } from "./copy-folders.ts";
-import { takeHeldCopies } from "./held-copies.ts";
+import { importControllerCopies } from "./held-copies.ts";
 
 /** Returns the default name of a run's result folder: `NAME-1234abcd`. Later runs on a kept machine add their number. */
 export function resultName({
@@ -37,18 +37,18 @@ export function resultName({
   return `${safe}-${taskId.slice(2, 10)}${round === undefined ? "" : `-${round}`}`;
 }
 
-const nameOf = (record: RunRecord): string =>
+const resultNameOf = (record: RunRecord): string =>
   resultName({ ...record, taskId: runOf(record)?.taskId ?? record.id });
 
 /**
  * The supervisor's file storage in Node.js. Inputs and checkpoints go into the market's state folder, and results into a
  * folder of the user's choice. `env` supplies the user's credentials.
  */
-export function filesIn(state: string, store: RecordStore, env: Env): HostFiles {
+export function createDiskFiles(state: string, store: RecordStore, env: Env): HostFiles {
   const inputsAt = (id: Hex): string => join(state, "inputs", id);
   const memoFolder = join(state, "sent");
   const defaultFolder = (record: RunRecord): string =>
-    resolve((record.terms && record.origin.startedIn) ?? ".", nameOf(record));
+    resolve((record.terms && record.origin.startedIn) ?? ".", resultNameOf(record));
   /**
    * Finds a later run that uses the same result folder. A resumed run shares the earlier run's salt, so a sink cannot tell
    * them apart.
@@ -76,7 +76,7 @@ export function filesIn(state: string, store: RecordStore, env: Env): HostFiles 
     );
   };
   const checkpointsOf = (record: RunRecord, site: number) =>
-    checkpointsAt(join(checkpointsFolder(state, record), `${site}`), {
+    openCheckpointStore(join(checkpointsFolder(state, record), `${site}`), {
       within: join(state, "checkpoints"),
       lender: async () => {
         const before = record.resumes && (await store.load(record.resumes).catch(() => undefined));
@@ -108,14 +108,14 @@ export function filesIn(state: string, store: RecordStore, env: Env): HostFiles 
     saveInputs: (id, inputs) => copyInputs(inputs, inputsAt(id)),
     loadInputs: async ({ task }) => task?.inputs && readInputsCopy(inputsAt(task.inputs)),
     dropInputs: (id) => rm(inputsAt(id), { recursive: true, force: true }).catch(() => undefined),
-    pinInputs: (context) => fetchedInputsOf({ ...context, env }),
+    pinInputs: (context) => pinRemoteInputs({ ...context, env }),
     formerTask: async ({ run, origin: { file: path } }, runs, signal) => {
       if (run === undefined || path === undefined) return undefined;
       const { market, key } = runs;
       const { salt, duration, env: own } = run.spec;
       // The run keeps its own variables and time limit, which this process may not have been given.
       const read = await readTaskFile(path, { duration: `${duration}s` });
-      const project = run.leases[0]?.volumes?.project ?? read.project ?? releasedProjectOf(dirname(path));
+      const project = run.leases[0]?.volumes?.project ?? read.project ?? legacyProjectNameOf(dirname(path));
       const file = { ...read, project };
       const from = { path, file, key, salt, runs, memoFolder, signal, env: { ...own, ...env } };
       const inputs = await readInputsCopy(inputsAt(run.taskId));
@@ -130,7 +130,7 @@ export function filesIn(state: string, store: RecordStore, env: Env): HostFiles 
     onMoved: async ({ run }, { links }, signal) => run && earlierLogs({ folder: state, links }, run, signal),
     inherit: async (record, fetch) => {
       const folder = record.folder ?? defaultFolder(record);
-      await takeHeldCopies(state, record, folder, fetch);
+      await importControllerCopies(state, record, folder, fetch);
       return folder;
     },
     deliver: async (record, { signer: { links }, fetch, onProgress, signal, folder: to }) => {
@@ -146,7 +146,7 @@ export function filesIn(state: string, store: RecordStore, env: Env): HostFiles 
         logPath: join(folder, "log"),
         earlierLogsPath,
       };
-      const copiedTo = task?.copyTo && `${task.copyTo}/${nameOf(record)}`;
+      const copiedTo = task?.copyTo && `${task.copyTo}/${resultNameOf(record)}`;
       if (!copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };
       const { isLogWithheld } = await copyResult({
         folder,

@@ -24,7 +24,7 @@ import { isConcealed } from "../../run/secrets.ts";
 import type { ProcessIdentity } from "../processes.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 
-interface Following {
+interface LegacyFollowState {
   /** The result folder, or an empty string if the result is not wanted. */
   readonly folder: string;
   /** True if the run must not continue, because its result has been downloaded or the user has stopped it. */
@@ -35,7 +35,7 @@ interface Following {
   readonly logFile?: string | undefined;
 }
 
-const FOLLOWING: RecordFormat<Following> = {
+const FOLLOW_STATE_FORMAT: RecordFormat<LegacyFollowState> = {
   name: "record of a followed run",
   version: 1,
   fields: {
@@ -48,12 +48,12 @@ const FOLLOWING: RecordFormat<Following> = {
   },
 };
 
-interface Notes extends Pick<RunRecord["origin"], "file" | "project" | "startedIn"> {
+interface LegacyRunNotes extends Pick<RunRecord["origin"], "file" | "project" | "startedIn"> {
   readonly ended?: EndReason | undefined;
   readonly isStopped?: boolean | undefined;
 }
 
-const NOTES: RecordFormat<Notes> = {
+const NOTES_FORMAT: RecordFormat<LegacyRunNotes> = {
   name: "notes on a run",
   version: 1,
   fields: {
@@ -69,19 +69,19 @@ const NOTES: RecordFormat<Notes> = {
  * A run in the legacy format. `copyOf` identifies the record that it mirrors. Earlier releases preserve that field when
  * they change the run.
  */
-type Copy = StoredRun & {
+type LegacyRunCopy = StoredRun & {
   readonly copyOf?: { readonly id: Hex; readonly round: number; readonly state: string };
 };
 
 /** A feature that no node supports. Requiring it stops an earlier release from ordering a task without the task's secrets. */
-const NEEDS_SECRETS = "secrets-of-a-newer-client";
+const SECRETS_GUARD_FEATURE = "secrets-of-a-newer-client";
 
-const stateOf = ({ orders, round }: Pick<Run, "orders" | "round">): string =>
+const runFingerprintOf = ({ orders, round }: Pick<Run, "orders" | "round">): string =>
   `${orders.length} ${round ?? 1}`;
 
-export type Follower = Pick<Following, "follower" | "logFile">;
+export type SupervisorProcess = Pick<LegacyFollowState, "follower" | "logFile">;
 
-export class FormerRecords {
+export class LegacyRecords {
   readonly #folder: string;
   readonly #onUnreadable: ((error: DekuperError) => void) | undefined;
 
@@ -92,7 +92,7 @@ export class FormerRecords {
 
   /** Returns the record of a run that only an earlier release has stored. Throws as `readRecord` does. */
   read(taskId: Hex, isStrict: boolean): RunRecord | undefined {
-    const stored: Copy | undefined = readRecord(STORED_RUN_FORMAT, this.#path("", taskId));
+    const stored: LegacyRunCopy | undefined = readRecord(STORED_RUN_FORMAT, this.#path("", taskId));
     if (stored === undefined) return undefined;
     const run = this.#runOf(stored, taskId);
     const [lease] = run.leases.toSorted((one, other) => other.orderBefore - one.orderBefore) as [
@@ -117,11 +117,11 @@ export class FormerRecords {
 
   /** Reads the record fields stored in `kept/TASK.json` and `notes/TASK.json`. Undefined if neither file exists. */
   notesOf(taskId: Hex, isStrict = false): Partial<RunRecord> | undefined {
-    const following = tryReadRecord(FOLLOWING, this.#path("kept", taskId), (error) => {
+    const following = tryReadRecord(FOLLOW_STATE_FORMAT, this.#path("kept", taskId), (error) => {
       if (isStrict && error.code === "VERSION_UNSUPPORTED") throw error;
       this.#onUnreadable?.(error);
     });
-    const notes = tryReadRecord(NOTES, this.#path("notes", taskId), this.#onUnreadable);
+    const notes = tryReadRecord(NOTES_FORMAT, this.#path("notes", taskId), this.#onUnreadable);
     if (following === undefined && notes === undefined) return undefined;
     const { folder, isSettled, outcome, keepsUntil } = following ?? {};
     const { file, project, ended, isStopped } = notes ?? {};
@@ -166,10 +166,10 @@ export class FormerRecords {
   merge(record: RunRecord): RunRecord {
     const { run } = record;
     if (run === undefined || record.phase === "ended") return record;
-    const stored: Copy | undefined = tryReadRecord(STORED_RUN_FORMAT, this.#path("", run.taskId));
+    const stored: LegacyRunCopy | undefined = tryReadRecord(STORED_RUN_FORMAT, this.#path("", run.taskId));
     if (stored?.copyOf?.id !== record.id) return record;
     let merged = record;
-    if (stored.copyOf.state !== stateOf(stored)) {
+    if (stored.copyOf.state !== runFingerprintOf(stored)) {
       const changed = this.#runOf(stored, run.taskId);
       const isRerun = changed.spec.salt !== run.spec.salt;
       const anew = {
@@ -193,22 +193,24 @@ export class FormerRecords {
     return withPhase(merged);
   }
 
-  followerOf(taskId: Hex): Follower {
-    return tryReadRecord(FOLLOWING, this.#path("kept", taskId)) ?? {};
+  followerOf(taskId: Hex): SupervisorProcess {
+    return tryReadRecord(FOLLOW_STATE_FORMAT, this.#path("kept", taskId)) ?? {};
   }
 
   /** Updates whichever of the three legacy files have changed. `isShared` means that an earlier release is following the run. */
-  write(record: RunRecord, { follower, logFile }: Follower, isShared: boolean): void {
+  write(record: RunRecord, { follower, logFile }: SupervisorProcess, isShared: boolean): void {
     const { id, round = 1, run, pending, origin, end, folder = "" } = record;
     const taskId = runOf(record)?.taskId;
     if (taskId === undefined || (pending !== undefined && pending.before === undefined)) return;
-    const stored: Copy | undefined = tryReadRecord(STORED_RUN_FORMAT, this.#path("", taskId));
+    const stored: LegacyRunCopy | undefined = tryReadRecord(STORED_RUN_FORMAT, this.#path("", taskId));
     if ((stored?.copyOf?.round ?? 0) > round) return;
     if (run !== undefined) {
       const own = toStoredRun(run);
-      const guarded = isConcealed(run.spec) ? { specNeeds: [...(own.specNeeds ?? []), NEEDS_SECRETS] } : {};
+      const guarded = isConcealed(run.spec)
+        ? { specNeeds: [...(own.specNeeds ?? []), SECRETS_GUARD_FEATURE] }
+        : {};
       const spec = isShared && stored?.spec.salt === run.spec.salt ? { spec: stored.spec } : guarded;
-      const copy: Copy = { ...own, ...spec, copyOf: { id, round, state: stateOf(run) } };
+      const copy: LegacyRunCopy = { ...own, ...spec, copyOf: { id, round, state: runFingerprintOf(run) } };
       this.#replace(STORED_RUN_FORMAT, this.#path("", taskId), copy);
     }
     const stop = stopRequestOf(record);
@@ -216,7 +218,7 @@ export class FormerRecords {
     const [outcome, keepsUntil] = record.isDelivered
       ? [end?.outcome, stop ? undefined : record.warmUntil]
       : [];
-    this.#replace(FOLLOWING, this.#path("kept", taskId), {
+    this.#replace(FOLLOW_STATE_FORMAT, this.#path("kept", taskId), {
       folder,
       isSettled,
       outcome,
@@ -232,7 +234,7 @@ export class FormerRecords {
       ended: stop?.why ?? end?.ended,
       isStopped: stop?.settledAt === undefined ? undefined : true,
     };
-    this.#replace(NOTES, this.#path("notes", taskId), notes);
+    this.#replace(NOTES_FORMAT, this.#path("notes", taskId), notes);
   }
 
   /** Writes a file if its content has changed, but never overwrites a file from a newer release. */
@@ -246,8 +248,8 @@ export class FormerRecords {
     }
   }
 
-  #runOf({ copyOf: _, specNeeds, ...stored }: Copy, taskId: Hex): Run {
-    const needs = specNeeds?.filter((need) => need !== NEEDS_SECRETS);
+  #runOf({ copyOf: _, specNeeds, ...stored }: LegacyRunCopy, taskId: Hex): Run {
+    const needs = specNeeds?.filter((need) => need !== SECRETS_GUARD_FEATURE);
     return runOfStored({ ...stored, ...(needs?.length && { specNeeds: needs }) }, this.#path("", taskId));
   }
 

@@ -8,14 +8,15 @@ import type { ResultSink } from "../../data/sink.ts";
 import type { RunRecord } from "../../run/record.ts";
 import { folderSink } from "../folder-sink.ts";
 import { type Entry, readState, writeState } from "../folder-state.ts";
-import { placeIn } from "../place-in.ts";
+import { localPathIn } from "../place-in.ts";
 import { checkpointsFolder } from "./copy-folders.ts";
 
-const isThere = async (path: string): Promise<boolean> => (await readdir(path).catch(() => [])).length > 0;
+const isNonEmptyFolder = async (path: string): Promise<boolean> =>
+  (await readdir(path).catch(() => [])).length > 0;
 
 /** Moves a folder, unless it is empty or its target has files. Returns true if it did. */
 async function move(from: string, to: string): Promise<boolean> {
-  if (!(await isThere(from)) || (await isThere(to))) return false;
+  if (!(await isNonEmptyFolder(from)) || (await isNonEmptyFolder(to))) return false;
   await mkdir(dirname(to), { recursive: true });
   await rename(from, to).catch(async (error: NodeJS.ErrnoException) => {
     if (error.code !== "EXDEV") throw error;
@@ -28,7 +29,7 @@ async function move(from: string, to: string): Promise<boolean> {
  * Moves a run's copies into `held` for the user to download. The checkpoint is omitted if the provider has signed a result
  * or is still running, because then the provider has it.
  */
-export async function holdCopies(state: string, record: RunRecord, held: string): Promise<void> {
+export async function exportControllerCopies(state: string, record: RunRecord, held: string): Promise<void> {
   const { folder, end, isClosed, vacancies, run } = record;
   const isVacant = run?.leases.some(({ taskId, index }) => vacancies[`${taskId}/${index}`]);
   if (!isClosed && !isVacant) return;
@@ -38,10 +39,10 @@ export async function holdCopies(state: string, record: RunRecord, held: string)
 }
 
 /**
- * Adopts the copies that `holdCopies` set aside, without overwriting local ones. `fetch` downloads them and returns their
+ * Adopts the copies that `exportControllerCopies` set aside, without overwriting local ones. `fetch` downloads them and returns their
  * path within the sink.
  */
-export async function takeHeldCopies(
+export async function importControllerCopies(
   state: string,
   record: RunRecord,
   folder: string,
@@ -55,7 +56,7 @@ export async function takeHeldCopies(
     // Record the modification times on this disk, or every file would count as edited by the user.
     const entries: Record<string, Entry> = {};
     for (const [path, entry] of Object.entries(written.entries)) {
-      const { size, mtimeMs } = (await lstat(placeIn(folder, path)).catch(() => undefined)) ?? {};
+      const { size, mtimeMs } = (await lstat(localPathIn(folder, path)).catch(() => undefined)) ?? {};
       const isWhole = entry.kind === "file" && size === entry.onDisk.size && mtimeMs !== undefined;
       entries[path] = isWhole ? { ...entry, onDisk: { size, mtimeMs } } : entry;
     }

@@ -9,25 +9,25 @@ import type { LockHolder, Locks, ReleaseLock } from "../../run/host.ts";
 import { type RunRecord, runOf } from "../../run/record.ts";
 import { identify, isAlive, type ProcessIdentity } from "../processes.ts";
 import { replaceFile, tryReadRecord } from "../record-file.ts";
-import { type Follower, FormerRecords } from "./former-records.ts";
+import { LegacyRecords, type SupervisorProcess } from "./former-records.ts";
 
 interface Claim {
   readonly process?: ProcessIdentity | undefined;
   readonly logFile?: string | undefined;
 }
 
-const CLAIM: RecordFormat<Claim> = {
+const CLAIM_FORMAT: RecordFormat<Claim> = {
   name: "claim of a lock",
   version: 1,
   fields: { process: "object?", logFile: "string?" },
 };
 
 /** Maximum delay before each retry, in milliseconds. The actual delay is random, so that two processes do not collide again. */
-const pauseMs = backoff(10, 400);
+const maxRetryDelayMs = backoff(10, 400);
 
 /** For each lock path, the callers in this process that hold the lock or wait for it, in order. */
 const queues = new Map<string, Alarm[]>();
-let self: ProcessIdentity | undefined;
+let currentProcess: ProcessIdentity | undefined;
 
 /**
  * Locks shared by the processes of one machine. Each process writes its own claim file and then checks for others, so the
@@ -35,11 +35,11 @@ let self: ProcessIdentity | undefined;
  */
 export class FileLocks implements Locks {
   readonly #folder: string;
-  readonly #former: FormerRecords;
+  readonly #former: LegacyRecords;
   readonly #logFile: string | undefined;
 
   /** `logFile` is the log of this process, if it runs in the background. */
-  constructor(folder: string, former: FormerRecords, logFile?: string) {
+  constructor(folder: string, former: LegacyRecords, logFile?: string) {
     this.#folder = folder;
     this.#former = former;
     this.#logFile = logFile;
@@ -58,10 +58,10 @@ export class FileLocks implements Locks {
     };
     try {
       for (let tries = 1; ; tries++) {
-        const taken = queue[0] === turn ? this.#claim(lock) : { process: self };
+        const taken = queue[0] === turn ? this.#claim(lock) : { process: currentProcess };
         if (typeof taken === "function") return () => [taken, leave].forEach((release) => void release());
         onHeld?.({ pid: taken.process?.pid });
-        await turn.sleep(queue[0] === turn ? Math.random() * pauseMs(tries) : 1_000, signal);
+        await turn.sleep(queue[0] === turn ? Math.random() * maxRetryDelayMs(tries) : 1_000, signal);
       }
     } catch (error) {
       leave();
@@ -70,7 +70,7 @@ export class FileLocks implements Locks {
   }
 
   async holderOf(name: string): Promise<LockHolder | undefined> {
-    return holderOf(claimsOf(this.#lockOf("ordering", name))[0]);
+    return holderOf(liveClaimsOf(this.#lockOf("ordering", name))[0]);
   }
 
   async supervise(record: RunRecord): Promise<ReleaseLock | undefined> {
@@ -85,8 +85,8 @@ export class FileLocks implements Locks {
   }
 
   /** Returns the process that supervises a run. `isShared` means that it is from an earlier release and has no claim file. */
-  followerOf(record: RunRecord): Follower & { readonly isShared: boolean } {
-    const [claim] = claimsOf(this.#lockOf("supervisors", record.id));
+  followerOf(record: RunRecord): SupervisorProcess & { readonly isShared: boolean } {
+    const [claim] = liveClaimsOf(this.#lockOf("supervisors", record.id));
     if (claim !== undefined) return { follower: claim.process, logFile: claim.logFile, isShared: false };
     const taskId = record.terms === undefined ? runOf(record)?.taskId : undefined;
     const { follower, logFile } = taskId === undefined ? {} : this.#former.followerOf(taskId);
@@ -103,10 +103,14 @@ export class FileLocks implements Locks {
     const [folder, prefix] = lock;
     const own = `${prefix}-${randomUUID()}.json`;
     const path = join(folder, own);
-    self ??= identify(process.pid);
-    replaceFile(path, encodeRecord(CLAIM, { process: self, logFile: this.#logFile }).text, false);
+    currentProcess ??= identify(process.pid);
+    replaceFile(
+      path,
+      encodeRecord(CLAIM_FORMAT, { process: currentProcess, logFile: this.#logFile }).text,
+      false,
+    );
     const release = (): void => rmSync(path, { force: true });
-    const [other] = claimsOf(lock, own);
+    const [other] = liveClaimsOf(lock, own);
     if (other !== undefined) release();
     return other ?? release;
   }
@@ -117,7 +121,7 @@ type Lock = readonly [folder: string, prefix: string];
 const holderOf = ({ process: own, logFile }: Claim = {}): LockHolder | undefined =>
   own && { pid: own.pid, logFile };
 
-function namesIn(folder: string): string[] {
+function listJsonFiles(folder: string): string[] {
   try {
     return readdirSync(folder).filter((name) => name.endsWith(".json"));
   } catch {
@@ -126,14 +130,15 @@ function namesIn(folder: string): string[] {
 }
 
 /** Returns the claims of live processes, and deletes the others. */
-function claimsOf([folder, prefix]: Lock, except?: string): Claim[] {
-  return namesIn(folder)
+function liveClaimsOf([folder, prefix]: Lock, except?: string): Claim[] {
+  return listJsonFiles(folder)
     .filter((name) => name.startsWith(prefix) && name !== except)
     .flatMap((name) => {
-      const claim = tryReadRecord(CLAIM, join(folder, name));
+      const claim = tryReadRecord(CLAIM_FORMAT, join(folder, name));
       if (
         claim?.process !== undefined &&
-        ((claim.process.startedAt === self?.startedAt && claim.process.pid === self.pid) ||
+        ((claim.process.startedAt === currentProcess?.startedAt &&
+          claim.process.pid === currentProcess.pid) ||
           isAlive(claim.process))
       )
         return claim;
@@ -144,9 +149,11 @@ function claimsOf([folder, prefix]: Lock, except?: string): Claim[] {
 
 /** Returns the background processes that supervise the runs of one deployment: see `runsFolder`. */
 export function backgroundSupervisorsIn(folder: string): ProcessIdentity[] {
-  const former = new FormerRecords(folder);
-  const followers = namesIn(join(folder, "kept")).map((name) => former.followerOf(name.slice(0, -5) as Hex));
-  const claims = claimsOf([join(folder, "supervisors"), ""]).map(({ process: follower, logFile }) => ({
+  const former = new LegacyRecords(folder);
+  const followers = listJsonFiles(join(folder, "kept")).map((name) =>
+    former.followerOf(name.slice(0, -5) as Hex),
+  );
+  const claims = liveClaimsOf([join(folder, "supervisors"), ""]).map(({ process: follower, logFile }) => ({
     follower,
     logFile,
   }));

@@ -8,16 +8,16 @@ import { fromStored, RUN_RECORD_FORMAT, toStored } from "../../run/record-format
 import { headOf } from "../../run/record-heads.ts";
 import { readRecord, tryReadRecord, writeRecord } from "../record-file.ts";
 import { taskIdsIn } from "../run-folder.ts";
-import type { FormerRecords } from "./former-records.ts";
+import type { LegacyRecords } from "./former-records.ts";
 import type { FileLocks } from "./locks.ts";
-import type { RecordIndex, Shelf } from "./record-index.ts";
+import type { RecordIndex, RecordLocation } from "./record-index.ts";
 
-type Read = () => RunRecord | undefined;
+type RecordReader = () => RunRecord | undefined;
 
 /** Stores each run record in `records/ID.json`. `onUnreadable` is called for each record that has to be skipped. */
 export function recordFolder(
   folder: string,
-  former: FormerRecords,
+  former: LegacyRecords,
   locks: FileLocks,
   index: RecordIndex,
   onUnreadable?: (error: DekuperError) => void,
@@ -42,7 +42,7 @@ export function recordFolder(
   const each = <Item>(
     [ids, taskIds]: readonly [Hex[], Hex[]],
     isStrict: boolean,
-    take: (shelf: Shelf, id: Hex, read: Read) => Item | undefined,
+    take: (shelf: RecordLocation, id: Hex, read: RecordReader) => Item | undefined,
     idsOf: (item: Item) => Pick<RecordHead, "id" | "taskId">,
   ): Item[] => {
     const items: Item[] = [];
@@ -73,7 +73,7 @@ export function recordFolder(
     heads: async (isStrict) => {
       const files = await listed();
       return index.use((known) => {
-        const take = (shelf: Shelf, id: Hex, read: Read) =>
+        const take = (shelf: RecordLocation, id: Hex, read: RecordReader) =>
           known(shelf, id, () => {
             const record = read();
             return record && headOf(record);

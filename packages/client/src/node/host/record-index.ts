@@ -5,21 +5,21 @@ import type { RecordHead } from "../../run/record.ts";
 import { replaceFile } from "../record-file.ts";
 
 /** Where a record is stored: `own` is this release's `records/` folder, and `former` is the files of an earlier release. */
-export type Shelf = "own" | "former";
+export type RecordLocation = "own" | "former";
 
 /** The version of a record file, and the summary that was read from it. */
 type Entry = readonly [version: string, head: RecordHead];
-type Entries = Record<Shelf, Map<Hex, Entry>>;
+type Entries = Record<RecordLocation, Map<Hex, Entry>>;
 
 /** The index is saved once it has this many unsaved entries. */
-const SAVE_EVERY = 16;
+const MAX_UNSAVED_ENTRIES = 16;
 
 /**
  * Caches the summaries (`RecordHead`) of finished runs, so that a listing need not parse every record. An entry is valid
  * only while its file is unchanged, whichever release writes the file. The index can therefore be deleted at any time.
  */
 export class RecordIndex {
-  readonly #folders: Readonly<Record<Shelf, string>>;
+  readonly #folders: Readonly<Record<RecordLocation, string>>;
   readonly #path: string;
   /**
    * A marker file that is replaced whenever a closed record changes. Until then, the files in `records/` are checked only
@@ -39,17 +39,17 @@ export class RecordIndex {
   /** Calls `walk` with a lookup function that returns a record's cached summary, or calls `read` on a cache miss. */
   use<Result>(
     walk: (
-      headOf: (shelf: Shelf, id: Hex, read: () => RecordHead | undefined) => RecordHead | undefined,
+      headOf: (shelf: RecordLocation, id: Hex, read: () => RecordHead | undefined) => RecordHead | undefined,
     ) => Result,
   ): Result {
     this.#entries ??= load(this.#path);
-    const [entries, mark] = [this.#entries, versionOf(this.#mark)];
+    const [entries, mark] = [this.#entries, fileVersionOf(this.#mark)];
     const isCompared = mark === this.#comparedAt;
     const result = walk((shelf, id, read) => {
       const known = entries[shelf].get(id);
       if (known !== undefined && isCompared && shelf === "own") return known[1];
       // Take the version before reading, so that a file that changes in between is read again next time.
-      const version = versionOf(`${this.#folders[shelf]}/${id}.json`);
+      const version = fileVersionOf(`${this.#folders[shelf]}/${id}.json`);
       if (known?.[0] === version) return known[1];
       entries[shelf].delete(id);
       const head = read();
@@ -60,40 +60,42 @@ export class RecordIndex {
       return head;
     });
     this.#comparedAt = mark;
-    if (this.#unsaved >= SAVE_EVERY) this.#save(entries);
+    if (this.#unsaved >= MAX_UNSAVED_ENTRIES) this.#save(entries);
     return result;
   }
 
   /** Must be called after a closed record has been rewritten. */
   noteChange(): void {
     this.#comparedAt = undefined;
-    tried(() => replaceFile(this.#mark, "", false));
+    tryOrUndefined(() => replaceFile(this.#mark, "", false));
   }
 
   #save({ own, former }: Entries): void {
     this.#unsaved = 0;
     const stored = { version: 1, own: [...own.values()], former: [...former.values()] };
-    tried(() => replaceFile(this.#path, JSON.stringify(stored), false));
+    tryOrUndefined(() => replaceFile(this.#path, JSON.stringify(stored), false));
   }
 }
 
 function load(path: string): Entries {
   const parse = (): Entries | undefined => {
-    const stored = tryParseJson<{ version: number } & Record<Shelf, Entry[]>>(readFileSync(path, "utf8"));
+    const stored = tryParseJson<{ version: number } & Record<RecordLocation, Entry[]>>(
+      readFileSync(path, "utf8"),
+    );
     const mapOf = (entries: Entry[]) => new Map(entries.map((entry) => [entry[1].id, entry]));
     return stored?.version === 1 ? { own: mapOf(stored.own), former: mapOf(stored.former) } : undefined;
   };
-  return tried(parse) ?? { own: new Map(), former: new Map() };
+  return tryOrUndefined(parse) ?? { own: new Map(), former: new Map() };
 }
 
 /** Returns a fingerprint that changes with every write, since each write creates a new file. Empty if the file is missing. */
-function versionOf(path: string): string {
-  const facts = tried(() => statSync(path, { throwIfNoEntry: false }));
+function fileVersionOf(path: string): string {
+  const facts = tryOrUndefined(() => statSync(path, { throwIfNoEntry: false }));
   return facts === undefined ? "" : `${facts.ino} ${facts.size} ${facts.ctimeMs}`;
 }
 
 /** Ignores errors, because a damaged index or a full disk only makes listing slower. */
-function tried<Value>(work: () => Value): Value | undefined {
+function tryOrUndefined<Value>(work: () => Value): Value | undefined {
   try {
     return work();
   } catch {

@@ -7,9 +7,9 @@ import { getHeapStatistics } from "node:v8";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
 import { msg, subject } from "@dekuper/protocol/internal";
 import { folderContains, type ProjectFileSystem } from "../../task/inputs/file-system.ts";
-import { fileOn, readNow, scriptMode } from "../source-file.ts";
+import { readFirstBytesSync, scriptMode, sourceFileFromDisk } from "../source-file.ts";
 
-export const disk: ProjectFileSystem = {
+export const localFileSystem: ProjectFileSystem = {
   path: { sep, join, dirname, basename, relative },
   list: (folder) => readdir(folder),
   stat: (path) => lstat(path),
@@ -21,14 +21,14 @@ export const disk: ProjectFileSystem = {
     return entries;
   },
   async read(path, size) {
-    if (size !== undefined) return readNow(path, size);
+    if (size !== undefined) return readFirstBytesSync(path, size);
     return readFile(path).catch((error: NodeJS.ErrnoException) => {
       if (["ENOENT", "ENOTDIR", "EISDIR"].includes(error.code ?? "")) return undefined;
       throw error;
     });
   },
   async open(path, as, info: Stats, isInCommand) {
-    return fileOn(path, as, { ...info, mode: await scriptMode(path, info, isInCommand) });
+    return sourceFileFromDisk(path, as, { ...info, mode: await scriptMode(path, info, isInCommand) });
   },
   readLink: async (path) => ({
     target: await readlink(path),
@@ -44,13 +44,14 @@ export function foldersAbove(folder: string, top: string): string[] {
 }
 
 /** Tells whether an absolute path is `folder` itself or inside it. */
-export const isWithin = (path: string, folder: string): boolean => folderContains(disk, folder, path);
+export const isWithin = (path: string, folder: string): boolean =>
+  folderContains(localFileSystem, folder, path);
 
 /** Estimated heap bytes needed to list, encrypt and upload one entry. */
 const ENTRY_HEAP_BYTES = 1_536;
 
 /** Throws a helpful error if this many entries would exhaust the heap. Node.js would crash without naming the cause. */
-export function requireHeap(entries: number): void {
+export function requireHeapSpace(entries: number): void {
   const { heap_size_limit: has } = getHeapStatistics();
   if (entries * ENTRY_HEAP_BYTES <= has) return;
   const most = Math.floor(has / ENTRY_HEAP_BYTES).toLocaleString("en");

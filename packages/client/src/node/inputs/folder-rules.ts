@@ -12,10 +12,10 @@ import {
   type UploadRules,
 } from "../../task/inputs/ignore-rules.ts";
 import type { InputRoot } from "../../task/inputs/walk.ts";
-import { disk, foldersAbove } from "./disk.ts";
-import { type GitContext, gitRulesOf, gitRulesOfData } from "./git-rules.ts";
+import { foldersAbove, localFileSystem } from "./disk.ts";
+import { type GitContext, gitRulesOf, gitRulesOfDataFolder } from "./git-rules.ts";
 
-const FILES = { SkyPilot: ".skyignore", dstack: ".dstackignore" };
+const TOOL_IGNORE_FILES = { SkyPilot: ".skyignore", dstack: ".dstackignore" };
 
 export interface RulesContext extends GitContext {
   /** The real path of the task file's folder. */
@@ -32,7 +32,7 @@ export async function folderRulesOf(
   context: RulesContext,
 ): Promise<FolderRules> {
   if (kind === "repository") return {};
-  let own = dekuperRules(disk);
+  let own = dekuperRules(localFileSystem);
   for (const parent of isLinked ? [] : foldersAbove(folder, context.project)) own = await own.enter(parent);
   // A rule such as `data/*` must not empty a folder that the task file names.
   own = await own.without(join(folder, "any name"), false).enter(folder);
@@ -55,11 +55,11 @@ async function toolRulesOf(
   context: GitContext,
 ): Promise<FolderRules> {
   if (tool === "SkyPilot") {
-    if (!existsSync(join(folder, FILES.SkyPilot)))
-      return { own: ours, git: await gitRulesOfData(folder, context) };
-    return { own: combineRules(ours, await skyPilotRules(disk).enter(folder)) };
+    if (!existsSync(join(folder, TOOL_IGNORE_FILES.SkyPilot)))
+      return { own: ours, git: await gitRulesOfDataFolder(folder, context) };
+    return { own: combineRules(ours, await skyPilotRules(localFileSystem).enter(folder)) };
   }
-  let theirs = dstackRules(disk);
+  let theirs = dstackRules(localFileSystem);
   for (const holder of [...foldersAbove(folder, parse(folder).root), folder])
     theirs = await theirs.enter(holder);
   const warn: GitContext["warn"] = (warning) => {
@@ -69,9 +69,9 @@ async function toolRulesOf(
 }
 
 /** Returns a warning for each ignore file of another tool that is at the top of a folder but is not applied. */
-export function unreadRulesOf(folder: string, tool: string | undefined): TaskWarning[] {
+export function unusedIgnoreFileWarnings(folder: string, tool: string | undefined): TaskWarning[] {
   if (existsSync(join(folder, ".dekuperignore"))) return [];
-  return Object.entries(FILES)
+  return Object.entries(TOOL_IGNORE_FILES)
     .filter(([owner, name]) => owner !== tool && existsSync(join(folder, name)))
     .map(([owner, name]) => ({
       kind: "rules-not-read",

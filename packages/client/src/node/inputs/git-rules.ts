@@ -3,8 +3,8 @@ import { parentsOf } from "../../base/paths.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { type GitRules, gitRulesFromFiles, IgnoreFileStack } from "../../task/inputs/ignore-rules.ts";
 import { GitError, runGit } from "../run-git.ts";
-import { disk, foldersAbove } from "./disk.ts";
-import { gitFolderOf, readGitSettings, topOf } from "./git-settings.ts";
+import { foldersAbove, localFileSystem } from "./disk.ts";
+import { findGitRoot, gitFolderOf, readGitSettings } from "./git-settings.ts";
 
 export interface GitContext {
   readonly warn: (warning: TaskWarning) => void;
@@ -17,13 +17,13 @@ export interface GitContext {
  * itself are disregarded, because otherwise nothing would be uploaded.
  */
 export async function gitRulesOf(folder: string, context: GitContext): Promise<GitRules> {
-  const top = await topOf(folder);
-  if (top === undefined) return withoutGit(folder, await noRules().enter(folder), context);
+  const top = await findGitRoot(folder);
+  if (top === undefined) return rulesWithoutGit(folder, await noRules().enter(folder), context);
   try {
-    const kept = await list(folder, ["--cached", "--others"], context);
+    const kept = await gitLsFiles(folder, ["--cached", "--others"], context);
     if (kept.length > 0 || folder === top || !(await matchesRule(folder, context))) {
       const paths = kept.map((path) => path.replace(/\/$/, "").normalize());
-      return new AskedRules(
+      return new GitCommandRules(
         { root: folder, kept: new Set([...paths, ...paths.flatMap(parentsOf)]) },
         folder,
         context,
@@ -37,29 +37,29 @@ export async function gitRulesOf(folder: string, context: GitContext): Promise<G
         message: `git cannot list the files of ${top} (${error.message}). Files that match one of its rules are excluded, even committed ones.`,
       });
   }
-  const { above, isIgnored } = await rulesAbove(folder, top);
+  const { above, isIgnored } = await readInheritedRules(folder, top);
   if (isIgnored)
     context.warn({
       kind: "folder-ignored",
       message: `The repository ${top} ignores all of ${folder}. Its files are uploaded, except those that other rules name.`,
     });
   const rules = isIgnored ? above.without(folder, true) : above;
-  return withoutGit(folder, await rules.enter(folder), context);
+  return rulesWithoutGit(folder, await rules.enter(folder), context);
 }
 
 /** Like `gitRulesOf`, but if git ignores everything in the folder, as with a data set, only the rules inside the folder apply. */
-export async function gitRulesOfData(folder: string, context: GitContext): Promise<GitRules> {
-  const kept = await list(folder, ["--cached", "--others"], context).catch((error: unknown) => {
+export async function gitRulesOfDataFolder(folder: string, context: GitContext): Promise<GitRules> {
+  const kept = await gitLsFiles(folder, ["--cached", "--others"], context).catch((error: unknown) => {
     if (!(error instanceof GitError)) throw error;
   });
   if (kept?.length !== 0) return gitRulesOf(folder, context);
-  return withoutGit(folder, await noRules().enter(folder), context);
+  return rulesWithoutGit(folder, await noRules().enter(folder), context);
 }
 
 /** Lists the files that git ignores in a folder, as relative paths. Empty outside a repository or if git fails. */
 export async function ignoredFilesOf(folder: string, context: GitContext): Promise<string[]> {
-  if ((await topOf(folder)) === undefined) return [];
-  return list(folder, ["--others", "--ignored"], context).catch((error: unknown) => {
+  if ((await findGitRoot(folder)) === undefined) return [];
+  return gitLsFiles(folder, ["--others", "--ignored"], context).catch((error: unknown) => {
     if (error instanceof GitError) return [];
     throw error;
   });
@@ -72,7 +72,7 @@ interface Listing {
 }
 
 /** Evaluates ignore rules by running git. */
-class AskedRules implements GitRules {
+class GitCommandRules implements GitRules {
   private readonly listing: Listing;
   private readonly folder: string;
   private readonly context: GitContext;
@@ -99,22 +99,26 @@ class AskedRules implements GitRules {
   async enter(folder: string, isTakenIn: boolean): Promise<GitRules> {
     const { listing, context } = this;
     if ((await gitFolderOf(folder)) !== undefined) return gitRulesOf(folder, context);
-    const top = isTakenIn && (await matchesRule(folder, context)) ? await topOf(folder) : undefined;
-    if (top === undefined) return new AskedRules(listing, folder, context);
-    return withoutGit(folder, await (await rulesAbove(folder, top)).above.enter(folder), context);
+    const top = isTakenIn && (await matchesRule(folder, context)) ? await findGitRoot(folder) : undefined;
+    if (top === undefined) return new GitCommandRules(listing, folder, context);
+    return rulesWithoutGit(
+      folder,
+      await (await readInheritedRules(folder, top)).above.enter(folder),
+      context,
+    );
   }
 }
 
-const withoutGit = (folder: string, rules: IgnoreFileStack, context: GitContext): GitRules =>
-  gitRulesFromFiles(disk, folder, rules, async (inner) =>
+const rulesWithoutGit = (folder: string, rules: IgnoreFileStack, context: GitContext): GitRules =>
+  gitRulesFromFiles(localFileSystem, folder, rules, async (inner) =>
     (await gitFolderOf(inner)) === undefined ? undefined : gitRulesOf(inner, context),
   );
 
 const noRules = (ignoresCase = false): IgnoreFileStack =>
-  new IgnoreFileStack(disk, ".gitignore", ignoresCase);
+  new IgnoreFileStack(localFileSystem, ".gitignore", ignoresCase);
 
 /** Reads the rules that a folder inherits in its repository, and tells whether they ignore the folder or an ancestor. */
-async function rulesAbove(
+async function readInheritedRules(
   folder: string,
   top: string,
 ): Promise<{ readonly above: IgnoreFileStack; readonly isIgnored: boolean }> {
@@ -131,7 +135,7 @@ async function rulesAbove(
 }
 
 /** Runs a read-only git command, without starting any program from the repository's configuration or fetching anything. */
-async function ask(
+async function runReadOnlyGit(
   folder: string,
   args: readonly string[],
   { signal }: GitContext,
@@ -142,8 +146,8 @@ async function ask(
   return answer.split("\0").slice(0, -1);
 }
 
-const list = (folder: string, which: readonly string[], context: GitContext): Promise<string[]> =>
-  ask(folder, ["ls-files", "-z", "--exclude-standard", ...which], context);
+const gitLsFiles = (folder: string, which: readonly string[], context: GitContext): Promise<string[]> =>
+  runReadOnlyGit(folder, ["ls-files", "-z", "--exclude-standard", ...which], context);
 
 /** Returns the paths below a folder that match a rule, committed or not. */
 async function checkIgnore(
@@ -153,7 +157,7 @@ async function checkIgnore(
 ): Promise<Set<string>> {
   const input = paths.map((path) => `./${path}\0`).join(""); // git treats a leading `:` as pathspec magic
   const args = ["check-ignore", "-z", "--stdin", "--no-index"];
-  const matching = await ask(folder, args, context, input).catch((error: unknown) => {
+  const matching = await runReadOnlyGit(folder, args, context, input).catch((error: unknown) => {
     if (error instanceof GitError && error.code === 1) return []; // no path matches
     throw error;
   });

@@ -7,7 +7,7 @@ import type { ExcludedEntry, WalkResult } from "../../task/inputs/walk.ts";
  * Lists the paths excluded from the upload, as the task would see them. A path that one input excludes and another uploads
  * is not listed. For a partly uploaded folder, the remaining entries are listed.
  */
-export async function leftOutOf(inputs: readonly WalkResult[]): Promise<string[]> {
+export async function listExcludedPaths(inputs: readonly WalkResult[]): Promise<string[]> {
   const sent = new Set<string>();
   const holders = new Set<string>();
   for (const { root, entries } of inputs) {

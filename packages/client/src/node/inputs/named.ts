@@ -11,7 +11,7 @@ import { isWithin } from "./disk.ts";
  * @param folder the task file's folder, as the caller wrote it
  * @param project the same folder with symlinks resolved
  */
-export async function namedBy(
+export async function resolveInputPaths(
   { from, to }: { readonly from: string; readonly to?: string | undefined },
   folder: string,
   project: string,
@@ -32,17 +32,17 @@ export async function namedBy(
   }
   const matches: string[] = [];
   if (/[*?[{]/.test(path)) for await (const match of glob(path, { cwd: folder })) matches.push(match);
-  if (matches.length === 0) throw await missing(from, named);
+  if (matches.length === 0) throw await inputMissingError(from, named);
   return Promise.all(
     matches.sort().map(async (match) => {
       const one = resolve(folder, match);
-      const real = await realpath(one).catch(async () => Promise.reject(await missing(match, one)));
+      const real = await realpath(one).catch(async () => Promise.reject(await inputMissingError(match, one)));
       return describe(one, real, [to, basename(one)].filter(Boolean).join("/"), "pattern");
     }),
   );
 }
 
-async function missing(from: string, named: string): Promise<DekuperError> {
+async function inputMissingError(from: string, named: string): Promise<DekuperError> {
   const names = await readdir(dirname(named)).catch(() => []);
   const volume = /^(.+):\/+(.+)$/.exec(from); // Docker's `source:/target` syntax
   const like = names.find(

@@ -8,23 +8,23 @@ import { invalidFieldError } from "../../model/task-problems.ts";
 import { isLfsPointer, lfsPointersError, mayBeLfsPointer } from "../../task/inputs/lfs.ts";
 import type { Checkout, ClientFetchedSource } from "../../task/sources/source.ts";
 import { GitError, runGit } from "../run-git.ts";
-import { readNow } from "../source-file.ts";
+import { readFirstBytesSync } from "../source-file.ts";
 
 /** Matches scheme and host first, so that the `@` in `git@host` is not read as a version. */
-const ADDRESS =
+const GIT_URL_PATTERN =
   /^(?:git\+(?=https?:|ssh:|file:)|(?=git:))([a-z]+:\/\/[^/\s]*\/[^\s@]+)(?:@([\w][\w./+-]*))?$/;
-const COMMIT = /^[0-9a-f]{40}$/;
+const COMMIT_HASH_PATTERN = /^[0-9a-f]{40}$/;
 /** How long an unused checkout is kept, in milliseconds. */
-const KEPT_MS = 30 * 86_400_000;
+const CHECKOUT_RETENTION_MS = 30 * 86_400_000;
 /** Makes git fetch Git LFS files, even if `git lfs install` never ran. */
-const WITH_LFS = ["-c", "filter.lfs.process=git-lfs filter-process", "-c", "filter.lfs.required=true"];
+const LFS_FILTER_ARGS = ["-c", "filter.lfs.process=git-lfs filter-process", "-c", "filter.lfs.required=true"];
 
-const VERSIONS =
+const LIST_VERSIONS_HINT =
   "`git ls-remote` with this address shows the repository's branches and tags. Commits need all 40 digits.";
-const INSTALL_LFS = "Install git-lfs, then run the command again.";
-const LFS_FAILED =
+const INSTALL_LFS_HINT = "Install git-lfs, then run the command again.";
+const LFS_FAILED_HINT =
   "If the repository uses Git LFS, `git lfs pull` in a clone of it shows why its files do not arrive.";
-const NOT_TRACKED =
+const LFS_NOT_TRACKED_HINT =
   "git-lfs did not replace them: see .gitattributes and `lfs.fetchexclude`. Or clone the repository and name its folder.";
 
 /** A git repository at a commit, such as `git+https://host/org/name@v1`. */
@@ -40,38 +40,39 @@ export const gitSource: ClientFetchedSource = {
  * also if the checkout contains Git LFS pointers instead of files.
  */
 async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
-  const [, url, version = "HEAD"] = ADDRESS.exec(from) ?? [];
-  const shown = withoutLogin(from);
+  const [, url, version = "HEAD"] = GIT_URL_PATTERN.exec(from) ?? [];
+  const shown = redactCredentials(from);
   if (url === undefined) throw invalidFieldError("inputs", shown, "git+https://HOST/REPOSITORY@VERSION");
   const git = async (...args: string[]): Promise<string> => {
     const answer = await runGit(args, { env: { GIT_LFS_SKIP_SMUDGE: "0" }, signal }).catch(
       (error: unknown) => {
         if (!(error instanceof GitError)) throw error;
-        throw missing(
+        throw inputMissingError(
           shown,
-          withoutLogin(error.message),
-          args.includes("filter.lfs.required=true") ? LFS_FAILED : VERSIONS,
+          redactCredentials(error.message),
+          args.includes("filter.lfs.required=true") ? LFS_FAILED_HINT : LIST_VERSIONS_HINT,
         );
       },
     );
     return answer.trim();
   };
-  const commit = COMMIT.test(version)
+  const commit = COMMIT_HASH_PATTERN.test(version)
     ? version
     : commitOf(await git("ls-remote", url, ...refsOf(version)), version);
-  if (commit === undefined) throw missing(shown, `there is no branch or tag ${version}`, VERSIONS);
+  if (commit === undefined)
+    throw inputMissingError(shown, `there is no branch or tag ${version}`, LIST_VERSIONS_HINT);
   const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "dekuper", "git");
   const folder = join(cache, `${createHash("sha256").update(url).digest("hex").slice(0, 16)}-${commit}`);
-  const address = withoutLogin(from.slice(0, from.indexOf(url)) + url);
+  const address = redactCredentials(from.slice(0, from.indexOf(url)) + url);
   const found = { folder, name: basename(url, ".git"), address, commit };
   const now = new Date();
   if ((await utimes(folder, now, now).catch(() => "missing")) !== "missing") {
     // The cache is shared with release 0.1.0, whose checkouts may contain Git LFS pointers.
-    if ((await pointersIn(folder)).length === 0) return found;
+    if ((await findLfsPointers(folder)).length === 0) return found;
     await rm(folder, { recursive: true, force: true });
   }
   await mkdir(cache, { recursive: true });
-  await removeUnused(cache, now.getTime() - KEPT_MS);
+  await removeUnused(cache, now.getTime() - CHECKOUT_RETENTION_MS);
   const staging = await mkdtemp(join(cache, "new-"));
   try {
     const [repository, files] = [join(staging, "git"), join(staging, "files")];
@@ -81,9 +82,19 @@ async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
     await git(...own, "fetch", "--quiet", "--depth=1", url, commit);
     const hasLfs = await runGit(["lfs", "version"], { signal }).then(Boolean, () => false);
     if (hasLfs) await git(...own, "remote", "add", "origin", url); // git-lfs derives its server from the remote
-    await git(...own, ...(hasLfs ? WITH_LFS : []), "checkout", "--quiet", "--force", commit, "--", ".");
-    const pointers = (await pointersIn(files)).map((path) => `${found.name}/${path}`);
-    if (pointers.length > 0) throw lfsPointersError(pointers, hasLfs ? NOT_TRACKED : INSTALL_LFS);
+    await git(
+      ...own,
+      ...(hasLfs ? LFS_FILTER_ARGS : []),
+      "checkout",
+      "--quiet",
+      "--force",
+      commit,
+      "--",
+      ".",
+    );
+    const pointers = (await findLfsPointers(files)).map((path) => `${found.name}/${path}`);
+    if (pointers.length > 0)
+      throw lfsPointersError(pointers, hasLfs ? LFS_NOT_TRACKED_HINT : INSTALL_LFS_HINT);
     // Set all file times to the commit time, so that a commit gives identical inputs on every machine.
     const time = Number(await git(...own, "log", "-1", "--format=%ct", commit));
     for (const path of await readdir(files, { recursive: true }))
@@ -98,14 +109,14 @@ async function checkOut(from: string, signal?: AbortSignal): Promise<Checkout> {
 }
 
 /** Removes credentials from the URLs in a text. User names may be tokens and are removed too, except in SSH URLs. */
-function withoutLogin(text: string): string {
+function redactCredentials(text: string): string {
   return text.replace(/([a-z]+):\/\/([^/\s]*)@/gi, (_, scheme: string, login: string) =>
     scheme === "ssh" ? `ssh://${login.split(":")[0]}@` : `${scheme}://`,
   );
 }
 
 /** Lists the Git LFS pointer files in a checkout. */
-async function pointersIn(folder: string): Promise<string[]> {
+async function findLfsPointers(folder: string): Promise<string[]> {
   const pointers: string[] = [];
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
@@ -140,11 +151,11 @@ function commitOf(answer: string, version: string): string | undefined {
     .find((commit) => commit !== undefined);
 }
 
-const missing = (from: string, why: string, hint: string): DekuperError =>
+const inputMissingError = (from: string, why: string, hint: string): DekuperError =>
   new DekuperError("INPUT_MISSING", msg`${subject("inputs")}${from}: ${why}.`, {
     details: { field: "inputs", from },
     hint,
   });
 
 const isPointerFile = (path: string, size: number): boolean =>
-  mayBeLfsPointer(size) && isLfsPointer(decodeText(readNow(path, size)));
+  mayBeLfsPointer(size) && isLfsPointer(decodeText(readFirstBytesSync(path, size)));

@@ -37,12 +37,12 @@ export const sourceOf = (from: string): InputSource | undefined =>
   inputSources.find(({ pattern }) => pattern.test(from));
 
 /** Pins the inputs that providers download themselves, from any source. `readInputs` collects the uploaded inputs. */
-export function fetchedInputsOf(context: SourceContext): Promise<FetchedInputs> {
+export function pinRemoteInputs(context: SourceContext): Promise<FetchedInputs> {
   return pinInputs(inputSources, context);
 }
 
 /** Returns the path below /input for an input that the provider downloads itself. Does not contact the source. */
-export function fetchedPlaceOf({ from, to }: TaskFileInput): string {
+export function remoteInputPathOf({ from, to }: TaskFileInput): string {
   const source = sourceOf(from);
   const suffix = source !== undefined && "pin" in source ? source.suffix : undefined;
   return to || ((suffix ? from.replace(suffix, "") : from).split("/").findLast(Boolean) ?? "");
