@@ -1,7 +1,7 @@
 import { toJson } from "@dekuper/protocol";
 import type { Command } from "commander";
 import { CommandContext, type GlobalOptions, type Runtime } from "./context.ts";
-import { forCaller } from "./output/callers-words.ts";
+import { renderErrorForCaller } from "./output/callers-words.ts";
 import type { Streams, Terminal } from "./output/terminal.ts";
 
 /** A command's result: one JSON value, and the same for people. */
@@ -66,7 +66,7 @@ export function handle(command: Command, runtime: Runtime, load: Entry["load"]):
       runtime.exitCode = answer.exitCode ?? 0;
       hasAnswered = true;
     } catch (error) {
-      throw forCaller(context.out.caller, error);
+      throw renderErrorForCaller(context.out.caller, error);
     } finally {
       await Promise.all(takeovers);
       await context.close(hasAnswered);

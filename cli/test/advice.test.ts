@@ -6,7 +6,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { inTaskFile, msg, option, plainText, setting, subject } from "@dekuper/protocol/internal";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { adviceFor } from "../src/consumer/advice.ts";
-import { callerOf, forCaller, renderForCaller, withSetting } from "../src/output/callers-words.ts";
+import { callerOf, renderErrorForCaller, renderForCaller, withSetting } from "../src/output/callers-words.ts";
 
 const COMMAND = callerOf({}, {});
 const NO_FILE = { ...COMMAND, hasFile: false };
@@ -145,8 +145,8 @@ describe("a message that names a field", () => {
   it("blames the flag only if the value came from there, and keeps an error's code", () => {
     const message = msg`${subject("resources.storage")}got 1Gi, expected more.`;
     const error = new DekuperError("TASK_FILE_INVALID", message, { details: { field: "resources.storage" } });
-    assert.equal(forCaller(PYTHON, error), error);
-    assert.partialDeepStrictEqual(forCaller(callerOf({}, { storage: "1Gi" }), error).toJSON(), {
+    assert.equal(renderErrorForCaller(PYTHON, error), error);
+    assert.partialDeepStrictEqual(renderErrorForCaller(callerOf({}, { storage: "1Gi" }), error).toJSON(), {
       code: "TASK_FILE_INVALID",
       message: "--storage: got 1Gi, expected more.",
       details: { field: "resources.storage" },

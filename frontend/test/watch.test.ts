@@ -4,8 +4,8 @@ import { listingSink } from "@dekuper/client/internal";
 import type { UsageSample } from "@dekuper/protocol/internal";
 import { allFiles, oneFile, type Source } from "../features/files/transfer.ts";
 import { describeDeletion, mayBeDeleted } from "../features/watch/deletion.ts";
-import { figuresIn, joinedFigures } from "../features/watch/figures.ts";
-import { withStatus } from "../features/watch/history.ts";
+import { collectMetrics, joinMetrics } from "../features/watch/figures.ts";
+import { updateHistory } from "../features/watch/history.ts";
 import { LogBuffer } from "../features/watch/log-book.ts";
 import { idleSeconds } from "../features/watch/usage.ts";
 
@@ -64,7 +64,9 @@ describe("the figures of a running job", () => {
     await to.write(bytes('{"step": 1, "loss": 0.5}\n'));
     await to.close();
     await sink.commit();
-    assert.deepEqual((await figuresIn(sink.files, new LogBuffer())).get("loss"), [{ step: 1, value: 0.5 }]);
+    assert.deepEqual((await collectMetrics(sink.files, new LogBuffer())).get("loss"), [
+      { step: 1, value: 0.5 },
+    ]);
     assert.deepEqual([sink.listing().length, await sink.copy?.()], [2, undefined]);
   });
 });
@@ -77,9 +79,9 @@ describe("the history of a run", () => {
       { attempt: 1, workers: ["waiting", "lost"] },
       { attempt: 2, workers: ["running", "running"] },
     ] as const;
-    let history: ReturnType<typeof withStatus> | undefined;
+    let history: ReturnType<typeof updateHistory> | undefined;
     for (const [time, { attempt, workers }] of statuses.entries())
-      history = withStatus(history, { attempt, workers: [...workers] }, { time });
+      history = updateHistory(history, { attempt, workers: [...workers] }, { time });
     assert.deepEqual(history?.moments, [
       { time: 1, words: "worker-1 was lost. Another one takes its place." },
       { time: 3, words: "Attempt 2 began: all workers start again." },
@@ -87,7 +89,7 @@ describe("the history of a run", () => {
   });
 
   it("does not guess when an attempt began that this browser did not see", () => {
-    assert.deepEqual(withStatus(undefined, { attempt: 3, workers: ["running"] }, { time: 9 }).moments, []);
+    assert.deepEqual(updateHistory(undefined, { attempt: 3, workers: ["running"] }, { time: 9 }).moments, []);
   });
 });
 
@@ -110,7 +112,7 @@ describe("the curves of a run", () => {
     for (let step = 0; step < 100; step++)
       book.write(0, bytes(`\u001b[1mstep ${step}\u001b[0m loss ${step}.5\r`.replace(/(?<=9\.5)\r/, "\n")));
     book.write(0, bytes("step 100 loss 0.1"));
-    const loss = (await figuresIn(new Map(), book)).get("loss") ?? [];
+    const loss = (await collectMetrics(new Map(), book)).get("loss") ?? [];
     assert.deepEqual([loss.length, loss[0], loss.at(-1)?.step], [100, { step: 0, value: 0.5 }, 99]);
   });
 
@@ -118,7 +120,7 @@ describe("the curves of a run", () => {
     const curves = (all: Record<string, number[]>, value: number) =>
       new Map(Object.entries(all).map(([name, steps]) => [name, steps.map((step) => ({ step, value }))]));
     const joined = (later: Record<string, number[]>) =>
-      [...joinedFigures(curves({ loss: [0, 10, 20], acc: [10, 20] }, 1), curves(later, 2))].map(
+      [...joinMetrics(curves({ loss: [0, 10, 20], acc: [10, 20] }, 1), curves(later, 2))].map(
         ([name, points]) => `${name} ${points.map(({ step, value }) => `${step}:${value}`).join(" ")}`,
       );
     assert.deepEqual(joined({ loss: [20, 30] }), ["loss 0:1 10:1 20:2 30:2", "acc 10:1"]);

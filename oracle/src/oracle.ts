@@ -12,12 +12,12 @@ import { createMetrics } from "./service/metrics.ts";
 import { watchHealth } from "./service/watch-health.ts";
 import { connectChain } from "./startup/chain.ts";
 import { connectCluster } from "./startup/cluster.ts";
-import type { Base } from "./startup/components.ts";
+import type { DaemonContext } from "./startup/components.ts";
 import { runLeases } from "./startup/leases.ts";
-import { openMarket } from "./startup/market.ts";
+import { createMarketServices } from "./startup/market.ts";
 import { openMesh } from "./startup/mesh.ts";
-import { keepPresent, openPeer } from "./startup/presence.ts";
-import { serve } from "./startup/service.ts";
+import { registerAndAnnounce, startPeerService } from "./startup/presence.ts";
+import { serveMonitoring } from "./startup/service.ts";
 import { openState } from "./startup/state.ts";
 
 export interface OracleOptions {
@@ -69,7 +69,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     const node = state.account.address;
     const followed = new FollowedConfig(config, log);
     const onError = (error: unknown) => log.warn({ error: errorFields(error) }, "sale-not-recorded");
-    const base: Base = {
+    const base: DaemonContext = {
       config,
       settings: () => followed.current,
       ledger: new Ledger({ db: state.sales, journal: state.leases, now: clock.now, onError }),
@@ -92,14 +92,14 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     const chain = await connectChain(base);
     const cluster = await connectCluster(base, chain, options.driver);
     const links = await openMesh(base, chain, cluster);
-    const market = openMarket(base, chain, cluster, links);
+    const market = createMarketServices(base, chain, cluster, links);
     const runs = runLeases(base, chain, cluster, market, links);
     const watched = { ...base, stateDir: config.stateDir, room: market.room, pollMs: config.pollInterval };
     life.run(watchHealth(watched, life.signal));
-    const peer = await openPeer(base, chain, cluster, market, runs, links);
-    const url = await serve(base, chain, cluster, market, peer);
+    const peer = await startPeerService(base, chain, cluster, market, runs, links);
+    const url = await serveMonitoring(base, chain, cluster, market, peer);
     life.signal.throwIfAborted();
-    await keepPresent(base, chain, cluster, market, peer, links);
+    await registerAndAnnounce(base, chain, cluster, market, peer, links);
     life.signal.throwIfAborted();
     const { peerId, multiaddrs } = peer;
     log.info({ node, peerId, multiaddrs, url }, "oracle-started");

@@ -7,8 +7,8 @@ import type { TaskSpec } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 import {
   type Caller,
+  comesFromTaskFile,
   describeSetting,
-  isInFile,
   SETTINGS,
   type Setting,
   withSetting,
@@ -18,7 +18,7 @@ import type { Terminal } from "../output/terminal.ts";
 import { typedPath } from "../running/find-run.ts";
 
 /** Advice as the command reports it. The JSON keys are documented in docs/json.md. */
-export interface WordedAdvice {
+export interface RenderedAdvice {
   readonly cause: string;
   /** What to change, in the caller's terms: a flag, a task file field or a Python argument. */
   readonly change: string;
@@ -26,7 +26,7 @@ export interface WordedAdvice {
   readonly setting: ((typeof SETTINGS)[Setting] & { readonly name: Setting; readonly value: string }) | null;
 }
 
-type Found = { readonly cause: string } & (
+type SuggestedFix = { readonly cause: string } & (
   | { readonly setting: Setting; readonly value: string }
   | { readonly setting?: undefined; readonly change: string }
 );
@@ -36,37 +36,38 @@ export function adviceFor(
   advice: Advice | undefined,
   record: Pick<RunRecord, "origin" | "task" | "run"> | undefined,
   token: Pick<TokenInfo, "symbol" | "decimals">,
-): WordedAdvice | undefined {
+): RenderedAdvice | undefined {
   const { spec } = record?.run ?? record?.task ?? {};
   if (advice === undefined || record === undefined || spec === undefined) return undefined;
   const { file: path, again = "" } = record.origin;
   const file = path !== undefined && existsSync(path) ? typedPath(path) : undefined;
   const flags = [...given.flags, ...(again.replace(/ -- .*/s, "").match(/--[\w-]+/g) ?? [])];
   const caller = { ...given, flags, hasFile: file !== undefined };
-  const found = "had" in advice ? higherLimit(advice, token) : mending(advice, record, spec, caller, file);
+  const found =
+    "had" in advice ? suggestHigherLimit(advice, token) : suggestFix(advice, record, spec, caller, file);
   if (found?.setting === undefined)
     return found && { cause: found.cause, change: found.change, setting: null };
   const { cause, setting: name, value } = found;
   const { field } = SETTINGS[name];
   const change =
-    caller.isPython || !isInFile(caller, name)
+    caller.isPython || !comesFromTaskFile(caller, name)
       ? `give \`${describeSetting(caller, name, value)}\``
       : "isList" in SETTINGS[name]
-        ? `add ${inFile(name, value, record)} to \`${field}\` in ${file}`
+        ? `add ${formatForTaskFile(name, value, record)} to \`${field}\` in ${file}`
         : `set \`${field}\` to ${value} in ${file}`;
   return { cause, change, setting: { ...SETTINGS[name], name, value } };
 }
 
 /** Formats a value for the task file, where paths are relative to the file's folder. */
-function inFile(name: Setting, value: string, { origin }: Pick<RunRecord, "origin">): string {
+function formatForTaskFile(name: Setting, value: string, { origin }: Pick<RunRecord, "origin">): string {
   if (name === "inputs") return relative(origin.project ?? ".", value);
   return value.startsWith("*") ? JSON.stringify(value) : value;
 }
 
 /** Prints the next steps: what to change, the command that retries with that change, and any further commands. */
-export function printNext(
+export function printNextSteps(
   out: Terminal,
-  advice: WordedAdvice | undefined,
+  advice: RenderedAdvice | undefined,
   again: string | undefined,
   ...more: string[]
 ): void {
@@ -77,10 +78,10 @@ export function printNext(
   else out.nextAfter(`${change}, ${setting ? "or for one run" : "then"}`, command, ...more);
 }
 
-function higherLimit(
+function suggestHigherLimit(
   { kind, had, suggested }: Extract<Advice, { had: unknown }>,
   token: Pick<TokenInfo, "symbol" | "decimals">,
-): Found {
+): SuggestedFix {
   if (kind === "budget") {
     const cause = `Its budget of ${formatAmount(had, token)} does not pay for another provider.`;
     return { cause, setting: kind, value: formatUnits(suggested, token.decimals) };
@@ -99,16 +100,16 @@ function higherLimit(
   };
 }
 
-function mending(
+function suggestFix(
   lack: Exclude<Advice, { had: unknown }>,
   record: Pick<RunRecord, "origin" | "task">,
   { setup, resources }: TaskSpec,
   caller: Caller,
   file: string | undefined,
-): Found | undefined {
+): SuggestedFix | undefined {
   if (lack.kind === "balance")
     return { cause: "Your balance was used up.", change: "add money with `dekuper account deposit AMOUNT`" };
-  if (lack.kind === "file") return missingFile(lack.words, record, false);
+  if (lack.kind === "file") return diagnoseMissingFile(lack.words, record, false);
   if (lack.kind === "host") {
     const cause = `The task may not reach ${lack.host === "*" ? "the Internet" : lack.host}.`;
     return { cause, setting: "network", value: lack.host };
@@ -117,7 +118,9 @@ function mending(
     return resources.gpus > 0 ? undefined : { cause: "The code needs a GPU.", setting: "gpu", value: "1" };
   if (lack.kind === "gpu-memory") {
     const gpu =
-      caller.isPython || !isInFile(caller, "gpu") ? describeSetting(caller, "gpu") : SETTINGS.gpu.field;
+      caller.isPython || !comesFromTaskFile(caller, "gpu")
+        ? describeSetting(caller, "gpu")
+        : SETTINGS.gpu.field;
     return {
       cause: "The GPU's memory is full.",
       change: `lower the batch size, or name a larger GPU in \`${gpu}\``,
@@ -142,7 +145,7 @@ function mending(
       change: "end the command's PYTHONPATH with `:$PYTHONPATH`",
     };
   const cause = `Python lacks ${module}.`;
-  const own = missingFile([`${module}.py`, module], record, true);
+  const own = diagnoseMissingFile([`${module}.py`, module], record, true);
   if (own !== undefined) return { ...own, cause: `${cause} ${own.cause}` };
   const listed = /\b(requirements\S*\.txt|pyproject\.toml|environment\.ya?ml|setup\.py)\b/.exec(
     setup ?? "",
@@ -162,11 +165,11 @@ function mending(
  * Looks on this machine for a path that the task did not find. With `mustBeLeftOut`, only a path that was excluded from
  * the upload counts, because the task can also fail to find a file that was uploaded.
  */
-function missingFile(
+function diagnoseMissingFile(
   words: readonly string[],
   { origin: { startedIn, project, root }, task }: Pick<RunRecord, "origin" | "task">,
   mustBeLeftOut: boolean,
-): Found | undefined {
+): SuggestedFix | undefined {
   const folders = [startedIn, project, root].filter((folder) => folder !== undefined);
   const leftOut = [project, root].flatMap(
     (folder) => (folder && task?.leftOut?.map((path) => join(folder, path))) || [],

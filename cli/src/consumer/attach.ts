@@ -8,7 +8,7 @@ import { withBoundedLog } from "../running/background-log.ts";
 import { findRuns, handleOf } from "../running/find-run.ts";
 import { hiringQuestions } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
-import { detachedAnswer, followToEnd } from "./follow.ts";
+import { detachAndReport, followToEnd } from "./follow.ts";
 import { detachedTrials, followTrials } from "./sweep.ts";
 
 /** `dekuper attach [RUN...]` */
@@ -34,7 +34,7 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   isOne = runs.length === 1;
   if (flags.detach)
     return isOne
-      ? detachedAnswer(context, run)
+      ? detachAndReport(context, run)
       : detachedTrials(context, runs, texts.join(" "), flags.metric);
   const name = async () =>
     isOne ? handleOf(await context.session(), await run.overview()) : texts.join(" ");

@@ -16,7 +16,14 @@ import type { Answer, Handler } from "../run.ts";
 import { idOf, nameOf, openRun } from "../running/find-run.ts";
 import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
-import { leftOutProblem, printFiles, printResult, printSkipped, resultJson, skippedJson } from "./result.ts";
+import {
+  incompleteResultError,
+  printFiles,
+  printResult,
+  printSkipped,
+  resultJson,
+  skippedJson,
+} from "./result.ts";
 
 /** `dekuper fetch [RUN]` */
 export const fetch: Handler<{
@@ -54,7 +61,7 @@ export const fetch: Handler<{
     const result = (await handle.fetch(to)) as Delivery;
     return {
       json: { ...namesOf(run), ...resultJson(result, session.market.network) },
-      exitCode: leftOutProblem(result) === undefined ? 0 : 1,
+      exitCode: incompleteResultError(result) === undefined ? 0 : 1,
       print: (out) => {
         printResult(out, result, idOf(run));
         out.next(`dekuper show ${nameOf(run)}`);
@@ -180,7 +187,7 @@ async function saveLastOutput(
   if (copy === undefined) return undefined;
   const outputPath = join(copy.folder ?? "", "output");
   const [{ files }, skipped] = [copy, skippedJson(copy)];
-  const problem = leftOutProblem(copy);
+  const problem = incompleteResultError(copy);
   return {
     json: {
       ...namesOf(run),

@@ -13,15 +13,15 @@ import { handleOf, idOf, typedPath } from "../running/find-run.ts";
 import type { Reporter } from "../running/reporter.ts";
 import { withResume } from "../running/resume-words.ts";
 import { describeWarmMachine } from "../running/run-view.ts";
-import { adviceFor, printNext } from "./advice.ts";
+import { adviceFor, printNextSteps } from "./advice.ts";
 import { printResult, resultExitCode, resultJson } from "./result.ts";
 
 /** Returns the command line that repeats a recorded run. Release 0.1.0 did not store the task file's path. */
-export const runAgain = ({ origin: { file, again } }: RunRecord): string =>
+export const rerunCommandOf = ({ origin: { file, again } }: RunRecord): string =>
   again ?? `dekuper run ${file === undefined ? "FILE" : quoted(typedPath(file))}`;
 
 /** Hands a run over to a background process. `told` holds extra keys for the JSON output. */
-export async function detachedAnswer(
+export async function detachAndReport(
   context: CommandContext,
   handle: RunHandle,
   told?: object,
@@ -62,7 +62,7 @@ export async function followToEnd(
     const { name, run, foreign, pending } = await handle.record();
     const { taskId } = run ?? foreign ?? {};
     if (taskId === undefined || pending?.kind === "first") return;
-    reporter.workers = run ? totalWorkersOf(run) : await workersElsewhere(context, handle);
+    reporter.workers = run ? totalWorkersOf(run) : await fetchWorkerCount(context, handle);
     reporter.start({ name, taskId });
   };
   await reporter.onHired();
@@ -73,7 +73,7 @@ export async function followToEnd(
   const record = run.record ?? (await handle.record());
   const node = leases[0]?.node;
   const name = await handleOf(session, run);
-  const again = typedAgain ?? runAgain(record);
+  const again = typedAgain ?? rerunCommandOf(record);
   const resume = canResume ? withResume(again) : undefined;
   const diagnosis = await session.dekuper.read(run).advice(end.kind, { isLocalOnly: true });
   const advice = adviceFor(context.out.caller, diagnosis, record, token);
@@ -134,14 +134,19 @@ export async function followToEnd(
         // After an error, the usual next step is a fix and another try on the same machine.
         const runs = end.kind === "failed" ? [again, resume] : [resume, again];
         const [likely, ...other] = runs.filter((command) => command !== undefined);
-        return printNext(out, advice, likely, ...other, `dekuper shell ${name}`, `dekuper stop ${name}`);
+        return printNextSteps(out, advice, likely, ...other, `dekuper shell ${name}`, `dekuper stop ${name}`);
       }
-      printNext(out, advice, resume ?? (exitCode !== 0 && own ? again : undefined), `dekuper show ${name}`);
+      printNextSteps(
+        out,
+        advice,
+        resume ?? (exitCode !== 0 && own ? again : undefined),
+        `dekuper show ${name}`,
+      );
     },
   };
 }
 
-async function workersElsewhere(context: CommandContext, handle: RunHandle): Promise<number> {
+async function fetchWorkerCount(context: CommandContext, handle: RunHandle): Promise<number> {
   const counting = async () =>
     (await context.dekuper()).read(await handle.overview(), context.signal).workerCount();
   return counting().catch(() => 1);

@@ -6,13 +6,13 @@ import type { Handler } from "../run.ts";
 import { nameOf, openRun } from "../running/find-run.ts";
 import { readRank } from "./worker.ts";
 
-interface Options {
+interface LogsOptions {
   readonly follow?: boolean;
   readonly worker?: string;
 }
 
 /** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers. */
-export const logs: Handler<Options> = async (context, [text = ""], { follow = false, worker }) => {
+export const logs: Handler<LogsOptions> = async (context, [text = ""], { follow = false, worker }) => {
   const { out, progress, signal } = context;
   const { run, session } = await openRun(context, text, { waits: follow });
   const reader = session.dekuper.read(run, signal);

@@ -1,6 +1,6 @@
 import { goalOf, taskOfTrial, trialsOf } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
-import { forCaller } from "../output/callers-words.ts";
+import { renderErrorForCaller } from "../output/callers-words.ts";
 import { type ResumeFlags, resumeOf } from "../resume-flag.ts";
 import type { Handler } from "../run.ts";
 import { briefingJson, printBriefing } from "../running/briefing.ts";
@@ -41,7 +41,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
     onEvent: new Reporter(context).show,
   });
   const { task, warm, namesakes = [] } = proposal;
-  const problem = forCaller(context.out.caller, proposal.problem);
+  const problem = renderErrorForCaller(context.out.caller, proposal.problem);
   context.progress.clear();
   if (context.out.json) printBriefing(context.out, proposal);
   return {

@@ -16,11 +16,11 @@ import type { Terminal } from "../output/terminal.ts";
 import { padEnd, widthOf } from "../output/width.ts";
 
 /** Maximum number of files to list on a terminal. */
-const LISTED = 20;
+const MAX_LISTED_FILES = 20;
 
 export function resultJson(result: Delivery, { deployment }: Network) {
   const { statement, signature, results, outputPath, logPath, copiedTo, files, skipped } = result;
-  const problem = leftOutProblem(result);
+  const problem = incompleteResultError(result);
   return {
     outcome: statement.outcome,
     exitCode: statement.exitCode,
@@ -118,13 +118,13 @@ export function describeEarlierSave(
 
 /** Lists the files of an output, and those that were left out. */
 export function printFiles(out: Terminal, { files, skipped }: DownloadSummary): void {
-  const width = Math.max(0, ...files.slice(0, LISTED).map(({ path }) => widthOf(path)));
+  const width = Math.max(0, ...files.slice(0, MAX_LISTED_FILES).map(({ path }) => widthOf(path)));
   if (files.length > 0) out.line();
-  for (const { path, size } of files.slice(0, LISTED))
+  for (const { path, size } of files.slice(0, MAX_LISTED_FILES))
     out.line(`  ${padEnd(path, width)}  ${out.dim(formatBytes(size))}`);
-  if (files.length > LISTED) out.line(out.dim(`  and ${files.length - LISTED} more`));
+  if (files.length > MAX_LISTED_FILES) out.line(out.dim(`  and ${files.length - MAX_LISTED_FILES} more`));
   printSkipped(out, { skipped });
-  const problem = leftOutProblem({ skipped });
+  const problem = incompleteResultError({ skipped });
   if (problem === undefined) return;
   out.line();
   out.paragraph(problem.message, "red");
@@ -132,7 +132,9 @@ export function printFiles(out: Terminal, { files, skipped }: DownloadSummary): 
 }
 
 /** Returns the error for files that did not fit into `output.maxSize`, if there are any. */
-export function leftOutProblem({ skipped }: Pick<DownloadSummary, "skipped">): DekuperError | undefined {
+export function incompleteResultError({
+  skipped,
+}: Pick<DownloadSummary, "skipped">): DekuperError | undefined {
   const paths = skipped.flatMap(({ path, reason }) => (reason === "too-large" ? path : []));
   if (paths.length === 0) return undefined;
   return new DekuperError(
@@ -144,7 +146,7 @@ export function leftOutProblem({ skipped }: Pick<DownloadSummary, "skipped">): D
 
 /** The exit code of `run`: that of the task's command, or 1 if it succeeded but files were left out. */
 export function resultExitCode(result: Pick<FetchedRun, "statement" | "skipped">): number {
-  return exitCodeOf(result.statement) || (leftOutProblem(result) === undefined ? 0 : 1);
+  return exitCodeOf(result.statement) || (incompleteResultError(result) === undefined ? 0 : 1);
 }
 
 /** Returns the exit code for a `dekuper` command that followed the task to its end. */

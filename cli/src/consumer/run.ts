@@ -11,7 +11,7 @@ import { Reporter } from "../running/reporter.ts";
 import { taskOptionsOf } from "../running/task-flags.ts";
 import { type TypedFlags, typedTask } from "../running/typed-task.ts";
 import { withExpiry } from "./copies.ts";
-import { detachedAnswer, followToEnd } from "./follow.ts";
+import { detachAndReport, followToEnd } from "./follow.ts";
 import { plan } from "./plan.ts";
 import { sweep } from "./sweep.ts";
 
@@ -63,7 +63,7 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
     if (task !== undefined) await save();
     const known = task ?? (await started.record()).run;
     const told = known && briefingJson(context.out.caller, known, proposal);
-    if (flags.detach) return detachedAnswer(context, started, told);
+    if (flags.detach) return detachAndReport(context, started, told);
     onFollowing();
     return followToEnd(context, started, reporter, { again: wanted.again, told });
   });

@@ -30,16 +30,16 @@ import { describeController } from "../running/managed.ts";
 import { withResume } from "../running/resume-words.ts";
 import { describeWarmMachine, runJson, stateOf } from "../running/run-view.ts";
 import { type Session, sessionFor } from "../session.ts";
-import { adviceFor, printNext } from "./advice.ts";
-import { runAgain } from "./follow.ts";
+import { adviceFor, printNextSteps } from "./advice.ts";
+import { rerunCommandOf } from "./follow.ts";
 import { historyOf, type Moment } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
 
 /** The Python package sets this variable while it polls a run every few seconds, so that the log is not downloaded each time. */
-const POLLING = "DEKUPER_POLLING";
+const POLLING_ENV_VAR = "DEKUPER_POLLING";
 /** Maximum number of workers to show in separate rows. */
-const SHOWN = 32;
+const MAX_SHOWN_WORKERS = 32;
 
 /** Handles `dekuper show [RUN]`: prints a run's state, cost, workers, metrics and timeline. */
 export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
@@ -69,7 +69,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   // If the user asked for a metric by name, it is worth waiting for a slow provider.
   const isWorthAsking = statuses[0] !== undefined || (wanted.length > 0 && run.isActive);
   const found = await reader.metrics(wanted, {
-    isLocalOnly: !isWorthAsking || context.env[POLLING] !== undefined,
+    isLocalOnly: !isWorthAsking || context.env[POLLING_ENV_VAR] !== undefined,
     onWarning: (problem) => {
       context.progress.clear();
       context.out.warn(`The curves lack what is in the log: ${problem}`);
@@ -135,16 +135,16 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         ["run", out.bold(run.name)],
         ["id", run.id],
         ["allowance", run.allowance],
-        ["state", `${stateOf(out, details, kind)}${detailOf(run, status, ended)}`],
+        ["state", `${stateOf(out, details, kind)}${describeStateDetail(run, status, ended)}`],
         ["cause", advice?.cause],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
           return [
             "provider",
-            run.leases.length === 1 ? name : `${name}: ${workersAt(run, site, status)}`,
+            run.leases.length === 1 ? name : `${name}: ${describeWorkerRange(run, site, status)}`,
           ] as const;
         }),
-        ...linkFields(statuses, names),
+        ...connectionFields(statuses, names),
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
         ["restarts", restarts > 0 ? `${restarts}` : undefined],
@@ -196,14 +196,16 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       );
       if (!isComplete)
         out.line(out.dim("--payments adds each payment. It reads the chain's logs, which may take long."));
-      const more = warmUntil ? [`dekuper shell ${name}`, `dekuper stop ${name}`] : nextOf(run, name);
-      printNext(out, advice, resume ?? (advice && record && runAgain(record)), ...more);
+      const more = warmUntil
+        ? [`dekuper shell ${name}`, `dekuper stop ${name}`]
+        : suggestedCommandsFor(run, name);
+      printNextSteps(out, advice, resume ?? (advice && record && rerunCommandOf(record)), ...more);
     },
   };
 };
 
 /** Returns the range of workers that one provider hosts, such as `worker-0 to worker-3`. */
-function workersAt({ leases }: RunOverview, site: number, status: RunStatus | undefined): string {
+function describeWorkerRange({ leases }: RunOverview, site: number, status: RunStatus | undefined): string {
   const workers = status?.workers.length ?? leases.length;
   const ranks = ranksOfSite({ workers, providers: leases.length }, site);
   const [first = 0] = ranks;
@@ -211,7 +213,7 @@ function workersAt({ leases }: RunOverview, site: number, status: RunStatus | un
 }
 
 /** Describes the connections between a run's providers, with one row for each pair. */
-function linkFields(
+function connectionFields(
   statuses: readonly (RunStatus | undefined)[],
   names: readonly (string | null)[],
 ): [string, string][] {
@@ -250,25 +252,25 @@ function printWorkers(out: Terminal, status: RunStatus | undefined): void {
     if (exitCode === undefined || state === "lost" || state === "unknown") return "-";
     return state === "failed" ? `${exitCode}` : "0";
   };
-  const shown = status.workers.slice(0, SHOWN);
+  const shown = status.workers.slice(0, MAX_SHOWN_WORKERS);
   out.line();
   printTable(
     out,
     [{ title: "WORKER" }, { title: "STATE" }, { title: "EXIT CODE", right: true }],
-    shown.map((state, rank) => [`worker-${rank}`, workerIn(out, state), codeOf(state)]),
+    shown.map((state, rank) => [`worker-${rank}`, paintWorkerState(out, state), codeOf(state)]),
   );
-  const others = status.workers.slice(SHOWN);
-  if (others.length > 0) out.line(out.dim(`and ${others.length} more: ${countsOf(others)}`));
+  const others = status.workers.slice(MAX_SHOWN_WORKERS);
+  if (others.length > 0) out.line(out.dim(`and ${others.length} more: ${formatStateCounts(others)}`));
 }
 
 /** Counts the workers in each state, as in `30 running, 2 lost`. */
-function countsOf(states: readonly WorkerState[]): string {
+function formatStateCounts(states: readonly WorkerState[]): string {
   const counts = new Map<WorkerState, number>();
   for (const state of states) counts.set(state, (counts.get(state) ?? 0) + 1);
   return [...counts].map(([state, count]) => `${count} ${state}`).join(", ");
 }
 
-function workerIn(out: Terminal, state: WorkerState): string {
+function paintWorkerState(out: Terminal, state: WorkerState): string {
   if (state === "running") return out.paint("cyan", state);
   return state === "failed" || state === "lost" ? out.paint("red", state) : state;
 }
@@ -295,7 +297,11 @@ function timelineOf(
 }
 
 /** Returns the text that follows a run's state: how the run ended, or what it is doing. */
-function detailOf(run: RunOverview, status: RunStatus | undefined, ended: EndReason | undefined): string {
+function describeStateDetail(
+  run: RunOverview,
+  status: RunStatus | undefined,
+  ended: EndReason | undefined,
+): string {
   const { end, phase, record } = run;
   if (phase === "waiting" || phase === "replacing") {
     const [last] = Object.values(record?.retries ?? {}).filter(({ againAt }) => againAt !== undefined);
@@ -327,10 +333,10 @@ async function resumeCommandOf(session: Session, run: RunDetails): Promise<strin
   const newest = records.find(
     ({ name, origin, run }) => run && name === record.name && origin.project === record.origin.project,
   );
-  return withResume(runAgain(record), newest?.id === record.id || idOf(run));
+  return withResume(rerunCommandOf(record), newest?.id === record.id || idOf(run));
 }
 
-function nextOf(run: RunOverview, name: string): string[] {
+function suggestedCommandsFor(run: RunOverview, name: string): string[] {
   if (run.isActive)
     return [isUnattended(run) ? `dekuper attach ${name}` : `dekuper logs ${name} -f`, `dekuper stop ${name}`];
   if (run.state === "completed" && !run.record?.isDelivered) return [`dekuper fetch ${name}`];

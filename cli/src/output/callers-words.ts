@@ -7,7 +7,7 @@ import { type Message, type OptionName, plainText, type SettingName } from "@dek
 import { quoted } from "../invocation.ts";
 
 /** The Python package sets this variable to `python`. */
-const CALLER = "DEKUPER_CALLER";
+const CALLER_ENV_VAR = "DEKUPER_CALLER";
 
 /**
  * The field, flag and Python argument of each setting, keyed by the field's last segment. `isList` settings accumulate
@@ -36,7 +36,7 @@ export interface Caller {
 }
 
 export const callerOf = (env: NodeJS.Dict<string>, options: object): Caller => ({
-  isPython: env[CALLER] === "python",
+  isPython: env[CALLER_ENV_VAR] === "python",
   flags: Object.keys(options).map(
     (name) => `--${name.replace(/[A-Z]/g, (first) => `-${first.toLowerCase()}`)}`,
   ),
@@ -44,7 +44,7 @@ export const callerOf = (env: NodeJS.Dict<string>, options: object): Caller => (
 });
 
 /** Tells whether a setting's value comes from a task file. */
-export const isInFile = ({ flags, hasFile }: Caller, setting: Setting): boolean =>
+export const comesFromTaskFile = ({ flags, hasFile }: Caller, setting: Setting): boolean =>
   hasFile && !flags.includes(SETTINGS[setting].flag);
 
 /** Returns the flag or the argument for a setting, with values if there are any. */
@@ -84,9 +84,9 @@ export function renderForCaller(caller: Caller, message: Message): string {
     switch (mention.kind) {
       case "subject":
         // If the message starts with a file name and line number, keep the field's name instead of the flag.
-        return (mention === mentions[0] && flagAsSubject(caller, mention.field)) || mention.text;
+        return (mention === mentions[0] && flagPrefixForField(caller, mention.field)) || mention.text;
       case "setting": {
-        if (isInFile(caller, mention.name) && !caller.isPython) return mention.text;
+        if (comesFromTaskFile(caller, mention.name) && !caller.isPython) return mention.text;
         // A line of YAML at the end of a message has no full stop, but a flag needs one.
         const isLast = mention === message.findLast((part) => part !== "") && mention.values.length > 0;
         return `\`${describeSetting(caller, mention.name, ...mention.values)}\`${isLast ? "." : ""}`;
@@ -102,18 +102,18 @@ export function renderForCaller(caller: Caller, message: Message): string {
 }
 
 /** Blames the flag for a problem with a field, but only if the value must have come from that flag. */
-function flagAsSubject(caller: Caller, field: string | undefined): string | undefined {
+function flagPrefixForField(caller: Caller, field: string | undefined): string | undefined {
   const name = (Object.keys(SETTINGS) as Setting[]).find(
     (one) => field === one || field === SETTINGS[one].field,
   );
-  if (name === undefined || isInFile(caller, name)) return undefined;
+  if (name === undefined || comesFromTaskFile(caller, name)) return undefined;
   if (caller.hasFile && "isList" in SETTINGS[name]) return undefined;
   if (name === "inputs" && !caller.flags.includes("--input")) return undefined;
   return `${SETTINGS[name][caller.isPython ? "argument" : "flag"]}: `;
 }
 
 /** Applies `renderForCaller` to an error's message and hint. Anything but a `DekuperError` is returned unchanged. */
-export function forCaller<Thrown>(caller: Caller, error: Thrown): Thrown | DekuperError {
+export function renderErrorForCaller<Thrown>(caller: Caller, error: Thrown): Thrown | DekuperError {
   if (!isDekuperError(error)) return error;
   // A daemon package from another release has its own error class, which lacks `parts`.
   const parts = error.parts ?? error;

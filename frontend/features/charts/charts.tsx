@@ -5,9 +5,9 @@ import { formatUnits } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { Empty } from "../../ui/page.tsx";
-import { useWholeFigures } from "../supervisor/use-lineage.ts";
-import { type Figures, mainFigure } from "../watch/figures.ts";
-import type { Shown } from "../watch/run-view.ts";
+import { useFullMetrics } from "../supervisor/use-lineage.ts";
+import { type MetricCurves, mainMetricName } from "../watch/figures.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./charts.module.css";
 import { type ChartProps, LineChart } from "./line-chart.tsx";
 import { describePace } from "./pace.ts";
@@ -22,19 +22,19 @@ const USAGE = [
 ] as const;
 const MISSING = "Earlier steps are missing: a former provider does not give its log.";
 
-type Props = Shown & { token: Token };
+type Props = RunSectionProps & { token: Token };
 
 /** Returns the steps at which a run has started again, or has taken over from an earlier one. */
-function marksOf({ figures: own, moments }: Shown["view"], whole: Figures): number[] {
-  const name = mainFigure(own) ?? "";
+function marksOf({ figures: own, moments }: RunSectionProps["view"], whole: MetricCurves): number[] {
+  const name = mainMetricName(own) ?? "";
   const [start = 0, first = 0] = [own, whole].map((figures) => figures.get(name)?.[0]?.step);
   return [...(start > first ? [start] : []), ...moments.flatMap(({ step }) => step ?? [])];
 }
 
 /** A run's loss, and what more steps would cost. */
 export function MainChart({ run, view, token }: Props) {
-  const { figures, earlier } = useWholeFigures(run, view.figures);
-  const name = mainFigure(figures) ?? "";
+  const { figures, earlier } = useFullMetrics(run, view.figures);
+  const name = mainMetricName(figures) ?? "";
   const points = figures.get(name);
   const series = useMemo(() => [{ points: points ?? [] }], [points]);
   if (points === undefined) return null;
@@ -67,9 +67,9 @@ function usageCharts(samples: readonly UsageSample[], startedAt: number): ChartP
 /** All curves of a run, and what its first worker has used. */
 export function RunCharts({ run, view, token }: Props) {
   const [unit, setUnit] = useState("step");
-  const { figures, earlier } = useWholeFigures(run, view.figures);
+  const { figures, earlier } = useFullMetrics(run, view.figures);
   // The run's cost is spread evenly over the steps that its providers have timed, or else over those of its own curve.
-  const own = view.figures.get(mainFigure(view.figures) ?? "") ?? [];
+  const own = view.figures.get(mainMetricName(view.figures) ?? "") ?? [];
   const timed = [...(run.record?.run?.former ?? []).map(({ progress }) => progress), view.sites?.[0]];
   const [first = 0, last = 0] = [
     timed.flatMap((one) => one?.attempts ?? []).find(({ steps }) => steps)?.steps?.first ?? own[0]?.step,

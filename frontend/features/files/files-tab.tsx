@@ -17,8 +17,8 @@ import { Empty } from "../../ui/page.tsx";
 import { saveStream } from "../../ui/save-stream.ts";
 import { toggled } from "../../ui/toggled.ts";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
-import { useWatch } from "../supervisor/use-watch.ts";
-import type { Shown } from "../watch/run-view.ts";
+import { useRunViewStore } from "../supervisor/use-watch.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./files.module.css";
 import { Preview } from "./preview.tsx";
 import { allFiles, oneFile, outputOf, type Source } from "./transfer.ts";
@@ -29,9 +29,9 @@ const listed = (skipped: readonly SkippedEntry[]): string =>
   formatPathList(skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`));
 
 /** A run's files as a tree, also while it runs. */
-export function FilesTab({ run, view }: Shown) {
+export function FilesTab({ run, view }: RunSectionProps) {
   const access = useAccess(run);
-  const watch = useWatch(run);
+  const watch = useRunViewStore(run);
   const { files, status, sites = [status], result, leftOut, isSettled, isDeleted } = view;
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
   const [chosen, choose] = useState("metrics.json");

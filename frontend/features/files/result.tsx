@@ -6,19 +6,19 @@ import { Notice } from "../../ui/notice.tsx";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { describeDeletion } from "../watch/deletion.ts";
 import { idOf } from "../watch/run-states.ts";
-import type { Shown } from "../watch/run-view.ts";
-import { askSites } from "../watch/summaries.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
+import { fetchSiteStatuses } from "../watch/summaries.ts";
 import { useDownload } from "./use-download.ts";
 
 /** The files of a run that has ended: their download, and until when they are there. */
-export function Result({ isMain, now, ...shown }: Shown & { isMain: boolean; now: number }) {
+export function Result({ isMain, now, ...shown }: RunSectionProps & { isMain: boolean; now: number }) {
   const { run, view } = shown;
   const access = useAccess(run);
   const download = useDownload(shown);
   // Another machine may have downloaded them since this one has heard of the end.
   const { data: sites, isError } = useQuery({
     queryKey: ["deletion", idOf(run)],
-    queryFn: access && view.isSettled && !run.isSuperseded ? () => askSites(access, run) : skipToken,
+    queryFn: access && view.isSettled && !run.isSuperseded ? () => fetchSiteStatuses(access, run) : skipToken,
     retry: false,
   });
   if (view.isDeleted) return <p className="muted">The provider has deleted the files.</p>;

@@ -1,16 +1,16 @@
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { saveStream } from "../../ui/save-stream.ts";
-import { useWatch } from "../supervisor/use-watch.ts";
-import type { Shown } from "../watch/run-view.ts";
+import { useRunViewStore } from "../supervisor/use-watch.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import { downloadAll, outputOf } from "./transfer.ts";
 
 export const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
   saveStream(`${name}.zip`, stream, size);
 
 /** Runs one download of a run's files at a time, and tells how far it is. */
-export function useDownload({ run, view }: Pick<Shown, "run" | "view">) {
-  const watch = useWatch(run);
+export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">) {
+  const watch = useRunViewStore(run);
   const queries = useQueryClient();
   const [percent, setPercent] = useState(0);
   const { mutate, isPending, error } = useMutation({

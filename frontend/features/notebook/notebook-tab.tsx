@@ -7,7 +7,7 @@ import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty } from "../../ui/page.tsx";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
-import type { Shown } from "../watch/run-view.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./notebook.module.css";
 import { PortHttp } from "./port-http.ts";
 import { SANDBOX, serveFrame } from "./serve-frame.ts";
@@ -15,7 +15,7 @@ import { SANDBOX, serveFrame } from "./serve-frame.ts";
 const ASK_MS = 1_000;
 
 /** The JupyterLab of a run's first worker. */
-export function NotebookTab(shown: Shown) {
+export function NotebookTab(shown: RunSectionProps) {
   const { run, view, spec } = shown;
   const access = useAccess(run);
   const port = spec && notebookPortOf(spec.command);
@@ -37,7 +37,7 @@ function Notebook({
   access,
   port,
   onRetry,
-}: Shown & { access: AccountSigner; port: number; onRetry: () => void }) {
+}: RunSectionProps & { access: AccountSigner; port: number; onRetry: () => void }) {
   const frame = useRef<HTMLIFrameElement>(null);
   const [state, setState] = useState<"waiting" | "open" | Error>("waiting");
   const open = useEffectEvent(async (signal: AbortSignal): Promise<void> => {

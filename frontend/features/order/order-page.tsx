@@ -14,9 +14,9 @@ import { useToken } from "../market/market-queries.ts";
 import { recordIdOfOrder } from "../storage/released-records.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { useRunView, useWatch } from "../supervisor/use-watch.ts";
+import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { describeOrder } from "../watch/order-progress.ts";
-import { idOf, isLeft } from "../watch/run-states.ts";
+import { idOf, isAbandonedOrder } from "../watch/run-states.ts";
 import styles from "./order.module.css";
 import { ORDER_PREFIX } from "./place-order.ts";
 
@@ -70,7 +70,7 @@ function NotOrdered({ error }: NonNullable<RunOverview["end"]>) {
 
 function Progress({ run, price }: { run: RunOverview; price: string | undefined }) {
   const supervision = useSupervision();
-  const watch = useWatch(run);
+  const watch = useRunViewStore(run);
   const { doing, error, phase = run.phase } = useRunView(run, false);
   const step = phase === "waiting" && doing === undefined ? phase : "hiring";
   return (
@@ -91,7 +91,7 @@ function Progress({ run, price }: { run: RunOverview; price: string | undefined 
             : "Keep a page of this site open until it runs. A reload does no harm."}
         </p>
         <div className="row">
-          {isLeft(run) && (
+          {isAbandonedOrder(run) && (
             <Button variant="primary" onClick={() => watch?.follow()}>
               Order it{price && ` for ${price}`}
             </Button>

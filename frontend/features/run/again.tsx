@@ -3,9 +3,9 @@ import type { Hex } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useMachines } from "../submit/use-draft.ts";
-import { useWatch } from "../supervisor/use-watch.ts";
+import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunHeadline } from "../watch/run-headline.ts";
-import type { Shown } from "../watch/run-view.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import { failedRank } from "../watch/run-view.ts";
 import { remedyFor } from "./remedies.ts";
 import styles from "./run.module.css";
@@ -16,10 +16,10 @@ const LAST_LINES = 8;
 const SEARCHED_LINES = 100;
 
 /** What can follow a run that has ended. For a failed one, it first shows the cause. */
-export function Again({ run, view, spec, words }: Shown & { words: RunHeadline }) {
+export function Again({ run, view, spec, words }: RunSectionProps & { words: RunHeadline }) {
   const { again, isBusy, error, dialogs } = useAgain(run, spec);
   const machines = useMachines() ?? [];
-  const watch = useWatch(run);
+  const watch = useRunViewStore(run);
   const { log, status, sites, files } = view;
   const { hasFailed, title, text = title } = words;
   const failed = failedRank(status);

@@ -7,8 +7,8 @@ import { Facts } from "../../ui/facts.tsx";
 import { Card, Cards } from "../../ui/page.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
 import { gigabytes } from "../gpus/models.ts";
-import { useNote } from "../supervisor/use-lineage.ts";
-import type { RunView, Shown } from "../watch/run-view.ts";
+import { useRunNote } from "../supervisor/use-lineage.ts";
+import type { RunSectionProps, RunView } from "../watch/run-view.ts";
 import styles from "./run.module.css";
 import { describeMachine } from "./use-spec.ts";
 
@@ -16,8 +16,8 @@ import { describeMachine } from "./use-spec.ts";
 const MOMENTS = 5;
 
 /** What was ordered, and what the chain knows. */
-export function Details({ run, view }: Shown) {
-  const note = useNote(run);
+export function Details({ run, view }: RunSectionProps) {
+  const note = useRunNote(run);
   const { result, traffic } = view.status ?? {};
   const hexes = (label: string, values: readonly (string | undefined)[]) => {
     const shown = values.flatMap((value) =>

@@ -1,10 +1,10 @@
 import { describeGoodput, goodputOf } from "@dekuper/client/internal";
 import { useNow } from "../../ui/use-now.ts";
-import type { Shown } from "../watch/run-view.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./run.module.css";
 
 /** The share of the paid time that made new steps, and where the rest went. */
-export function Goodput({ run, view }: Pick<Shown, "run" | "view">) {
+export function Goodput({ run, view }: Pick<RunSectionProps, "run" | "view">) {
   const now = useNow();
   const goodput = goodputOf({
     run: run.record?.run ?? run,

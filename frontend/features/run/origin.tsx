@@ -4,7 +4,7 @@ import type { RunNote } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useListedRuns } from "../supervisor/run-queries.ts";
-import { parentOf, runWithOrder } from "../watch/lineage.ts";
+import { findRunByOrder, parentOf } from "../watch/lineage.ts";
 import styles from "./run.module.css";
 
 const RunLink = ({ run }: { run: RunOverview }) => (
@@ -19,7 +19,7 @@ export function Origin({ run, note }: { run: RunOverview; note: RunNote | undefi
   const { trial, first } = note ?? {};
   const parent = parentOf(runs, run, note);
   // Only the machine that has ordered a run knows its orders as one.
-  const beginning = first === run.taskId ? undefined : runWithOrder(runs, first);
+  const beginning = first === run.taskId ? undefined : findRunByOrder(runs, first);
   if ((run.allowance ?? trial ?? parent ?? beginning) === undefined) return null;
   return (
     <ul className={`muted ${styles.origin}`} aria-label="Origin">

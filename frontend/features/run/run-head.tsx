@@ -14,10 +14,10 @@ import { Result } from "../files/result.tsx";
 import { gigabytes } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
-import { useNote } from "../supervisor/use-lineage.ts";
-import { useWatch } from "../supervisor/use-watch.ts";
+import { useRunNote } from "../supervisor/use-lineage.ts";
+import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { runHeadline } from "../watch/run-headline.ts";
-import type { Shown } from "../watch/run-view.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";
 import { Again } from "./again.tsx";
 import { ExtendButton } from "./extend-button.tsx";
@@ -27,10 +27,10 @@ import { StopButton } from "./stop-button.tsx";
 import { describeMachine } from "./use-spec.ts";
 
 /** A run's state, machine and money, and what the user can do. */
-export function RunHead({ token, ...shown }: Shown & { token: Token }) {
+export function RunHead({ token, ...shown }: RunSectionProps & { token: Token }) {
   const { run, view } = shown;
-  const note = useNote(run);
-  const watch = useWatch(run);
+  const note = useRunNote(run);
+  const watch = useRunViewStore(run);
   const providers = useProviderNames(run);
   const now = useNow();
   const isMine = watch !== undefined;
@@ -99,7 +99,7 @@ export function RunHead({ token, ...shown }: Shown & { token: Token }) {
 }
 
 /** When and why a run will end, and whether it wastes money. */
-function Outlook({ run, view, token, now }: Shown & { token: Token; now: number }) {
+function Outlook({ run, view, token, now }: RunSectionProps & { token: Token; now: number }) {
   const { data: commitments } = useCommitments(run.consumer);
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);

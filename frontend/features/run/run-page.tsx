@@ -14,7 +14,7 @@ import { useToken } from "../market/market-queries.ts";
 import { OrderPage } from "../order/order-page.tsx";
 import { ORDER_PREFIX } from "../order/place-order.ts";
 import { useRun } from "../supervisor/run-queries.ts";
-import { useRunView, useWatch } from "../supervisor/use-watch.ts";
+import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
 import { Log, LogTab } from "../workers/log.tsx";
 import { describeCount } from "../workers/worker-words.ts";
@@ -67,7 +67,7 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
   const { key } = useKey();
   const { query } = useRouter();
   const view = useRunView(run);
-  const watch = useWatch(run);
+  const watch = useRunViewStore(run);
   const shown = { run, view, spec: useSpec(run).spec };
   const tabs = tabsOf(shown.spec);
   const tab = tabs.find((name) => name.toLowerCase() === query.tab) ?? tabs[0];

@@ -3,14 +3,14 @@ import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { idOf } from "../watch/run-states.ts";
-import type { Shown } from "../watch/run-view.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 
 /** Asks once, and lets the provider save. After that, or if the provider is silent, one click stops the clock on the chain. */
 export function StopButton({
   run,
   view,
   size = "medium",
-}: Omit<Shown, "spec"> & { size?: "small" | "medium" }) {
+}: Omit<RunSectionProps, "spec"> & { size?: "small" | "medium" }) {
   const supervision = useSupervision();
   const [isAsking, setAsking] = useState(false);
   const [sent, setSent] = useState<{ now: boolean }>();

@@ -5,9 +5,9 @@ import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ChartGrid } from "../charts/charts.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { useEarlier } from "../supervisor/use-lineage.ts";
-import type { Entries } from "../watch/entries.ts";
-import { joinedFigures, mainFigure } from "../watch/figures.ts";
+import { useEarlierMetrics } from "../supervisor/use-lineage.ts";
+import type { RunListEntries } from "../watch/entries.ts";
+import { joinMetrics, mainMetricName } from "../watch/figures.ts";
 import { summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
 import { labelsOf } from "./labels.ts";
@@ -15,7 +15,7 @@ import styles from "./runs.module.css";
 
 interface ComparisonProps {
   readonly runs: readonly RunOverview[];
-  readonly entries: Entries;
+  readonly entries: RunListEntries;
   /** The metric by which the list is sorted. */
   readonly preferred: string | undefined;
   readonly onClear: () => void;
@@ -26,7 +26,7 @@ export function Comparison({ runs, entries, preferred, onClear }: ComparisonProp
   const supervision = useSupervision();
   const dekuper = supervision?.dekuper;
   const [chosen, choose] = useState<string>();
-  const earlier = useEarlier(runs);
+  const earlier = useEarlierMetrics(runs);
   const ended = useQueries({
     queries: runs.map((run) => ({
       queryKey: ["summary", idOf(run), run.phase],
@@ -38,14 +38,14 @@ export function Comparison({ runs, entries, preferred, onClear }: ComparisonProp
     for (const run of runs) if (run.isActive) supervision?.watchOf(run).follow();
   }, [runs, supervision]);
   const all = runs.map((run, at) =>
-    joinedFigures(
+    joinMetrics(
       earlier[at]?.figures ?? new Map(),
       ended[at]?.data?.figures ?? supervision?.watchOf(run).view.figures ?? new Map(),
     ),
   );
   const metrics = new Map(all.flatMap((figures) => [...figures]));
   const name =
-    [chosen, preferred].find((one) => one !== undefined && metrics.has(one)) ?? mainFigure(metrics);
+    [chosen, preferred].find((one) => one !== undefined && metrics.has(one)) ?? mainMetricName(metrics);
   const labels = labelsOf(runs.map((run) => ({ ...run, note: entries.get(idOf(run))?.note })));
   const series = all.flatMap((figures, at) => {
     const points = figures.get(name ?? "");

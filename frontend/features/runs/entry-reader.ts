@@ -1,9 +1,9 @@
 import type { Dekuper, RunOverview } from "@dekuper/client";
 import { releasedReasonOf } from "../storage/released-records.ts";
-import { entryOf, keepEntry, showEntry } from "../watch/entries.ts";
-import { noteOf, summaryOf } from "../watch/lineage.ts";
+import { entryOf, persistEntry, updateEntryInMemory } from "../watch/entries.ts";
+import { loadRunNote, summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
-import { endings, endOf } from "../watch/run-view.ts";
+import { endOf, endStatementStore } from "../watch/run-view.ts";
 import { readUsage } from "../watch/usage.ts";
 
 /**
@@ -65,7 +65,7 @@ export class EntryReader {
       if (!isDone && job.tries < TRIES) setTimeout(() => this.#add(next), RETRY_DELAY_MS);
       else if (job.wanted === "values") {
         this.valuesLeft--;
-        showEntry(idOf(job.run), {});
+        updateEntryInMemory(idOf(job.run), {});
       }
     }
     this.#lanes--;
@@ -78,12 +78,13 @@ export class EntryReader {
     const entry = await entryOf(id);
     const isSilent = run.leases.some(({ node }) => access.links.isSilent(node));
     const mayAsk = !isSilent || run.record?.run !== undefined;
-    const note = wanted === "values" || !mayAsk ? entry.note : (entry.note ?? (await noteOf(dekuper, run)));
+    const note =
+      wanted === "values" || !mayAsk ? entry.note : (entry.note ?? (await loadRunNote(dekuper, run)));
     if (wanted === "note") return !run.isActive || Boolean(note);
     const [lease] = run.leases;
     if (wanted === "row" && lease && note?.resources.gpus && !entry.gpu && !isSilent && !run.isSuperseded) {
       const gpu = (await readUsage(access, id, lease))?.gpu?.name;
-      if (gpu !== undefined) await keepEntry(id, { gpu });
+      if (gpu !== undefined) await persistEntry(id, { gpu });
     }
     if (run.phase !== "ended" && run.phase !== "warm") return true;
     const hasEnd = entry.end !== undefined || (await this.#readEnd(run, isSilent));
@@ -96,12 +97,12 @@ export class EntryReader {
   async #readEnd(run: RunOverview, isSilent: boolean): Promise<boolean> {
     if (run.state !== "completed" || run.end?.words) return true;
     const id = idOf(run);
-    const kept = await endings.get(id);
+    const kept = await endStatementStore.get(id);
     if (kept === undefined && (isSilent || run.isSuperseded)) return true;
     const status = kept
       ? { result: { statement: kept }, ended: kept.ended ?? releasedReasonOf(run.taskId) }
       : await this.#dekuper.read(run).status();
-    if (status?.result !== undefined) await keepEntry(id, { end: endOf(status) });
+    if (status?.result !== undefined) await persistEntry(id, { end: endOf(status) });
     return status?.result !== undefined;
   }
 }

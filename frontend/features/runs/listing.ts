@@ -1,7 +1,7 @@
 /** Which rows the list of runs has, and in which order. */
 import type { RunOverview } from "@dekuper/client";
 import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal";
-import type { Entries, Entry } from "../watch/entries.ts";
+import type { RunListEntries, RunListEntry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 
 /** `by`: `start`, `cost`, or `metric NAME`. */
@@ -34,11 +34,11 @@ export type Row = { readonly run: RunOverview; readonly isTrial?: true } | { rea
 
 export const metricOf = ({ by }: Order): string | undefined => /^metric (.*)$/s.exec(by)?.[1];
 
-export const lastValue = (entry: Entry | undefined, metric: string): number | undefined =>
+export const lastValue = (entry: RunListEntry | undefined, metric: string): number | undefined =>
   entry?.last?.get(metric)?.at(-1)?.value;
 
 /** Returns the names of all metrics that some run has. */
-export const metricsOf = (runs: readonly RunOverview[], entries: Entries): string[] =>
+export const metricsOf = (runs: readonly RunOverview[], entries: RunListEntries): string[] =>
   [...new Set(runs.flatMap((run) => [...(entries.get(idOf(run))?.last?.keys() ?? [])]))].sort();
 
 /** Puts the best runs first, as far as the name of a metric says which those are. */
@@ -60,7 +60,7 @@ function sorted<Item>(
   return ranks.sort((one, other) => one.rank - other.rank).map(({ item }) => item);
 }
 
-function sweepOf(id: string, name: string, runs: readonly RunOverview[], entries: Entries): Sweep {
+function sweepOf(id: string, name: string, runs: readonly RunOverview[], entries: RunListEntries): Sweep {
   const trials = runs.map((run) => {
     const { note, last = new Map(), end } = entries.get(idOf(run)) ?? {};
     return { run, values: note?.trial?.values ?? {}, figures: last, endKind: (end ?? run.end)?.kind };
@@ -81,7 +81,7 @@ function sweepOf(id: string, name: string, runs: readonly RunOverview[], entries
 /** `runs`: the newest first. A sweep has one row, which stands where its first run would. */
 export function rowsOf(
   runs: readonly RunOverview[],
-  entries: Entries,
+  entries: RunListEntries,
   { search, state, order, opened }: Choice,
 ): Row[] {
   const [wanted, metric] = [search.trim().toLowerCase(), metricOf(order)];

@@ -13,8 +13,8 @@ import { StopButton } from "../run/stop-button.tsx";
 import { useAgain, withCause } from "../run/use-again.ts";
 import { describeMachine, useSpec } from "../run/use-spec.ts";
 import { useRunView } from "../supervisor/use-watch.ts";
-import type { Entry } from "../watch/entries.ts";
-import { mainFigure } from "../watch/figures.ts";
+import type { RunListEntry } from "../watch/entries.ts";
+import { mainMetricName } from "../watch/figures.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
 import type { EntryReader } from "./entry-reader.ts";
@@ -26,7 +26,7 @@ import styles from "./runs.module.css";
 interface RowProps {
   readonly token: Token;
   readonly reader: EntryReader | undefined;
-  readonly entry: Entry | undefined;
+  readonly entry: RunListEntry | undefined;
   readonly isTicked: boolean;
   readonly onTick: (runs: readonly Hex[], isTicked: boolean) => void;
 }
@@ -66,7 +66,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
     isLive,
     hasFailed,
   } = end && !run.isActive ? endHeadline(end) : runHeadline(run, view, now);
-  const metric = row.metric ?? mainFigure(last);
+  const metric = row.metric ?? mainMetricName(last);
   const value = lastValue(entry, metric ?? "");
   const about = [
     run.allowance,

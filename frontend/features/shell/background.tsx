@@ -3,7 +3,7 @@ import { Title } from "../../ui/title.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { isLeft, isOpen } from "../watch/run-states.ts";
+import { isAbandonedOrder, needsSupervisor } from "../watch/run-states.ts";
 
 /** What the app does on every page for a user who has signed in: it supervises open runs, and puts news into the tab's title. */
 export function Background() {
@@ -14,7 +14,8 @@ export function Background() {
   // The pages say what is wrong with the chain.
   useEffect(() => void market.reclaim().catch(() => undefined), [market]);
   useEffect(() => {
-    for (const run of runs ?? []) if (isOpen(run) && !isLeft(run)) supervision?.watchOf(run).follow();
+    for (const run of runs ?? [])
+      if (needsSupervisor(run) && !isAbandonedOrder(run)) supervision?.watchOf(run).follow();
   }, [runs, supervision]);
   useEffect(() => {
     supervision?.newsListeners.add(setNews);

@@ -8,7 +8,7 @@ import { withSecretsApart } from "../draft/secrets.ts";
 
 type Files = Host["files"];
 
-const nothing = async (): Promise<void> => undefined;
+const doNothing = async (): Promise<void> => undefined;
 
 /**
  * The supervisor's file storage in a browser. A run's inputs come from its encrypted draft, which is retained for "Run
@@ -17,8 +17,8 @@ const nothing = async (): Promise<void> => undefined;
 export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => Dekuper["account"]): Files {
   return {
     ...filesInMemory(copiesOf),
-    saveInputs: nothing,
-    dropInputs: nothing,
+    saveInputs: doNothing,
+    dropInputs: doNothing,
     loadInputs: async (record) => {
       const written = await draftOf(account().access(), record);
       if (written === undefined || record.task === undefined) return undefined;

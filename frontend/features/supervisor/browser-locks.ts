@@ -3,9 +3,9 @@ import type { Host } from "@dekuper/client/internal";
 type Release = () => void;
 
 /** Interval between calls of `onHeld` while a tab waits for a lock, in milliseconds. */
-const HELD_MS = 1_000;
+const WAIT_NOTICE_INTERVAL_MS = 1_000;
 
-function request(name: string, options: LockOptions): Promise<Release | undefined> {
+function requestLock(name: string, options: LockOptions): Promise<Release | undefined> {
   return new Promise((resolve, reject) => {
     const hold = (lock: Lock | null): Promise<void> | void =>
       lock === null ? resolve(undefined) : new Promise<void>((release) => resolve(release));
@@ -28,11 +28,11 @@ export const browserLocks: Host["locks"] = {
       } catch (error) {
         givenUp.abort(error);
       }
-    }, HELD_MS);
+    }, WAIT_NOTICE_INTERVAL_MS);
     const either = AbortSignal.any([givenUp.signal, ...(signal ? [signal] : [])]);
-    return (await request(name, { signal: either }).finally(() => clearInterval(telling))) as Release;
+    return (await requestLock(name, { signal: either }).finally(() => clearInterval(telling))) as Release;
   },
   holderOf,
-  supervise: ({ id }) => request(`supervisor ${id}`, { ifAvailable: true }),
+  supervise: ({ id }) => requestLock(`supervisor ${id}`, { ifAvailable: true }),
   supervisorOf: ({ id }) => holderOf(`supervisor ${id}`),
 };

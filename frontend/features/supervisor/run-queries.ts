@@ -63,7 +63,8 @@ export function useRun(id: string) {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
   const list = useListedRuns();
-  const own = (list.data && found(list.data, id)) || (list.data && !list.isPending ? null : undefined);
+  const own =
+    (list.data && findByIdPrefix(list.data, id)) || (list.data && !list.isPending ? null : undefined);
   const isStrange = key === undefined || own === null;
   const read = dekuper && isStrange && isHash(id) ? () => dekuper.find(id, { runs: [] }) : skipToken;
   const other = usePolled(["run", id], read, 1_500, 8_000);
@@ -71,7 +72,7 @@ export function useRun(id: string) {
   return { ...other, data: isHash(id) ? other.data && { ...other.data, name: "Run" } : null };
 }
 
-function found(runs: readonly RunOverview[], id: string): RunOverview | null {
+function findByIdPrefix(runs: readonly RunOverview[], id: string): RunOverview | null {
   try {
     return /^0x[0-9a-f]{8}/i.test(id) ? findRunByNameOrId(runs, id) : null;
   } catch {

@@ -7,7 +7,7 @@ import type { Dekuper, RunOptions } from "@dekuper/client";
 import type { Address, Hex } from "viem";
 import { keepText, readText, slotsStartingWith } from "../storage/kept-text.ts";
 
-export interface Stop {
+export interface PendingStop {
   readonly consumer: Address;
   /** The id of the run's record, or of its order if there is no record. */
   readonly id: Hex;
@@ -15,20 +15,21 @@ export interface Stop {
   readonly now: boolean;
 }
 
-const prefixOf = ({ account }: Dekuper, consumer: Address): string =>
+const storagePrefixOf = ({ account }: Dekuper, consumer: Address): string =>
   `dekuper.stop.${account.access().market.network.deployment.taskRegistry}.${consumer}.`;
 
-const slotOf = (dekuper: Dekuper, { consumer, id }: Stop): string => prefixOf(dekuper, consumer) + id;
+const storageKeyOf = (dekuper: Dekuper, { consumer, id }: PendingStop): string =>
+  storagePrefixOf(dekuper, consumer) + id;
 
 /** Saves a stop request in localStorage, because a closing page cancels its writes to IndexedDB. */
-export function noteStop(dekuper: Dekuper, stop: Stop): void {
-  const slot = slotOf(dekuper, stop);
+export function savePendingStop(dekuper: Dekuper, stop: PendingStop): void {
+  const slot = storageKeyOf(dekuper, stop);
   keepText(slot, stop.now || readText(slot) === "now" ? "now" : "after saving");
 }
 
 /** Sends a saved stop request, and resolves once the provider or the chain has confirmed it to this or another tab. */
-export async function sendStop(dekuper: Dekuper, stop: Stop, options: RunOptions): Promise<void> {
-  const slot = slotOf(dekuper, stop);
+export async function sendStop(dekuper: Dekuper, stop: PendingStop, options: RunOptions): Promise<void> {
+  const slot = storageKeyOf(dekuper, stop);
   const noted = readText(slot);
   if (noted === undefined) return;
   await (await dekuper.attach(stop.id, { ...options, by: "app" })).stop({ now: noted === "now" });
@@ -37,9 +38,9 @@ export async function sendStop(dekuper: Dekuper, stop: Stop, options: RunOptions
 }
 
 /** Returns the unconfirmed stop requests for all of the account's keys. */
-export function openStops(dekuper: Dekuper): Stop[] {
+export function listPendingStops(dekuper: Dekuper): PendingStop[] {
   return dekuper.account.signers.flatMap(({ key: { account } }) => {
-    const prefix = prefixOf(dekuper, account.address);
+    const prefix = storagePrefixOf(dekuper, account.address);
     return slotsStartingWith(prefix).map((slot) => ({
       consumer: account.address,
       id: slot.slice(prefix.length) as Hex,

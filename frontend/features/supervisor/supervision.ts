@@ -19,9 +19,9 @@ import { idOf } from "../watch/run-states.ts";
 import { RunViewStore } from "../watch/view-store.ts";
 import { browserFiles } from "./browser-files.ts";
 import { browserLocks } from "./browser-locks.ts";
-import { noteStop, openStops, type Stop, sendStop } from "./stops.ts";
+import { listPendingStops, type PendingStop, savePendingStop, sendStop } from "./stops.ts";
 
-export interface Opening {
+export interface SupervisionOptions {
   readonly market: Market;
   readonly links: PeerConnections;
   /** The account's keys, starting with the one that places new orders. Empty before sign-in. */
@@ -44,12 +44,12 @@ export class Supervision {
   readonly signal: AbortSignal;
   /** The in-memory copies of each run's files, keyed by `idOf(run)`. */
   readonly copies = new Map<Hex, RunCopies>();
-  readonly #keys: Opening["keys"];
+  readonly #keys: SupervisionOptions["keys"];
   readonly #watches = new Map<Hex, RunViewStore>();
   /** The stop requests that this tab is sending. */
-  readonly #sending = new Set<Stop>();
+  readonly #sending = new Set<PendingStop>();
 
-  constructor({ market, links, keys, onChange, signal }: Opening) {
+  constructor({ market, links, keys, onChange, signal }: SupervisionOptions) {
     this.#keys = keys;
     this.onChange = onChange;
     this.signal = signal;
@@ -97,15 +97,15 @@ export class Supervision {
   }
 
   /** Stops a run. Until the stop is confirmed, the browser warns before closing this tab. The request survives the tab. */
-  stop(stop: Stop): void {
-    noteStop(this.dekuper, stop);
+  stop(stop: PendingStop): void {
+    savePendingStop(this.dekuper, stop);
     const warn = (leaving: Event): void => leaving.preventDefault();
     addEventListener("beforeunload", warn);
     void this.#send(stop).then(() => removeEventListener("beforeunload", warn));
   }
 
   /** Retries a stop request until it is confirmed. Each failed attempt shows as a warning on the run's page. */
-  async #send(stop: Stop): Promise<void> {
+  async #send(stop: PendingStop): Promise<void> {
     const { dekuper, signal } = this;
     const onEvent = (event: SupervisorEvent): void => {
       if (event.kind === "phase") this.onChange();
@@ -133,7 +133,7 @@ export class Supervision {
   /** Sends the stop requests that other tabs left pending, and keeps checking for more while this tab is open. */
   repeatStops(): void {
     const takeUp = async (): Promise<false> => {
-      for (const stop of openStops(this.dekuper))
+      for (const stop of listPendingStops(this.dekuper))
         if (![...this.#sending].some(({ id, now }) => id === stop.id && now === stop.now))
           void this.#send(stop);
       return false;

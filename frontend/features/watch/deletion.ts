@@ -1,12 +1,12 @@
 import { KEPT_FETCHED_SECONDS, KEPT_SECONDS, type RunStatus } from "@dekuper/protocol";
 
-type Sites = readonly (Pick<RunStatus, "deletesAt" | "result"> | undefined)[];
+type SiteStatuses = readonly (Pick<RunStatus, "deletesAt" | "result"> | undefined)[];
 
 /**
  * Returns the earliest time at which a provider deletes a run's files. Providers up to release 0.2.0 do not report that
  * time, so it is assumed to be `seconds` after the run ended.
  */
-function firstOf(sites: Sites, seconds: number): number {
+function earliestDeletionTime(sites: SiteStatuses, seconds: number): number {
   const times = sites.flatMap(
     (site) => site?.deletesAt ?? (site?.result ? site.result.statement.endedAt + seconds : []),
   );
@@ -14,12 +14,12 @@ function firstOf(sites: Sites, seconds: number): number {
 }
 
 /** Tells whether a provider may already have deleted the run's files. `now` is Unix time. */
-export const mayBeDeleted = (sites: Sites, now: number): boolean =>
-  firstOf(sites, KEPT_FETCHED_SECONDS) <= now;
+export const mayBeDeleted = (sites: SiteStatuses, now: number): boolean =>
+  earliestDeletionTime(sites, KEPT_FETCHED_SECONDS) <= now;
 
 /** Describes how long the providers retain a run's files. Undefined if none of them has reported that the run is over. */
-export function describeDeletion(sites: Sites, now: number, hasCopy = false): string | undefined {
-  const at = firstOf(sites, KEPT_SECONDS);
+export function describeDeletion(sites: SiteStatuses, now: number, hasCopy = false): string | undefined {
+  const at = earliestDeletionTime(sites, KEPT_SECONDS);
   if (!Number.isFinite(at)) return undefined;
   if (at <= now) return `The provider has deleted the files${hasCopy ? ", but this browser has them" : ""}.`;
   const date = new Date(at * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });

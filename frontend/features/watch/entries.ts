@@ -2,72 +2,72 @@ import type { RunNote } from "@dekuper/protocol/internal";
 import { useSyncExternalStore } from "react";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
-import type { Figures } from "./figures.ts";
-import type { End } from "./run-view.ts";
+import type { MetricCurves } from "./figures.ts";
+import type { EndSummary } from "./run-view.ts";
 
 /** The off-chain details that this browser caches for a run. They are small, so the run list can load them for every run. */
-export interface Entry {
+export interface RunListEntry {
   /** The run's settings and origin. Null if they were looked up and not found. */
   readonly note?: RunNote | null | undefined;
   /** The GPU model, as the driver reports it. */
   readonly gpu?: string | undefined;
   /** The last point of each metric. */
-  readonly last?: Figures | undefined;
+  readonly last?: MetricCurves | undefined;
   /** The last log line of the worker that failed, or of the first worker if none did. */
   readonly lastLine?: string | undefined;
-  readonly end?: End | undefined;
+  readonly end?: EndSummary | undefined;
 }
 
-export type Entries = ReadonlyMap<Hex, Entry>;
+export type RunListEntries = ReadonlyMap<Hex, RunListEntry>;
 
 /** Minimum time between updates of a page, in milliseconds. */
 const RENDER_INTERVAL_MS = 200;
 
-const store = browserStore<Entry & { readonly id: Hex }>("histories");
-const known = new Map<Hex, Entry>();
+const store = browserStore<RunListEntry & { readonly id: Hex }>("histories");
+const cachedEntries = new Map<Hex, RunListEntry>();
 const listeners = new Set<() => void>();
-let shown: Entries = new Map();
+let publishedEntries: RunListEntries = new Map();
 let loading: Promise<void> | undefined;
-let isTelling = false;
+let isNotifyScheduled = false;
 
-function tell(): void {
-  if (isTelling) return;
-  isTelling = true;
+function scheduleNotify(): void {
+  if (isNotifyScheduled) return;
+  isNotifyScheduled = true;
   setTimeout(() => {
-    [isTelling, shown] = [false, new Map(known)];
+    [isNotifyScheduled, publishedEntries] = [false, new Map(cachedEntries)];
     for (const listener of listeners) listener();
   }, RENDER_INTERVAL_MS);
 }
 
 function load(): Promise<void> {
   loading ??= store.startingWith("entry ").then((entries) => {
-    for (const { id, ...entry } of entries) known.set(id, { ...entry, ...known.get(id) });
-    tell();
+    for (const { id, ...entry } of entries) cachedEntries.set(id, { ...entry, ...cachedEntries.get(id) });
+    scheduleNotify();
   });
   return loading;
 }
 
 /** Returns the cached entry of a run. `id` comes from `idOf(run)`. */
-export async function entryOf(id: Hex): Promise<Entry> {
+export async function entryOf(id: Hex): Promise<RunListEntry> {
   await load();
-  return known.get(id) ?? {};
+  return cachedEntries.get(id) ?? {};
 }
 
 /** Updates an entry in memory only, so the change is lost when the page closes. */
-export function showEntry(id: Hex, change: Entry): void {
-  known.set(id, { ...known.get(id), ...change });
-  tell();
+export function updateEntryInMemory(id: Hex, change: RunListEntry): void {
+  cachedEntries.set(id, { ...cachedEntries.get(id), ...change });
+  scheduleNotify();
 }
 
 /** Updates an entry and persists the change. Use it only for values that are final. */
-export async function keepEntry(id: Hex, change: Entry): Promise<void> {
-  showEntry(id, change);
+export async function persistEntry(id: Hex, change: RunListEntry): Promise<void> {
+  updateEntryInMemory(id, change);
   await navigator.locks.request(`dekuper.entry ${id}`, async () =>
     store.put(`entry ${id}`, { ...(await store.get(`entry ${id}`)), ...change, id }),
   );
 }
 
-export const lastOf = (figures: Figures): Figures =>
+export const lastPointsOf = (figures: MetricCurves): MetricCurves =>
   new Map([...figures].map(([name, points]) => [name, points.slice(-1)]));
 
 function subscribe(listener: () => void): () => void {
@@ -76,4 +76,4 @@ function subscribe(listener: () => void): () => void {
   return () => listeners.delete(listener);
 }
 
-export const useEntries = (): Entries => useSyncExternalStore(subscribe, () => shown);
+export const useEntries = (): RunListEntries => useSyncExternalStore(subscribe, () => publishedEntries);

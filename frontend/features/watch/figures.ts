@@ -1,51 +1,54 @@
 import { findMetrics, mayHoldMetrics, outputInMemory } from "@dekuper/client/internal";
 import type { readMetrics } from "@dekuper/protocol";
 import { thinned, tidyCurves } from "@dekuper/protocol/internal";
-import { DRAWN_POINTS, type LogBuffer } from "./log-book.ts";
+import { type LogBuffer, MAX_CHART_POINTS } from "./log-book.ts";
 
-export type Figures = ReturnType<typeof readMetrics>;
+export type MetricCurves = ReturnType<typeof readMetrics>;
 type Files = ReadonlyMap<string, Uint8Array>;
 
-export const thinnedFigures = (figures: Figures, most: number): Figures =>
+export const downsampleMetrics = (figures: MetricCurves, most: number): MetricCurves =>
   new Map([...figures].map(([name, points]) => [name, thinned(points, most)]));
 
 /** Adds the metrics from `others` that `figures` does not have. */
-export const withOthers = (figures: Figures, others: Figures): Figures =>
+export const withMissingMetrics = (figures: MetricCurves, others: MetricCurves): MetricCurves =>
   new Map([...figures, ...[...others].filter(([name]) => !figures.has(name))]);
 
 /** Caches the metrics parsed from files, which change far less often than the log. */
-const parsed = new WeakMap<Files, { readonly sources: readonly Uint8Array[]; readonly figures: Figures }>();
+const parsedFilesCache = new WeakMap<
+  Files,
+  { readonly sources: readonly Uint8Array[]; readonly figures: MetricCurves }
+>();
 
-async function figuresOfFiles(files: Files): Promise<Figures> {
+async function metricsFromFiles(files: Files): Promise<MetricCurves> {
   const paths = [...files.keys()].filter(mayHoldMetrics);
   const sources = paths.map((path) => files.get(path) as Uint8Array);
-  const known = parsed.get(files);
+  const known = parsedFilesCache.get(files);
   if (known?.sources.length === sources.length && known.sources.every((bytes, at) => bytes === sources[at]))
     return known.figures;
   const output = outputInMemory(new Map([...files].filter(([path]) => mayHoldMetrics(path))));
-  const figures = thinnedFigures(await findMetrics(output), DRAWN_POINTS);
-  parsed.set(files, { sources, figures });
+  const figures = downsampleMetrics(await findMetrics(output), MAX_CHART_POINTS);
+  parsedFilesCache.set(files, { sources, figures });
   return figures;
 }
 
 /** Collects a run's metrics from metrics.jsonl, from the files that its libraries write, and from its log. */
-export async function figuresIn(files: Files, log: LogBuffer): Promise<Figures> {
-  return withOthers(await figuresOfFiles(files), tidyCurves(log.curves.figures()));
+export async function collectMetrics(files: Files, log: LogBuffer): Promise<MetricCurves> {
+  return withMissingMetrics(await metricsFromFiles(files), tidyCurves(log.curves.figures()));
 }
 
 /** Returns the name of the most informative metric: the loss, or else the first one. */
-export function mainFigure(figures: Figures): string | undefined {
+export function mainMetricName(figures: MetricCurves): string | undefined {
   const names = [...figures.keys()];
   return names.find((name) => /loss/i.test(name)) ?? names[0];
 }
 
 /** Prepends earlier metrics to the ones that continue them. Where steps were repeated, the later values win. */
-export function joinedFigures(earlier: Figures, later: Figures): Figures {
-  const start = later.get(mainFigure(later) ?? "")?.[0]?.step ?? Number.POSITIVE_INFINITY;
+export function joinMetrics(earlier: MetricCurves, later: MetricCurves): MetricCurves {
+  const start = later.get(mainMetricName(later) ?? "")?.[0]?.step ?? Number.POSITIVE_INFINITY;
   const curves = [...new Set([...later.keys(), ...earlier.keys()])].map((name) => {
     const own = later.get(name) ?? [];
     const before = (earlier.get(name) ?? []).filter(({ step }) => step < (own[0]?.step ?? start));
-    return [name, before.length === 0 ? own : [...thinned(before, DRAWN_POINTS), ...own]] as const;
+    return [name, before.length === 0 ? own : [...thinned(before, MAX_CHART_POINTS), ...own]] as const;
   });
   return new Map(curves.filter(([, points]) => points.length > 0));
 }

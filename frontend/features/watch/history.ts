@@ -1,7 +1,7 @@
 import type { RunStatus, WorkerState } from "@dekuper/protocol";
 
 /** Something that happened to a run's workers. */
-export interface Moment {
+export interface HistoryEvent {
   /** Unix time, seconds. */
   readonly time: number;
   /** The latest training step known at that time. */
@@ -13,14 +13,14 @@ export interface Moment {
 export interface History {
   readonly attempt: number;
   readonly workers: readonly WorkerState[];
-  readonly moments: readonly Moment[];
+  readonly moments: readonly HistoryEvent[];
 }
 
 /** Adds newly lost workers and restarts to a run's history. */
-export function withStatus(
+export function updateHistory(
   before: History | undefined,
   { attempt, workers }: Pick<RunStatus, "attempt" | "workers">,
-  at: Omit<Moment, "words">,
+  at: Omit<HistoryEvent, "words">,
 ): History {
   const moments = [...(before?.moments ?? [])];
   for (const [rank, state] of workers.entries())

@@ -5,8 +5,8 @@
 import type { Dekuper, RunOverview } from "@dekuper/client";
 import type { RunNote, Usage } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
-import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
-import { type Figures, joinedFigures } from "./figures.ts";
+import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
+import { joinMetrics, type MetricCurves } from "./figures.ts";
 import { idOf } from "./run-states.ts";
 import { orderKey, readSummary, type Summary, summaries } from "./summaries.ts";
 import { readUsage } from "./usage.ts";
@@ -14,13 +14,13 @@ import { readUsage } from "./usage.ts";
 const REQUEST_TIMEOUT_MS = 20_000;
 
 /** Returns a run's note (its settings and origin). For a run that has ended, the provider is asked only once. */
-export async function noteOf(dekuper: Dekuper, run: RunOverview): Promise<RunNote | null> {
+export async function loadRunNote(dekuper: Dekuper, run: RunOverview): Promise<RunNote | null> {
   const [id, isOwn] = [idOf(run), run.record?.run !== undefined];
   const { note: known } = await entryOf(id);
   if (!isOwn && !run.isActive && known !== undefined) return known;
   const note = (await dekuper.read(run, AbortSignal.timeout(REQUEST_TIMEOUT_MS)).note()) ?? null;
-  if (isOwn || run.isActive) showEntry(id, { note: note ?? undefined });
-  else await keepEntry(id, { note });
+  if (isOwn || run.isActive) updateEntryInMemory(id, { note: note ?? undefined });
+  else await persistEntry(id, { note });
   return note;
 }
 
@@ -35,11 +35,14 @@ export async function summaryOf(
   const summary = await (run.isSuperseded
     ? summaries.get(id)
     : readSummary(dekuper.read(run).access, id, run, mostBytes));
-  if (summary) await keepEntry(id, { last: lastOf(summary.figures), lastLine: summary.lastLine });
+  if (summary) await persistEntry(id, { last: lastPointsOf(summary.figures), lastLine: summary.lastLine });
   return summary;
 }
 
-export function runWithOrder(runs: readonly RunOverview[], order: Hex | undefined): RunOverview | undefined {
+export function findRunByOrder(
+  runs: readonly RunOverview[],
+  order: Hex | undefined,
+): RunOverview | undefined {
   return runs.find(({ tasks }) => tasks.some(({ taskId }) => taskId === order));
 }
 
@@ -47,14 +50,14 @@ export function runWithOrder(runs: readonly RunOverview[], order: Hex | undefine
 export function parentOf(runs: readonly RunOverview[], run: RunOverview, note: RunNote | null | undefined) {
   const recorded = run.record?.resumes;
   const parent =
-    (recorded && runs.find((one) => idOf(one) === recorded)) || runWithOrder(runs, note?.resumes);
+    (recorded && runs.find((one) => idOf(one) === recorded)) || findRunByOrder(runs, note?.resumes);
   return parent && idOf(parent) !== idOf(run) ? parent : undefined;
 }
 
 /** A run's metrics and resource usage from before its current provider. */
-export interface Earlier {
+export interface EarlierMetrics {
   /** The metrics from the runs that it resumes and from its former providers. */
-  readonly figures: Figures;
+  readonly figures: MetricCurves;
   /** The resource usage at the run's former providers. */
   readonly usage: readonly Usage[];
   /** False if a provider's data could not be read. */
@@ -65,31 +68,34 @@ export interface Earlier {
  * Loads the metrics and usage from before a run's current provider. `later` lists the runs already visited, which prevents
  * a cycle: a note can claim to resume any run.
  */
-export async function earlierOf(
+export async function loadEarlierMetrics(
   dekuper: Dekuper,
   runs: readonly RunOverview[],
   run: RunOverview,
   later: readonly RunOverview[] = [],
-): Promise<Earlier> {
+): Promise<EarlierMetrics> {
   const access = dekuper.read(run).access;
   const missing = (): undefined => undefined;
-  const note = await noteOf(dekuper, run).catch(missing);
+  const note = await loadRunNote(dekuper, run).catch(missing);
   const found = parentOf(runs, run, note);
   const parent = found && !later.some((one) => idOf(one) === idOf(found)) ? found : undefined;
   const former = (note?.former ?? []).flatMap(
-    (order) => runWithOrder(runs, order)?.tasks.find(({ taskId }) => taskId === order)?.leases[0] ?? [],
+    (order) => findRunByOrder(runs, order)?.tasks.find(({ taskId }) => taskId === order)?.leases[0] ?? [],
   );
   const [usage, ...parts] = await Promise.all([
     Promise.all(later.length > 0 ? [] : former.map((lease) => readUsage(access, idOf(run), lease))),
     ...(parent
-      ? [earlierOf(dekuper, runs, parent, [...later, run]), summaryOf(dekuper, parent).catch(missing)]
+      ? [
+          loadEarlierMetrics(dekuper, runs, parent, [...later, run]),
+          summaryOf(dekuper, parent).catch(missing),
+        ]
       : []),
     ...former.map((lease) =>
       readSummary(access, orderKey(lease), { ...lease, leases: [lease] }).catch(missing),
     ),
   ]);
   return {
-    figures: parts.flatMap((part) => part?.figures ?? []).reduce(joinedFigures, new Map()),
+    figures: parts.flatMap((part) => part?.figures ?? []).reduce(joinMetrics, new Map()),
     usage: usage.filter((one) => one !== undefined),
     isWhole:
       (later.length === 0 || note !== undefined) &&

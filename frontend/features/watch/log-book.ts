@@ -7,21 +7,21 @@ export interface LogLine {
   readonly text: string;
 }
 
-/** Beyond this many characters, the oldest lines are dropped. Each line counts as its length plus `LINE_COST`. */
+/** Beyond this many characters, the oldest lines are dropped. Each line counts as its length plus `LINE_OVERHEAD`. */
 const MAX_CHARACTERS = 64_000_000;
-const LINE_COST = 64;
+const LINE_OVERHEAD = 64;
 /** Lines with more characters than this are split. */
-const MAX_LINE = 16_384;
+const MAX_LINE_LENGTH = 16_384;
 /** Maximum number of points that a chart draws for each metric. */
-export const DRAWN_POINTS = 2_000;
+export const MAX_CHART_POINTS = 2_000;
 // biome-ignore-start lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
-const COLOUR = /\u001b\[[0-9;]*m/g;
-const MOVEMENT = /\u001b\[[0-9;?]*[A-Za-ln-z]/g;
+const ANSI_COLOUR = /\u001b\[[0-9;]*m/g;
+const ANSI_CURSOR_CONTROL = /\u001b\[[0-9;?]*[A-Za-ln-z]/g;
 // biome-ignore-end lint/suspicious/noControlCharactersInRegex: as above
 
-export const withoutColours = (text: string): string => text.replaceAll(COLOUR, "");
+export const withoutColours = (text: string): string => text.replaceAll(ANSI_COLOUR, "");
 
-interface Writer {
+interface WorkerLogState {
   readonly decoder: TextDecoder;
   /** `open` is the unfinished line, and `last` is the latest complete line that is not blank. */
   open: string;
@@ -35,8 +35,8 @@ export class LogBuffer {
   /** Number of old lines dropped to stay within the size limit. */
   dropped = 0;
   /** The metrics parsed from the first worker's log, including dropped lines and every update of a progress bar. */
-  readonly curves = new LogCurves(undefined, DRAWN_POINTS);
-  readonly #writers = new Map<number, Writer>();
+  readonly curves = new LogCurves(undefined, MAX_CHART_POINTS);
+  readonly #writers = new Map<number, WorkerLogState>();
   readonly #lines: LogLine[] = [];
   readonly #most: number;
   #characters = 0;
@@ -55,8 +55,8 @@ export class LogBuffer {
     const lines = (writer.open + text).split("\n");
     const open = lines.pop() ?? "";
     writer.open = open.slice(open.trimEnd().lastIndexOf("\r") + 1);
-    if (writer.open.length > MAX_LINE) [lines[lines.length], writer.open] = [writer.open, ""];
-    for (const line of lines) this.#add(rank, lastState(line));
+    if (writer.open.length > MAX_LINE_LENGTH) [lines[lines.length], writer.open] = [writer.open, ""];
+    for (const line of lines) this.#add(rank, visibleTextOf(line));
     this.version++;
   }
 
@@ -68,14 +68,14 @@ export class LogBuffer {
 
   /** Returns the lines of one worker or of all workers, in order of arrival. Unfinished lines come last. */
   lines(rank?: number): LogLine[] {
-    const open = [...this.#writers].map(([rank, { open }]) => ({ rank, text: lastState(open) }));
+    const open = [...this.#writers].map(([rank, { open }]) => ({ rank, text: visibleTextOf(open) }));
     const all = this.#lines.concat(open.filter(({ text }) => text !== ""));
     return rank === undefined ? all : all.filter((line) => line.rank === rank);
   }
 
   newest(rank: number): string {
     const { open = "", last = "" } = this.#writers.get(rank) ?? {};
-    return withoutColours(lastState(open) || last);
+    return withoutColours(visibleTextOf(open) || last);
   }
 
   /** Returns a worker's last non-blank lines, without colour codes. */
@@ -89,25 +89,25 @@ export class LogBuffer {
 
   #measure(text: string): void {
     const states = (this.#unread + text).split(/[\r\n]/);
-    this.#unread = (states.pop() ?? "").slice(0, MAX_LINE);
+    this.#unread = (states.pop() ?? "").slice(0, MAX_LINE_LENGTH);
     for (const state of states) this.curves.read(withoutColours(state));
   }
 
   #add(rank: number, line: string): void {
-    if (line.trim() !== "") this.#writerOf(rank).last = line.slice(0, MAX_LINE);
-    for (let at = 0; at === 0 || at < line.length; at += MAX_LINE) {
-      const text = line.slice(at, at + MAX_LINE);
+    if (line.trim() !== "") this.#writerOf(rank).last = line.slice(0, MAX_LINE_LENGTH);
+    for (let at = 0; at === 0 || at < line.length; at += MAX_LINE_LENGTH) {
+      const text = line.slice(at, at + MAX_LINE_LENGTH);
       this.#lines.push({ rank, text });
-      this.#characters += text.length + LINE_COST;
+      this.#characters += text.length + LINE_OVERHEAD;
     }
     if (this.#characters <= this.#most) return;
     for (const { text } of this.#lines.splice(0, Math.ceil(this.#lines.length / 4))) {
-      this.#characters -= text.length + LINE_COST;
+      this.#characters -= text.length + LINE_OVERHEAD;
       this.dropped++;
     }
   }
 
-  #writerOf(rank: number): Writer {
+  #writerOf(rank: number): WorkerLogState {
     const writer = this.#writers.get(rank) ?? { decoder: new TextDecoder(), open: "", last: "" };
     this.#writers.set(rank, writer);
     return writer;
@@ -115,10 +115,10 @@ export class LogBuffer {
 }
 
 /** What a terminal would show of a line that was written over with carriage returns. */
-function lastState(line: string): string {
+function visibleTextOf(line: string): string {
   return (
     line
-      .replaceAll(MOVEMENT, "")
+      .replaceAll(ANSI_CURSOR_CONTROL, "")
       .split("\r")
       .findLast((state) => state !== "") ?? ""
   );

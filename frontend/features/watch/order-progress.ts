@@ -1,12 +1,12 @@
 import type { RunOverview } from "@dekuper/client";
 import { formatProviderNames, type StartProgress } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
-import { isLeft } from "./run-states.ts";
+import { isAbandonedOrder } from "./run-states.ts";
 
 /** Describes the progress of a run that is not on the chain yet. Only the ordering tab knows `doing`, the current step. */
 export function describeOrder(run: RunOverview, doing?: string): string {
   const { pending, retries, phase } = run.record ?? {};
-  if (isLeft(run)) return "This order was left unfinished. Nothing is paid.";
+  if (isAbandonedOrder(run)) return "This order was left unfinished. Nothing is paid.";
   if (run.supervisor?.isController) return "Its controller looks for a machine. You pay only the controller.";
   if (pending) return "Waiting for the chain. After a reload, that can take two minutes.";
   if (phase === "waiting" && retries?.hire) return "Waiting for a free machine at this price. This is free.";

@@ -2,7 +2,7 @@ import type { Phase, RunOverview } from "@dekuper/client";
 import { describeStop, endKindOf, endRuleOf, stopRequestOf } from "@dekuper/client/internal";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
-import type { End, RunView } from "./run-view.ts";
+import type { EndSummary, RunView } from "./run-view.ts";
 
 export interface RunHeadline {
   readonly title: string;
@@ -16,11 +16,11 @@ export interface RunHeadline {
   readonly hasFailed: boolean;
 }
 
-type Known = Pick<RunOverview, "state" | "phase" | "end" | "record" | "supervisor">;
+type HeadlineInput = Pick<RunOverview, "state" | "phase" | "end" | "record" | "supervisor">;
 
-const OVER: readonly Phase[] = ["delivering", "warm", "ended"];
+const FINISHED_PHASES: readonly Phase[] = ["delivering", "warm", "ended"];
 
-export function endHeadline({ kind, words }: End): RunHeadline {
+export function endHeadline({ kind, words }: EndSummary): RunHeadline {
   const { label, isFailure } = endRuleOf(kind);
   return {
     title: label.replace(/^./, (first) => first.toUpperCase()),
@@ -32,9 +32,9 @@ export function endHeadline({ kind, words }: End): RunHeadline {
 }
 
 /** Describes the state of a run. `now` is Unix time in seconds. */
-export function runHeadline(run: Known, view: Partial<RunView>, now: number): RunHeadline {
+export function runHeadline(run: HeadlineInput, view: Partial<RunView>, now: number): RunHeadline {
   const { status, silentSince, doing, phase = run.phase } = view;
-  const end = view.end ?? (OVER.includes(phase) && run.end?.words ? run.end : undefined);
+  const end = view.end ?? (FINISHED_PHASES.includes(phase) && run.end?.words ? run.end : undefined);
   if (end !== undefined) return endHeadline(end);
   const { why: ended } = (run.record && stopRequestOf(run.record)) ?? {};
   if (run.state === "stopped" && (ended !== undefined || phase === "ended")) {

@@ -9,8 +9,8 @@ import {
 import type { EndReason, ResultStatement, RunStatus, TaskSpec } from "@dekuper/protocol";
 import type { Usage } from "@dekuper/protocol/internal";
 import { browserStore } from "../storage/browser-store.ts";
-import type { Figures } from "./figures.ts";
-import type { History, Moment } from "./history.ts";
+import type { MetricCurves } from "./figures.ts";
+import type { History, HistoryEvent } from "./history.ts";
 import { LogBuffer } from "./log-book.ts";
 
 /** A downloaded and verified result. The browser caches it, because the node deletes its copy after some days. */
@@ -29,20 +29,22 @@ export interface CachedResult {
 }
 
 /** How a run has ended. */
-export interface End {
+export interface EndSummary {
   readonly kind: EndKind;
   readonly words: string;
 }
 
-export const endOf = (status: Parameters<typeof describeEnd>[0]): End => ({
+export const endOf = (status: Parameters<typeof describeEnd>[0]): EndSummary => ({
   kind: endKindOf(status),
   words: describeEnd(status),
 });
 
-export const results = browserStore<CachedResult>("results");
+export const resultStore = browserStore<CachedResult>("results");
 /** Stores how each run ended, as signed by its node. */
-export const endings = browserStore<ResultStatement & { readonly ended?: EndReason | undefined }>("endings");
-export const histories = browserStore<History>("histories");
+export const endStatementStore = browserStore<ResultStatement & { readonly ended?: EndReason | undefined }>(
+  "endings",
+);
+export const historyStore = browserStore<History>("histories");
 
 /** Everything that this page knows about a run besides the chain's data. */
 export interface RunView extends LiveState {
@@ -51,15 +53,15 @@ export interface RunView extends LiveState {
   readonly leftOut?: Pick<CachedResult, "skipped" | "unnamed">;
   /** The resource usage at the run's current provider. */
   readonly usage?: Usage | undefined;
-  /** The metrics that this page has seen. `useWholeFigures` adds those from earlier runs and providers. */
-  readonly figures: Figures;
+  /** The metrics that this page has seen. `useFullMetrics` adds those from earlier runs and providers. */
+  readonly figures: MetricCurves;
   /** Worker losses and restarts. */
-  readonly moments: readonly Moment[];
+  readonly moments: readonly HistoryEvent[];
   /** The latest message for the user. */
   readonly notice?: string | undefined;
   /** The supervisor's current step in finding a provider. */
   readonly doing?: string | undefined;
-  readonly end?: End | undefined;
+  readonly end?: EndSummary | undefined;
   readonly result?: CachedResult | undefined;
   /** True if this tab holds the data that a replacement provider would need. */
   readonly canReplace?: boolean;
@@ -71,14 +73,14 @@ export interface RunView extends LiveState {
 }
 
 /** The initial view of a run. */
-export const UNKNOWN: RunView = { log: new LogBuffer(), files: [], figures: new Map(), moments: [] };
+export const EMPTY_RUN_VIEW: RunView = { log: new LogBuffer(), files: [], figures: new Map(), moments: [] };
 
 /** Returns the rank of the first failed worker, whose log explains the failure, or 0 if none failed. */
 export const failedRank = (status: RunStatus | undefined): number =>
   Math.max(0, status?.workers.indexOf("failed") ?? 0);
 
 /** The props that the sections of a run's page share. */
-export interface Shown {
+export interface RunSectionProps {
   readonly run: RunOverview;
   readonly view: RunView;
   readonly spec: TaskSpec | undefined;

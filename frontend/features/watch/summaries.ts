@@ -9,18 +9,18 @@ import {
 } from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import { browserStore } from "../storage/browser-store.ts";
-import { type Figures, figuresIn, thinnedFigures } from "./figures.ts";
+import { collectMetrics, downsampleMetrics, type MetricCurves } from "./figures.ts";
 import { LogBuffer } from "./log-book.ts";
 import { failedRank } from "./run-view.ts";
 
 /** The metrics and last log line that this browser caches for a finished run, or for one of its orders. */
 export interface Summary {
-  readonly figures: Figures;
+  readonly figures: MetricCurves;
   readonly lastLine: string;
 }
 
 /** Maximum number of points to cache for each metric. */
-const KEPT_POINTS = 600;
+const MAX_CACHED_POINTS = 600;
 const REQUEST_TIMEOUT_MS = 10_000;
 
 const store = browserStore<Summary>("histories");
@@ -29,14 +29,17 @@ const store = browserStore<Summary>("histories");
 export const summaries = {
   get: (key: string): Promise<Summary | undefined> => store.get(`summary ${key}`),
   put: (key: string, { figures, lastLine }: Summary): Promise<void> =>
-    store.put(`summary ${key}`, { figures: thinnedFigures(figures, KEPT_POINTS), lastLine }),
+    store.put(`summary ${key}`, { figures: downsampleMetrics(figures, MAX_CACHED_POINTS), lastLine }),
 };
 
 /** Returns the cache key for the part of a run that took place at a former provider. */
 export const orderKey = ({ taskId }: Pick<RunRef, "taskId">): string => `order ${taskId}`;
 
 /** Requests the status from every provider of a run. */
-export function askSites({ links }: AccountSigner, { leases }: Pick<RunRef, "leases">): Promise<RunStatus[]> {
+export function fetchSiteStatuses(
+  { links }: AccountSigner,
+  { leases }: Pick<RunRef, "leases">,
+): Promise<RunStatus[]> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   return Promise.all(
     leases.map(({ node, taskId, index }) => links.ask(node, "status", { taskId, index }, signal)),
@@ -44,7 +47,7 @@ export function askSites({ links }: AccountSigner, { leases }: Pick<RunRef, "lea
 }
 
 /** Logs are large, so they are read one after the other. */
-let turn: Promise<unknown> = Promise.resolve();
+let downloadQueue: Promise<unknown> = Promise.resolve();
 
 /**
  * Returns the summary of a finished run from the browser's cache, or else from its providers, which does not shorten their
@@ -58,14 +61,14 @@ export async function readSummary(
 ): Promise<Summary | undefined> {
   const kept = await summaries.get(key);
   if (kept !== undefined) return kept;
-  const status = mergeSiteStatuses(await askSites(access, run));
+  const status = mergeSiteStatuses(await fetchSiteStatuses(access, run));
   if (status?.phase !== "over") return undefined;
-  const reading = turn.then(async () => {
+  const reading = downloadQueue.then(async () => {
     const summary = (await summaries.get(key)) ?? (await download(access, run, status, mostBytes));
     if (summary !== undefined) await summaries.put(key, summary);
     return summary;
   });
-  turn = reading.catch(() => undefined);
+  downloadQueue = reading.catch(() => undefined);
   return reading;
 }
 
@@ -90,5 +93,5 @@ async function download(
   await (status.result ? fetchRun(from) : fetchLastOutput(from)).catch((error: unknown) => {
     if (!isDekuperError(error, "BLOB_NOT_FOUND")) throw error; // providers retain the log longer than the files
   });
-  return { figures: await figuresIn(sink.files, log), lastLine: log.newest(failed) };
+  return { figures: await collectMetrics(sink.files, log), lastLine: log.newest(failed) };
 }

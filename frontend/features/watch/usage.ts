@@ -12,7 +12,7 @@ const store = browserStore<Usage>("histories");
 const keyOf = (id: Hex, { taskId }: NodeLeaseRef): string => `usage ${id} ${taskId}`;
 
 /** Returns a run's cached resource usage at one provider. `id` comes from `idOf(run)`. */
-export const keptUsage = (id: Hex, lease: NodeLeaseRef): Promise<Usage | undefined> =>
+export const cachedUsage = (id: Hex, lease: NodeLeaseRef): Promise<Usage | undefined> =>
   store.get(keyOf(id, lease));
 
 /**
@@ -26,7 +26,7 @@ export async function readUsage(
   isRunning = false,
 ): Promise<Usage | undefined> {
   const { node, taskId, index } = lease;
-  const [kept, signal] = [await keptUsage(id, lease), AbortSignal.timeout(REQUEST_TIMEOUT_MS)];
+  const [kept, signal] = [await cachedUsage(id, lease), AbortSignal.timeout(REQUEST_TIMEOUT_MS)];
   const sample = async (error: unknown): Promise<Usage | undefined> => {
     if (!isRunning || !isDekuperError(error, "VERSION_UNSUPPORTED")) return undefined;
     const stats = await links.ask(node, "stats", { taskId, index, rank: 0 }, signal);

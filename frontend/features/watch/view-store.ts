@@ -17,37 +17,37 @@ import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
 import { releasedReasonOf } from "../storage/released-records.ts";
 import { mayBeDeleted } from "./deletion.ts";
-import { entryOf, keepEntry, lastOf, showEntry } from "./entries.ts";
-import { figuresIn, mainFigure, withOthers } from "./figures.ts";
-import { withStatus } from "./history.ts";
+import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
+import { collectMetrics, mainMetricName, withMissingMetrics } from "./figures.ts";
+import { updateHistory } from "./history.ts";
 import { LogBuffer } from "./log-book.ts";
 import { showNotification } from "./notification.ts";
 import { describeProgress } from "./order-progress.ts";
 import { endHeadline } from "./run-headline.ts";
-import { idOf, isOpen } from "./run-states.ts";
+import { idOf, needsSupervisor } from "./run-states.ts";
 import {
   type CachedResult,
-  endings,
+  EMPTY_RUN_VIEW,
+  endStatementStore,
   failedRank,
-  histories,
+  historyStore,
   type RunView,
-  results,
-  UNKNOWN,
+  resultStore,
 } from "./run-view.ts";
 import { orderKey, summaries } from "./summaries.ts";
-import { keptUsage, readUsage } from "./usage.ts";
+import { cachedUsage, readUsage } from "./usage.ts";
 
 /** The browser caches results up to this size, in bytes. */
-const SMALL_RESULT = 32 * 2 ** 20;
+const MAX_CACHED_RESULT_BYTES = 32 * 2 ** 20;
 /** Minimum time between page renders, in milliseconds, because many workers may log at once. Charts update less often. */
 const RENDER_INTERVAL_MS = 200;
-const FIGURES_MS = 1_000;
-const USAGE_MS = 10_000;
+const METRICS_INTERVAL_MS = 1_000;
+const USAGE_POLL_INTERVAL_MS = 10_000;
 const RETRY_DELAY_MS = 5_000;
 const now = (): number => Math.floor(Date.now() / 1000);
 
 /** The state that all run view stores in a browser tab share. */
-export interface Tab {
+export interface TabContext {
   readonly dekuper: Dekuper;
   readonly signal: AbortSignal;
   readonly newsListeners: ReadonlySet<(title: string) => void>;
@@ -60,9 +60,9 @@ export interface Tab {
 export class RunViewStore {
   /** The run as it appeared in the latest listing. */
   run: RunOverview;
-  view: RunView = UNKNOWN;
+  view: RunView = EMPTY_RUN_VIEW;
   readonly listeners = new Set<() => void>();
-  readonly #tab: Tab;
+  readonly #tab: TabContext;
   readonly #id: Hex;
   readonly #signal: AbortSignal;
   readonly #scheduled = new Set<string>();
@@ -71,7 +71,7 @@ export class RunViewStore {
   #files: ReadonlyMap<string, Uint8Array> = new Map();
   #isFollowing = false;
 
-  constructor(tab: Tab, run: RunOverview) {
+  constructor(tab: TabContext, run: RunOverview) {
     this.#tab = tab;
     this.run = run;
     this.#id = idOf(run);
@@ -113,10 +113,15 @@ export class RunViewStore {
   }
 
   async #follow(): Promise<void> {
-    const [result, history] = await Promise.all([results.get(this.#id), histories.get(this.#id)]);
+    const [result, history] = await Promise.all([resultStore.get(this.#id), historyStore.get(this.#id)]);
     this.#read.clear();
-    this.view = { ...UNKNOWN, log: new LogBuffer(), moments: history?.moments ?? [], usage: this.view.usage };
-    if (isOpen(this.run)) await this.#supervise();
+    this.view = {
+      ...EMPTY_RUN_VIEW,
+      log: new LogBuffer(),
+      moments: history?.moments ?? [],
+      usage: this.view.usage,
+    };
+    if (needsSupervisor(this.run)) await this.#supervise();
     const run = await this.reader.current();
     void this.#readUsage(false);
     if (result) {
@@ -137,12 +142,12 @@ export class RunViewStore {
     if (status?.result !== undefined) this.#tab.copies.delete(this.#id);
     // Providers delete the files before the log, so fill in missing metrics from the cache.
     const kept = await summaries.get(this.#id);
-    const figures = withOthers(await figuresIn(this.#files, log), kept?.figures ?? new Map());
+    const figures = withMissingMetrics(await collectMetrics(this.#files, log), kept?.figures ?? new Map());
     this.#update({ figures, isSettled: true });
     if (status === undefined) return;
     const lastLine = log.newest(failedRank(status));
     await summaries.put(this.#id, { figures, lastLine });
-    await keepEntry(this.#id, { last: lastOf(figures), lastLine });
+    await persistEntry(this.#id, { last: lastPointsOf(figures), lastLine });
   }
 
   /** Makes this tab the run's supervisor, or an observer while the run has another supervisor. */
@@ -173,7 +178,7 @@ export class RunViewStore {
         await this.#take(event);
         this.#update({ files: copies.output.listing(), canReplace: copies.fits });
         if (event.kind === "log" || event.kind === "output")
-          this.#soon("figures", FIGURES_MS, () => signal.aborted || this.#readFigures());
+          this.#soon("figures", METRICS_INTERVAL_MS, () => signal.aborted || this.#readFigures());
       }
     } finally {
       over.abort();
@@ -181,9 +186,9 @@ export class RunViewStore {
   }
 
   async #readFigures(): Promise<void> {
-    const figures = await figuresIn(this.#files, this.view.log);
+    const figures = await collectMetrics(this.#files, this.view.log);
     this.#update({ figures });
-    showEntry(this.#id, { last: lastOf(figures) });
+    updateEntryInMemory(this.#id, { last: lastPointsOf(figures) });
   }
 
   async #take(event: SupervisorEvent): Promise<void> {
@@ -240,14 +245,14 @@ export class RunViewStore {
   /** Records losses and restarts, because a node reports only the current state. */
   async #remember(status: Pick<RunStatus, "attempt" | "workers">, words?: string): Promise<void> {
     const { figures } = this.view;
-    const at = { time: now(), step: figures.get(mainFigure(figures) ?? "")?.at(-1)?.step };
-    const before = await histories.get(this.#id);
-    const next = withStatus(before, status, at);
+    const at = { time: now(), step: figures.get(mainMetricName(figures) ?? "")?.at(-1)?.step };
+    const before = await historyStore.get(this.#id);
+    const next = updateHistory(before, status, at);
     const history =
       words === undefined || next.moments.at(-1)?.words === words
         ? next
         : { ...next, moments: [...next.moments, { ...at, words }] };
-    if (JSON.stringify(history) !== JSON.stringify(before)) await histories.put(this.#id, history);
+    if (JSON.stringify(history) !== JSON.stringify(before)) await historyStore.put(this.#id, history);
     this.#update({ moments: history.moments });
   }
 
@@ -255,19 +260,19 @@ export class RunViewStore {
     for (;;) {
       const isRunning = this.view.status?.phase === "running";
       if (isRunning) await this.#readUsage(true);
-      await pause(isRunning ? USAGE_MS : FIGURES_MS, signal);
+      await pause(isRunning ? USAGE_POLL_INTERVAL_MS : METRICS_INTERVAL_MS, signal);
     }
   }
 
   async #readUsage(isRunning: boolean): Promise<void> {
     const [lease] = (await this.reader.current()).leases;
     if (lease === undefined) return;
-    if (this.view.usage === undefined) this.#update({ usage: await keptUsage(this.#id, lease) });
+    if (this.view.usage === undefined) this.#update({ usage: await cachedUsage(this.#id, lease) });
     // If a later run has reused the machine, the provider reports the usage of that run.
     if (!this.run.isSuperseded)
       this.#update({ usage: await readUsage(this.reader.access, this.#id, lease, isRunning) });
     const gpu = this.view.usage?.gpu?.name;
-    if (gpu !== undefined && gpu !== (await entryOf(this.#id)).gpu) await keepEntry(this.#id, { gpu });
+    if (gpu !== undefined && gpu !== (await entryOf(this.#id)).gpu) await persistEntry(this.#id, { gpu });
   }
 
   /** Verifies the result against its providers' signatures and lists its files. A small result is cached. */
@@ -280,7 +285,7 @@ export class RunViewStore {
     // Another client's kept machine may deliver a different result. On our own, the next run deletes the result anyway.
     const isKept =
       (status.keepsUntil === undefined ? isHarmless : run.spec !== undefined) &&
-      (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= SMALL_RESULT;
+      (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= MAX_CACHED_RESULT_BYTES;
     const sink = listingSink(() => isKept);
     const delivered = await this.reader.preview(status, sink).catch((error: unknown) => {
       if (!isDekuperError(error, "BLOB_NOT_FOUND") || !mayBeDeleted(sites, now())) throw error;
@@ -290,7 +295,8 @@ export class RunViewStore {
     const { skipped, unnamed } = delivered;
     this.#files = sink.files;
     this.#update({ files: sink.listing(), leftOut: { skipped, unnamed } });
-    if (status.result) await endings.put(this.#id, { ...status.result.statement, ended: status.ended });
+    if (status.result)
+      await endStatementStore.put(this.#id, { ...status.result.statement, ended: status.ended });
     if (!isKept || sink.files.size < sink.listing().length) return;
     const result = {
       files: new Map(sink.files),
@@ -300,7 +306,7 @@ export class RunViewStore {
       status,
       sites: this.view.sites,
     };
-    await results.put(this.#id, result);
+    await resultStore.put(this.#id, result);
     void navigator.storage?.persist?.().catch(() => undefined); // otherwise the browser may evict the cache at any time
     await this.reader.markDelivered();
     this.#show(result, (rank) => this.view.log.newest(rank) === "");

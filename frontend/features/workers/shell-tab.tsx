@@ -8,7 +8,7 @@ import { Snippet } from "../../ui/copy.tsx";
 import { describeError } from "../../ui/describe-error.ts";
 import { Empty } from "../../ui/page.tsx";
 import { useLinks } from "../peers/links-provider.tsx";
-import type { Shown } from "../watch/run-view.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./log.module.css";
 import { WorkerSelect } from "./worker-select.tsx";
 
@@ -21,7 +21,7 @@ const AFTER_SETUP = [
 ];
 
 /** A shell in any worker. */
-export function ShellTab({ run, view: { status }, spec }: Shown) {
+export function ShellTab({ run, view: { status }, spec }: RunSectionProps) {
   const [rank = 0, setRank] = useState<number>();
   const [session, setSession] = useState(0);
   if (run.state !== "running" || (status?.phase !== "running" && status?.keepsUntil === undefined))

@@ -3,9 +3,9 @@ import { printable } from "../service/log.ts";
 import type { RelayConnection } from "./relay-messages.ts";
 
 /** A longer pause in traffic starts a new transfer and resets the peak rate. An active relay reports once a second. */
-const STILL_MS = 3_000;
+const TRANSFER_GAP_MS = 3_000;
 
-interface Entry {
+interface ConnectionStats {
   readonly link: RelayConnection;
   /** Total bytes, accumulated across restarts of the relay. */
   readonly sent: number;
@@ -17,7 +17,7 @@ interface Entry {
 
 /** Tracks each lease's connections to other providers. The byte counts survive restarts of the mesh relay. */
 export class ConnectionCache {
-  private readonly leases = new Map<string, Map<number, Entry>>();
+  private readonly leases = new Map<string, Map<number, ConnectionStats>>();
   private readonly now: () => number;
   private readonly onBytes: (moved: { readonly sent: number; readonly received: number }) => void;
 
@@ -35,7 +35,7 @@ export class ConnectionCache {
   }
 
   private take(lease: string, links: readonly RelayConnection[]): void {
-    const entries = this.leases.get(lease) ?? new Map<number, Entry>();
+    const entries = this.leases.get(lease) ?? new Map<number, ConnectionStats>();
     this.leases.set(lease, entries);
     const at = this.now();
     for (const [site, entry] of entries)
@@ -45,9 +45,9 @@ export class ConnectionCache {
       }
     for (const link of links) {
       const before = entries.get(link.site);
-      const sent = grown(before?.link.sent, link.sent);
-      const received = grown(before?.link.received, link.received);
-      const isNew = sent + received > 0 && at - (before?.movedAt ?? 0) > STILL_MS;
+      const sent = counterIncrease(before?.link.sent, link.sent);
+      const received = counterIncrease(before?.link.received, link.received);
+      const isNew = sent + received > 0 && at - (before?.movedAt ?? 0) > TRANSFER_GAP_MS;
       entries.set(link.site, {
         link,
         sent: (before?.sent ?? 0) + sent,
@@ -86,4 +86,4 @@ export class ConnectionCache {
 }
 
 /** Returns how much a counter has grown. A lower value means that the relay restarted and is counting from 0 again. */
-const grown = (before = 0, now: number): number => (now >= before ? now - before : now);
+const counterIncrease = (before = 0, now: number): number => (now >= before ? now - before : now);

@@ -6,7 +6,7 @@ import { bytesToHex, type Hex } from "viem";
 import { leaseName } from "../chain/leases.ts";
 
 /** The header that precedes the 32-byte seed in a DER-encoded Ed25519 private key (PKCS #8, RFC 8410). */
-const DER_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
+const PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
 
 /**
  * The keys and tokens that protect this node's connections to other providers. They are all derived from one secret, so
@@ -27,7 +27,7 @@ export class MeshKeys {
 
   /** Returns the 32-byte public key that corresponds to `seedOf`. */
   publicKeyOf(lease: LeaseRef): Hex {
-    const der = Buffer.concat([DER_HEAD, Buffer.from(this.seedOf(lease).slice(2), "hex")]);
+    const der = Buffer.concat([PKCS8_PREFIX, Buffer.from(this.seedOf(lease).slice(2), "hex")]);
     const key = createPublicKey(createPrivateKey({ key: der, format: "der", type: "pkcs8" }));
     return bytesToHex(Buffer.from(key.export({ format: "jwk" }).x ?? "", "base64url"));
   }

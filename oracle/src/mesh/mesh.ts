@@ -28,7 +28,7 @@ import type { MeshKeys } from "./keys.ts";
 import type { MeshRelay } from "./relay.ts";
 
 /** Asks another node how to reach the workers of its lease. */
-export type AskNode = (
+export type RequestConnectionDetails = (
   node: Address,
   request: RequestOf<"link">,
   signal: AbortSignal,
@@ -44,7 +44,7 @@ export interface MeshDeps {
   readonly readLease: (node: Address, lease: LeaseRef) => Promise<ChainLease>;
   /** Returns the addresses at which other nodes can reach this node's mesh relay. */
   readonly addresses: () => readonly string[];
-  readonly ask: AskNode;
+  readonly ask: RequestConnectionDetails;
   /** Returns the seconds since a lease last wrote to its log, if known. */
   readonly silenceOf?: (record: LeaseRecord) => number | undefined;
   /** Returns the chain's time, in Unix seconds. */
@@ -55,17 +55,17 @@ export interface MeshDeps {
 }
 
 /** How often to recheck another provider of the run, whose lease may have ended or whose relay may have a new address. */
-const ASK_AGAIN_SECONDS = 30;
-const ASK_MS = 15_000;
+const PEER_RECHECK_SECONDS = 30;
+const REQUEST_TIMEOUT_MS = 15_000;
 /** How long to wait after a failure before trying again. */
 const RETRY_SECONDS = 2;
 /**
  * How long to wait for all other providers to answer before connecting to only some, for example after this daemon
  * restarts. Waiting is better at first, because the agents immediately fail any connection to a provider they do not know.
  */
-const PATIENCE_SECONDS = 15;
+const WAIT_FOR_PEERS_SECONDS = 15;
 
-interface Neighbour {
+interface MeshPeer {
   readonly member: Member;
   /** The peer's relay addresses, token and public key. Undefined until its node has answered. */
   way?: Omit<AnswerOf<"link">, "hasFinished" | "silentSeconds">;
@@ -76,10 +76,10 @@ interface Neighbour {
   dueAt: number;
 }
 
-interface Entry {
+interface LeaseMeshState {
   /** When this daemon first saw the lease, in Unix seconds. */
   readonly since: number;
-  readonly neighbours: Map<number, Neighbour>;
+  readonly neighbours: Map<number, MeshPeer>;
   /** A fingerprint of the pods and peers that were last connected, used to detect changes. */
   connected?: string;
   /** When the number of reachable providers fell below the minimum, in Unix seconds. */
@@ -95,7 +95,7 @@ interface Entry {
  */
 export class MeshService {
   private readonly deps: MeshDeps;
-  private readonly entries = new Map<string, Entry>();
+  private readonly entries = new Map<string, LeaseMeshState>();
 
   constructor(deps: MeshDeps) {
     this.deps = deps;
@@ -114,7 +114,7 @@ export class MeshService {
       if (this.entries.delete(name)) this.close(name);
       return;
     }
-    const entry: Entry = this.entries.get(name) ?? {
+    const entry: LeaseMeshState = this.entries.get(name) ?? {
       since: this.deps.now(),
       neighbours: new Map(),
       pausedUntil: 0,
@@ -140,7 +140,8 @@ export class MeshService {
     const { envelope, attempt } = record;
     if (envelope.providers === undefined) return true;
     const entry = this.entries.get(leaseName(record));
-    if (entry === undefined || seen === undefined || entry.connected !== podsOf(seen, entry)) return false;
+    if (entry === undefined || seen === undefined || entry.connected !== topologyFingerprint(seen, entry))
+      return false;
     return (
       attempt > 1 || (entry.cutOffAt === undefined && !this.statesOf(entry, record).includes("unreachable"))
     );
@@ -191,12 +192,16 @@ export class MeshService {
     await Promise.all([...this.entries.values()].map(({ busy }) => busy));
   }
 
-  private ask(lease: LeaseRef, { node, taskId, index }: Member, signal: AbortSignal): ReturnType<AskNode> {
+  private ask(
+    lease: LeaseRef,
+    { node, taskId, index }: Member,
+    signal: AbortSignal,
+  ): ReturnType<RequestConnectionDetails> {
     const from = { taskId: lease.taskId, index: lease.index };
     return this.deps.ask(
       node,
       { taskId, index, from },
-      AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]),
+      AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
     );
   }
 
@@ -217,7 +222,7 @@ export class MeshService {
   }
 
   /** Updates the peers from the consumer's member list, and records whether enough of them are reachable. */
-  private count(entry: Entry, record: LeaseRecord): void {
+  private count(entry: LeaseMeshState, record: LeaseRecord): void {
     for (const member of record.members ?? []) {
       if (isDeepStrictEqual(entry.neighbours.get(member.site)?.member, member)) continue;
       entry.neighbours.set(member.site, { member, dueAt: 0 });
@@ -228,7 +233,7 @@ export class MeshService {
     else entry.cutOffAt ??= this.deps.now();
   }
 
-  private statesOf({ neighbours }: Entry, record: LeaseRecord): readonly SiteState[] {
+  private statesOf({ neighbours }: LeaseMeshState, record: LeaseRecord): readonly SiteState[] {
     return Array.from({ length: record.envelope.providers ?? 1 }, (_, site) => {
       if (site === record.site || this.isUp(record, site)) return "linked";
       const { hasFinished, isPaid = true } = neighbours.get(site) ?? {};
@@ -242,7 +247,7 @@ export class MeshService {
   }
 
   private async tend(
-    entry: Entry,
+    entry: LeaseMeshState,
     record: LeaseRecord,
     seen: LeaseObservation,
     signal: AbortSignal,
@@ -251,30 +256,30 @@ export class MeshService {
     const due = neighbours.filter(({ dueAt }) => this.deps.now() >= dueAt);
     const asked = await Promise.allSettled(due.map((neighbour) => this.meet(record, neighbour, signal)));
     const isWhole = neighbours.every(({ way }) => way !== undefined);
-    if (isWhole || this.deps.now() >= entry.since + PATIENCE_SECONDS)
+    if (isWhole || this.deps.now() >= entry.since + WAIT_FOR_PEERS_SECONDS)
       await this.connect(entry, record, seen, signal);
     const failed = asked.find((one) => one.status === "rejected");
     if (failed !== undefined) throw failed.reason;
   }
 
   /** Checks that a peer is still being paid. If it is disconnected, asks its node how to connect and whether it has finished. */
-  private async meet(record: LeaseRecord, neighbour: Neighbour, signal: AbortSignal): Promise<void> {
+  private async meet(record: LeaseRecord, neighbour: MeshPeer, signal: AbortSignal): Promise<void> {
     const { now } = this.deps;
     const { site } = neighbour.member;
     neighbour.isPaid = (await this.isPaid(record, neighbour.member)) ?? neighbour.isPaid;
     if (neighbour.isPaid === undefined) return;
     const isNew = neighbour.isPaid && neighbour.way === undefined;
-    if (!isNew) neighbour.dueAt = now() + ASK_AGAIN_SECONDS;
+    if (!isNew) neighbour.dueAt = now() + PEER_RECHECK_SECONDS;
     if (!isNew && (neighbour.hasFinished || this.isUp(record, site))) return;
     const { hasFinished, key, door, token } = await this.ask(record, neighbour.member, signal);
     neighbour.hasFinished = hasFinished;
-    neighbour.dueAt = now() + ASK_AGAIN_SECONDS;
+    neighbour.dueAt = now() + PEER_RECHECK_SECONDS;
     if (neighbour.isPaid) neighbour.way = { key, door, token };
   }
 
   /** Sends the connection details of the known peers to the agents and the relay. */
   private async connect(
-    entry: Entry,
+    entry: LeaseMeshState,
     record: LeaseRecord,
     seen: LeaseObservation,
     signal: AbortSignal,
@@ -282,7 +287,7 @@ export class MeshService {
     const { driver, door, keys, onChange } = this.deps;
     const { taskId, index, site = index, envelope } = record;
     const { providers = 1 } = envelope;
-    const pods = podsOf(seen, entry);
+    const pods = topologyFingerprint(seen, entry);
     if (entry.connected === pods || !seen.workers.some((worker) => !isAbsent(worker))) return;
     const run = { workers: envelope.workers * providers, providers };
     const far = [...entry.neighbours.values()].flatMap(({ member, way, isPaid }) => {
@@ -314,7 +319,10 @@ export class MeshService {
 }
 
 /** Returns a string that changes whenever the lease's pods or peers change. */
-function podsOf({ workers }: Pick<LeaseObservation, "workers">, { neighbours }: Entry): string {
+function topologyFingerprint(
+  { workers }: Pick<LeaseObservation, "workers">,
+  { neighbours }: LeaseMeshState,
+): string {
   const ways = [...neighbours.values()].map(({ member, way, isPaid }) => [member.site, way, isPaid]);
   return JSON.stringify([workers.map(({ podUid, state }) => (isAbsent({ state }) ? "" : podUid)), ways]);
 }

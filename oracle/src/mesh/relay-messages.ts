@@ -1,43 +1,43 @@
 import { z } from "zod";
 
-const amount = z.number().min(0);
+const nonNegativeNumber = z.number().min(0);
 
 /** A connection between two providers, as reported by the mesh relay. */
-const doorLinkSchema = z.object({
+const relayConnectionSchema = z.object({
   /** The other provider's index in the run. */
   site: z.int().min(0),
   up: z.boolean(),
   /** When the connection last went up or down, in Unix milliseconds. */
-  since: amount,
+  since: nonNegativeNumber,
   /** Bytes transferred since the relay started. */
-  sent: amount,
-  received: amount,
-  roundTripMs: amount.optional(),
+  sent: nonNegativeNumber,
+  received: nonNegativeNumber,
+  roundTripMs: nonNegativeNumber.optional(),
   /** Why dialling the other provider's relay failed. */
   error: z.string().optional(),
 });
-export type RelayConnection = z.output<typeof doorLinkSchema>;
+export type RelayConnection = z.output<typeof relayConnectionSchema>;
 
-const measuredSchema = z.object({
+const measurementSchema = z.object({
   id: z.int(),
   /** The bandwidth in the slower direction. */
-  bytesPerSecond: amount,
-  uploadBytesPerSecond: amount.optional(),
-  roundTripMs: amount,
+  bytesPerSecond: nonNegativeNumber,
+  uploadBytesPerSecond: nonNegativeNumber.optional(),
+  roundTripMs: nonNegativeNumber,
 });
-export type RelayMeasurement = Omit<z.output<typeof measuredSchema>, "id">;
+export type RelayMeasurement = Omit<z.output<typeof measurementSchema>, "id">;
 
 /** The features assumed for a relay from release 0.1.0, which does not report any. */
-const RELEASED_FEATURES = ["pipe", "control", "measure"] as const;
+const BASELINE_FEATURES = ["pipe", "control", "measure"] as const;
 /** The features that this daemon requires of its relay. */
-export const NEEDED_FEATURES: readonly string[] = RELEASED_FEATURES;
+export const NEEDED_FEATURES: readonly string[] = BASELINE_FEATURES;
 
 /** One line of the relay's output. The protocol is described in agent/internal/net/README.md. */
 export const relayMessageSchema = z.union([
-  z.object({ port: z.int(), features: z.array(z.string()).default([...RELEASED_FEATURES]) }),
-  z.object({ lease: z.string(), links: z.array(doorLinkSchema) }),
+  z.object({ port: z.int(), features: z.array(z.string()).default([...BASELINE_FEATURES]) }),
+  z.object({ lease: z.string(), links: z.array(relayConnectionSchema) }),
   z.object({ id: z.int(), error: z.string() }),
-  measuredSchema,
+  measurementSchema,
 ]);
 
 /** A lease's workers, and the other sites of its run. */

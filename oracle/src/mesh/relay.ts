@@ -25,11 +25,11 @@ export interface MeshRelayOptions {
   readonly onProblem: (fields: object) => void;
 }
 
-const MEASURE_MS = 60_000;
-const FIRST_PAUSE_MS = 250;
-const LAST_PAUSE_MS = 15_000;
+const MEASURE_TIMEOUT_MS = 60_000;
+const MIN_RESTART_DELAY_MS = 250;
+const MAX_RESTART_DELAY_MS = 15_000;
 /** How many characters of the relay's output to keep for error messages. */
-const MAX_WORDS = 500;
+const MAX_ERROR_LENGTH = 500;
 
 /**
  * Manages the child process that carries traffic between this provider's workers and those of other providers. If the
@@ -45,7 +45,7 @@ export class MeshRelay {
   private readonly ended = new AbortController();
   private process: ChildProcessWithoutNullStreams | undefined;
   private running: Promise<void> | undefined;
-  private pause = FIRST_PAUSE_MS;
+  private pause = MIN_RESTART_DELAY_MS;
   private lastId = 0;
 
   constructor(options: MeshRelayOptions) {
@@ -100,7 +100,7 @@ export class MeshRelay {
     const id = ++this.lastId;
     const waiter = Promise.withResolvers<RelayMeasurement>();
     const giveUp = () => waiter.reject(new DekuperError("TIMED_OUT", "The measurement takes too long."));
-    const timer = setTimeout(giveUp, MEASURE_MS);
+    const timer = setTimeout(giveUp, MEASURE_TIMEOUT_MS);
     this.measuring.set(id, waiter);
     try {
       this.write({ measure: door, id });
@@ -122,7 +122,7 @@ export class MeshRelay {
       this.options.onProblem({ words, retryInMs: this.pause });
       await sleep(this.pause, undefined, { signal }).catch(() => undefined);
       if (signal.aborted) return;
-      this.pause = Math.min(LAST_PAUSE_MS, 2 * this.pause);
+      this.pause = Math.min(MAX_RESTART_DELAY_MS, 2 * this.pause);
     }
   }
 
@@ -139,7 +139,7 @@ export class MeshRelay {
     });
     child.stdin.on("error", () => undefined); // the process has already exited
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      lastWords = (lastWords + text).slice(-MAX_WORDS);
+      lastWords = (lastWords + text).slice(-MAX_ERROR_LENGTH);
     });
     createInterface({ input: child.stdout }).on("line", (line) => this.hear(line, onListening));
     await once(child, "close").catch(() => undefined);
@@ -148,10 +148,10 @@ export class MeshRelay {
 
   private hear(text: string, onListening: (features: readonly string[]) => void): void {
     const { data: line } = relayMessageSchema.safeParse(tryParseJson(text));
-    if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MAX_WORDS) });
+    if (line === undefined) this.options.onProblem({ unreadable: text.slice(0, MAX_ERROR_LENGTH) });
     else if ("port" in line) {
       this.port = line.port;
-      this.pause = FIRST_PAUSE_MS;
+      this.pause = MIN_RESTART_DELAY_MS;
       for (const [name, lease] of this.leases) this.write({ lease: name, ...lease });
       onListening(line.features);
     } else if ("links" in line) this.options.onLinks(line.lease, line.links);

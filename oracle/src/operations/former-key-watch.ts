@@ -2,7 +2,7 @@ import type { Clock } from "../chain/clock.ts";
 import type { FormerKey } from "../doctor/former-keys.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 
-const EVERY_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 
 /** Polls for operator keys that this cluster used earlier, and logs a warning when one is found or its status changes. */
 export class FormerKeyWatch {
@@ -21,7 +21,7 @@ export class FormerKeyWatch {
       });
       for (const key of this.found)
         if (!before.some(({ words }) => words === key.words)) log.warn(key, "former-key");
-      await clock.sleep(EVERY_MS, signal);
+      await clock.sleep(POLL_INTERVAL_MS, signal);
     }
   }
 }

@@ -24,10 +24,10 @@ export interface GpuTestsDeps {
 }
 
 /** The delay before the next test, by last result. `doubted` applies if a consumer's pod has failed since a passing test. */
-export const RETEST_MS = { passed: 24 * 3_600_000, doubted: 5 * 60_000, failed: 30_000 } as const;
+export const RETEST_DELAY_MS = { passed: 24 * 3_600_000, doubted: 5 * 60_000, failed: 30_000 } as const;
 const POLL_INTERVAL_MS = 10_000;
 
-interface Known {
+interface GpuTestState {
   readonly host: string;
   found?: GpuFindings;
   testedAt: number;
@@ -39,7 +39,7 @@ export class GpuTests {
   private readonly deps: GpuTestsDeps;
   private readonly onChange: () => void;
   /** Keyed by the ID of a machine's set of GPUs. */
-  private readonly known = new Map<string, Known>();
+  private readonly known = new Map<string, GpuTestState>();
   /** The next two maps are keyed by host name, so their entries survive a change of the machine's GPUs. */
   private readonly running = new Map<string, Promise<void>>();
   private readonly withoutUsers = new Map<string, DoctorCheck>();
@@ -76,7 +76,7 @@ export class GpuTests {
 
   doubt(): void {
     for (const known of this.known.values())
-      known.nextAt = Math.min(known.nextAt, known.testedAt + RETEST_MS.doubted);
+      known.nextAt = Math.min(known.nextAt, known.testedAt + RETEST_DELAY_MS.doubted);
   }
 
   /** Refreshes the list of machines and starts any tests that are due. */
@@ -112,7 +112,7 @@ export class GpuTests {
     await Promise.all(this.running.values());
   }
 
-  private async test(machine: GpuMachine, known: Known, userNamespaces: boolean, signal: AbortSignal) {
+  private async test(machine: GpuMachine, known: GpuTestState, userNamespaces: boolean, signal: AbortSignal) {
     const { testGpus, gpuVerdicts, clock, log } = this.deps;
     const { id, host } = machine;
     const wish = { isQuick: known.found === undefined, userNamespaces };
@@ -121,7 +121,8 @@ export class GpuTests {
       return undefined;
     });
     known.testedAt = clock.now();
-    known.nextAt = found?.state === "untested" ? 0 : known.testedAt + RETEST_MS[found?.state ?? "failed"];
+    known.nextAt =
+      found?.state === "untested" ? 0 : known.testedAt + RETEST_DELAY_MS[found?.state ?? "failed"];
     this.lookAt = 0;
     if (found === undefined || this.known.get(id) !== known) return;
     const { state, check, withoutUserNamespaces } = found;

@@ -3,7 +3,7 @@ import type { ClusterDriver } from "../cluster/driver.ts";
 import type { ClusterTest } from "../doctor/doctor.ts";
 import type { Health } from "../service/health.ts";
 import { errorFields } from "../service/log.ts";
-import { GpuTests, type GpuTestsDeps, RETEST_MS } from "./gpu-tests.ts";
+import { GpuTests, type GpuTestsDeps, RETEST_DELAY_MS } from "./gpu-tests.ts";
 
 export interface SelfTestDeps extends GpuTestsDeps {
   /** Tests the cluster. Returns undefined if no machine has enough free capacity for the test. */
@@ -40,7 +40,7 @@ export class SelfTest {
 
   /** Schedules the next tests sooner. Call it when a consumer's pod fails to start. */
   doubt(): void {
-    this.nextAt = Math.min(this.nextAt, this.testedAt + RETEST_MS.doubted);
+    this.nextAt = Math.min(this.nextAt, this.testedAt + RETEST_DELAY_MS.doubted);
     this.gpus.doubt();
   }
 
@@ -56,7 +56,7 @@ export class SelfTest {
         if (hasPassed) log.info({}, "cluster-tested");
         this.found = found ?? this.found;
         this.testedAt = clock.now();
-        this.nextAt = this.testedAt + RETEST_MS[hasPassed ? "passed" : "failed"];
+        this.nextAt = this.testedAt + RETEST_DELAY_MS[hasPassed ? "passed" : "failed"];
         this.apply();
       }
       await this.lookAtGpus(signal).catch(() => undefined); // an unreachable cluster is reported elsewhere

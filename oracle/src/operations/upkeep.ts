@@ -25,22 +25,24 @@ export interface UpkeepDeps {
   readonly log: Pick<OracleLog, "warn">;
 }
 
-const EVERY_MS = 60_000;
+const CLEANUP_INTERVAL_MS = 60_000;
 /** How long to keep the data of an abandoned order, so that an interrupted upload can resume. */
-const SPARE_MS = 3 * 3_600_000;
+const ABANDONED_DATA_TTL_MS = 3 * 3_600_000;
 /** How long the record of an ended lease remains available for queries. */
-const REMEMBERED_MS = 60 * 86_400_000;
+const LEASE_RECORD_TTL_MS = 60 * 86_400_000;
 
 /** Once a minute, deletes data that no lease needs any more. */
-export async function keepUp(deps: UpkeepDeps, signal: AbortSignal): Promise<void> {
+export async function runCleanupLoop(deps: UpkeepDeps, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    await tidy(deps).catch((error: unknown) => deps.log.warn({ error: errorFields(error) }, "upkeep-failed"));
-    await deps.clock.sleep(EVERY_MS, signal);
+    await deleteExpiredData(deps).catch((error: unknown) =>
+      deps.log.warn({ error: errorFields(error) }, "upkeep-failed"),
+    );
+    await deps.clock.sleep(CLEANUP_INTERVAL_MS, signal);
   }
 }
 
 /** Runs one garbage collection pass. */
-export async function tidy({ blobs, logs, journal, holders, clock }: UpkeepDeps): Promise<void> {
+export async function deleteExpiredData({ blobs, logs, journal, holders, clock }: UpkeepDeps): Promise<void> {
   const now = clock.now();
   const seconds = Math.floor(now / 1000);
   const byLease = Map.groupBy(await blobs.pins(""), ({ name }) => JSON.stringify(holderOf(name).lease));
@@ -50,18 +52,18 @@ export async function tidy({ blobs, logs, journal, holders, clock }: UpkeepDeps)
     const isSpare = ({ name }: Pin) => lease !== undefined || name === `${SPARE}orphans`;
     await blobs.drop(
       pins.filter((pin) =>
-        record ? !isNeeded(pin, record, now) : isSpare(pin) && now - pin.changedAt > SPARE_MS,
+        record ? !isPinNeeded(pin, record, now) : isSpare(pin) && now - pin.changedAt > ABANDONED_DATA_TTL_MS,
       ),
     );
     await yieldToOthers();
   }
   for (const holder of holders) await holder.tidy(seconds);
   await logs.sweep(seconds);
-  journal.sweep(now - REMEMBERED_MS);
+  journal.sweep(now - LEASE_RECORD_TTL_MS);
 }
 
 /** Returns true if a lease still needs this pin. While the lease is active, `Bundles` drops superseded trees itself. */
-function isNeeded({ name }: Pin, record: LeaseRecord, now: number): boolean {
+function isPinNeeded({ name }: Pin, record: LeaseRecord, now: number): boolean {
   const { closedAt, round, previousCheckpoint } = record;
   if (name.startsWith(givenTo(record))) return closedAt === undefined;
   if (closedAt !== undefined && now / 1000 > (deletionOf(record) as number)) return false;

@@ -6,10 +6,10 @@ import { TransactionQueue } from "../chain/transactions.ts";
 import { NodeDirectory } from "../market/directory.ts";
 import { GasWatch } from "../market/gas-watch.ts";
 import { untilReachable } from "../service/start.ts";
-import type { Base, Chain } from "./components.ts";
+import type { ChainServices, DaemonContext } from "./components.ts";
 
 /** Waits for an RPC server on the expected chain, then creates the services that read from and write to that chain. */
-export async function connectChain(base: Base): Promise<Chain> {
+export async function connectChain(base: DaemonContext): Promise<ChainServices> {
   const { config, network, state, clock, log, life, onStep } = base;
   const { deployment } = network;
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? network.rpcUrls, clock });

@@ -12,13 +12,17 @@ import { ClusterView } from "../lease/cluster-view.ts";
 import { FormerKeyWatch } from "../operations/former-key-watch.ts";
 import { SelfTest } from "../operations/self-test.ts";
 import { untilReachable } from "../service/start.ts";
-import type { Base, Chain, Cluster } from "./components.ts";
+import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
 /** Time limit for pulling the market's PyTorch image. After a timeout, the next test reuses the layers already pulled. */
-const PULL_SECONDS = 4 * 3_600;
+const PULL_TIMEOUT_SECONDS = 4 * 3_600;
 
 /** Waits for the cluster and acquires the leader lock, which ensures that only one daemon uses an operator key at a time. */
-export async function connectCluster(base: Base, chain: Chain, given?: ClusterDriver): Promise<Cluster> {
+export async function connectCluster(
+  base: DaemonContext,
+  chain: ChainServices,
+  given?: ClusterDriver,
+): Promise<ClusterServices> {
   const { node, state, clock, log, life, fail } = base;
   const { signal } = life;
   const isTested = given === undefined && (base.config.selfTest || !base.network.local);
@@ -39,7 +43,7 @@ export async function connectCluster(base: Base, chain: Chain, given?: ClusterDr
   return { driver, view: new ClusterView(driver, clock), selfTest, formerKeys };
 }
 
-function watchFormerKeys(base: Base, { reader }: Chain): FormerKeyWatch {
+function watchFormerKeys(base: DaemonContext, { reader }: ChainServices): FormerKeyWatch {
   const { config, network, node, life } = base;
   const api = new KubernetesApi(followKubeconfig(config.kubeconfig));
   const find = () => findFormerKeys({ api, reader, deployment: network.deployment, node }, life.signal);
@@ -48,9 +52,13 @@ function watchFormerKeys(base: Base, { reader }: Chain): FormerKeyWatch {
   return watch;
 }
 
-function startSelfTest(base: Base, driver: ClusterDriver, gpuVerdicts: Map<string, GpuVerdict>): SelfTest {
+function startSelfTest(
+  base: DaemonContext,
+  driver: ClusterDriver,
+  gpuVerdicts: Map<string, GpuVerdict>,
+): SelfTest {
   const { config, settings, network, life } = base;
-  const kernel = { torchImage: network.images.torch, pullSeconds: PULL_SECONDS };
+  const kernel = { torchImage: network.images.torch, pullSeconds: PULL_TIMEOUT_SECONDS };
   const selfTest = new SelfTest({
     ...base,
     driver,
@@ -68,7 +76,7 @@ function startSelfTest(base: Base, driver: ClusterDriver, gpuVerdicts: Map<strin
 }
 
 function kubernetesDriver(
-  { config, settings, node, metrics }: Base,
+  { config, settings, node, metrics }: DaemonContext,
   gpuVerdicts: GpuVerdicts | undefined,
 ): ClusterDriver {
   return createKubernetesDriver({

@@ -20,17 +20,17 @@ import type { Health } from "../service/health.ts";
 import type { Lifetime } from "../service/lifetime.ts";
 import type { OracleLog } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
-import type { State } from "./state.ts";
+import type { DaemonState } from "./state.ts";
 
 /** Services shared by all components of the daemon. */
-export interface Base {
+export interface DaemonContext {
   /** `config` is fixed at startup. `settings()` also has the latest values of the reloadable `LIVE_SETTINGS`. */
   readonly config: OracleConfig;
   readonly settings: () => OracleConfig;
   readonly ledger: Ledger;
   readonly network: Network;
   readonly node: Address;
-  readonly state: State;
+  readonly state: DaemonState;
   readonly life: Lifetime;
   readonly clock: Clock;
   readonly log: OracleLog;
@@ -42,7 +42,7 @@ export interface Base {
   readonly onStep: ((step: string) => void) | undefined;
 }
 
-export interface Chain {
+export interface ChainServices {
   readonly reader: ChainReader;
   /** The revision of the contracts. */
   readonly revision: number;
@@ -52,7 +52,7 @@ export interface Chain {
   readonly directory: NodeDirectory;
 }
 
-export interface Cluster {
+export interface ClusterServices {
   readonly driver: ClusterDriver;
   readonly view: ClusterView;
   /** Undefined if the self-test is disabled. */

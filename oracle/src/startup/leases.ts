@@ -14,22 +14,22 @@ import { Reruns } from "../lease/reruns.ts";
 import { Runs } from "../lease/runs.ts";
 import { Snapshots } from "../lease/snapshots.ts";
 import { LeaseSteps } from "../lease/steps.ts";
-import { keepUp } from "../operations/upkeep.ts";
+import { runCleanupLoop } from "../operations/upkeep.ts";
 import { AttemptTimes } from "../progress/attempt-times.ts";
 import { CopyProgress } from "../progress/copy-progress.ts";
 import { UsageMeter } from "../progress/usage-meter.ts";
 import { errorFields } from "../service/log.ts";
 import { LeaseVolumes } from "../volumes/lease-volumes.ts";
-import type { Base, Chain, Cluster } from "./components.ts";
-import type { Market } from "./market.ts";
+import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
+import type { MarketServices } from "./market.ts";
 import type { NodeMesh } from "./mesh.ts";
 
 /** Starts the loop that handles all leases. */
 export function runLeases(
-  base: Base,
-  chain: Chain,
-  cluster: Cluster,
-  { accounts, waiting, downloads, capacity, disk, room, volumeService, ownAddresses }: Market,
+  base: DaemonContext,
+  chain: ChainServices,
+  cluster: ClusterServices,
+  { accounts, waiting, downloads, capacity, disk, room, volumeService, ownAddresses }: MarketServices,
   nodeLinks: NodeMesh | undefined,
 ): {
   readonly runs: Runs;
@@ -120,7 +120,9 @@ export function runLeases(
     nodeLinks.silenceOf = (record) => idle.answerFor(record);
   }
   life.run(loop.run(signal));
-  life.run(keepUp({ ...shared, logs: state.logs, holders: [volumeService, downloads.files] }, signal));
+  life.run(
+    runCleanupLoop({ ...shared, logs: state.logs, holders: [volumeService, downloads.files] }, signal),
+  );
   const asked = {
     ...shared,
     material,

@@ -16,21 +16,21 @@ import { printable } from "../service/log.ts";
 import { diskLimitsOf, readDisk } from "../store/disk-limits.ts";
 import { DiskRoom } from "../store/disk-room.ts";
 import { VolumeService } from "../volumes/volume-service.ts";
-import type { Base, Chain, Cluster } from "./components.ts";
+import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { NodeMesh } from "./mesh.ts";
 
-export type Market = ReturnType<typeof openMarket>;
+export type MarketServices = ReturnType<typeof createMarketServices>;
 
 /** Returns the provider's egress allowlist: host names, and the names of host sets. */
-export function allowedBy({ allow, sets }: OracleConfig["internet"]): readonly string[] {
+export function egressAllowlistOf({ allow, sets }: OracleConfig["internet"]): readonly string[] {
   return [...allow, ...Object.keys(sets)];
 }
 
 /** Creates the components that answer requests for offers, prepare pods and sign quotes. */
-export function openMarket(
-  base: Base,
-  { reader, gas }: Chain,
-  { driver, view, selfTest }: Cluster,
+export function createMarketServices(
+  base: DaemonContext,
+  { reader, gas }: ChainServices,
+  { driver, view, selfTest }: ClusterServices,
   links: NodeMesh | undefined,
 ) {
   const { config, network, state, clock, log, life, metrics, health } = base;
@@ -111,7 +111,7 @@ export function openMarket(
     pods: waiting,
     settings: () => {
       const { rates, consumers, maxDuration, maxInputBytes, internet } = base.settings();
-      return { rates, consumers, maxDuration, maxInputBytes, network: allowedBy(internet) };
+      return { rates, consumers, maxDuration, maxInputBytes, network: egressAllowlistOf(internet) };
     },
     links: () => links?.offer(),
     problem: () => health.problem,

@@ -4,17 +4,17 @@ import { readLeases } from "../chain/leases.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
 import { relayAddresses } from "../mesh/addresses.ts";
 import { ConnectionCache } from "../mesh/connection-cache.ts";
-import { Measures } from "../mesh/measures.ts";
+import { BandwidthMeter } from "../mesh/measures.ts";
 import { MeshService } from "../mesh/mesh.ts";
 import { MeshRelay } from "../mesh/relay.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { PACKED_PROGRAM } from "../service/program.ts";
-import type { Base, Chain, Cluster } from "./components.ts";
+import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
 /** The services that connect this provider's workers to those of other providers. */
 export interface NodeMesh {
   readonly links: MeshService;
-  readonly measures: Measures;
+  readonly measures: BandwidthMeter;
   /** Returns the relay addresses and upload rate to advertise. Undefined while the daemon cannot reach its pods. */
   readonly offer: () => LinksOffer | undefined;
   /** The libp2p node, which starts later. */
@@ -27,9 +27,9 @@ export interface NodeMesh {
 
 /** Starts the mesh relay. Returns undefined if its executable is missing, and the node then refuses multi-provider runs. */
 export async function openMesh(
-  base: Base,
-  { reader, directory }: Chain,
-  { driver }: Cluster,
+  base: DaemonContext,
+  { reader, directory }: ChainServices,
+  { driver }: ClusterServices,
 ): Promise<NodeMesh | undefined> {
   const { config, network, node, state, clock, log, life, metrics } = base;
   const { host, port, announce, program = PACKED_PROGRAM } = config.links;
@@ -64,7 +64,7 @@ export async function openMesh(
         ) ?? [],
       isLocalNetwork: network.local,
     });
-  const measures = new Measures({ door, nodes: directory, node, clock });
+  const measures = new BandwidthMeter({ door, nodes: directory, node, clock });
   const links = new MeshService({
     journal: state.leases,
     driver,

@@ -18,17 +18,17 @@ import type { PeerNode } from "../peer/peer-node.ts";
 import { createPeerNode } from "../peer/peer-node.ts";
 import { isLoopback } from "../peer/reach/addresses.ts";
 import { Witness } from "../peer/witness.ts";
-import type { Base, Chain, Cluster } from "./components.ts";
+import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { runLeases } from "./leases.ts";
-import { allowedBy, type Market } from "./market.ts";
+import { egressAllowlistOf, type MarketServices } from "./market.ts";
 import type { NodeMesh } from "./mesh.ts";
 
 /** Starts the libp2p node that serves requests from consumers and other nodes. */
-export async function openPeer(
-  base: Base,
-  { queue, directory }: Chain,
-  { driver }: Cluster,
-  market: Market,
+export async function startPeerService(
+  base: DaemonContext,
+  { queue, directory }: ChainServices,
+  { driver }: ClusterServices,
+  market: MarketServices,
   { runs, reruns, buckets, progress, usage }: ReturnType<typeof runLeases>,
   links: NodeMesh | undefined,
 ): Promise<PeerNode> {
@@ -149,11 +149,11 @@ export async function openPeer(
 }
 
 /** Registers the node on the chain if it is new, then keeps announcing it in the background. */
-export async function keepPresent(
-  base: Base,
-  { reader, revision, queue }: Chain,
-  { selfTest }: Cluster,
-  { capacity }: Market,
+export async function registerAndAnnounce(
+  base: DaemonContext,
+  { reader, revision, queue }: ChainServices,
+  { selfTest }: ClusterServices,
+  { capacity }: MarketServices,
   peer: PeerNode,
   links: NodeMesh | undefined,
 ): Promise<void> {
@@ -169,7 +169,7 @@ export async function keepPresent(
     settings: () => ({
       ...base.settings(),
       ...peer.reachability,
-      network: allowedBy(config.internet),
+      network: egressAllowlistOf(config.internet),
       isLocalNetwork: network.local,
     }),
     tested: selfTest?.first,

@@ -4,15 +4,15 @@ import { leaseStatusOf, type NodeStatus } from "../operations/status.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { FIXES } from "../service/health.ts";
 import { startHttpServer } from "../service/http-server.ts";
-import type { Base, Chain, Cluster } from "./components.ts";
-import type { Market } from "./market.ts";
+import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
+import type { MarketServices } from "./market.ts";
 
 /** Serves health checks, metrics and status over HTTP. Returns the URL. */
-export async function serve(
-  base: Base,
-  chain: Chain,
-  { driver, formerKeys }: Cluster,
-  market: Market,
+export async function serveMonitoring(
+  base: DaemonContext,
+  chain: ChainServices,
+  { driver, formerKeys }: ClusterServices,
+  market: MarketServices,
   peer: PeerNode,
 ): Promise<string> {
   const { config, node, state, life, health, metrics } = base;
@@ -20,7 +20,7 @@ export async function serve(
   const http = await startHttpServer(config.httpHost, config.httpPort, {
     notReady: () => health.problems.map(({ words, hint }) => `${words}\n${hint}`).join("\n") || undefined,
     metrics: async () => {
-      await Promise.all([refresh(base, chain, market), refreshGpus(base, driver)]);
+      await Promise.all([refreshMetrics(base, chain, market), refreshGpuMetrics(base, driver)]);
       return { type: metrics.registry.contentType, body: await metrics.registry.metrics() };
     },
     status: (): NodeStatus => ({
@@ -35,7 +35,7 @@ export async function serve(
       drain: health.drain,
       formerKeys: formerKeys?.found ?? [],
       leases: state.leases.live().map(leaseStatusOf),
-      gpus: gpusOf(base, market),
+      gpus: gpuCountsOf(base, market),
       heartbeats: { peers: peer.presence().size, received: peer.heartbeatsReceived },
       connected: peer.connectedNodes(),
     }),
@@ -44,14 +44,17 @@ export async function serve(
   return http.url;
 }
 
-function gpusOf({ state }: Base, { capacity }: Market): { readonly sold: number; readonly free: number } {
+function gpuCountsOf(
+  { state }: DaemonContext,
+  { capacity }: MarketServices,
+): { readonly sold: number; readonly free: number } {
   const held = state.leases.live().filter(({ steps }) => steps.has("hired") && !steps.has("torn_down"));
   const sold = held.reduce((sum, { envelope }) => sum + envelope.resources.gpus * envelope.workers, 0);
   return { sold, free: capacity.load().freeGpus };
 }
 
 /** Updates the metrics of the leases' GPUs, and removes those of ended leases. */
-async function refreshGpus({ metrics, life }: Base, driver: ClusterDriver): Promise<void> {
+async function refreshGpuMetrics({ metrics, life }: DaemonContext, driver: ClusterDriver): Promise<void> {
   const loads = await driver.gpuLoads(life.signal).catch(() => []);
   metrics.gpuLoad.reset();
   metrics.gpuMemory.reset();
@@ -62,7 +65,11 @@ async function refreshGpus({ metrics, life }: Base, driver: ClusterDriver): Prom
 }
 
 /** Updates the metrics that have to be polled because no event reports their changes. */
-async function refresh(base: Base, { reader, queue }: Chain, market: Market): Promise<void> {
+async function refreshMetrics(
+  base: DaemonContext,
+  { reader, queue }: ChainServices,
+  market: MarketServices,
+): Promise<void> {
   const { metrics, state, health } = base;
   const reasons: readonly string[] = health.problems.map(({ reason }) => reason);
   for (const reason of Object.keys(FIXES))
@@ -72,7 +79,7 @@ async function refresh(base: Base, { reader, queue }: Chain, market: Market): Pr
   metrics.diskSize.set(market.disk.sizeBytes);
   metrics.diskReserve.set(market.disk.reserveBytes);
   metrics.diskAvailable.set(await market.room.availableBytes().catch(() => Number.NaN));
-  const gpus = gpusOf(base, market);
+  const gpus = gpuCountsOf(base, market);
   metrics.soldGpus.set(gpus.sold);
   metrics.freeGpus.set(gpus.free);
   metrics.gasSpent.set(Number(formatEther(state.transactions.spent())));

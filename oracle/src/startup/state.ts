@@ -16,8 +16,8 @@ import type { Lifetime } from "../service/lifetime.ts";
 import type { OracleLog } from "../service/log.ts";
 import { programOf } from "../service/program.ts";
 import { passwordOf } from "../service/start.ts";
-import { settleBackups } from "../state/restore.ts";
-import { markOf, openStateFolder, requireDeployment } from "../state/state-folder.ts";
+import { applyStagedBackup } from "../state/restore.ts";
+import { deploymentIdOf, openStateFolder, requireDeployment } from "../state/state-folder.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { createBlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
@@ -26,7 +26,7 @@ import { pinReleasedParts } from "../store/released-parts.ts";
 import { VolumeStore, volumeTables } from "../volumes/volume-store.ts";
 
 /** Everything that the daemon keeps on disk, and the operator's key. */
-export interface State {
+export interface DaemonState {
   readonly instanceId: string;
   readonly key: Secret;
   readonly account: PrivateKeyAccount;
@@ -48,15 +48,15 @@ export async function openState(
   life: Lifetime,
   log: Pick<OracleLog, "warn">,
   onStep?: (step: string) => void,
-): Promise<State> {
+): Promise<DaemonState> {
   const { stateDir } = config;
-  const folder = openStateFolder(stateDir, () => settleBackups(config));
+  const folder = openStateFolder(stateDir, () => applyStagedBackup(config));
   life.onStop(() => folder.release());
   const key = await readKeystore(config.keystore, passwordOf(config));
   const secret = key.reveal() as Hex;
   const db = new Database(stateDir);
   life.onStop(() => db.close());
-  keepDeployment(db, deployment);
+  bindToDeployment(db, deployment);
   const sales = new Database(stateDir, salesTables);
   life.onStop(() => sales.close());
   const volumes = new Database(stateDir, volumeTables);
@@ -90,7 +90,7 @@ export async function openState(
   };
 }
 
-function keepDeployment(db: Database, deployment: Deployment): void {
-  db.run("INSERT OR IGNORE INTO meta (key, value) VALUES ('deployment', ?)", markOf(deployment));
+function bindToDeployment(db: Database, deployment: Deployment): void {
+  db.run("INSERT OR IGNORE INTO meta (key, value) VALUES ('deployment', ?)", deploymentIdOf(deployment));
   requireDeployment(String(db.get("SELECT value FROM meta WHERE key = 'deployment'")?.value), deployment);
 }

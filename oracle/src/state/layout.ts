@@ -7,10 +7,10 @@ export type NodeFiles = Pick<OracleConfig, "stateDir" | "keystore" | "passwordFi
  * A backup is a tar archive of the state folder plus these two files. The keystore is written last, so its presence shows
  * that the archive is complete.
  */
-export const PASSWORD = "key/password";
-export const KEYSTORE = "key/keystore.json";
+export const PASSWORD_ENTRY = "key/password";
+export const KEYSTORE_ENTRY = "key/keystore.json";
 
 /** The subfolder of the state folder where backups are assembled and unpacked. */
-export const WORK = "backups";
+export const BACKUPS_FOLDER = "backups";
 /** The name prefix of temporary folders that a backup or restore is still writing. */
-export const DRAFT = "draft-";
+export const DRAFT_PREFIX = "draft-";

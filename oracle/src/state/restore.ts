@@ -1,6 +1,6 @@
 /**
  * Restores a node from a backup in two steps. `stageBackup` unpacks and validates the archive, which is safe while the
- * daemon is running. At the next start, `settleBackups` swaps the backup in and keeps the replaced state. Progress is
+ * daemon is running. At the next start, `applyStagedBackup` swaps the backup in and keeps the replaced state. Progress is
  * recorded by renaming folders, so a restore that crashes can resume.
  */
 
@@ -27,12 +27,12 @@ import { diskError } from "../journal/database.ts";
 import { pendingMigrations } from "../journal/migrations.ts";
 import { nodeAddressOf } from "../service/start.ts";
 import { databasesIn } from "./databases.ts";
-import { DRAFT, KEYSTORE, type NodeFiles, PASSWORD, WORK } from "./layout.ts";
+import { BACKUPS_FOLDER, DRAFT_PREFIX, KEYSTORE_ENTRY, type NodeFiles, PASSWORD_ENTRY } from "./layout.ts";
 
 /** An unpacked backup is in `waiting` until the next start, and in `arriving` once the old state has been moved aside. */
 const [WAITING, ARRIVING] = ["waiting", "arriving"];
 /** Matches the entries of the state folder that a restore replaces. */
-const STATE = /^(blobs|logs|buckets|drain\.json|webrtc\.pem|(?!lock\.)\w+\.sqlite[\w.-]*)$/;
+const STATE_ENTRY_PATTERN = /^(blobs|logs|buckets|drain\.json|webrtc\.pem|(?!lock\.)\w+\.sqlite[\w.-]*)$/;
 
 /**
  * Unpacks a backup for the daemon's next start and returns its node's address. Changes no file that a daemon uses.
@@ -43,13 +43,13 @@ export async function stageBackup(
   from: Readable,
   signal: AbortSignal,
 ): Promise<Address> {
-  const work = join(stateDir, WORK);
+  const work = join(stateDir, BACKUPS_FOLDER);
   mkdirSync(work, { recursive: true, mode: 0o700 });
-  const draft = mkdtempSync(join(work, DRAFT));
+  const draft = mkdtempSync(join(work, DRAFT_PREFIX));
   try {
     await unpack(from, draft, signal);
-    if (!existsSync(join(draft, KEYSTORE))) throw new Error("it ends before the key");
-    const node = nodeAddressOf({ keystore: join(draft, KEYSTORE) });
+    if (!existsSync(join(draft, KEYSTORE_ENTRY))) throw new Error("it ends before the key");
+    const node = nodeAddressOf({ keystore: join(draft, KEYSTORE_ENTRY) });
     for (const { folder, tables } of databasesIn(draft)) pendingMigrations(folder, tables);
     rmSync(join(work, WAITING), { recursive: true, force: true });
     renameSync(draft, join(work, WAITING));
@@ -73,7 +73,8 @@ async function unpack(from: Readable, folder: string, signal: AbortSignal): Prom
   for await (const entry of tar) {
     const { name, type } = entry.header;
     const parts = name.split("/");
-    const isKnown = name === KEYSTORE || name === PASSWORD || STATE.test(parts[0] ?? "");
+    const isKnown =
+      name === KEYSTORE_ENTRY || name === PASSWORD_ENTRY || STATE_ENTRY_PATTERN.test(parts[0] ?? "");
     if (type !== "file" || !isKnown || parts.includes(".."))
       throw new Error(`it has ${JSON.stringify(name)}`);
     const path = join(folder, name);
@@ -86,19 +87,19 @@ async function unpack(from: Readable, folder: string, signal: AbortSignal): Prom
  * Deletes the temporary folders of interrupted commands and installs the staged backup, if any. The previous key and state
  * move to `backups/replaced-*`. The caller must hold the state folder's lock. After a crash, the next call resumes.
  */
-export function settleBackups({ stateDir, keystore, passwordFile }: NodeFiles): void {
-  const work = join(stateDir, WORK);
+export function applyStagedBackup({ stateDir, keystore, passwordFile }: NodeFiles): void {
+  const work = join(stateDir, BACKUPS_FOLDER);
   if (!existsSync(work)) return;
   for (const name of readdirSync(work))
-    if (name.startsWith(DRAFT)) rmSync(join(work, name), { recursive: true, force: true });
+    if (name.startsWith(DRAFT_PREFIX)) rmSync(join(work, name), { recursive: true, force: true });
   const [waiting, arriving] = [join(work, WAITING), join(work, ARRIVING)];
   const keyFiles = Object.entries({
-    [KEYSTORE]: keystore,
-    ...(passwordFile && { [PASSWORD]: passwordFile }),
+    [KEYSTORE_ENTRY]: keystore,
+    ...(passwordFile && { [PASSWORD_ENTRY]: passwordFile }),
   });
   if (existsSync(waiting) && !existsSync(arriving)) {
     const replaced = join(work, `replaced-${Math.floor(statSync(waiting).mtimeMs)}`);
-    mkdirSync(dirname(join(replaced, KEYSTORE)), { recursive: true, mode: 0o700 });
+    mkdirSync(dirname(join(replaced, KEYSTORE_ENTRY)), { recursive: true, mode: 0o700 });
     for (const [name, path] of keyFiles) if (existsSync(path)) copyFileSync(path, join(replaced, name));
     moveState(stateDir, replaced);
     renameSync(waiting, arriving);
@@ -116,5 +117,6 @@ export function settleBackups({ stateDir, keystore, passwordFile }: NodeFiles): 
 }
 
 function moveState(from: string, to: string): void {
-  for (const name of readdirSync(from)) if (STATE.test(name)) renameSync(join(from, name), join(to, name));
+  for (const name of readdirSync(from))
+    if (STATE_ENTRY_PATTERN.test(name)) renameSync(join(from, name), join(to, name));
 }

@@ -64,14 +64,14 @@ export function openStateFolder(dir: string, onLocked?: () => void): StateFolder
 }
 
 /** Returns the string that identifies a deployment of the contracts in the state database. */
-export const markOf = ({ taskRegistry, deploymentBlockHash }: Deployment): string =>
+export const deploymentIdOf = ({ taskRegistry, deploymentBlockHash }: Deployment): string =>
   `${taskRegistry} ${deploymentBlockHash}`;
 
 /** A state folder is permanently tied to one deployment. Throws `CHAIN_CHANGED` if the stored ID, `known`, does not match. */
 export function requireDeployment(known: string, deployment: Deployment): void {
-  if (known !== markOf(deployment))
+  if (known !== deploymentIdOf(deployment))
     throw new DekuperError("CHAIN_CHANGED", "The state folder belongs to another deployment.", {
-      details: { got: markOf(deployment), expected: known },
+      details: { got: deploymentIdOf(deployment), expected: known },
     });
 }
 

@@ -6,7 +6,7 @@ import { buildAgent, defaultCacheDir } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import type { DirectoryNode } from "@dekuper/protocol";
 import { systemClock } from "../../src/chain/clock.ts";
-import { Measures } from "../../src/mesh/measures.ts";
+import { BandwidthMeter } from "../../src/mesh/measures.ts";
 import { MeshRelay } from "../../src/mesh/relay.ts";
 import type { RelayConnection } from "../../src/mesh/relay-messages.ts";
 import { address } from "../journal/builders.ts";
@@ -78,7 +78,7 @@ describe("a door", () => {
       return door && { node, publicKey: "0x", multiaddrs: [], links: { door } };
     };
     const nodes = { lookUp, all: () => [] };
-    const measures = new Measures({ door: one.door, nodes, node: address(9), clock: systemClock });
+    const measures = new BandwidthMeter({ door: one.door, nodes, node: address(9), clock: systemClock });
     const answers = await Promise.all([measures.to(far), measures.to(far), measures.to(mute)]);
     assert.ok("bytesPerSecond" in answers[0] && answers[0].bytesPerSecond > 1_000_000);
     assert.equal(answers[1], answers[0]);

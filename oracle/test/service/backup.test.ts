@@ -9,7 +9,7 @@ import { pack } from "tar-stream";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
 import { writeBackup } from "../../src/state/backup.ts";
-import { settleBackups, stageBackup } from "../../src/state/restore.ts";
+import { applyStagedBackup, stageBackup } from "../../src/state/restore.ts";
 import { DOWNLOADS } from "../../src/store/pins.ts";
 import { closeAfter } from "../close-after.ts";
 import { address } from "../journal/builders.ts";
@@ -57,7 +57,7 @@ describe("a backup", () => {
     new Database(node.stateDir).close();
     assert.equal(await stageBackup(node, Readable.from([archive]), signal), address(1));
     assert.equal(readFileSync(node.passwordFile, "utf8"), "2");
-    settleBackups(node);
+    applyStagedBackup(node);
     assert.equal(readFileSync(node.passwordFile, "utf8"), "1");
     assert.equal(JSON.parse(readFileSync(node.keystore, "utf8")).address, address(1));
     const db = closeAfter(t, new Database(node.stateDir));
@@ -81,7 +81,7 @@ describe("a backup", () => {
     renameSync(join(work, "waiting"), join(work, "arriving"));
     renameSync(join(work, "arriving", "blobs"), join(node.stateDir, "blobs"));
     mkdirSync(join(work, "draft-of-a-killed-command"));
-    settleBackups(node);
+    applyStagedBackup(node);
     assert.deepEqual(readdirSync(node.stateDir).sort(), ["backups", "blobs", "oracle.sqlite"]);
     assert.deepEqual([readdirSync(work), readFileSync(node.passwordFile, "utf8")], [[], "1"]);
   });

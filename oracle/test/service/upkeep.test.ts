@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { LeaseJournal } from "../../src/journal/leases.ts";
-import { keepUp, tidy } from "../../src/operations/upkeep.ts";
+import { deleteExpiredData, runCleanupLoop } from "../../src/operations/upkeep.ts";
 import { Lifetime } from "../../src/service/lifetime.ts";
 import { deliveryOf, savedAs, uploadsOf } from "../../src/store/pins.ts";
 import { aLease, aResult, bytes32 } from "../journal/builders.ts";
@@ -56,7 +56,7 @@ async function aNode(t: TestContext) {
   };
   const keptAfter = async (ms: number) => {
     clock.at += ms;
-    await tidy(deps);
+    await deleteExpiredData(deps);
     const lacking = await blobs.lacks(Object.keys(pins).map((text) => aPart(text).name));
     return Object.keys(pins)
       .filter((text) => !lacking.includes(aPart(text).name))
@@ -104,7 +104,7 @@ describe("upkeep", () => {
         stop.abort();
       },
     };
-    await keepUp(
+    await runCleanupLoop(
       { ...deps, holders: [failing], log: { warn: (_, event) => warned.push(event) } },
       stop.signal,
     );
