@@ -59,10 +59,10 @@ describe("docs/protocol.md", () => {
       "A node gives up a lease without the task's key after": inWords(START_SECONDS),
       "A node gives up without the run's other providers after": inWords(CUT_OFF_SECONDS),
       "The client stops a node whose command has not started after": inWords(
-        constantIn("packages/client/src/lease/watch/standstill.ts", "START_SECONDS"),
+        constantIn("packages/client/src/lease/watch/standstill.ts", "START_TIMEOUT_SECONDS"),
       ),
       "More time for that if the image is private": inWords(
-        constantIn("packages/client/src/lease/watch/standstill.ts", "PULL_SECONDS"),
+        constantIn("packages/client/src/lease/watch/standstill.ts", "IMAGE_PULL_SECONDS"),
       ),
       "A node keeps a fetched result for": inWords(protocol.KEPT_FETCHED_SECONDS),
       "A node keeps an unfetched result for": inWords(protocol.KEPT_SECONDS),
@@ -70,7 +70,7 @@ describe("docs/protocol.md", () => {
         oracleConfigSchema.shape.volumes.parse(undefined).keep,
       ),
       "Clients ignore nodes that were silent on the chain for": inWords(
-        constantIn("packages/client/src/chain/nodes.ts", "ALIVE_SECONDS"),
+        constantIn("packages/client/src/chain/nodes.ts", "MAX_ANNOUNCEMENT_AGE_SECONDS"),
       ),
     };
     assert.deepEqual(Object.fromEntries(rows), expected);

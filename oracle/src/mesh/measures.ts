@@ -88,7 +88,7 @@ export class BandwidthMeter {
     const mine = this.turn.then(work).finally(() => {
       this.waiting--;
     });
-    this.turn = mine;
+    this.turn = mine.catch(() => undefined);
     return mine;
   }
 

@@ -11,11 +11,9 @@ export interface TaskWarning {
   readonly parts?: Message | undefined;
 }
 
-export const taskWarning = (kind: string, parts: Message): TaskWarning => ({
-  kind,
-  message: plainText(parts),
-  parts,
-});
+/** `parts` is not enumerable, so that programs which print or compare warnings see only `kind` and `message`. */
+export const taskWarning = (kind: string, parts: Message): TaskWarning =>
+  Object.defineProperty({ kind, message: plainText(parts) }, "parts", { value: parts });
 
 /** Creates the error for an invalid field in a task file. */
 export function invalidFieldError(field: string, got: string, expected: string): DekuperError {

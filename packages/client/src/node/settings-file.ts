@@ -19,10 +19,12 @@ export async function readSettingsFile(path: string, name = basename(path)): Pro
 }
 
 function decode(bytes: Buffer, name: string): string {
+  const { encoding } = detectEncoding(bytes);
+  if (encoding.startsWith("UTF-32")) throw notTextError(name, 1);
   try {
     return decodeText(bytes, { fatal: true });
   } catch {
-    if (detectEncoding(bytes).encoding !== "UTF-8") throw notTextError(name, 1);
+    if (encoding !== "UTF-8") throw notTextError(name, 1);
     // Tolerate a legacy encoding in comment lines, since they affect no value.
     const lines = bytes.toString("latin1").split(/\r\n?|\n/);
     const bad = lines.findIndex((line) => !/^[ \t]*#/.test(line) && !isUtf8(Buffer.from(line, "latin1")));

@@ -43,10 +43,12 @@ export async function injectCheapCryptography(isManaged: boolean): Promise<void>
 
 /** Allowances keep their rules, and get a model in place of the token's permits and the chain's gas. */
 export async function injectModelledAllowances(): Promise<void> {
-  const { append, lengthOf, readList, AllowanceReader } = await import("./managed/allowance-stand-ins.ts");
+  const { appendToList, readListLength, readList, AllowanceReader } = await import(
+    "./managed/allowance-stand-ins.ts"
+  );
   inject(inPackages("client/src/account/allowance-lists.ts"), {
-    append,
-    lengthOf,
+    appendToList,
+    readListLength,
     readList,
     vouchFor: async () => undefined,
   });

@@ -5,13 +5,13 @@ import type { Invariant } from "./world.ts";
 export const OLD_FAULTS: Readonly<Record<string, Patch & { readonly breaks: Invariant }>> = {
   "a move loses an extension": {
     file: "client/src/chain/time-limit.ts",
-    from: "lease.duration + extensionOf(run, lease, order)",
+    from: "lease.duration + leaseExtensionSecondsOf(run, lease, order)",
     to: "lease.duration",
     breaks: "an extension holds",
   },
   "resume takes only the newest run, although it saved nothing": {
     file: "client/src/run/saved-work.ts",
-    from: "runs.slice(0, MAX_RUNS)",
+    from: "runs.slice(0, MAX_SEARCHED_RUNS)",
     to: "runs.slice(0, 1)",
     breaks: "the newest saved work is found",
   },

@@ -16,9 +16,9 @@ import type { Lists } from "../market.ts";
 type Chain = Market & { readonly lists: Lists };
 
 export const readList = ({ lists }: Chain, { account }: SpendingKey) => lists.entriesOf(account.address);
-export const lengthOf = async (chain: Chain, list: SpendingKey) => (await readList(chain, list)).length;
+export const readListLength = async (chain: Chain, list: SpendingKey) => (await readList(chain, list)).length;
 
-export async function append(
+export async function appendToList(
   chain: Chain,
   _what: string,
   list: SpendingKey,
@@ -29,7 +29,7 @@ export async function append(
     await chain.lists.append(list.account.address, position, value);
     return true;
   } catch (error) {
-    if (isDekuperError(error) && (await lengthOf(chain, list)) > position) return false;
+    if (isDekuperError(error) && (await readListLength(chain, list)) > position) return false;
     throw error;
   }
 }
@@ -49,7 +49,7 @@ export class AllowanceReader {
       const key = allowanceKeyOf(root, position);
       const { address } = key.account;
       const [closings, { free, tokens }, runs] = await Promise.all([
-        lengthOf(chain, closingKeyOf(key)),
+        readListLength(chain, closingKeyOf(key)),
         chain.funds(address),
         chain.runs(address),
       ]);

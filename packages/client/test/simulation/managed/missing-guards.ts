@@ -19,7 +19,7 @@ export const MISSING_GUARDS: Readonly<Record<string, Patch>> = {
   },
   "a controller hires after its own lease was stopped": {
     file: "client/src/run/managed/catch-up.ts",
-    from: "isHere && lease && requirePaid",
-    to: "false && requirePaid",
+    from: "isHere && lease && requireControllerLease",
+    to: "false && requireControllerLease",
   },
 };
