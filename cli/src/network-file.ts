@@ -56,7 +56,7 @@ export async function readNetworkFile(path: string, isOwn = false): Promise<Netw
   return parseNetworkFile(await readFile(path).then(decodeText), path, isOwn);
 }
 
-/** `path` is for errors. `isOwnRun`: `dekuper up` writes the file at this path, with a chain and a key of its own. */
+/** `path` is for errors. `isOwn`: `dekuper up` writes the file at this path, with a chain and a key of its own. */
 export function parseNetworkFile(text: string, path: string, isOwn = false): NetworkFile {
   let content: NetworkFile["content"];
   try {

@@ -19,7 +19,13 @@ export function remedyFor(
   machines: readonly Machine[],
 ): Remedy | undefined {
   const { gpus, gpuModel } = spec.resources;
-  const advice = diagnose({ kind: endKindOf(status), spec, log });
+  const kind = endKindOf(status);
+  // A script that retries a closed host, or hangs after an error, ends at its time limit. Its log still shows the cause.
+  const advice = diagnose({
+    kind: kind === "out-of-memory" || kind === "disk-full" ? kind : "failed",
+    spec,
+    log,
+  });
   if (advice?.kind === "memory" || advice?.kind === "storage")
     return {
       label: `Use ${gigabytes(advice.suggested)} of ${advice.kind}`,

@@ -1,5 +1,6 @@
 import { findMetrics, mayHoldMetrics, outputInMemory } from "@dekuper/client/internal";
 import type { readMetrics } from "@dekuper/protocol";
+import { isCurveFile, METRICS_FILE } from "@dekuper/protocol";
 import { thinned, tidyCurves } from "@dekuper/protocol/internal";
 import { type LogBuffer, MAX_CHART_POINTS } from "./log-book.ts";
 
@@ -25,7 +26,10 @@ async function metricsFromFiles(files: Files): Promise<MetricCurves> {
   const known = parsedFilesCache.get(files);
   if (known?.sources.length === sources.length && known.sources.every((bytes, at) => bytes === sources[at]))
     return known.figures;
-  const output = outputInMemory(new Map([...files].filter(([path]) => mayHoldMetrics(path))));
+  // The single values of metrics.json make no chart.
+  const output = outputInMemory(
+    new Map([...files].filter(([path]) => path === METRICS_FILE || isCurveFile(path))),
+  );
   const figures = downsampleMetrics(await findMetrics(output), MAX_CHART_POINTS);
   parsedFilesCache.set(files, { sources, figures });
   return figures;

@@ -30,6 +30,11 @@ describe("the disk and a picked folder upload the same files", () => {
       "src/a.csv": "1",
     },
     ".dekuperignore includes what git ignores": { ".gitignore": "src/", ".dekuperignore": "!src/" },
+    "another tool includes what git ignores": {
+      ".dstackignore": "!*.csv",
+      "src/.gitignore": "*.csv",
+      "src/a.csv": "1",
+    },
     "a key is in UTF-16": { "a.pem": utf16("-----BEGIN PRIVATE KEY-----\r\n") },
     "there is a virtual environment": { "any/pyvenv.cfg": "", "any/lib/a.py": "" },
   };
@@ -59,6 +64,11 @@ it("opens no file of an excluded folder, and lists only its beginning", async ()
   };
   const { leftOut, folders } = await selectFiles(root, true);
   assert.deepEqual([leftOut, uploaded(folders)], [["data/"], ["data/"]]);
+});
+
+it("takes paths that begin with a slash or a dot", async () => {
+  const { kept } = await choosePicked(picked({ "/a.py": "", "./b/c.py": "" }), true);
+  assert.deepEqual(uploaded(kept), ["a.py", "b/c.py"]);
 });
 
 it("exclusionsIn applies each ignore file to its own folder", async () => {

@@ -302,7 +302,7 @@ export class Allowances {
     return given.filter(({ left, runs }) => left > 0n || !runs.every(isOver));
   }
 
-  /** Returns the roots that the account's keys inherited from former keys through `distributeTaskKey`. */
+  /** Returns the roots that the account's keys inherited from former keys through `handOver`. */
   async #linkedRoots(): Promise<RootSecret[]> {
     const lists = this.#parent.signers.map(({ key }) => this.#rootsOf(this.#rootOf(key)));
     return (await Promise.all(lists)).flat();

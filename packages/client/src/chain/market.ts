@@ -1,5 +1,5 @@
 /**
- * The SDK's interface to the chain. A `MarketServices` puts the three contracts and the payment token behind one object, so that
+ * The SDK's interface to the chain. A `Market` puts the three contracts and the payment token behind one object, so that
  * callers need not deal with ABIs, nonces or the limits of RPCs. Deployed contracts never change, so it supports every
  * released revision: it reads runs from contract state where it can, and from event logs for revision 1.
  */

@@ -46,7 +46,7 @@ export interface FetchedRun extends DownloadSummary, SignedResult {
   /** Set if a provider also has a snapshot from before a restart, which expires with the result: see `fetchEarlier`. */
   readonly earlier?: { readonly step?: number | undefined } | undefined;
   /**
-   * Set if a restart would use the last good snapshot instead of the result's files. `isConnectionFailure` means that the commands ended
+   * Set if a restart would use the last good snapshot instead of the result's files. `isCut` means that the commands ended
    * in the middle of a save. `hasOutput` means that the snapshot's output differs, and was downloaded to the sink's
    * `snapshot/`. No provider has signed that output.
    */

@@ -167,7 +167,7 @@ export const restartFoldersOf = (paths: readonly string[]): readonly [string, st
     ? [SNAPSHOT_PREFIX, SNAPSHOT_SHADOWED_PREFIX]
     : [OUTPUT_PREFIX, SHADOWED_PREFIX];
 
-/** Redirects a download into another folder of a sink. With `hasCommandStarted`, it adds to the version that is already in progress. */
+/** Redirects a download into another folder of a sink. With `hasBegun`, it adds to the version that is already in progress. */
 export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
   const placed = (path: string): string =>
     path.startsWith(SHADOWED_PREFIX)

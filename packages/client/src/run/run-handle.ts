@@ -216,7 +216,7 @@ export class RunHandle {
     return reader.advice(reader.run.end?.kind ?? (await reader.details()).endKind);
   }
 
-  /** Downloads the output into memory, by path: the verified result, or before that the last snapshot. Use `fetch` for large results. */
+  /** Downloads the output into memory, by path: the verified result, or before that the last snapshot. In Node, `fetch` writes it to disk. */
   async files(): Promise<ReadonlyMap<string, Uint8Array>> {
     const reader = await this.#reader();
     requireNotSuperseded(reader.run);

@@ -17,7 +17,7 @@ export function legacyWorkOf(from: {
   readonly file: Pick<TaskFile, "command" | "setup" | "output">;
   readonly spec: TaskSpec;
   readonly folder: (SourceFolder & { readonly asReleased?: SourceFolder | undefined }) | undefined;
-  /** True if the task's input tree is packed differently from the one that `readSnapshotTree` builds. */
+  /** True if the task's input tree is packed differently from the one that `treeOf` builds. */
   readonly isSteady?: boolean;
   readonly treeOf: (folder: SourceFolder) => FolderTree;
 }): LegacyWork {

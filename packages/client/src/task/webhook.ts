@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { msg, subject } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { timeoutSignal } from "../base/clock.ts";
 import { poll } from "../base/polling.ts";
@@ -24,10 +25,15 @@ export function resolveWebhookUrl(
   const url = notify.startsWith("$") ? (env[notify.slice(1)] ?? "") : notify;
   if (/^https?:/.test(url) && URL.canParse(url)) return url;
   const details = { field: "notify" };
-  if (url === notify) throw new DekuperError("TASK_FILE_INVALID", "notify: expected a URL.", { details });
-  throw new DekuperError("ENV_MISSING", `notify: expected a URL in your variable ${notify.slice(1)}.`, {
-    details,
-  });
+  if (url === notify)
+    throw new DekuperError("TASK_FILE_INVALID", msg`${subject("notify")}expected a URL.`, { details });
+  throw new DekuperError(
+    "ENV_MISSING",
+    msg`${subject("notify")}expected a URL in your variable ${notify.slice(1)}.`,
+    {
+      details,
+    },
+  );
 }
 
 /**
@@ -47,7 +53,7 @@ export async function callWebhook(url: string, news: RunNotification): Promise<s
     let ofProxy: string | undefined;
     const answer = await fetch(url, { ...request, signal: timeoutSignal(REQUEST_TIMEOUT_MS) }).catch(
       (error) => {
-        if (error?.cause?.proxy) ofProxy = error.message.replace(/^The/, "the");
+        if (error?.cause?.proxy) ofProxy = error.message.charAt(0).toLowerCase() + error.message.slice(1);
         return undefined;
       },
     );

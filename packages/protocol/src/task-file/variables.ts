@@ -1,5 +1,6 @@
 import { isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar, type YAMLMap } from "yaml";
 import { DekuperError } from "../base/errors.ts";
+import { locationPrefix, msg, subject } from "../base/message.ts";
 import { RESERVED_ENV } from "../task/spec.ts";
 import { isVariableName } from "./limits.ts";
 import { invalidFile, shortened } from "./problem.ts";
@@ -100,7 +101,7 @@ export function requireVariableNames({ env = {} }: TaskFile, { lineOf }: YamlFil
     ]);
   throw new DekuperError(
     "ENV_RESERVED",
-    `${fileName}:${line}: ${field}: Dekuper sets this variable itself.`,
+    msg`${locationPrefix(`${fileName}:${line}`)}${subject(field)}Dekuper sets this variable itself.`,
     {
       details: { line, field },
     },

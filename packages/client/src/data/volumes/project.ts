@@ -38,7 +38,7 @@ export interface Project {
   inputsAt(node: Address): { readonly id: Hex; readonly tree: FolderTree } | undefined;
 }
 
-/** `readSnapshotTree` encrypts the task's inputs, and is undefined if there are none. */
+/** `treeOf` encrypts the task's inputs, and is undefined if there are none. */
 export function projectOf(
   name: string,
   { cache = true, volumes = {} }: Pick<TaskFile, "cache" | "volumes">,

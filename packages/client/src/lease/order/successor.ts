@@ -167,9 +167,10 @@ export function noSuccessorError(
 ): DekuperError {
   const why = declined
     .slice(0, MAX_SHOWN_OFFERS)
-    .map(({ provider, words }) => `${provider}: ${words}`)
-    .join("; ");
-  return new DekuperError("NO_NODE_FITS", `No other provider can take over the run. ${why}`.trim(), {
+    .flatMap(
+      ({ provider, words, parts }, index) => msg`${index === 0 ? " " : "; "}${provider}: ${parts ?? words}`,
+    );
+  return new DekuperError("NO_NODE_FITS", msg`No other provider can take over the run.${why}`, {
     details: { taskId, ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }) },
     hint: declined.some(({ exceedsLimit }) => exceedsLimit)
       ? msg`A higher ${inTaskFile("`rate`")} or ${setting("budget")} admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`

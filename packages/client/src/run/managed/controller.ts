@@ -33,7 +33,7 @@ export interface ControllerPod {
   serve(answer: (request: string) => Promise<string>, signal: AbortSignal): Promise<void>;
   /** Returns where a run's result goes. */
   folderOf(id: Hex): string;
-  /** Refunds the allowance's balance to its parent. With `isFinalResult`, it also closes the allowance. */
+  /** Refunds the allowance's balance to its parent. With `isFinal`, it also closes the allowance. */
   giveBack(holder: Signer, parent: Address, isFinal: boolean): Promise<unknown>;
   onEvent(name: string, event: SupervisorEvent): void;
 }

@@ -17,7 +17,8 @@ export interface SavedOutput {
 /** For jobs that write their metrics only once, as a single JSON object. */
 const SUMMARY_FILE = "metrics.json";
 
-export const mayHoldMetrics = (path: string): boolean => path === METRICS_FILE || isCurveFile(path);
+export const mayHoldMetrics = (path: string): boolean =>
+  path === METRICS_FILE || path === SUMMARY_FILE || isCurveFile(path);
 
 export const outputInMemory = (files: ReadonlyMap<string, Uint8Array>): SavedOutput => ({
   paths: async () => [...files.keys()],

@@ -60,13 +60,21 @@ const LOCK_FILE = /(^|\/)(uv|poetry)\.lock$/;
  * await dekuper.run(yaml, { files: [...kept, ...folders] });
  */
 export const choosePicked = (files: readonly PickedFile[], isProject: boolean): Promise<PickedSelection> =>
-  selectFiles(folderOfFiles(files), isProject);
+  selectFiles(folderOfFiles(files.map(withRelativePath)), isProject);
+
+/** A drop's `fullPath` begins with a slash, and some libraries put `./` first. */
+const withRelativePath = ({ path, blob }: PickedFile): PickedFile => ({
+  path: path.replace(/^(\.?\/)+/, ""),
+  blob,
+});
 
 /** Does the same as `choosePicked` for a folder that has not been listed yet. */
 export async function selectFiles(root: PickedFolder, isProject: boolean): Promise<PickedSelection> {
   const fs = pickedFileSystem(root);
   const rulesAt = async (folder: string): Promise<FolderRules> => ({
-    own: await uploadRules(fs).reduce<UploadRules>(combineRules, IGNORE_PYCACHE).enter(folder),
+    own: await [dekuperRules(fs), ...otherToolsRules(fs).map(onlyExcluding)]
+      .reduce(combineRules, IGNORE_PYCACHE)
+      .enter(folder),
     git: isProject
       ? gitRulesFromFiles(fs, folder, await (await repositoryRules(fs)).enter(folder))
       : undefined,
@@ -108,7 +116,7 @@ export async function createExclusionMatcher(
 ): Promise<(path: string) => boolean> {
   const fs = pickedFileSystem(folderOfFiles(files));
   const folders = [...new Set(files.map(({ path }) => folderOf(`${ROOT}/${path}`)))].sort();
-  let all = [...uploadRules(fs), ...(isProject ? [await repositoryRules(fs)] : [])];
+  let all = [dekuperRules(fs), ...otherToolsRules(fs), ...(isProject ? [await repositoryRules(fs)] : [])];
   for (const folder of folders)
     all = await Promise.all(all.map((rules) => rules.withFile(`${folder}/${rules.name}`, folder)));
   const rules = all.reduce<UploadRules>(combineRules, IGNORE_PYCACHE);
@@ -117,11 +125,13 @@ export async function createExclusionMatcher(
 }
 
 /** A folder is picked before its task file is known, so the rules of SkyPilot and dstack always apply. */
-const uploadRules = (fs: ProjectFileSystem): IgnoreFileStack[] => [
-  dekuperRules(fs),
-  dstackRules(fs),
-  skyPilotRules(fs),
-];
+const otherToolsRules = (fs: ProjectFileSystem): IgnoreFileStack[] => [dstackRules(fs), skyPilotRules(fs)];
+
+/** The task may not be that tool's, so its `!` rules must not include what git ignores. */
+const onlyExcluding = (rules: UploadRules): UploadRules => ({
+  ignores: (path, isFolder) => rules.ignores(path, isFolder) || undefined,
+  enter: async (folder) => onlyExcluding(await rules.enter(folder)),
+});
 
 const repositoryRules = (fs: ProjectFileSystem): Promise<IgnoreFileStack> =>
   new IgnoreFileStack(fs, ".gitignore", false).withFile(`${ROOT}/.git/info/exclude`, ROOT);
