@@ -1,11 +1,14 @@
 import { type Digest, NO_COPY } from "@dekuper/protocol";
 import type { BlobStore } from "../store/blob-store.ts";
 
-/** Has the store move parts by presigned links: to public addresses only, and without redirects. Errors never show a link's query. */
+/**
+ * Transfers chunks between the blob store and a bucket through presigned URLs. It connects only to public addresses and
+ * follows no redirects. Errors never include a URL's query string.
+ */
 export interface BucketLine {
-  /** Writes parts of the store into one file. */
+  /** Uploads the named chunks from the blob store as one object. */
   put(url: string, names: readonly Digest[], signal: AbortSignal): Promise<void>;
-  /** Stores a range of a file as a part of a pin. Throws `BUCKET_REFUSED`, `BLOB_CORRUPT` or `DISK_FULL`. */
+  /** Downloads a byte range of an object and pins it as a chunk. Throws `BUCKET_REFUSED`, `BLOB_CORRUPT` or `DISK_FULL`. */
   get(
     url: string,
     part: { readonly pin: string; readonly name: Digest; readonly offset: number; readonly size: number },
@@ -13,9 +16,9 @@ export interface BucketLine {
   ): Promise<void>;
 }
 
-/** `own`: the provider's public addresses, which no link may reach. */
+/** `own` lists the provider's own public addresses, which a presigned URL must not point to. */
 export function bucketLine(blobs: Pick<BlobStore, "push" | "pull">, own: readonly string[]): BucketLine {
-  // The store must read the same host from a link as the daemon has.
+  // Normalize the URL, so that the blob store parses the same host from it as the daemon did.
   const linkOf = (url: string) => ({ url: new URL(url).href, own });
   return {
     put: (url, names, signal) => {

@@ -24,7 +24,7 @@ import type { BucketLine } from "./bucket-line.ts";
 import { Uploader } from "./uploader.ts";
 
 export interface BucketsDeps {
-  /** For the uploaders' states. */
+  /** The folder for the uploaders' state files. */
   readonly dir: string;
   readonly journal: Pick<LeaseJournal, "find" | "live" | "recordKept">;
   readonly room: Pick<DiskRoom, "grant">;
@@ -37,7 +37,7 @@ export interface BucketsDeps {
 
 const LOOK_MS = 1_000;
 const RETRY_MS = { first: 2_000, most: 300_000 } as const;
-/** After this many failures in a row, the client hears of the problem, and the node gives up a lease that is over. */
+/** After this many failed uploads in a row, the node reports the problem to the client, or gives up if the lease is closed. */
 const TRIES = 3;
 
 interface Entry {
@@ -49,7 +49,7 @@ interface Entry {
 }
 
 const nameOf = ({ taskId, index }: LeaseRef): string => `${taskId}-${index}`;
-/** The pin of what is being uploaded. */
+/** Returns the name of the pin that protects a snapshot's chunks from deletion while they are uploaded. */
 const pinOf = (lease: Owned): string => `${savedBy(lease)}upload`;
 
 /** Moves snapshots between this node and consumers' buckets. */
@@ -74,7 +74,10 @@ export class Buckets {
     return {};
   }
 
-  /** Throws `BUCKET_REFUSED`, or `BLOB_CORRUPT` if the bytes are not the part. */
+  /**
+   * Downloads one chunk from the consumer's bucket. Throws `BUCKET_REFUSED`, or `BLOB_CORRUPT` if the bytes do not match
+   * the digest.
+   */
   async pull(
     record: LeaseRecord,
     { digest, url, offset, size, rank }: RequestOf<"pull">,
@@ -111,7 +114,7 @@ export class Buckets {
     };
   }
 
-  /** Uploads each lease's newest snapshot, also after the lease is over, until the daemon stops. */
+  /** Keeps uploading each lease's newest snapshot, even after the lease has ended, until the daemon stops. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       for (const entry of this.entries.values()) if (entry.busy === undefined) this.consider(entry, signal);
@@ -127,7 +130,7 @@ export class Buckets {
     const { isClosed = true, pause, stopCause } = record ?? {};
     const snapshot = record && worthUploading(record);
     const isNew = snapshot !== undefined && uploader.grantedAt !== undefined && !uploader.has(snapshot);
-    const isMoving = pause?.sentAt !== undefined && stopCause === undefined && !isClosed; // the next provider needs the line
+    const isMoving = pause?.sentAt !== undefined && stopCause === undefined && !isClosed; // the transfer to the next provider needs the bandwidth
     if (isClosed && (!isNew || failures >= TRIES)) this.forget(nameOf(lease));
     else if (isNew && !isMoving && this.retries.waitingUntil(nameOf(lease), clock.now()) === undefined)
       entry.busy = this.upload(entry, snapshot, signal).finally(() => {
@@ -139,7 +142,7 @@ export class Buckets {
     const { journal, blobs, line, clock, log } = this.deps;
     const { lease, uploader } = entry;
     const { checkpoint, output } = snapshot;
-    // Newer snapshots may supersede this one meanwhile.
+    // Pin the chunks, because a newer snapshot may supersede this one during the upload.
     const pin = pinOf(lease);
     try {
       const holders = FOLDERS.flatMap((folder) =>
@@ -164,7 +167,7 @@ export class Buckets {
       this.retries.failed(nameOf(lease), clock.now());
       if (!signal.aborted) log.warn({ ...lease, problem: entry.problem }, "checkpoint-not-uploaded");
     }
-    await blobs.drop([pin]).catch(() => undefined); // the next upload or the upkeep drops it
+    await blobs.drop([pin]).catch(() => undefined); // the next upload or the periodic cleanup will drop the pin
   }
 
   private entryOf({ taskId, index, consumer, key, envelope }: LeaseRecord): Entry | undefined {
@@ -187,7 +190,10 @@ export class Buckets {
   }
 }
 
-/** The bucket has what a lease was started from already, and takes no fallback along with a forced snapshot. */
+/**
+ * Picks the snapshot to upload, if any. The one that the lease started from is already in the bucket. A forced snapshot is
+ * uploaded without its fallback, so the fallback is picked instead when it is the better of the two.
+ */
 function worthUploading(record: LeaseRecord): StoredSnapshot | undefined {
   const { fallback, run } = record;
   const snapshot =
@@ -195,7 +201,7 @@ function worthUploading(record: LeaseRecord): StoredSnapshot | undefined {
   return snapshot.kind !== "start" && (snapshot.checkpoint ?? snapshot.output) ? snapshot : undefined;
 }
 
-/** The provider has agreed to the order's host, and to no other. */
+/** Throws `NOT_ALLOWED` unless the URL points to the bucket host in the order, the only host that the provider agreed to. */
 function requireHost({ envelope }: LeaseRecord, url: string): void {
   const { hostname, pathname = "/" } = URL.parse(url) ?? {};
   if (hostname === undefined || hostname !== envelope.bucketHost || pathname === "/")

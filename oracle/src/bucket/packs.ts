@@ -10,15 +10,19 @@ import {
 
 export type Pack = Manifest["packs"][number];
 
-/** A checkpoint has about this many packs, unless they would be smaller than this or larger than `MAX_PACK_BYTES`. */
+/**
+ * A checkpoint is split into about this many bucket objects (packs), each sized between `MIN_PACK_BYTES` and
+ * `MAX_PACK_BYTES`.
+ */
 const PACKS = 32;
 const MIN_PACK_BYTES = 64 * 2 ** 20;
 
 export const bytesOf = (parts: Pack["parts"]): number => parts.reduce((sum, [, size]) => sum + size, 0);
 
 /**
- * Lays the parts of a checkpoint out in a bucket with so many slots. `held`: the manifests there, the newest first. Their slots are
- * not written, and the well-filled packs of the newest are used again. Other work gets its turn after each pack.
+ * Groups a checkpoint's chunks into packs, and assigns each pack to one of the bucket's `slots` numbered objects. `held`
+ * lists the manifests already in the bucket, newest first. Their packs are never overwritten, and those of the newest
+ * manifest are reused if enough of their content is still needed. Yields to the event loop after each pack.
  */
 export async function planPacks(
   sizes: ReadonlyMap<Digest, number>,

@@ -1,3 +1,9 @@
+/**
+ * The node has no credentials for a consumer's bucket, only presigned URLs for a fixed set of numbered objects, called
+ * slots. An upload first writes packs of chunks into unused slots, and then a manifest that lists them, so an interrupted
+ * upload leaves the previous snapshot intact.
+ */
+
 import { readFileSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
@@ -23,21 +29,21 @@ import { open, sealSlowly } from "../journal/sealed.ts";
 import type { BucketLine } from "./bucket-line.ts";
 import { planPacks } from "./packs.ts";
 
-/** S3 takes about 100 MB a second on one connection. */
+/** Packs are uploaded in parallel because S3 accepts only about 100 MB/s per connection. */
 const PACKS_AT_A_TIME = 16;
 
-/** What must outlast the daemon, so that it goes on without the client and overwrites no pack that is in use. */
+/** The state saved on disk, so that a restarted daemon can resume without the client and never overwrites a pack in use. */
 interface State {
   readonly links: BucketGrant;
-  /** Unix time. */
+  /** When the client sent the presigned URLs, in Unix seconds. */
   readonly grantedAt: number;
   /** The last two manifests, the newest first. */
   readonly held: readonly Manifest[];
-  /** A manifest whose packs are written, and which may be in the bucket itself. */
+  /** A manifest whose packs are all uploaded, but whose own upload has not been confirmed. */
   readonly pending?: Manifest | undefined;
 }
 
-/** Writes the snapshots of one lease into its slots. At each moment, the bucket has the last whole one. */
+/** Uploads one lease's snapshots to the consumer's bucket, which always holds the last completely uploaded snapshot. */
 export class Uploader {
   private readonly file: string;
   private readonly key: TaskKey;
@@ -46,7 +52,10 @@ export class Uploader {
   private saving: Promise<void> = Promise.resolve();
   private isClosed = false;
 
-  /** The state in `file` is sealed with the task's key, which the node deletes with the lease. `store` keeps a part until the upload ends. */
+  /**
+   * The state in `file` is encrypted with the task's key, which the node deletes with the lease. `store` puts a chunk in
+   * the blob store for the duration of the upload.
+   */
   constructor(file: string, key: TaskKey, store: Uploader["store"]) {
     this.file = file;
     this.key = key;
@@ -54,7 +63,7 @@ export class Uploader {
     try {
       this.state = parseLongJson(open(key.reveal(), readFileSync(file)), MAX_BUCKET_SLOTS) as State;
     } catch {
-      this.state = undefined; // the client sends links when the status lacks them
+      this.state = undefined; // the client resends the presigned URLs when the run's status shows none
     }
   }
 
@@ -66,7 +75,7 @@ export class Uploader {
     return this.state?.held[0]?.checkpoint;
   }
 
-  /** Tells whether the newest manifest names these bundles. */
+  /** Tells whether the newest manifest in the bucket already lists this checkpoint and output. */
   has({ checkpoint, output }: Pick<SnapshotInfo, "checkpoint" | "output">): boolean {
     const [newest] = this.state?.held ?? [];
     const held = newest?.snapshot ?? { checkpoint: newest?.checkpoint, output: undefined };
@@ -77,12 +86,12 @@ export class Uploader {
     return this.save({ links, grantedAt });
   }
 
-  /** From now on it leaves `file` alone. */
+  /** Stops all further writes to the state file. */
   close(): void {
     this.isClosed = true;
   }
 
-  /** `sizes`: all parts of the snapshot, in the order of its files. Call it once at a time. */
+  /** Uploads a snapshot. `sizes` gives the size of each of its chunks, in file order. Calls must not overlap. */
   async upload(
     snapshot: SnapshotInfo,
     sizes: Map<Digest, number>,
@@ -109,7 +118,7 @@ export class Uploader {
     await this.commit(line, signal);
   }
 
-  /** Clients of release 0.3.0 read a checkpoint from each manifest. */
+  /** Adds an empty placeholder checkpoint, because Dekuper 0.3.0 clients expect a checkpoint in every manifest. */
   private async addEmptyBundle(sizes: Map<Digest, number>, takenAt: number): Promise<BundleInfo> {
     const empty = await sealBundle(this.key, [{}]);
     await this.store(empty);
@@ -135,7 +144,7 @@ export class Uploader {
     return linkTo(base, query, { path: `${slot}`, signature: signatures[slot] ?? "" });
   }
 
-  /** Saves one change after the other. */
+  /** Writes a change to the state file, after all earlier writes have finished. */
   private save(change: Partial<State>): Promise<void> {
     const saved = this.saving.then(() => this.write({ held: [], ...this.state, ...change } as State));
     this.saving = saved.catch(() => undefined);
@@ -158,7 +167,10 @@ export class Uploader {
 
 const texts = new WeakMap<Manifest, Uint8Array>();
 
-/** The manifest of 2 TB has 20 MB. So its JSON is made once, and other work gets its turn after each pack. */
+/**
+ * Serializes a manifest. For a 2 TB snapshot that is 20 MB of JSON, so this caches the result and yields to the event loop
+ * after each pack.
+ */
 async function jsonOf(manifest: Manifest): Promise<Uint8Array> {
   const known = texts.get(manifest);
   if (known !== undefined) return known;

@@ -14,14 +14,14 @@ import { basename, dirname, join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 
 /**
- * How long a backup stays, in milliseconds. It holds the sealed keys that the journal deletes when their leases are
- * over, so it must not stay for ever. A week is enough to decide on a rollback.
+ * How long a pre-migration backup is retained. It must expire, because it contains encrypted task keys that the journal
+ * deletes when their leases end. A week is enough to decide on a rollback.
  */
 export const BACKUP_KEPT_MS = 7 * 86_400_000;
 
 const SUFFIX = /^\.v\d+\.backup(\.draft)?$/;
 
-/** Copies the open database at `path` to `PATH.vVERSION.backup`, with the same file mode. The copy is whole or absent. */
+/** Atomically copies the open database at `path` to `PATH.vVERSION.backup`, with the same file mode. */
 export function backUp(db: DatabaseSync, path: string, version: number): void {
   const backup = `${path}.v${version}.backup`;
   const draft = `${backup}.draft`;

@@ -7,15 +7,15 @@ import { pendingMigrations } from "./migrations.ts";
 import { journal } from "./schema.ts";
 import type { Migration, Row, Tables } from "./tables.ts";
 
-/** A SQLite file, in WAL mode. After a crash it has every change that was made. */
+/** A SQLite database in WAL mode. Every committed change survives a crash of the daemon. */
 export class Database {
   private readonly db: DatabaseSync;
   private readonly statements = new Map<string, StatementSync>();
   private readonly results = new Map<string, { readonly stamp: string; readonly rows: readonly Row[] }>();
 
   /**
-   * Creates the folder and the database if they are missing. Backs up and migrates a database of an older version.
-   * @throws `VERSION_UNSUPPORTED`, `DISK_FULL`. The data is then as it was.
+   * Creates the folder and the database if they are missing. Backs up and migrates a database with an older schema.
+   * @throws `VERSION_UNSUPPORTED` or `DISK_FULL`, leaving the data unchanged
    */
   constructor(folder: string, tables: Tables = journal) {
     const { from, steps } = pendingMigrations(folder, tables);
@@ -49,9 +49,9 @@ export class Database {
     return this.guard(() => this.prepare(sql).all(...values) as Row[]);
   }
 
-  /** Does the same as `all`, but returns the last rows again until any connection writes. */
+  /** Like `all`, but caches the rows until any connection writes to the database. */
   allCached(sql: string): readonly Row[] {
-    if (this.db.isTransaction) return this.all(sql); // it may be rolled back
+    if (this.db.isTransaction) return this.all(sql); // not cached: the transaction may be rolled back
     const stamp = JSON.stringify([this.get("SELECT total_changes()"), this.get("PRAGMA data_version")]);
     const known = this.results.get(sql);
     if (known?.stamp === stamp) return known.rows;
@@ -96,7 +96,7 @@ export class Database {
     return known;
   }
 
-  /** All steps share one transaction: after a failure, the daemon that wrote the database can still open it. */
+  /** Runs all migrations in one transaction, so that the older daemon can still open the database if one fails. */
   private migrate(path: string, from: number, steps: readonly Migration[]): void {
     const to = from + steps.length;
     try {

@@ -1,4 +1,4 @@
-/** JSON with bigints as `{"$bigint":"…"}`, so that values read from the journal equal those written. */
+/** Serializes to JSON, encoding bigints as `{"$bigint":"…"}` so that they survive a round trip through the journal. */
 export function toJson(value: unknown): string {
   return JSON.stringify(value, (_key, item) =>
     typeof item === "bigint" ? { $bigint: item.toString() } : item,

@@ -1,3 +1,9 @@
+/**
+ * The data that the daemon stores about each lease in its journal (its state database). The record holds what the chain
+ * and the cluster cannot tell a restarted daemon: the signed quote, the task's key, the attempts, the snapshots and the
+ * result. Fields are stored as JSON, so their names are part of the on-disk format.
+ */
+
 import type {
   AttemptTime,
   Digest,
@@ -15,12 +21,12 @@ import type { SnapshotKind, Usage } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 
 /**
- * The steps of a lease, in the usual order.
- * - `hired`: the chain showed the hire
+ * The milestones of a lease, in their usual order.
+ * - `hired`: the order has appeared on the chain
  * - `started`: the newest attempt has begun
- * - `stop_asked`: the command was told to end, and is never started again
- * - `completed`: the node has sent its last claim
- * - `torn_down`: all objects of the lease are deleted from the cluster
+ * - `stop_asked`: the command was told to stop, and is never restarted
+ * - `completed`: the node has sent its final claim
+ * - `torn_down`: all of the lease's objects have been deleted from the cluster
  */
 export type Step = "hired" | "started" | "stop_asked" | "completed" | "torn_down";
 
@@ -28,62 +34,62 @@ export type Step = "hired" | "started" | "stop_asked" | "completed" | "torn_down
 export interface SignedTerms {
   /** Token base units per hour. */
   readonly ratePerHour: bigint;
-  /** Unix time until which the quote is good. */
+  /** When the quote expires, in Unix seconds. */
   readonly expiry: number;
   readonly nonce: bigint;
 }
 
-/** The data that the consumer hands over with `start`. */
+/** The task's key and the digests of its data, which the consumer sends in the `start` request. */
 export interface LeaseSecrets {
   /** The task key's seed, 32 secret bytes. */
   readonly seed: Hex;
-  /** The spec's salt. */
+  /** The salt from the task spec, which forms the task's key together with `seed`. */
   readonly salt: Hex;
-  /** Name of the sealed spec. */
+  /** The digest of the encrypted task spec. */
   readonly spec: Digest;
-  /** Root of the inputs' tree. */
+  /** The Merkle root of the input files. */
   readonly inputs?: Digest | undefined;
-  /** Name of the checkpoint bundle from which the commands continue. */
+  /** The digest of the checkpoint bundle that the run resumes from. */
   readonly checkpoint?: Digest | undefined;
-  /** Name of the output bundle whose files return to their places. */
+  /** The digest of the output bundle whose files are restored into the workers. */
   readonly output?: Digest | undefined;
-  /** How far the run had come with these two. */
+  /** How far the run had progressed when `checkpoint` and `output` were saved. */
   readonly reached?: Reached | undefined;
-  /** What to take instead if the commands fail with these two. */
+  /** An older snapshot to resume from if the commands fail with `checkpoint` and `output`. */
   readonly fallback?: Pick<LeaseSecrets, "checkpoint" | "output"> | undefined;
   /** Names of the variables whose values are masked in the log. */
   readonly masked?: readonly string[] | undefined;
   readonly volumes?: readonly VolumeKey[] | undefined;
 }
 
-/** A later run in the pods of a lease. It has taken the place of the one before. */
+/** A follow-up run that reuses a lease's warm pods, replacing the previous run. */
 export interface Round {
-  /** From 2. */
+  /** The run's position in the lease. The first follow-up run is number 2. */
   readonly number: number;
   readonly specDigest: Digest;
   readonly firstAttempt: number;
-  /** The round whose setup holds. */
+  /** The number of the run whose setup command is still in effect in the pods. */
   readonly setup: number;
-  /** What extensions had added to the lease when it began, in seconds. */
+  /** Seconds by which the lease had already been extended when this run began. */
   readonly extendedBefore: number;
 }
 
-/** A worker's folder in a bundle. */
+/** The Merkle tree of one worker's folder in a bundle. */
 export interface StoredTree {
   readonly root: Digest;
-  /** Sealed bytes of all its parts. */
+  /** The total size of the tree's encrypted chunks, in bytes. */
   readonly size: number;
 }
 
-/** Folders of all workers, as sealed parts on the node's disk. */
+/** A copy of one folder from every worker, stored as encrypted chunks on the node's disk. */
 export interface StoredBundle {
-  /** Its name. */
+  /** The content hash that identifies the bundle. */
   readonly digest: Digest;
-  /** Sealed bytes of everything in it. */
+  /** The total encrypted size of the bundle and its files, in bytes. */
   readonly size: number;
-  /** Unix time. */
+  /** When the copy was made, in Unix seconds. */
   readonly takenAt: number;
-  /** Trees by rank. Null: this worker has written nothing. */
+  /** Each worker's file tree, by rank. Null if that worker has written nothing. */
   readonly trees: readonly (StoredTree | null)[];
 }
 
@@ -92,50 +98,53 @@ export type { SnapshotKind };
 /** All workers' files at one instant. */
 export interface StoredSnapshot {
   readonly kind: SnapshotKind;
-  /** True if it stands for `LeaseSecrets.fallback`, and so names no bundles. */
+  /** True for a placeholder that refers to the consumer's `LeaseSecrets.fallback` and has no bundles of its own. */
   readonly isGiven?: boolean;
-  /** Unix time. */
+  /** When the snapshot was taken, in Unix seconds. */
   readonly takenAt: number;
-  /** The last step in the log by then. */
+  /** The last training step that had been logged when the snapshot was taken. */
   readonly step?: number | undefined;
   readonly checkpoint?: StoredBundle | undefined;
   readonly output?: StoredBundle | undefined;
 }
 
-/** The last copies of an attempt. Attempt 0 is what the lease was started from: its bundles name no trees, and their pins have all parts. */
+/**
+ * The last checkpoint and output of an earlier attempt. Attempt 0 stands for the snapshot that the lease started from: its
+ * bundles list no trees, and all of their chunks are pinned under the bundles themselves.
+ */
 export interface EarlierSave {
   readonly attempt: number;
   readonly checkpoint?: StoredBundle | undefined;
   readonly output?: StoredBundle | undefined;
-  /** The last step that its log names. */
+  /** The last training step in the attempt's log. */
   readonly step?: number | undefined;
-  /** How long it ran. */
+  /** How long the attempt ran. */
   readonly seconds: number;
 }
 
-/** How the commands ended. Kept here, because the pods may disappear. Times in Unix seconds. */
+/** How a run's commands ended, stored in the journal because the pods may disappear. Times are in Unix seconds. */
 export interface EndedRun {
   /** Exit code of the first command that failed; 0 if none did. */
   readonly exitCode: number;
   readonly outOfMemory: boolean;
-  /** See `LeaseEnd`. */
+  /** The reason to show the consumer if the command was stopped because PyTorch saw no GPU. See `LeaseEnd`. */
   readonly noGpu?: string;
   readonly timeLimit: boolean;
   readonly imageDigest: Digest;
   readonly startedAt: number;
   readonly endedAt: number;
-  /** By rank. */
+  /** Each worker's final state, by rank. */
   readonly workers: readonly WorkerState[];
-  /** Bytes between the workers and the Internet. */
+  /** Bytes that the workers sent to and received from the Internet. */
   readonly traffic?: { readonly sent: number; readonly received: number };
 }
 
-/** A result that can be fetched. */
+/** A run's result, signed by the node and ready for download. */
 export interface SignedResult {
   readonly statement: ResultStatement;
   /** The operator's signature of the statement, 65 bytes. */
   readonly signature: Hex;
-  /** Sealed bytes of everything in the delivery. */
+  /** The total encrypted size of the result's outputs and logs, in bytes. */
   readonly deliveryBytes: number;
 }
 
@@ -150,15 +159,15 @@ export type StopCause =
   | "moved"
   | "idle";
 
-/** See the channel `pause`. Times in Unix seconds of the chain's time. */
+/** A consumer's `pause` request, made to move the run to another provider. Times are chain time, in Unix seconds. */
 export interface Pause {
   readonly until: number;
   readonly isFinal?: boolean;
-  /** When the commands were last told to end. */
+  /** When the commands were last told to stop for this pause. */
   readonly sentAt?: number;
 }
 
-/** The journal's record of a prepared or hired lease. */
+/** The journal's record of a lease that a consumer has ordered, or has asked the node to prepare. */
 export interface LeaseRecord {
   readonly taskId: Hex;
   /** The lease's position in the task. */
@@ -166,87 +175,90 @@ export interface LeaseRecord {
   readonly consumer: Address;
   readonly order: Order;
   readonly envelope: Envelope;
-  /** The pools of machines that its price covers. Missing in leases of release 0.1.0, which may use all. */
+  /** The machine pools (instance types) that the price covers. Leases from Dekuper 0.1.0 have none and may use any pool. */
   readonly pools?: readonly string[] | undefined;
-  /** When it was first prepared, Unix milliseconds. */
+  /** When the lease was first prepared, in Unix milliseconds. */
   readonly createdAt: number;
   /** True if the node has nothing left to do for the lease. */
   readonly isClosed: boolean;
-  /** Since when, Unix milliseconds. */
+  /** When the lease was closed, in Unix milliseconds. */
   readonly closedAt?: number | undefined;
   /** The newest quote, but with the lowest rate ever signed for this lease. */
   readonly quote?: SignedTerms;
-  /** The task's key; gone once the pods are gone. */
+  /** The task's key. It is deleted once the pods are gone. */
   readonly key?: LeaseSecrets;
   readonly steps: ReadonlySet<Step>;
-  /** The lease's site in a run with several providers, and the newest other members. */
+  /** This provider's index in a run with several providers. `members` is the latest list of the other providers. */
   readonly site?: number;
   readonly members?: readonly Member[];
-  /** Roots of the trees of its inputs from the Internet, in the envelope's order. */
+  /** The Merkle roots of the inputs downloaded from the Internet, in the order of `envelope.remoteInputs`. */
   readonly fetched?: readonly Digest[];
-  /** Chain time of the order's block, Unix seconds. */
+  /** The timestamp of the block that contains the order, in Unix seconds. */
   readonly hiredAt?: number;
-  /** When a command began for the first time, Unix seconds. */
+  /** When the first attempt started, in Unix seconds. */
   readonly startedAt?: number;
-  /** Number of the attempt that runs or starts next, from 1. */
+  /** The number of the attempt that is running or about to start, counting from 1. */
   readonly attempt: number;
-  /** When this attempt began, Unix seconds of the chain's time. */
+  /** When the current attempt began, in chain time (Unix seconds). */
   readonly attemptAt?: number;
-  /** Time at which the node decided on this attempt, in Unix seconds of the chain's time. Undefined for the first one. */
+  /** When the node last decided to restart the commands, in chain time (Unix seconds). Undefined during the first attempt. */
   readonly restartedAt?: number;
   /** Number of consecutive attempts that ended within a minute or without saving anything new. */
   readonly strikes: number;
-  /** The checkpoint from which this attempt continues. Undefined: the one from the consumer, if any. */
+  /** The checkpoint that the current attempt resumes from. If undefined, it uses the one that the consumer sent, if any. */
   readonly resume?: Digest;
-  /** The output with which this attempt began, if an earlier attempt wrote it. */
+  /** The output bundle of an earlier attempt that was restored for the current attempt. */
   readonly resumeOutput?: Digest;
-  /** The attempt whose last checkpoint was taken, after it had ended. */
+  /** The number of the latest attempt whose final snapshot has been taken. */
   readonly savedAttempt?: number;
-  /** The last attempt whose commands were found in the middle of a save. */
+  /** The number of the latest attempt whose commands ended while they were writing a checkpoint. */
   readonly tornAttempt?: number;
   readonly attempts?: readonly AttemptTime[];
   readonly usage?: Usage;
-  /** The consumer's sealed note, in base64. */
+  /** An encrypted note that the consumer stores with the run, in base64. */
   readonly note?: string;
   readonly pause?: Pause | undefined;
   readonly stopCause?: StopCause;
-  /** What the consumer gave as the reason for its stop. */
+  /** The reason that the consumer gave for stopping the run. */
   readonly stopReason?: EndReason;
-  /** When the command was last told to end, Unix seconds. */
+  /** When the command was last told to stop, in Unix seconds. */
   readonly stopSentAt?: number;
   readonly run?: EndedRun;
-  /** The snapshot that a restart takes, whose bundles are `checkpoint` and `output`. */
+  /** The snapshot that a restart would resume from. Its bundles are in the fields `checkpoint` and `output`. */
   readonly snapshot?: Omit<StoredSnapshot, "checkpoint" | "output">;
-  /** The last good snapshot before a forced one. */
+  /** The last good snapshot, retained while the current one is forced and so may contain a half-written checkpoint. */
   readonly fallback?: StoredSnapshot | undefined;
-  /** Files that no restart takes, and the attempt that left them. */
+  /** A newer snapshot that can be downloaded but is not safe to resume from, and the attempt that produced it. */
   readonly newer?: (StoredSnapshot & { readonly attempt: number }) | undefined;
-  /** The attempt that has yet to show that it can load a forced snapshot, and the last that began with a fallback. */
+  /**
+   * The attempt that has yet to prove that it can load a forced (possibly half-written) snapshot. `fallbackAttempt` is the
+   * latest attempt that started from `fallback` instead.
+   */
   readonly trialAttempt?: number | undefined;
   readonly fallbackAttempt?: number | undefined;
-  /** All workers' CHECKPOINT_DIR. */
+  /** The current snapshot's copy of every worker's CHECKPOINT_DIR. */
   readonly checkpoint?: StoredBundle | undefined;
-  /** The copy before `checkpoint`. */
+  /** The checkpoint bundle that `checkpoint` replaced. */
   readonly previousCheckpoint?: StoredBundle | undefined;
-  /** What was saved before a restart. It stays until a later attempt has come further. */
+  /** Files saved before a restart, retained until a later attempt has progressed further. */
   readonly earlier?: EarlierSave | undefined;
-  /** All workers' working folder and /output. */
+  /** The current snapshot's copy of every worker's working folder and /output. */
   readonly output?: StoredBundle | undefined;
-  /** The newest checkpoint of which a client has a copy. */
+  /** The newest checkpoint that a client has confirmed having a copy of. */
   readonly kept?: Digest;
-  /** The root that each volume of the pods had at its last copy, by id. Null: it was empty. */
+  /** The Merkle root of each mounted volume when it was last copied, by volume id. Null if the volume was empty. */
   readonly volumes?: Readonly<Record<Hex, Digest | null>>;
   readonly round?: Round;
   readonly result?: SignedResult;
-  /** Chain time until which the pods stay after the result, Unix seconds. Missing once they are released. */
+  /** The chain time (Unix seconds) until which the pods stay warm for another run. Cleared when they are released. */
   readonly keepsUntil?: number | undefined;
   /** When the consumer confirmed that it has saved the whole result, Unix seconds. */
   readonly fetchedAt?: number;
-  /** Why the node ends the lease without a result. */
+  /** Why the node aborted the lease without a result. */
   readonly left?: Refusal;
 }
 
-/** What the journal stores about a lease besides its terms. */
+/** The changing state of a lease, stored as JSON in the journal's `facts` column. */
 export type Facts = Omit<
   LeaseRecord,
   | "taskId"

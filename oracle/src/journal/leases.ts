@@ -27,7 +27,7 @@ export type * from "./lease-record.ts";
 
 export type { RestartCause };
 
-/** The journal of leases. Every method returns after its data is safely on disk. */
+/** Stores the state of leases in the daemon's database. Every write is safely on disk before its method returns. */
 export class LeaseJournal {
   private readonly db: Database;
   private readonly secret: Uint8Array;
@@ -36,8 +36,8 @@ export class LeaseJournal {
   private readonly did: (step: string) => void;
 
   /**
-   * `secret`: 32 bytes that seal the tasks' keys. `now` in Unix milliseconds. `onStep` is called after each write; tests stop the
-   * daemon there.
+   * `secret` is the 32-byte key that encrypts the task keys. `now` returns Unix milliseconds. `onStep` is called after
+   * each write, so that tests can stop the daemon at that point.
    */
   constructor(
     db: Database,
@@ -71,7 +71,7 @@ export class LeaseJournal {
     return this.need(lease);
   }
 
-  /** Records the trees of the downloaded inputs. */
+  /** Records the Merkle roots of inputs that were downloaded from the Internet. */
   recordFetched(lease: LeaseRef, roots: readonly Digest[]): void {
     this.change(lease, ({ fetched = [] }) => ({ fetched: [...fetched, ...roots] }));
     this.did("fetched");
@@ -100,27 +100,27 @@ export class LeaseJournal {
     this.did("key");
   }
 
-  /** Records the lease's place in a run with several providers. */
+  /** Records this provider's index and the other providers of a multi-provider run. */
   recordMembers(lease: LeaseRef, site: number, members: readonly Member[]): void {
     this.change(lease, () => ({ site, members }));
     this.did("members");
   }
 
-  /** Marks a step. */
+  /** Records that the lease has reached a milestone. */
   mark(lease: LeaseRef, step: Step): void {
     this.change(lease, (facts) => withStep(facts, step));
     this.did(step);
   }
 
-  /** The chain showed the hire. `hiredAt` is the time of the order's block, Unix seconds. */
+  /** Records that the order has appeared on the chain. `hiredAt` is the timestamp of its block, in Unix seconds. */
   recordHire(lease: LeaseRef, hiredAt: number): void {
     this.change(lease, (facts) => ({ ...withStep(facts, "hired"), hiredAt }));
     this.did("hired");
   }
 
   /**
-   * Records that the attempt has begun at all workers. `startedAt`: Unix seconds by the node's clock; only
-   * the first value is kept. `attemptAt`: the same moment by the chain's clock.
+   * Records that the attempt has begun on all workers. `startedAt` is in Unix seconds by the node's clock, and only its
+   * first value is stored. `attemptAt` is the same moment in chain time.
    */
   recordStart(lease: LeaseRef, startedAt: number, attemptAt: number = startedAt): void {
     this.change(lease, (facts) => ({
@@ -132,13 +132,13 @@ export class LeaseJournal {
     this.did("started");
   }
 
-  /** All commands are to start again, from the newest checkpoint. `at` in Unix seconds of the chain's time. */
+  /** Records the decision to restart all commands from the newest checkpoint. `at` is chain time, in Unix seconds. */
   recordRestart(lease: LeaseRef, at: number, cause: RestartCause): void {
     this.change(lease, (facts) => restarted(facts, at, cause));
     this.did("restarted");
   }
 
-  /** `recordRestart` from the snapshot before a forced one. */
+  /** Like `recordRestart`, but resumes from the last good snapshot instead of the forced (possibly half-written) one. */
   recordFallback(lease: LeaseRef, at: number): void {
     this.change(lease, (facts) => {
       const back = fallenBack(facts);
@@ -166,7 +166,7 @@ export class LeaseJournal {
     this.change(lease, ({ pause }) => ({ pause: { until: 0, ...pause, ...change } }));
   }
 
-  /** The last checkpoint of this attempt was taken, if there was one. */
+  /** Records that the node is done taking this attempt's final snapshot, whether or not there was anything to copy. */
   recordSaved(lease: LeaseRef, attempt: number): void {
     this.change(lease, () => ({ savedAttempt: attempt }));
     this.did("saved");
@@ -183,7 +183,7 @@ export class LeaseJournal {
     this.did("stop_asked");
   }
 
-  /** The command was told to end, at this Unix time in seconds. */
+  /** Records when the command was told to stop, in Unix seconds. */
   recordStopSent(lease: LeaseRef, at: number): void {
     this.change(lease, () => ({ stopSentAt: at }));
   }
@@ -194,22 +194,25 @@ export class LeaseJournal {
     this.did("ended");
   }
 
-  /** Records a snapshot whose parts have their pins. `hasStepped`: the attempt's log names rising steps. */
+  /**
+   * Records a snapshot whose chunks are already pinned. `hasStepped` is true if the attempt's log shows training steps
+   * advancing.
+   */
   recordSnapshot(lease: LeaseRef, snapshot: StoredSnapshot, hasStepped = false): void {
     this.change(lease, (facts) => withSnapshot(facts, snapshot, hasStepped));
   }
 
-  /** Records what the lease was started from, whose parts have their pins. */
+  /** Records the snapshot that the lease started from. Its chunks must already be pinned. */
   recordGiven(lease: LeaseRef, given: EarlierSave): void {
     this.change(lease, ({ earlier = given }) => ({ earlier }));
   }
 
-  /** The lease no longer has these copies. */
+  /** Removes a superseded copy of the workers' files from the lease's record. */
   recordSuperseded(lease: LeaseRef, copies: "previousCheckpoint" | "earlier"): void {
     this.change(lease, () => ({ [copies]: undefined }));
   }
 
-  /** A client holds a copy of this checkpoint. */
+  /** Records that a client has a copy of this checkpoint. */
   recordKept(lease: LeaseRef, checkpoint: Digest): void {
     this.change(lease, () => ({ kept: checkpoint }));
   }
@@ -222,13 +225,13 @@ export class LeaseJournal {
     this.did("result");
   }
 
-  /** The pods are no longer kept. */
+  /** Records that the pods no longer stay warm for another run. */
   recordRelease(lease: LeaseRef): void {
     this.change(lease, () => ({ keepsUntil: undefined }));
     this.did("released");
   }
 
-  /** Puts another run in the place of the one that has ended. `at` in Unix seconds of the chain's time. */
+  /** Replaces the lease's finished run with a new run in the same pods. `at` is chain time, in Unix seconds. */
   recordRound(
     lease: LeaseRecord,
     round: Round,
@@ -262,7 +265,7 @@ export class LeaseJournal {
     this.change(lease, ({ volumes }) => ({ volumes: { ...volumes, [id]: root } }));
   }
 
-  /** The consumer has saved the whole result. Only the first time counts. */
+  /** Records when the consumer first confirmed that it has downloaded the whole result. */
   recordResultSaved(lease: LeaseRef): void {
     this.change(lease, ({ fetchedAt = Math.floor(this.now() / 1000) }) => ({ fetchedAt }));
   }
@@ -341,7 +344,7 @@ function withStep({ steps }: Facts, step: Step): Pick<Facts, "steps"> {
   return { steps: steps.includes(step) ? steps : [...steps, step] };
 }
 
-/** Returns the names of bundles and their trees. */
+/** Returns the digests of the given bundles and of their trees. The chunks are pinned under these digests. */
 export function holdersOf(...bundles: readonly (StoredBundle | undefined)[]): Set<Digest> {
   return new Set(
     bundles.flatMap((one) => (one ? [one.digest, ...one.trees.flatMap((tree) => tree?.root ?? [])] : [])),

@@ -8,8 +8,8 @@ import type { Migration, Tables } from "./tables.ts";
 const DAMAGED: ReadonlySet<number | undefined> = new Set([11, 26]);
 
 /**
- * Returns the steps that bring the database in `folder` to the version of `tables`, and changes nothing.
- * @throws `VERSION_UNSUPPORTED` for a newer version, and for an older one from which no steps lead here
+ * Returns the migrations that would bring the database in `folder` to `tables.version`, without applying them.
+ * @throws `VERSION_UNSUPPORTED` if the database is newer, or too old to be migrated
  */
 export function pendingMigrations(folder: string, tables: Tables): { from: number; steps: Migration[] } {
   const path = join(folder, tables.file);
@@ -24,10 +24,11 @@ export function pendingMigrations(folder: string, tables: Tables): { from: numbe
   return { from, steps };
 }
 
-/** 0 for a database that is missing or has no tables yet. */
+/** Returns the database's schema version, or 0 if the file is missing or has no tables yet. */
 function storedVersion(path: string): number {
   if (!existsSync(path)) return 0;
-  // A writer would move the log of a crashed daemon into the file. Without a log, a mere reader would leave one behind.
+  // Leave the files untouched: a read-write connection would merge a crashed daemon's write-ahead log into the database, while
+  // a read-only one would leave a new log behind if there was none.
   const db = new DatabaseSync(path, { readOnly: existsSync(`${path}-wal`), timeout: 5_000 });
   try {
     return Number(db.prepare("PRAGMA user_version").get()?.user_version);

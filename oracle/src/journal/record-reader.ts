@@ -5,12 +5,12 @@ import type { Facts, LeaseRecord, LeaseSecrets } from "./lease-record.ts";
 import { openText } from "./sealed.ts";
 import type { Row } from "./tables.ts";
 
-/** Decodes rows of the table `leases`. Every request reads all open leases, so their records are kept while their rows stay the same. */
+/** Decodes rows of the `leases` table. Every request reads all open leases, so each record is cached until its row changes. */
 export class RecordReader {
   private readonly secret: Uint8Array;
   private readonly open = new Map<string, { readonly row: Row; readonly record: LeaseRecord }>();
 
-  /** `secret`: 32 bytes that seal the tasks' keys. */
+  /** `secret` is the 32-byte key that encrypts the task keys. */
   constructor(secret: Uint8Array) {
     this.secret = secret;
   }
@@ -23,7 +23,7 @@ export class RecordReader {
     return record;
   }
 
-  /** Drops a lease's record, and with it the task's key. */
+  /** Removes a lease's record, including the decrypted task key, from the cache. */
   forget(lease: LeaseRef): void {
     this.open.delete(nameOf(lease));
   }

@@ -1,14 +1,18 @@
 import type { EarlierSave, Facts } from "./lease-record.ts";
 
-/** A command that failed sooner than this counts as a strike even with a new checkpoint, unless it made new steps. In seconds. */
+/**
+ * A command that fails sooner than this counts toward the restart limit even if it wrote a checkpoint, unless it logged
+ * new training steps.
+ */
 const SHORT_SECONDS = 60;
 
-/** Why all commands of a lease start again. */
+/** Why a lease's commands are restarted. */
 export type RestartCause = "command-failed" | "worker-lost" | "worker-back";
 
 /**
- * Returns what changes when all commands are to start again. A restart counts as a strike if the attempt made no progress, or if
- * its command failed soon. Progress is a new checkpoint, or new output of a worker that was lost after some time.
+ * Returns the changes to a lease's state for a restart. The restart counts toward the limit (`strikes`) if the attempt
+ * made no progress or its command failed quickly. Progress means a new checkpoint, or new output if a worker was lost
+ * after running for a while.
  */
 export function restarted(facts: Facts, at: number, cause: RestartCause): Partial<Facts> {
   const { steps, attempt, attemptAt = at, strikes, checkpoint, resume, output, resumeOutput, pause } = facts;
@@ -33,7 +37,10 @@ export function restarted(facts: Facts, at: number, cause: RestartCause): Partia
   };
 }
 
-/** Tells whether the newest attempt began and ended at later steps than the one before, and spent most of its time on steps. */
+/**
+ * Tells whether the newest attempt began and ended at later training steps than the previous one, and trained for most of
+ * its time.
+ */
 function hasAdvanced({ attempts = [] }: Facts): boolean {
   const { steps, from = 0, to = 0 } = attempts.at(-1) ?? {};
   const { first = -1, last = -1 } = attempts.at(-2)?.steps ?? {};
@@ -45,7 +52,10 @@ function hasAdvanced({ attempts = [] }: Facts): boolean {
   );
 }
 
-/** A script may start from zero and overwrite its files. So the copies of the attempt that came furthest stay. */
+/**
+ * Returns the saved files of the attempt that got furthest. They are retained because a restarted script may start over
+ * and overwrite them.
+ */
 function furthestOf(facts: Facts, at: number): EarlierSave | undefined {
   const { earlier, attempt, attemptAt = at, checkpoint, output, attempts = [], steps } = facts;
   if ((checkpoint ?? output) === undefined || !steps.includes("started")) return earlier;

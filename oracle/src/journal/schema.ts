@@ -58,12 +58,12 @@ const schema = `
   CREATE INDEX sends_by_transaction ON sends (transaction_id);
 `;
 
-/** The journal of leases and transactions. */
+/** The definition of the journal, the daemon's state database of leases and transactions. */
 export const journal: Tables = {
   file: "oracle.sqlite",
   schema,
   version: 3,
   synchronous: "FULL",
-  // Only the number changes: an older daemon knows no pins, and would delete the parts.
+  // This migration only raises the version, to lock out older daemons: they ignore pins and would delete pinned chunks.
   migrations: { 3: "SELECT 1" },
 };

@@ -6,9 +6,9 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
 /**
- * Seals bytes with AES-256-GCM for this node's disk.
- * @param secret 32 bytes
- * @param place where the bytes belong: they cannot be opened as those of another place
+ * Encrypts bytes with AES-256-GCM for storage on this node's disk.
+ * @param secret the 32-byte key
+ * @param place associated data that says where the bytes belong; decryption fails with any other value
  */
 export function seal(secret: Uint8Array, plain: Uint8Array, place = ""): Uint8Array {
   const nonce = randomBytes(NONCE_BYTES);
@@ -17,7 +17,7 @@ export function seal(secret: Uint8Array, plain: Uint8Array, place = ""): Uint8Ar
   return Buffer.concat([nonce, cipher.getAuthTag(), ...sealed]);
 }
 
-/** `seal` for many megabytes. Other work gets its turn after each piece. */
+/** Encrypts many megabytes with AES-256-GCM, yielding to the event loop after each piece. */
 export async function sealSlowly(secret: Uint8Array, plain: readonly Uint8Array[]): Promise<Uint8Array[]> {
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv("aes-256-gcm", secret, nonce);
@@ -27,7 +27,7 @@ export async function sealSlowly(secret: Uint8Array, plain: readonly Uint8Array[
   return [nonce, cipher.getAuthTag(), ...sealed];
 }
 
-/** Decrypts the output of `seal`. Throws if `secret` or `place` differs. */
+/** Decrypts bytes that this module encrypted. Throws if `secret` or `place` differs from the value used then. */
 export function open(secret: Uint8Array, sealed: Uint8Array, place = ""): Buffer {
   const decipher = createDecipheriv("aes-256-gcm", secret, sealed.subarray(0, NONCE_BYTES))
     .setAAD(Buffer.from(place))

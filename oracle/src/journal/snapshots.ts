@@ -1,13 +1,25 @@
+/**
+ * Pure rules for which snapshots a lease retains, and which one a restart resumes from. A forced snapshot may contain a
+ * half-written checkpoint, so the last good snapshot is retained as its fallback. Snapshots of the kinds `cut` and
+ * `unsaved` are never resumed from, but the consumer can still download them.
+ */
+
 import type { BundleInfo } from "@dekuper/protocol";
 import { isFallbackBetter, type SnapshotInfo } from "@dekuper/protocol/internal";
 import type { Facts, StoredBundle, StoredSnapshot } from "./lease-record.ts";
 
-/** A restart from a forced snapshot has worked once it has made steps, or has run for this long. In seconds. */
+/**
+ * A forced (possibly half-written) snapshot counts as loadable once an attempt resumed from it logs progress or runs this
+ * long.
+ */
 export const PROOF_SECONDS = 600;
 
 type Saved = Omit<Facts, "steps">;
 
-/** Returns the snapshot that a restart takes. Before a lease's first one, that is what it was started from. */
+/**
+ * Returns the snapshot that a restart would resume from. Until the lease has taken one, this is the snapshot that it
+ * started from.
+ */
 export function currentOf({ snapshot, checkpoint, output, earlier, startedAt = 0 }: Saved): StoredSnapshot {
   if (snapshot !== undefined) return { ...snapshot, checkpoint, output };
   const released = checkpoint ?? output;
@@ -22,12 +34,12 @@ export function currentOf({ snapshot, checkpoint, output, earlier, startedAt = 0
   };
 }
 
-/** Returns what changes with a new snapshot. */
+/** Returns the changes to a lease's state after a snapshot was taken. */
 export function withSnapshot(facts: Saved, taken: StoredSnapshot, hasStepped: boolean): Partial<Facts> {
   const { attempt, fallback, newer } = facts;
   const current = currentOf(facts);
   if (taken.kind === "cut" || taken.kind === "unsaved") {
-    // A forced snapshot is probably of the same save.
+    // The commands ended mid-checkpoint, so a recent forced snapshot probably holds the same half-written checkpoint.
     const isBetter = taken.kind === "cut" && isFallbackBetter(current, fallback);
     const kept = (isBetter && fallback) || current;
     return {
@@ -35,7 +47,7 @@ export function withSnapshot(facts: Saved, taken: StoredSnapshot, hasStepped: bo
       ...(isBetter && { fallback: undefined }),
       ...(taken.kind === "cut" && { tornAttempt: attempt }),
       ...(!isSame(taken, kept) && { newer: { ...taken, attempt } }),
-      // The newer files take its room.
+      // Drop the previous checkpoint to make disk space for the newer files.
       ...(taken.checkpoint &&
         taken.checkpoint.digest !== kept.checkpoint?.digest && { previousCheckpoint: undefined }),
     };
@@ -52,7 +64,10 @@ export function withSnapshot(facts: Saved, taken: StoredSnapshot, hasStepped: bo
   };
 }
 
-/** Tells whether the newest attempt began with a forced snapshot, and has not shown yet that it could load it. */
+/**
+ * Tells whether the current attempt resumed from a forced (possibly half-written) snapshot and has yet to prove that it
+ * loaded.
+ */
 export function isUnproven(
   { trialAttempt, attempt, attempts }: Pick<Facts, "trialAttempt" | "attempt" | "attempts">,
   now = 0,
@@ -61,7 +76,7 @@ export function isUnproven(
   return trialAttempt === attempt && !(steps && steps.last > steps.first) && to - from < PROOF_SECONDS;
 }
 
-/** Makes the fallback the snapshot that a restart takes. The forced one stays fetchable. */
+/** Returns the changes that make the next restart resume from the fallback. The forced snapshot can still be downloaded. */
 export function fallenBack(facts: Saved): Partial<Facts> {
   const { fallback, attempt } = facts;
   if (fallback === undefined) return {};
@@ -74,7 +89,7 @@ export function fallenBack(facts: Saved): Partial<Facts> {
   };
 }
 
-/** Returns all bundles that a lease must keep, except for the checkpoint before the last. */
+/** Returns all bundles of a folder that the lease must retain, except for `previousCheckpoint`. */
 export function bundlesOf(facts: Saved, folder: "checkpoint" | "output"): (StoredBundle | undefined)[] {
   return [facts, facts.earlier, facts.fallback, facts.newer].map((snapshot) => snapshot?.[folder]);
 }

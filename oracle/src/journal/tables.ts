@@ -2,7 +2,7 @@ import type { SQLInputValue } from "node:sqlite";
 
 export type Row = Record<string, unknown>;
 
-/** The statements that a migration may send. */
+/** The query methods available to a migration. */
 export interface Queries {
   /** Returns how many rows changed. */
   run(sql: string, ...values: SQLInputValue[]): number;
@@ -10,20 +10,20 @@ export interface Queries {
   all(sql: string, ...values: SQLInputValue[]): Row[];
 }
 
-/** A database file of the daemon. */
+/** Describes one of the daemon's SQLite databases: its file name, schema and migrations. */
 export interface Tables {
   readonly file: string;
-  /** Creates an empty database of `version`. */
+  /** The SQL that creates an empty database at the current `version`. */
   readonly schema: string;
   readonly version: number;
-  /** The steps from older versions, each under the version that it reaches: `{ 3: "ALTER TABLE ..." }`. */
+  /** Migrations from older schemas, keyed by the version that each produces: `{ 3: "ALTER TABLE ..." }`. */
   readonly migrations?: Readonly<Record<number, Migration>>;
-  /** FULL: each change survives a power failure. NORMAL: those before the last `sync` do. */
+  /** With FULL, every change survives a power failure. With NORMAL, only changes made before the last `sync` are sure to. */
   readonly synchronous: "FULL" | "NORMAL";
 }
 
 /**
- * One step of a schema: SQL, or a function that starts no transaction of its own. Foreign keys are off while it runs,
+ * One schema migration: either SQL, or a function that must not start a transaction. Foreign keys are off while it runs,
  * so that it can rebuild a table, and are checked afterwards.
  */
 export type Migration = string | ((db: Queries) => void);

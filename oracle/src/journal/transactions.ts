@@ -3,8 +3,11 @@ import type { Database } from "./database.ts";
 import type { Row } from "./tables.ts";
 
 /**
- * `pending`: the transaction has a nonce and is signed, and may have been sent. `mined`, `reverted`: there is a receipt.
- * `replaced`: a foreign transaction has used the nonce. `refused`: no RPC accepted it, so the nonce is free again.
+ * The state of a chain transaction.
+ * - `pending`: it has a nonce and is signed, and may have been sent
+ * - `mined`, `reverted`: it has a receipt
+ * - `replaced`: a transaction that this daemon did not send has used its nonce
+ * - `refused`: no RPC accepted it, so its nonce is free again
  */
 export type TransactionState = "pending" | "mined" | "reverted" | "replaced" | "refused";
 
@@ -24,13 +27,13 @@ export interface JournalledTransaction {
   readonly gas: bigint;
   readonly state: TransactionState;
   readonly block?: number;
-  /** Newest last. */
+  /** Each signed version of the transaction, newest last. */
   readonly sends: readonly JournalledSend[];
 }
 
 export type UnsignedTransaction = Omit<JournalledTransaction, "id" | "state" | "block" | "sends">;
 
-/** Every transaction, written before it is sent. */
+/** Stores each of the node's chain transactions on disk before it is sent. */
 export class TransactionJournal {
   private readonly db: Database;
   private readonly now: () => number;
@@ -58,7 +61,10 @@ export class TransactionJournal {
     });
   }
 
-  /** Records a send of a transaction. If an earlier transaction had the same bytes and was refused, they now belong to this one. */
+  /**
+   * Records a broadcast of a transaction. An identical broadcast of an earlier, refused transaction is reassigned to this
+   * one.
+   */
   addSend(id: number, send: JournalledSend): void {
     this.db.run(
       `INSERT INTO sends (hash, transaction_id, raw, max_fee, tip, sent_at) VALUES (?, ?, ?, ?, ?, ?)
@@ -88,7 +94,7 @@ export class TransactionJournal {
   }
 
   pending(): JournalledTransaction[] {
-    return this.select("state = 'pending' AND is_settled = 0"); // by the index of unsettled ones
+    return this.select("state = 'pending' AND is_settled = 0"); // `is_settled` lets SQLite use the partial index
   }
 
   /** Marks a transaction as final: no reorg can remove it. */
@@ -96,7 +102,7 @@ export class TransactionJournal {
     this.db.run("UPDATE transactions SET is_settled = 1 WHERE id = ?", id);
   }
 
-  /** Mined, and not settled yet. */
+  /** Returns the mined transactions that a reorg could still remove. */
   unsettled(): JournalledTransaction[] {
     return this.select("state IN ('mined', 'reverted') AND is_settled = 0");
   }
@@ -105,7 +111,7 @@ export class TransactionJournal {
     return this.select("id = ?", id)[0];
   }
 
-  /** The newest transaction of a purpose. */
+  /** Returns the newest transaction with the given `purpose`. */
   newest(purpose: string): JournalledTransaction | undefined {
     const row = this.db.get(
       "SELECT * FROM transactions WHERE purpose = ? ORDER BY nonce DESC, id DESC LIMIT 1",
@@ -120,7 +126,7 @@ export class TransactionJournal {
     return typeof row?.nonce === "number" ? row.nonce : undefined;
   }
 
-  /** What all mined transactions have cost, wei. */
+  /** Returns the total gas cost of all mined transactions, in wei. */
   spent(): bigint {
     const rows = this.db.all("SELECT cost FROM transactions WHERE cost IS NOT NULL");
     return rows.reduce((sum, { cost }) => sum + BigInt(cost as string), 0n);

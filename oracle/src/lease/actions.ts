@@ -1,3 +1,8 @@
+/**
+ * The side effects of reconciling a lease. The planner in `plan/` picks the next action, and this module applies it to the
+ * cluster, the chain and the journal. An action that fails, or is interrupted by a crash, is simply planned again.
+ */
+
 import {
   DekuperError,
   type Digest,
@@ -21,23 +26,23 @@ import type { LeaseActionDeps } from "./action-deps.ts";
 import { placesOf } from "./places.ts";
 import { sealResult } from "./seal.ts";
 
-/** What an action works on. */
+/** The state of a lease according to the journal (`record`), the chain (`terms`) and the cluster (`seen`). */
 export interface LeaseContext {
   readonly record: LeaseRecord;
   readonly terms: HiredLease | undefined;
   readonly seen: LeaseObservation | undefined;
 }
 
-/** Interval between looks at a download, in milliseconds. */
+/** How often to check whether the download of a task's inputs has finished. */
 const DOWNLOAD_MS = 2_000;
-/** Maximum time for the last copies of a lease that ends without a result, in milliseconds. Nobody may be paying for it. */
+/** The time limit for the final snapshot of an aborted lease. It is short because the time may be unpaid. */
 const LAST_COPY_MS = 60_000;
 
 const FALLBACK_NOTICE =
   "The command failed after a restart from a forced snapshot, which may hold half of a save. It now starts from the snapshot " +
   "before that. `dekuper fetch --newer` downloads the forced one.";
 
-/** Carries out the planner's steps. Each is safe to repeat, because it skips what is already done. */
+/** Carries out the planner's actions. Each is safe to repeat, because it skips what is already done. */
 export class LeaseActions {
   private readonly deps: LeaseActionDeps;
 
@@ -69,7 +74,7 @@ export class LeaseActions {
         await snapshots.takeAll(record, placesOf(context.seen), limit);
         return journal.recordSaved(record, record.attempt);
       case "save":
-        await this.deps.volumes.save(record, placesOf(context.seen)[0], limit).catch(() => undefined); // the copy before stays
+        await this.deps.volumes.save(record, placesOf(context.seen)[0], limit).catch(() => undefined); // on failure, the previous copy remains
         await snapshots.save(record, placesOf(context.seen), signal, () => limit.touch());
         return journal.recordSaved(record, record.attempt);
       case "dismiss":
@@ -96,7 +101,7 @@ export class LeaseActions {
       case "tearDown":
         await Promise.all([snapshots.stop(record), this.deps.volumes.stop(record)]);
         await driver[action.kind](record, signal);
-        // Otherwise the lease is not over, and gets new pods.
+        // A lease that has neither finished nor been aborted is not over, and will get new pods.
         if (result !== undefined || record.left !== undefined) journal.mark(record, "torn_down");
     }
   }
@@ -104,7 +109,7 @@ export class LeaseActions {
   /** Creates the pods. Gives up the lease if the cluster still refuses them after `REFUSED_SECONDS`. */
   private async prepare(record: LeaseRecord, signal: AbortSignal): Promise<void> {
     const { taskId, index, envelope, pools, key, hiredAt = 0, restartedAt = 0 } = record;
-    if (envelope.isPrivate && key === undefined) return; // the login comes with the key
+    if (envelope.isPrivate && key === undefined) return; // the registry login cannot be decrypted without the key
     const { login } = envelope.isPrivate && key ? await this.deps.material.spec(record, key) : {};
     try {
       await this.deps.driver.prepare({ taskId, index, envelope, pools, login }, signal);
@@ -123,7 +128,7 @@ export class LeaseActions {
     const startedAt = Math.floor(clock.now() / 1000);
     const hasBegun = seen.attempt >= attempt && (seen.stage === "running" || seen.stage === "ended");
     if (!hasBegun) {
-      await Promise.all([snapshots.stop(record), volumes.stop(record)]); // the pods may change places
+      await Promise.all([snapshots.stop(record), volumes.stop(record)]); // the pods may get different ranks
       const saved = journal.find(record) ?? record;
       const given = givenOf(saved, key);
       const secrets = {
@@ -161,7 +166,7 @@ export class LeaseActions {
           notice: record.fallbackAttempt === attempt ? FALLBACK_NOTICE : undefined,
           masked: key.masked,
           runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
-          // The first attempt needs all workers that were sold. Later ones continue with those that are left.
+          // The first attempt needs every worker that was ordered. A restart may continue with those that remain.
           fewest: isRestart(record) ? fewestOf(envelope) : envelope.workers,
           site: record.site,
         };
@@ -180,7 +185,7 @@ export class LeaseActions {
       }
     }
     journal.recordStart(record, startedAt, this.now());
-    logs.follow(record, seen.workers, signal); // at once: the consumer waits for the first line
+    logs.follow(record, seen.workers, signal); // start now, as the consumer is waiting for the first line
   }
 
   private async extend(
@@ -200,19 +205,19 @@ export class LeaseActions {
     await this.deps.driver.extend?.(record, order, signal);
   }
 
-  /** Returns until when the pods wait for another run, if the task wants that and all are there. */
+  /** Returns the time until which the pods stay warm for another run, if the task asks for that and no pod is missing. */
   private keepsUntil({ record, terms, seen }: LeaseContext): number | undefined {
     const { keep } = record.envelope;
     if (keep === undefined || terms === undefined || seen?.stage !== "ended") return undefined;
     return this.now() + Math.min(keep, this.secondsLeft(record, terms));
   }
 
-  /** Returns how long commands can run from now on, so that their result is handed over within the lease. */
+  /** Returns how much longer the commands can run while leaving time to deliver the result before the lease ends. */
   private secondsLeft(record: LeaseRecord, { endsAt }: HiredLease): number {
     return Math.max(1, endsAt - this.now() - lastSeconds(record));
   }
 
-  /** Returns the newest output of each rank: that of an earlier attempt, or else the one from the consumer. */
+  /** Returns the output tree to restore for each rank: that of an earlier attempt, or else the one that the consumer sent. */
   private async outputsOf(record: LeaseRecord, key: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
     const { material } = this.deps;
     const given = key.output === undefined ? [] : await material.treesOf(key.output, key);
@@ -220,18 +225,21 @@ export class LeaseActions {
     return Array.from({ length: record.envelope.workers }, (_, place) => own[place]?.root ?? given[place]);
   }
 
-  /** Copies the folders of the workers that are still there, so that the consumer can fetch them without a result. */
+  /** Takes a final snapshot of the remaining workers, so that the consumer can download the files of an aborted lease. */
   private async copyLast({ record, seen }: LeaseContext, signal: AbortSignal): Promise<void> {
     const places = placesOf(seen);
     if (!record.steps.has("started") || places.every((rank) => rank === undefined)) return;
     const { snapshots } = this.deps;
     await snapshots.interrupt(record);
     const until = AbortSignal.any([signal, AbortSignal.timeout(LAST_COPY_MS)]);
-    await snapshots.save(record, places, until).catch(() => undefined); // the copy before stays
+    await snapshots.save(record, places, until).catch(() => undefined); // on failure, the previous snapshot remains
     signal.throwIfAborted();
   }
 
-  /** Downloads the inputs that need the consumer's token. Returns false until they are here, so that the planner can decide again. */
+  /**
+   * Downloads the inputs that need the consumer's Hugging Face token. Returns false while they are incomplete, so that the
+   * planner can decide again.
+   */
   private async fetchPrivate(record: LeaseRecord, token = "", signal: AbortSignal): Promise<boolean> {
     const { downloads, clock } = this.deps;
     const { remoteInputs = [] } = record.envelope;
@@ -255,14 +263,14 @@ export class LeaseActions {
   }
 }
 
-/** Returns the consumer's bundles that stand in for those that the lease's snapshot lacks. */
+/** Returns the bundles sent by the consumer that are restored where the lease's own snapshot has none. */
 function givenOf(
   { snapshot, envelope }: LeaseRecord,
   key: LeaseSecrets,
 ): NonNullable<LeaseSecrets["fallback"]> {
   if (snapshot?.isGiven) return key.fallback ?? {};
   if (snapshot === undefined || snapshot.kind === "start") return key;
-  // The snapshot of a smaller crew may lack the output of the other ranks.
+  // A snapshot taken with fewer workers may lack the output of the other ranks.
   return fewestOf(envelope) < envelope.workers ? { output: key.output } : {};
 }
 

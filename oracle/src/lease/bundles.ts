@@ -1,3 +1,9 @@
+/**
+ * A bundle is a copy of one folder (checkpoint or output) from every worker, with one Merkle tree per worker. The chunks
+ * of each tree are protected from deletion by a pin, a named reference in the blob store. Workers send only chunks that
+ * the previous copy lacks. When a bundle is superseded its pins are dropped, unless a client is still downloading it.
+ */
+
 import {
   cacheBytesOf,
   type Digest,
@@ -42,17 +48,20 @@ export interface BundleDeps {
 
 /** Number of workers whose folders are copied at the same time. */
 const WORKERS_AT_A_TIME = 16;
-/** A superseded bundle stays while somebody has read it within this time, in milliseconds. */
+/** A superseded bundle is retained for this long after it was last read. */
 const READING_MS = 60_000;
 
 interface Memory {
-  /** The last copy, and the states of the workers' files in it: see `Moment.state`. */
+  /** The latest bundle, and a fingerprint of the workers' files when it was copied. */
   last?: { readonly states: string; readonly bundle: StoredBundle };
   /** Superseded bundles that clients may still be reading, the oldest first. */
   superseded: readonly StoredBundle[];
 }
 
-/** Copies one folder of all workers into a bundle, and deletes the bundles that it supersedes. Call it once at a time for each folder. */
+/**
+ * Copies one folder from every worker into a bundle, and deletes superseded bundles. Calls for the same folder must not
+ * overlap.
+ */
 export class Bundles {
   private readonly deps: BundleDeps;
   private readonly memories = new Map<string, Memory>();
@@ -61,7 +70,10 @@ export class Bundles {
     this.deps = deps;
   }
 
-  /** Returns undefined if no worker has files there, and `void` if one has changed under its copy. Throws the driver's errors. */
+  /**
+   * Copies a folder from every worker. Returns undefined if it is empty everywhere, or `"void"` if a file changed during
+   * the copy. Throws the cluster driver's errors.
+   */
   async copy(
     lease: LeaseRecord,
     folder: Folder,
@@ -76,7 +88,8 @@ export class Bundles {
     const arriving = places.map((_, place) => arrivingOf(lease, folder, place));
     await this.prune(lease, folder, arriving);
     const trees = await this.treesOf(lease, folder, places, frozen, limit);
-    // An agent that holds nothing promises no instant, so its output need not wait for its checkpoint.
+    // Older agents cannot freeze files, so the two folders need not match. Reuse this one's last bundle and let the other
+    // advance.
     if (trees === undefined)
       return frozen.moments.length === 0 ? currentOf(this.deps.journal.find(lease) ?? lease)[folder] : "void";
     const bundle = await this.seal(lease, folder, trees);
@@ -84,7 +97,7 @@ export class Bundles {
     return bundle;
   }
 
-  /** Deletes what a new snapshot has superseded. `step` is the last one in the log at its instant. */
+  /** Deletes the bundles that a new snapshot has superseded. `step` is the last training step logged before that snapshot. */
   async supersede(before: LeaseRecord, step: number | undefined): Promise<void> {
     const { journal } = this.deps;
     const now = journal.find(before) ?? before;
@@ -99,7 +112,7 @@ export class Bundles {
     for (const folder of FOLDERS) await this.prune(before, folder);
   }
 
-  /** Deletes the trees that the lease no longer needs. `arriving`: names of pins that stay too. */
+  /** Deletes the trees that the lease no longer needs. `arriving` names the pins of copies in progress, which are spared. */
   async prune(given: LeaseRecord, folder: Folder, arriving: readonly Digest[] = []): Promise<void> {
     const { journal, blobs } = this.deps;
     const lease = journal.find(given) ?? given;
@@ -109,7 +122,7 @@ export class Bundles {
       folder === "checkpoint" ? lease.previousCheckpoint : undefined,
     ];
     const memory = this.memoryOf(lease, folder);
-    // A client may just have heard of the last output, while the checkpoint before the last stays anyway.
+    // Retain the previous output, as a client may be about to download it. The previous checkpoint is retained anyway.
     const last = folder === "output" ? memory.superseded.slice(-1) : [];
     memory.superseded = [
       ...new Set([...this.beingRead(memory.superseded, holdersOf(...current), pins), ...last]),
@@ -125,7 +138,7 @@ export class Bundles {
     for (const folder of FOLDERS) this.memories.delete(`${leaseName(lease)} ${folder}`);
   }
 
-  /** Before its first own copy, a lease keeps what it was started from. */
+  /** Retains the snapshot that the lease started from. Does nothing once the lease has saved files of its own. */
   async keepGiven(lease: LeaseRecord): Promise<void> {
     const { blobs, journal, clock } = this.deps;
     if ((lease.earlier ?? lease.checkpoint ?? lease.output) !== undefined) return;
@@ -134,7 +147,10 @@ export class Bundles {
     if (given !== undefined) journal.recordGiven(lease, given);
   }
 
-  /** Returns the one superseded bundle that a slow reader has read last, unless it has gone on to a current one. */
+  /**
+   * Returns the superseded bundle that a slow client is still downloading, unless the client has moved on to a current
+   * bundle.
+   */
   private beingRead(
     bundles: readonly StoredBundle[],
     current: ReadonlySet<Digest>,
@@ -158,7 +174,7 @@ export class Bundles {
       .map(({ bundle }) => bundle);
   }
 
-  /** Returns the trees by place, or undefined if a worker has not sent what it held. */
+  /** Copies each worker's folder and returns the trees by `NODE_RANK`, or undefined if a worker did not send its frozen files. */
   private async treesOf(
     lease: LeaseRecord,
     folder: Folder,
@@ -167,7 +183,7 @@ export class Bundles {
     limit: SilenceLimit,
   ): Promise<(StoredTree | null)[] | undefined> {
     const before = lease[folder]?.trees ?? [];
-    // A smaller crew answers for the checkpoint files of all workers, but not for their output.
+    // When a run continues with fewer workers, they take over the missing workers' checkpoint files, but not their output.
     const trees = Array.from(
       { length: lease.envelope.workers },
       (_, at) => (folder === "output" && before[at]) || null,
@@ -199,7 +215,7 @@ export class Bundles {
     const [trees, tree] = [savedAs(lease, folder), arrivingOf(lease, folder, place)];
     const saved = lease[folder]?.trees ?? [];
     const own = saved[place];
-    // After a restart, a worker may answer for the checkpoint files of others.
+    // After a restart, a worker may have taken over other workers' checkpoint files.
     const roots = (folder === "checkpoint" && lease.attempt > 1 ? saved : [own]).flatMap(
       (one) => one?.root ?? [],
     );
@@ -214,7 +230,7 @@ export class Bundles {
         progress.note(lease, moved, { rank: place, tree });
       },
     });
-    // A command may write a little more than its storage before it is stopped.
+    // A command may exceed its storage limit slightly before it is stopped.
     const storage = envelope.resources.storageMiB * 2 ** 20 + cacheBytesOf(envelope.resources);
     const wish = {
       folder,
@@ -256,19 +272,25 @@ export class Bundles {
   }
 }
 
-/** Tells whether a new copy of a folder supersedes the save from before a restart. Where that has a checkpoint, only a checkpoint does. */
+/**
+ * Tells whether a new copy of a folder supersedes the files saved before a restart. Only a checkpoint can supersede a
+ * checkpoint.
+ */
 function isPassedBy({ earlier }: LeaseRecord, folder: Folder, step = -1): boolean {
   return (
     step > (earlier?.step ?? Number.POSITIVE_INFINITY) && (folder === "checkpoint" || !earlier?.checkpoint)
   );
 }
 
-/** Returns undefined if the worker does not hold the folder. */
+/** Returns the state of a worker's frozen folder, or undefined if the worker has not frozen it. */
 function heldIn({ moments }: Frozen, folder: Folder, place: number): Moment["output"] {
   const held = folder === "output" ? moments[place]?.output : moments[place];
   return held?.state ? held : undefined;
 }
 
-/** Names the pin of a worker's new parts like a tree, so that another node can get a ticket for it during a move. */
+/**
+ * Names the pin for a worker's incoming chunks. The name is a digest, like a tree's, so that another node can get a
+ * download ticket for it while the run moves there.
+ */
 const arrivingOf = (lease: LeaseRef, folder: Folder, place: number): Digest =>
   digestOf(Buffer.from(`arriving ${leaseName(lease)} ${folder} ${place}`));

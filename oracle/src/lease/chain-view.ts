@@ -16,7 +16,7 @@ export interface ChainViewDeps {
 
 const UNKNOWN: ChainLease = { kind: "unknown" };
 
-/** Reads the state of all leases in the journal, and finds hires that are missing there. */
+/** Reads the on-chain state of every lease in the journal, and finds orders for this node that the journal lacks. */
 export class ChainView {
   private readonly deps: ChainViewDeps;
   private leases: ReadonlyMap<string, ChainLease> = new Map();
@@ -27,7 +27,7 @@ export class ChainView {
     this.deps = deps;
   }
 
-  /** Looks at the chain, and reads all leases. */
+  /** Refreshes the state of all leases from the chain. */
   async look(): Promise<void> {
     const { reader, deployment, revision, node, journal } = this.deps;
     const wanted = [...journal.live(), ...this.strange.values()];
@@ -53,8 +53,8 @@ export class ChainView {
   }
 
   /**
-   * Returns hires that are missing in the journal: a stolen key signed them, or the state folder was lost.
-   * `isSearching`: it also looks for new ones. Throws the errors of the RPCs.
+   * Returns the leases that are active on the chain but missing from the journal, because a stolen key signed them or the
+   * state folder was lost. With `isSearching`, it also scans the chain for new ones. Throws RPC errors.
    */
   async strangers(isSearching: boolean): Promise<readonly LeaseRef[]> {
     const { journal, hires } = this.deps;

@@ -5,14 +5,14 @@ import { isUnauthorized } from "../cluster/api/api-errors.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { ClusterFacts } from "../plan/facts.ts";
 
-/** Time between two lists of a small cluster, because hints may be lost. In milliseconds. */
+/** How often a small cluster is listed in full, in case change notifications were lost. */
 export const RELIST_MS = 5_000;
-/** Longer lists come less often. The limit lets the daemon notice a dead API server before it takes workers for lost. */
+/** Larger clusters are listed less often. The cap lets the daemon notice a dead API server before it considers workers lost. */
 const RELIST = { perWorkerMs: 200, mostMs: 20_000 };
 
 /**
- * Keeps the newest list of the cluster's leases. After a hint or one of our own steps it comes from the driver's
- * cache, and at regular intervals from the API server.
+ * Holds the latest list of the leases in the cluster. The list is refreshed from the driver's cache after a change
+ * notification or an action of the daemon, and from the API server at regular intervals.
  */
 export class ClusterView {
   private readonly driver: Pick<ClusterDriver, "observe">;
@@ -21,10 +21,13 @@ export class ClusterView {
   private listedAt = 0;
   private relistAt = 0;
   private isStale = true;
-  /** Number of the newest list, and for each lease the number of the first list that shows the daemon's last step. */
+  /**
+   * The sequence number of the latest list. `shownBy` has, for each lease, the first list that reflects the daemon's last
+   * action.
+   */
   private list = 0;
   private readonly shownBy = new Map<string, number>();
-  /** Times since which leases or some of their workers are missing, by the times of the lists. */
+  /** When each lease was first missing from a list. `pendingSince` has the same for leases that lack some of their workers. */
   private readonly missingSince = new Map<string, number>();
   private readonly pendingSince = new Map<string, number>();
 
@@ -41,12 +44,12 @@ export class ClusterView {
     return this.byLease && [...this.byLease.values()];
   }
 
-  /** Makes the next call list the cluster again. */
+  /** Marks the list as stale, so that the next `look` refreshes it. */
   changed(): void {
     this.isStale = true;
   }
 
-  /** Records that the daemon has taken a step for a lease, so that older lists are ignored for it. */
+  /** Records that the daemon has acted on a lease, so that older lists are ignored for that lease. */
   stepped(lease: LeaseRef): void {
     this.shownBy.set(leaseName(lease), this.list + 1);
     this.isStale = true;
@@ -75,7 +78,7 @@ export class ClusterView {
     return this.byLease?.get(leaseName(lease));
   }
 
-  /** Returns the facts that the planner needs. The time for which workers are missing counts from list to list. */
+  /** Returns a lease's cluster state for the planner. Durations are measured up to the latest list, not up to the present. */
   factsOf(ref: LeaseRef): ClusterFacts {
     const key = leaseName(ref);
     if (this.byLease === undefined || this.list < (this.shownBy.get(key) ?? 0)) return { isReachable: false };

@@ -2,8 +2,8 @@ import { KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { LeaseRecord } from "../journal/leases.ts";
 
 /**
- * Returns the Unix time after which a lease's result and saved files go. For a lease that is not closed yet, that is the earliest such
- * time. Undefined while its commands may still write.
+ * Returns the Unix time after which a lease's result and saved files are deleted, or the earliest possible such time if
+ * the lease is still open. Returns undefined while its commands may still write files.
  */
 export function deletionOf({ closedAt, result, fetchedAt }: LeaseRecord): number | undefined {
   const overAt = closedAt === undefined ? result?.statement.endedAt : closedAt / 1000;

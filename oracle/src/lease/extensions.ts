@@ -32,10 +32,10 @@ export interface ExtensionsDeps {
   readonly settings: () => Pick<OracleConfig, "rates" | "consumers" | "maxDuration">;
 }
 
-/** These concern only new pods and their data. */
+/** Health problems that affect only new pods and their data, and so do not prevent extending a running lease. */
 const OF_NEW_ORDERS: ReadonlySet<Reason> = new Set(["untested", "test-failed", "disk-full"]);
 
-/** Signs later ends of running leases. It records nothing: the chain tells whether the consumer has used a signature. */
+/** Signs extensions of running leases. Nothing is recorded, because the chain shows whether the consumer has used a signature. */
 export class Extensions {
   private readonly deps: ExtensionsDeps;
 
@@ -43,7 +43,10 @@ export class Extensions {
     this.deps = deps;
   }
 
-  /** `endsAt` is Unix time. Throws `VERSION_UNSUPPORTED` if the agents in the pods cannot move a time limit. */
+  /**
+   * Signs or refuses an extension until the Unix time `endsAt`. Throws `VERSION_UNSUPPORTED` if the pod agents cannot
+   * extend a time limit.
+   */
   async sign(lease: LeaseContext, endsAt: number): Promise<AnswerOf<"extend">> {
     const { deployment, account, reader } = this.deps;
     const refused = await this.objectionTo(lease, endsAt);

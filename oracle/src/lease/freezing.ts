@@ -1,3 +1,9 @@
+/**
+ * A snapshot should capture all workers at the same instant, and not while one of them is writing a checkpoint. This
+ * module polls the pod agents until `plan/instant.ts` accepts the moment, then asks each agent to freeze its files for
+ * copying. It then checks that no worker wrote in the meantime, and otherwise releases the files and tries again.
+ */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { type AttemptSteps, type LeaseRef, savingSeconds } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
@@ -8,24 +14,30 @@ import type { LeaseRecord, SnapshotKind } from "../journal/leases.ts";
 import { type Apart, apartOf, judgeInstant } from "../plan/instant.ts";
 import type { Places } from "./places.ts";
 
-/** How long one try waits for an instant, in milliseconds. */
+/** How long one call of `freeze` waits for a safe moment to take a snapshot. */
 const TRY_MS = 30_000;
-/** Pauses between two looks, in milliseconds. They grow slowly, because a save may follow the one before within a second. */
+/** The delay between polls of the workers. It grows slowly, because the gap between two checkpoints may be under a second. */
 const PAUSE_MS = { first: 100, most: 500 } as const;
-/** After so many holds during which some worker has written, small routine files may be a moment apart between workers. */
+/**
+ * After this many freezes during which a worker wrote, small routine files are allowed to be slightly out of sync between
+ * workers.
+ */
 const EXACT_TRIES = 5;
 
 export interface FreezingDeps {
   readonly driver: Pick<ClusterDriver, "freeze" | "thaw">;
   readonly clock: Pick<Clock, "now">;
-  /** The steps that the log of a lease's current attempt names. */
+  /** Returns the training steps found in the log of a lease's current attempt. */
   readonly stepsOf: (lease: LeaseRecord) => AttemptSteps | undefined;
 }
 
-/** The files that the workers hold for a snapshot. */
+/** The state of the files that the workers have frozen for a snapshot. */
 export interface Frozen {
   readonly kind: SnapshotKind;
-  /** By place. Undefined for a lost worker, and for an agent of release 0.2.0 or older, which holds nothing. */
+  /**
+   * Each worker's file state, by `NODE_RANK`. Undefined for a lost worker, and for agents up to Dekuper 0.2.0, which
+   * cannot freeze files.
+   */
   readonly moments: readonly (Moment | undefined)[];
   readonly hasEnded: boolean;
 }
@@ -33,12 +45,12 @@ export interface Frozen {
 interface Search {
   readonly attempt: number;
   apart?: Apart | undefined;
-  /** When the search for the next instant began, in Unix seconds. */
+  /** When the node began waiting for a safe moment for the next snapshot, in Unix seconds. */
   since?: number | undefined;
   isStarting?: boolean;
 }
 
-/** Waits for a good instant, and has all workers of a lease hold their files at it. */
+/** Waits for a safe moment to take a snapshot, then has all workers of a lease freeze their files. */
 export class Freezing {
   private readonly deps: FreezingDeps;
   private readonly searches = new Map<string, Search>();
@@ -47,7 +59,7 @@ export class Freezing {
     this.deps = deps;
   }
 
-  /** Returns undefined if no such instant has come. Call `thaw` afterwards in any case. */
+  /** Freezes the workers' files, or returns undefined if no safe moment came. Always call `thaw` afterwards. */
   async freeze(lease: LeaseRecord, places: Places, signal: AbortSignal): Promise<Frozen | undefined> {
     const { driver, clock } = this.deps;
     const ask = (action: FreezeAction): Promise<Frozen["moments"]> =>
@@ -62,7 +74,7 @@ export class Freezing {
       if (this.judge(lease, looks, search) !== undefined) {
         const moments = await ask("hold");
         const hasEnded = moments.every((moment) => moment?.hasEnded ?? true);
-        // If nobody has written since its own hold, all hold the same instant.
+        // If no worker has written since it froze its files, all frozen copies show the same instant.
         const needsCheck = places.length > 1 && !hasEnded && moments.every((moment) => moment?.activity);
         const after = needsCheck ? await ask("look") : moments;
         const kind = this.judge(lease, moments, search);
@@ -85,7 +97,7 @@ export class Freezing {
     }
   }
 
-  /** Releases the workers' files. After a save that was cut short, one worker's log says so. */
+  /** Releases the workers' frozen files. If a checkpoint was interrupted, one worker is told to report that in its log. */
   async thaw(lease: LeaseRef, places: Places, signal: AbortSignal, frozen?: Frozen): Promise<void> {
     const saver = frozen?.moments.findIndex((moment) => moment?.isSaving) ?? 0;
     const speaker = frozen?.kind === "cut" ? Math.max(0, saver) : -1;
@@ -96,7 +108,7 @@ export class Freezing {
     );
   }
 
-  /** Tells whether the task's setup was still running at the last look. */
+  /** Tells whether the task's setup was still running when the workers were last polled. */
   isStarting(lease: LeaseRecord): boolean {
     return this.searchOf(lease).isStarting === true;
   }
@@ -132,7 +144,7 @@ export class Freezing {
   }
 }
 
-/** The others' files make a snapshot without a lost worker only if it had no part in the last one. */
+/** Tells whether a lost worker may have had files. A snapshot is complete without it only if it had none in the last snapshot. */
 function mayHaveFiles({ checkpoint, output }: LeaseRecord, place: number): boolean {
   const bundles = [checkpoint, output].filter((bundle) => bundle !== undefined);
   return bundles.length === 0 || bundles.some(({ trees }) => trees[place] !== null);

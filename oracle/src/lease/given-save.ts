@@ -4,12 +4,13 @@ import type { BlobStore } from "../store/blob-store.ts";
 import { givenTo, isUpload, rankOf, savedAs } from "../store/pins.ts";
 import { Material } from "./material.ts";
 
-/** How long a run counts as having worked on its save, if its client does not say. In seconds. */
+/** How long a run is assumed to have worked before the snapshot that it resumes from, if the client does not say. */
 const UNKNOWN_SECONDS = 3_600;
 
 /**
- * Keeps the save that a lease was started from like its own, so that the consumer can fetch it after the script has overwritten it.
- * Returns undefined if there is none. It copies no bytes. `now` is Unix time.
+ * Pins the snapshot that a lease started from as if the lease had taken it, so that the consumer can still download it
+ * after the script overwrites the files. No data is copied. Returns undefined if there is no such snapshot. `now` is in
+ * Unix seconds.
  */
 export async function keepGiven(
   blobs: BlobStore,
@@ -26,9 +27,10 @@ export async function keepGiven(
     const trees = digest && (await new Material(blobs).treesOf(digest, key).catch(unlessAbsent));
     if (digest === undefined || trees === undefined) continue;
     const pin = savedAs(lease, folder) + digest;
-    // Saved parts come for their workers, apart from the inputs, unless the client is old or has saved for more workers.
+    // Snapshot chunks are uploaded per rank, separately from the inputs, unless the client is old or the snapshot has more
+    // workers than this lease.
     const from = ranked.length > 0 && trees.length <= envelope.workers ? ranked : uploads;
-    // A consumer can name other consumers' parts as its uploads, and must not get to read those.
+    // A consumer could list other consumers' chunks as its own uploads, and must not gain read access to them.
     await blobs.addSalted(pin, from, key.salt);
     await blobs.add(pin, [digest]);
     await blobs.sync(pin);

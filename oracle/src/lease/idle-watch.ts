@@ -19,25 +19,25 @@ export interface IdleWatchDeps {
   readonly onChange: () => void;
 }
 
-/** How long another node's answer holds, in seconds. Its log may grow at any time. */
+/** How long another provider's report of a silent log is trusted. It is short because that log may grow at any time. */
 const FRESH_SECONDS = 10;
-/** Pause after a failure, and after an answer without a time, in seconds. */
+/** The delay before trying again after an error, or after a provider could not say how long its log has been silent. */
 const RETRY_SECONDS = 30;
 
-/** The watch of one attempt. Times in Unix seconds. */
+/** The idle tracking state of one attempt. Times are in Unix seconds. */
 interface Entry {
   readonly attempt: number;
-  /** The task's `idle`. Missing until its spec is read. */
+  /** The task's idle timeout, in seconds. Undefined until the task spec has been read. */
   limit?: number;
   followedSince?: number | undefined;
-  /** The other providers' newest answers by site, and when the last of them came. */
+  /** The seconds of log silence that each other provider last reported, by site, and when the last report arrived. */
   heard?: { readonly at: number; readonly seconds: ReadonlyMap<number, number | undefined> };
-  /** Nothing is read or asked before this time. */
+  /** The earliest time for the next read of the spec or the next request to the other providers. */
   dueAt: number;
   busy?: Promise<void> | undefined;
 }
 
-/** Measures how long the logs of runs with an `idle` have been silent, here and at their other providers. */
+/** Measures how long the logs of runs with an idle timeout have been silent, on this node and at their other providers. */
 export class IdleWatch {
   private readonly deps: IdleWatchDeps;
   private readonly entries = new Map<string, Entry>();
@@ -46,7 +46,10 @@ export class IdleWatch {
     this.deps = deps;
   }
 
-  /** Notes whether a lease's logs are being read, and gets in the background what is missing. Call it regularly. */
+  /**
+   * Notes whether a lease's logs are streaming, and fetches its idle timeout or the other providers' reports in the
+   * background. Call it regularly.
+   */
   consider(record: LeaseRecord, seen: LeaseObservation | undefined, signal: AbortSignal): void {
     const { logs, log } = this.deps;
     const name = leaseName(record);
@@ -71,7 +74,7 @@ export class IdleWatch {
       });
   }
 
-  /** Returns the facts for the plan. Undefined while no command runs. */
+  /** Returns how long the run's logs have been silent, for the planner. Undefined while no command is running. */
   of(record: LeaseRecord): Silence | undefined {
     const entry = this.entries.get(leaseName(record));
     if (entry?.limit === undefined || entry.attempt !== record.attempt || !isRunning(record))
@@ -88,9 +91,9 @@ export class IdleWatch {
     };
   }
 
-  /** Returns the seconds of silence to tell the run's other providers. */
+  /** Returns how many seconds of log silence to report to the run's other providers. */
   answerFor(record: LeaseRecord): number | undefined {
-    // What the commands print while they are stopped must not keep the other providers running.
+    // Output that the commands print while shutting down must not keep the other providers running.
     if (record.stopCause === "idle") return MAX_RUN_SECONDS + IDLE_MARGIN_SECONDS;
     const { outcome, endedAt = 0 } = record.result?.statement ?? {};
     return outcome === "Success" ? Math.max(0, this.now() - endedAt) : this.of(record)?.own;
@@ -100,7 +103,7 @@ export class IdleWatch {
     await Promise.all([...this.entries.values()].map(({ busy }) => busy));
   }
 
-  /** Reads the limit from the spec, and the time of the last line from the disk. */
+  /** Reads the idle timeout from the task spec, and the time of the last log line from the disk. */
   private async read(entry: Entry, record: LeaseRecord): Promise<void> {
     if (record.key === undefined) return;
     const { idle } = await this.deps.material.spec(record, record.key);
@@ -108,7 +111,10 @@ export class IdleWatch {
     entry.limit = idle;
   }
 
-  /** Asks the other providers if this one's log allows a stop, and again when all of theirs could. */
+  /**
+   * Once the local log is idle, asks the other providers about their logs, and schedules the next request for when all
+   * could be idle.
+   */
   private async ask(entry: Entry, record: LeaseRecord, signal: AbortSignal): Promise<void> {
     const { limit = 0, own } = this.of(record) ?? {};
     const { members = [] } = record;

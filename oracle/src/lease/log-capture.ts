@@ -4,16 +4,16 @@ import type { ClusterDriver, WorkerObservation } from "../cluster/driver.ts";
 import { SilenceLimit } from "../progress/silence.ts";
 import type { LogId, LogStore } from "../store/log-store.ts";
 
-/** Maximum silence of the cluster while it sends the rest of an ended command's log, in milliseconds. */
+/** How long to wait for more data while fetching the rest of a finished command's log. */
 const SILENT_MS = 30_000;
 
 export interface LogCaptureDeps {
   readonly driver: Pick<ClusterDriver, "readLog">;
   readonly logs: Pick<LogStore, "append" | "end" | "remove" | "setSource" | "size" | "sourceOf" | "whole">;
-  /** Called with errors of streams and of the disk. They do not stop other logs. */
+  /** Called when streaming or storing a log fails. Other logs are not affected. */
   readonly onFailure?: (log: LogId, error: unknown) => void;
   readonly onBytes?: (log: LogId, bytes: Uint8Array) => void;
-  /** Default: 30 s. */
+  /** How long to wait for more data while fetching the rest of a finished command's log. Defaults to 30 seconds. */
   readonly silentMs?: number;
 }
 
@@ -23,9 +23,9 @@ type Worker = Pick<WorkerObservation, "rank" | "podUid">;
 export class LogCapture {
   private readonly deps: LogCaptureDeps;
   private readonly following = new Map<string, { stop: AbortController; done: Promise<void> }>();
-  /** The followed logs whose agents have answered. */
+  /** The logs whose streams from the pod agents are open. */
   private readonly open = new Set<string>();
-  /** When a lease's workers last wrote, Unix seconds. */
+  /** When any worker of each lease last wrote to its log, in Unix seconds. */
   private readonly writtenAt = new Map<string, number>();
 
   constructor(deps: LogCaptureDeps) {
@@ -60,7 +60,7 @@ export class LogCapture {
       await this.copy(lease, worker, false, limit);
     } catch (error) {
       signal.throwIfAborted();
-      if (!limit.signal.aborted && !isDekuperError(error)) throw error; // otherwise use the captured part
+      if (!limit.signal.aborted && !isDekuperError(error)) throw error; // otherwise make do with the log captured so far
     } finally {
       limit.end();
     }
@@ -72,7 +72,7 @@ export class LogCapture {
   async lastWrite(lease: LeaseRef, workers: number): Promise<number | undefined> {
     const known = this.writtenAt.get(leaseName(lease));
     if (known !== undefined) return known;
-    let newest = 0; // the daemon has been restarted since
+    let newest = 0; // not cached, as after a daemon restart, so check the disk
     for (let rank = 0; rank < workers; rank++)
       newest = Math.max(newest, (await this.deps.logs.size({ ...lease, rank }))?.writtenAt ?? 0);
     if (newest === 0) return undefined;
@@ -80,7 +80,7 @@ export class LogCapture {
     return newest;
   }
 
-  /** The same without the disk. After a start of the daemon, call `lastWrite` first. */
+  /** Like `lastWrite`, but reads only the in-memory cache. After a daemon restart, call `lastWrite` first. */
   knownWrite(lease: LeaseRef): number | undefined {
     return this.writtenAt.get(leaseName(lease));
   }
@@ -109,7 +109,7 @@ export class LogCapture {
     const either = AbortSignal.any([signal, stop.signal]);
     const done = this.copy(lease, worker, true, { signal: either })
       .catch((error: unknown) => {
-        if (!either.aborted) this.deps.onFailure?.(log, error); // the next round resumes the copy
+        if (!either.aborted) this.deps.onFailure?.(log, error); // the next call of `follow` resumes the stream
       })
       .finally(() => {
         this.following.delete(name);
@@ -134,7 +134,7 @@ export class LogCapture {
       if (size === before) return;
       before = size;
       const source = logs.sourceOf(log);
-      const base = source?.pod === pod ? source.base : size; // the log of another pod is appended to the existing one
+      const base = source?.pod === pod ? source.base : size; // a replacement pod's log is appended to the existing log
       const { offset, bytes } = await driver.readLog(
         lease,
         { rank, offset: size - base, follow },

@@ -1,3 +1,9 @@
+/**
+ * The daemon's reconcile loop. Like a Kubernetes controller it is level-triggered: each pass works from the current state
+ * of the chain, the cluster and the journal, so a missed event only causes a delay. It polls the chain more often while a
+ * consumer is waiting, and less often when the node has no leases.
+ */
+
 import type { Clock } from "../chain/clock.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
@@ -28,17 +34,20 @@ export interface LeaseLoopDeps {
   readonly pollMs: number;
 }
 
-/** Interval while a consumer waits for the start or a transaction is not mined, in milliseconds. */
+/** The chain is polled at these shorter intervals while a consumer is waiting, or while a transaction is pending. */
 const HURRY_MS = 200;
 const PENDING_MS = 1_000;
-/** Each look reads and plans all leases, so a node with many hurries less: milliseconds for each lease. */
+/** Each poll reads and plans every lease, so the fast polling interval is at least this long per lease. */
 const LEASE_MS = 8;
-/** How long one call of `hurry` lasts, milliseconds. */
+/** How long fast polling lasts after a call of `hurry`. */
 const HURRY_FOR_MS = 15_000;
-/** A node without leases reads the chain only at every so many intervals, and every node looks for unknown hires that seldom. */
+/**
+ * Once in this many polling intervals, the node scans for orders that it has no record of. An idle node reads the chain
+ * only then.
+ */
 const CALM_POLLS = 6;
 
-/** Reads the chain and the cluster regularly, and lets each lease take its next step. Hints wake it earlier. */
+/** Polls the chain and the cluster, and starts each lease's next action. Change notifications from the cluster wake it early. */
 export class LeaseLoop {
   private readonly deps: LeaseLoopDeps;
   private lookAt = 0;
@@ -70,7 +79,7 @@ export class LeaseLoop {
     const offHint = driver.onHint(() => this.wake());
     try {
       while (!signal.aborted) {
-        this.woken = new AbortController(); // reset this first, so that changes during the round start another one
+        this.woken = new AbortController(); // reset this first, so that a change during this pass triggers another
         await this.tick(signal).catch((error: unknown) => this.failed(error, signal));
         const pause = Math.max(0, this.lookAt - clock.now());
         await clock.sleep(pause, AbortSignal.any([signal, this.woken.signal]));
@@ -97,7 +106,7 @@ export class LeaseLoop {
     steps.meetStrangers(await chain.strangers(isCalmTime));
   }
 
-  /** After the round, because leases that it found hired no longer wait. */
+  /** Reconciles the pods of leases that are not ordered yet. Call it after `steps.round`, which records new orders. */
   private lookAtWaiting(signal: AbortSignal): void {
     this.waiting ??= this.deps.waiting
       .look(signal)
@@ -107,7 +116,7 @@ export class LeaseLoop {
       });
   }
 
-  /** In the background, because the queue may first have to send the claims of all leases. */
+  /** Polls the transaction queue in the background, because it may first have to send the claims of all leases. */
   private pollTransactions(signal: AbortSignal): void {
     this.polling ??= this.deps.queue
       .poll()

@@ -14,7 +14,7 @@ import type { LeaseRecord, LeaseSecrets, Round } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { givenTo, type Owned, savedAs } from "../store/pins.ts";
 
-/** The tasks' sealed data on the node's disk. The daemon decrypts only specs and bundles. */
+/** Gives access to the tasks' encrypted data on the node's disk. The daemon decrypts only task specs and bundle manifests. */
 export class Material {
   private readonly blobs: Pick<BlobStore, "lacks" | "read" | "add" | "sync">;
 
@@ -23,8 +23,8 @@ export class Material {
   }
 
   /**
-   * Opens a task's spec. Throws `BLOB_NOT_FOUND` if it is not here, `BLOB_CORRUPT` if the key does not open it or it is not the
-   * one that was ordered, and `MESSAGE_INVALID` if it is not valid.
+   * Decrypts a task's spec. Throws `BLOB_NOT_FOUND` if the node does not have it, `BLOB_CORRUPT` if the key does not
+   * decrypt it or it is not the spec that was ordered, and `MESSAGE_INVALID` if it is invalid.
    */
   async spec(
     { order, round }: Pick<LeaseRecord, "order"> & { readonly round?: Pick<Round, "specDigest"> },
@@ -36,9 +36,9 @@ export class Material {
     );
   }
 
-  /** Makes a run's data survive a power cut, and lets its consumer read the spec. Throws `BLOB_NOT_FOUND` if a tree is missing. */
+  /** Flushes a run's data to disk, and lets its consumer read the spec. Throws `BLOB_NOT_FOUND` if a file tree is missing. */
   async keep(lease: Owned, secrets: LeaseSecrets): Promise<void> {
-    // What a volume begins with goes after its first save, so later attempts do not ask for it.
+    // A volume's initial tree is deleted after the first save, so it is checked here rather than before each attempt.
     await this.requireTrees(
       secrets,
       (secrets.volumes ?? []).flatMap(({ from }) => from?.root ?? []),
@@ -47,7 +47,7 @@ export class Material {
     await Promise.all([this.blobs.sync(savedAs(lease, "spec")), this.blobs.sync(givenTo(lease))]);
   }
 
-  /** Throws `BLOB_NOT_FOUND` unless the roots of all that a run begins with are here. */
+  /** Throws `BLOB_NOT_FOUND` unless the node has the spec and the root of every file tree that the run starts with. */
   async requireTrees(secrets: LeaseSecrets, more: readonly Digest[] = []): Promise<void> {
     const { spec, inputs, checkpoint, output } = secrets;
     const names = new Set([spec, ...more]);
@@ -61,7 +61,10 @@ export class Material {
       throw new DekuperError("BLOB_NOT_FOUND", `The node has no part ${missing}: send it, then start again.`);
   }
 
-  /** The roots of a bundle's trees, by rank. Throws `BLOB_NOT_FOUND`, or `BLOB_CORRUPT` if the key does not open it. */
+  /**
+   * Returns the roots of a bundle's trees, by rank. Throws `BLOB_NOT_FOUND`, or `BLOB_CORRUPT` if the key does not decrypt
+   * it.
+   */
   async treesOf(bundle: Digest, secrets: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
     const { workers } = await openBundle(keyOf(secrets), await this.blobs.read(bundle));
     return workers.map(({ tree }) => tree);
@@ -72,7 +75,10 @@ export function keyOf({ seed, salt }: LeaseSecrets): TaskKey {
   return new TaskKey(hexToBytes(seed), salt);
 }
 
-/** Returns the first field in which a decrypted spec differs from its envelope, or undefined if they match. */
+/**
+ * Returns the first field in which a decrypted spec differs from its envelope (its plaintext header), or undefined if they
+ * match.
+ */
 export function differenceOf(spec: TaskSpec, envelope: Envelope): string | undefined {
   const actual = envelopeOf(spec);
   const text = (value: unknown) => Buffer.from(canonicalJson(value ?? null)).toString();

@@ -1,11 +1,11 @@
 import type { LeaseObservation } from "../cluster/driver.ts";
 
-/** See `placesOf`. */
+/** Maps each `NODE_RANK` of an attempt to the rank of the pod that runs it, or to undefined if that pod is lost. */
 export type Places = readonly (number | undefined)[];
 
 /**
- * The workers of the newest attempt by their commands' `NODE_RANK`: the rank of each, or undefined if its pod is lost, or is a new
- * one in which the attempt never ran.
+ * Returns the pod rank for each `NODE_RANK` of the newest attempt. An entry is undefined if the pod is lost, or is a
+ * replacement in which the attempt never ran.
  */
 export function placesOf(seen: Pick<LeaseObservation, "workers"> | undefined): Places {
   const crew = (seen?.workers ?? []).filter(({ place }) => place !== undefined);

@@ -26,7 +26,7 @@ export interface RerunsDeps extends Pick<RunsDeps, "termsOf" | "hurry"> {
   readonly wake: () => void;
 }
 
-/** Starts other tasks in the pods that a lease keeps. */
+/** Starts follow-up runs in a lease's warm pods. */
 export class Reruns implements Pick<Answers, "rerun"> {
   private readonly deps: RerunsDeps;
 
@@ -34,7 +34,10 @@ export class Reruns implements Pick<Answers, "rerun"> {
     this.deps = deps;
   }
 
-  /** Throws as `start` does for data that is missing or cannot be opened. Then the lease stays as it is. */
+  /**
+   * Starts a new run in the warm pods. Like `start`, it throws if data is missing or cannot be decrypted, leaving the
+   * lease unchanged.
+   */
   async rerun({ taskId, index, ...request }: RequestOf<"rerun">, caller: Caller): Promise<AnswerOf<"rerun">> {
     const { runs } = this.deps;
     const record = runs.find({ taskId, index }, caller);
@@ -78,7 +81,7 @@ export class Reruns implements Pick<Answers, "rerun"> {
     const terms = termsOf(record);
     const left = (terms?.endsAt ?? 0) - reader.now() - lastSeconds(record);
     if (left < spec.duration) {
-      hurry(); // an extension may just have been mined
+      hurry(); // a lease extension may have just been mined
       return {
         reason: "too-short",
         needs: formatSeconds(spec.duration),

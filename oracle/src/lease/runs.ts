@@ -32,23 +32,23 @@ export interface RunsDeps {
   readonly material: Pick<Material, "spec" | "keep">;
   readonly blobs: Pick<BlobStore, "pins">;
   readonly logs: Pick<LogCapture, "lastWrite">;
-  /** The newest terms that the chain showed. */
+  /** Returns the lease's terms as last read from the chain. */
   readonly termsOf: (lease: LeaseRef) => HiredLease | undefined;
-  /** The lease as the cluster last showed it. */
+  /** Returns the lease's state as last observed in the cluster. */
   readonly seen: (lease: LeaseRef) => LeaseObservation | undefined;
-  /** The links to the run's other providers. */
+  /** Returns the state of the connections to the run's other providers. */
   readonly linksOf: (lease: LeaseRef) => readonly SiteLink[];
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   readonly hurry: () => void;
   readonly extensions: Pick<Extensions, "sign">;
-  /** Unix time at which a drain ends all commands. */
+  /** Returns the Unix time at which all commands will be stopped, if the node is being drained. */
   readonly drainAt?: () => number | undefined;
-  /** What other parts of the daemon add to a status. */
+  /** Returns the fields that other components of the daemon add to a run's status. */
   readonly moreOf?: (record: LeaseRecord) => Partial<RunStatus>;
   readonly reader: Pick<ChainReader, "now">;
 }
 
-/** So many names fit into an answer. */
+/** The maximum number of spec digests that fit in one response. */
 const MAX_SPECS = 200;
 /** Exit code after SIGKILL. */
 const KILLED = 128 + 9;
@@ -64,8 +64,8 @@ export class Runs
   }
 
   /**
-   * Stores the task's key on disk before it answers. Throws `BLOB_NOT_FOUND` if the spec or inputs are
-   * missing, and `BLOB_CORRUPT` if the key does not open them.
+   * Accepts the task's key, and stores it on disk before responding. Throws `BLOB_NOT_FOUND` if the spec or inputs are
+   * missing, and `BLOB_CORRUPT` if the key does not decrypt them.
    */
   async start({ taskId, index, ...named }: RequestOf<"start">, caller: Caller): Promise<RunStatus> {
     const record = this.find({ taskId, index }, caller);
@@ -90,7 +90,7 @@ export class Runs
     const lastLogAt = await this.deps.logs.lastWrite(lease, envelope.workers);
     const terms = this.deps.termsOf(lease);
     const fundedUntil = terms?.fundedUntil;
-    // A command that has not started will get the whole extension.
+    // A command that has not started yet will get all the time by which the lease was extended.
     const { round, keepsUntil } = record;
     const applied = (this.deps.seen(lease)?.extendedSeconds ?? 0) + (round?.extendedBefore ?? 0) || undefined;
     const extendedSeconds =
@@ -144,7 +144,7 @@ export class Runs
     return note === undefined ? {} : { note };
   }
 
-  /** Stops the commands. The node delivers their output so far, and keeps no pods. */
+  /** Stops the commands. The node delivers their output so far, and does not keep the pods warm. */
   async stop({ why, ...lease }: RequestOf<"stop">, caller: Caller): Promise<RunStatus> {
     const record = this.find(lease, caller);
     if (!record.isClosed && record.result === undefined) this.deps.journal.recordStop(lease, "consumer", why);
@@ -182,7 +182,7 @@ export class Runs
     return {};
   }
 
-  /** Checks the decrypted spec. If it is not the prepared task, the node ends the lease. */
+  /** Checks the decrypted spec and stores the key. Aborts the lease if the spec does not match the task that was prepared. */
   private async take(record: LeaseRecord, secrets: LeaseSecrets, members: readonly Member[]): Promise<void> {
     const { journal, material } = this.deps;
     const { index, envelope } = record;
@@ -209,7 +209,7 @@ export class Runs
   }
 }
 
-/** Returns the phase of a run for its consumer. */
+/** Returns the run's phase as it is reported to the consumer. */
 export function phaseOf({ steps, key, run, result, left }: LeaseRecord): RunStatus["phase"] {
   if (result !== undefined || left !== undefined) return "over";
   if (!steps.has("hired") || key === undefined) return "waiting";
@@ -220,7 +220,7 @@ export function phaseOf({ steps, key, run, result, left }: LeaseRecord): RunStat
 const isHeld = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
   pause?.sentAt !== undefined && savedAttempt === attempt;
 
-/** Returns why the commands were ended, if the outcome does not say it. */
+/** Returns why the commands were stopped, in cases where the result's outcome does not explain it. */
 function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | undefined {
   if (stopCause === undefined && run?.noGpu !== undefined) return { reason: run.noGpu };
   if (stopCause === "moved") return endedBecause("moved");

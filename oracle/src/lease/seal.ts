@@ -14,7 +14,10 @@ import { workerStatesOf } from "./worker-states.ts";
 /** Exit code after SIGTERM. */
 const TERMINATED = 128 + 15;
 
-/** Stores the checkpoints, outputs and logs of all workers, then signs the result. `keepsUntil`: see `LeaseRecord`. */
+/**
+ * Stores the checkpoints, outputs and logs of all workers, then signs the result. `keepsUntil` returns when the warm pods
+ * expire.
+ */
 export async function sealResult(
   record: LeaseRecord,
   seen: LeaseObservation,
@@ -33,7 +36,7 @@ export async function sealResult(
   const resultOf = async (rank: number) => {
     limit.touch();
     const log = await logs.finish(record, seen.workers[rank] ?? { rank }, limit.signal);
-    // An agent that notices the full disk writes its own line.
+    // If the pod agent noticed the full disk before an eviction, it has already said so in the log.
     const isEvicted = record.stopCause === "disk-full" && seen.workers[rank]?.state !== "ended";
     return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEviction(log, envelope) : log };
   };
@@ -46,7 +49,7 @@ export async function sealResult(
   journal.recordResult(record, result, keepsUntil?.());
 }
 
-/** Ends the log of a worker whose pod the kubelet has deleted for its full disk. */
+/** Appends an explanation to the log of a worker that the kubelet evicted for exceeding its storage. */
 async function* withEviction(
   log: AsyncIterable<Uint8Array>,
   { resources }: Envelope,
@@ -58,7 +61,7 @@ async function* withEviction(
   );
 }
 
-/** Describes how a run ended. `now` (Unix seconds) is its end if it was stopped while a worker was missing. */
+/** Describes how a run ended. `now` (Unix seconds) is used as the end time if the run was stopped while a worker was missing. */
 function runOf(
   { startedAt, envelope, stopCause }: LeaseRecord,
   seen: LeaseObservation,
@@ -68,7 +71,7 @@ function runOf(
   const endedAt = end?.finishedAt ?? now;
   const exitCode = end?.exitCode ?? -1;
   return {
-    // A full disk is reported as a failure, and clients take the code 0 for a success.
+    // A full disk is a failure, but clients would read exit code 0 as success.
     exitCode: stopCause === "disk-full" && exitCode === 0 ? TERMINATED : exitCode,
     outOfMemory: end?.outOfMemory ?? false,
     ...(end?.noGpu !== undefined && { noGpu: end.noGpu }),

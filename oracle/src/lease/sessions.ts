@@ -14,7 +14,7 @@ import { phaseOf, type Runs } from "./runs.ts";
 
 type Driver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
 
-/** Opens sessions with running tasks for their consumers. */
+/** Gives consumers shell, port and SSH access to their running workers, and reports the workers' resource usage. */
 export class WorkerSessions implements Sessions, Pick<Answers, "stats" | "ssh"> {
   private readonly driver: Driver;
   private readonly runs: Pick<Runs, "find">;
@@ -27,7 +27,7 @@ export class WorkerSessions implements Sessions, Pick<Answers, "stats" | "ssh"> 
   }
 
   async shell({ taskId, index, rank, ...target }: RequestOf<"shell">, caller: Caller): Promise<Duplex> {
-    // A shell that comes back during a restart learns from the cluster what has become of its command.
+    // Let a shell reconnect during a restart, so that the cluster can tell it what happened to its command.
     const key = this.running({ taskId, index }, rank, caller, target.isAgain ? undefined : "WRONG_STATE");
     return this.driver.join(key, rank, target, caller.signal);
   }
@@ -50,7 +50,10 @@ export class WorkerSessions implements Sessions, Pick<Answers, "stats" | "ssh"> 
     return this.driver.stats(this.running(lease, rank, caller, "WRONG_STATE"), rank, caller.signal);
   }
 
-  /** Throws `WRONG_STATE` if the run has ended, and `notYet`, if given, while its commands have not started. */
+  /**
+   * Checks that the worker is running. Throws `WRONG_STATE` if the run has ended, or the code `notYet` (if given) if it
+   * has not started.
+   */
   private running(lease: LeaseRef, rank: number, caller: Caller, notYet: ErrorCode | undefined): LeaseRef {
     const record = this.runs.find(lease, caller);
     const phase = record.keepsUntil === undefined ? phaseOf(record) : "running";

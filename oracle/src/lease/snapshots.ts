@@ -1,3 +1,9 @@
+/**
+ * Schedules the snapshots from which a run resumes after a failure. Each snapshot freezes the workers' files
+ * (`freezing.ts`), copies the checkpoint and output folders to the node's disk (`bundles.ts`), and is only then recorded
+ * in the journal. A snapshot that fails therefore leaves the previous one in place.
+ */
+
 import { DekuperError, isDekuperError, type LeaseRef } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
@@ -13,32 +19,32 @@ import type { Places } from "./places.ts";
 export type SnapshotDeps = BundleDeps &
   FreezingDeps & {
     readonly health: Pick<Health, "note">;
-    /** Time between two snapshots, in milliseconds. A save may add one in between. */
+    /** The time between snapshots, in milliseconds. A new checkpoint may trigger an extra snapshot in between. */
     readonly intervalMs: number;
   };
 
-/** Longest silence while a snapshot is taken, milliseconds. */
+/** A snapshot is aborted if it makes no progress for this long. */
 const SILENT_MS = 2 * 60_000;
-/** Share of the time for copying, unless the pause after a copy would be longer than `MOST_PAUSE_MS`. */
+/** The largest fraction of time spent copying snapshots, except that the cooldown after a copy is capped at `MOST_PAUSE_MS`. */
 const SHARE = 1 / 5;
 const MOST_PAUSE_MS = 30_000;
-/** A snapshot is overdue if the workers' files have waited this long for it, in milliseconds. */
+/** A snapshot is reported as overdue once the node has tried for this long to take it. */
 export const OVERDUE_MS = 10 * 60_000;
-/** Number of tries for the last checkpoint. */
+/** How many times the node tries to take a run's final snapshot. */
 const LAST_TRIES = 3;
 
-/** Times are in Unix milliseconds. */
+/** When a lease's next snapshot is due, and whether one is in progress. Times are in Unix milliseconds. */
 interface Schedule {
   dueAt: number;
-  /** From then on, a save need not wait for `dueAt`. */
+  /** The earliest time at which a new checkpoint may trigger a snapshot ahead of `dueAt`. */
   earlyAt: number;
-  /** The start of the first try that has brought no snapshot. */
+  /** When the node first tried to take the snapshot that is still outstanding. */
   waitingSince?: number | undefined;
   taking?: { readonly stop: AbortController; readonly done: Promise<unknown> } | undefined;
   copying?: SnapshotKind | undefined;
 }
 
-/** Takes snapshots of all workers' files: in the background while the commands run, and once more after their end. */
+/** Takes snapshots of all workers' files: in the background while the commands run, and once more after they exit. */
 export class Snapshots {
   private readonly deps: SnapshotDeps;
   private readonly schedules = new Map<string, Schedule>();
@@ -67,7 +73,7 @@ export class Snapshots {
     schedule.taking = { stop, done };
   }
 
-  /** Returns since when a lease's files have waited for a snapshot, in Unix seconds, if that is too long. */
+  /** If a lease's snapshot is overdue, returns when the node first tried to take it, in Unix seconds. */
   overdueSince(lease: LeaseRef): number | undefined {
     const { waitingSince, copying } = this.schedules.get(leaseName(lease)) ?? {};
     const isOverdue =
@@ -77,19 +83,19 @@ export class Snapshots {
 
   /** Takes an attempt's last snapshot. Logs failures, and throws only `DISK_FULL`. */
   async save(lease: LeaseRecord, places: Places, signal: AbortSignal, onMoved?: () => void): Promise<void> {
-    if (places.includes(undefined)) this.scheduleOf(lease).taking?.stop.abort(); // it may wait for the lost worker
-    await this.finished(lease, onMoved); // the next one need not send the stored parts again
+    if (places.includes(undefined)) this.scheduleOf(lease).taking?.stop.abort(); // a snapshot in progress may hang on the lost worker
+    await this.finished(lease, onMoved); // the final snapshot can then reuse the chunks already stored
     const error = await this.tryToTake(lease, places, signal, onMoved);
-    if (isDekuperError(error, "DISK_FULL")) throw error; // a restart would replace the only copy
+    if (isDekuperError(error, "DISK_FULL")) throw error; // a restart would overwrite the only copy of the files
   }
 
-  /** `save` that throws the driver's errors. */
+  /** Takes an attempt's final snapshot like `save`, but throws the cluster driver's errors instead of logging them. */
   async takeAll(lease: LeaseRecord, places: Places, limit: SilenceLimit): Promise<void> {
     await this.finished(lease, () => limit.touch());
     await this.take(lease, places, limit);
   }
 
-  /** Takes the last snapshot, and returns the output as it was at the end. A checkpoint that cannot be read must not cost that. */
+  /** Takes the run's final snapshot and returns its output bundle, even if the checkpoint cannot be read. */
   async last(lease: LeaseRecord, places: Places, limit: SilenceLimit): Promise<StoredBundle | undefined> {
     await this.finished(lease, () => limit.touch());
     for (let tries = 1; ; tries++) {
@@ -98,14 +104,14 @@ export class Snapshots {
         return (taken ?? this.deps.journal.find(lease))?.output;
       } catch (error) {
         limit.signal.throwIfAborted();
-        // On a full disk, the pods keep the files until there is room.
+        // If the node's disk is full, the files stay in the pods until there is space.
         if (isDekuperError(error, "DISK_FULL") || tries === LAST_TRIES) throw error;
         this.warn(lease, error);
       }
     }
   }
 
-  /** Aborts the current snapshot. The next one continues where it broke off. */
+  /** Aborts the snapshot in progress. The next snapshot resumes where this one stopped. */
   async interrupt(lease: LeaseRef, { sparesCommit = false } = {}): Promise<void> {
     const { taking, copying } = this.schedules.get(leaseName(lease)) ?? {};
     if (sparesCommit && copying === "commit") return;
@@ -113,7 +119,7 @@ export class Snapshots {
     await taking?.done;
   }
 
-  /** Aborts the current snapshot before the pods are deleted or get other files, and deletes what it has left. */
+  /** Aborts the snapshot in progress and deletes its partial data. Call it before deleting the pods or replacing their files. */
   async stop(lease: LeaseRecord): Promise<void> {
     await this.interrupt(lease);
     this.schedules.delete(leaseName(lease));
@@ -126,7 +132,7 @@ export class Snapshots {
     await Promise.all([...this.schedules.values()].map(({ taking }) => taking?.done));
   }
 
-  /** Returns undefined if no instant has come, or a file has changed under its copy. */
+  /** Takes one snapshot. Returns undefined if no safe moment came, or if a file changed during the copy. */
   private async take(
     given: LeaseRecord,
     places: Places,
@@ -135,7 +141,7 @@ export class Snapshots {
   ): Promise<StoredSnapshot | undefined> {
     const { journal, clock, intervalMs } = this.deps;
     const lease = { ...given, ...journal.find(given) };
-    // Pods that are getting their files for the next attempt have nothing newer.
+    // Pods whose files are being restored for the next attempt have nothing new to copy.
     const isBetween = !lease.steps.has("started") && lease.savedAttempt === lease.attempt - 1;
     if (lease.key === undefined || isBetween || places.every((rank) => rank === undefined)) return undefined;
     await this.bundles.keepGiven(lease);
@@ -199,21 +205,21 @@ export class Snapshots {
     return taken;
   }
 
-  /** Waits for the snapshot that is being taken, which has a limit of its own. */
+  /** Waits for the snapshot in progress, which has its own timeout. */
   private async finished(lease: LeaseRef, onWaiting?: () => void): Promise<void> {
     const waiting = setInterval(() => onWaiting?.(), SILENT_MS);
     await this.scheduleOf(lease).taking?.done;
     clearInterval(waiting);
   }
 
-  /** Returns the error that has ended it. */
+  /** Takes a snapshot, and returns any error instead of throwing it. */
   private async tryToTake(
     lease: LeaseRecord,
     places: Places,
     signal: AbortSignal,
     onMoved?: () => void,
   ): Promise<unknown> {
-    // An agent sends nothing while it looks for changed inputs, which may take a millisecond for each.
+    // An agent sends nothing while it scans the inputs for changes, so allow an extra millisecond per file.
     const limit = new SilenceLimit(signal, SILENT_MS + (lease.envelope.inputFiles ?? 0), onMoved);
     try {
       return void (await this.take(lease, places, limit));

@@ -1,3 +1,9 @@
+/**
+ * Connects the pure planner to the actions. On each pass of the reconcile loop it gathers a lease's state, asks
+ * `planLease` what to do, and runs that action in the background. Each lease has at most one action in progress, and
+ * failures are retried with backoff. Claims are sent separately, so that a long action never delays payment.
+ */
+
 import { type LeaseRef, loadingSeconds, savingSeconds } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import { zeroHash } from "viem";
@@ -44,7 +50,7 @@ export interface LeaseStepsDeps {
   readonly snapshots: Pick<Snapshots, "consider" | "settled">;
   readonly progress: Pick<CopyProgress, "of" | "forget">;
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
-  /** Missing if the node has no links to other providers. */
+  /** The mesh that connects workers to other providers. Undefined if this node does not offer such connections. */
   readonly links: Pick<MeshService, "consider" | "isReady" | "cutOffAt" | "forget" | "settled"> | undefined;
   readonly ledger: Pick<Ledger, "hired">;
   readonly metrics: Metrics;
@@ -52,16 +58,16 @@ export interface LeaseStepsDeps {
   readonly clock: Pick<Clock, "now">;
   readonly log: OracleLog;
   readonly keepFinishedPods: boolean;
-  /** Called after a step, so that the daemon reads the new state. */
+  /** Called after each action, so that the daemon reads the new state. */
   readonly onChange: () => void;
 }
 
-/** Maximum time without progress in a step, in milliseconds. Steps that make progress have no time limit. */
+/** An action is aborted if it makes no progress for this long. Actions that make progress have no time limit. */
 const SILENT_MS = 15 * 60_000;
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 
-/** Plans each lease and takes its next safe step. A slow step of one lease does not delay the others. */
+/** Plans each lease and runs its next action. A slow action of one lease does not delay the others. */
 export class LeaseSteps {
   private readonly deps: LeaseStepsDeps;
   private readonly busy = new Map<string, Promise<void>>();
@@ -72,7 +78,7 @@ export class LeaseSteps {
     this.deps = deps;
   }
 
-  /** Starts the next step of every hired lease, and returns at once. */
+  /** Starts the next action of every ordered lease, without waiting for it. */
   round(leases: readonly LeaseRecord[], signal: AbortSignal): void {
     for (const lease of leases) {
       const met = this.meet(lease, this.deps.chain.of(lease));
@@ -87,7 +93,10 @@ export class LeaseSteps {
     }
   }
 
-  /** Ends leases that are missing in the journal, because the node runs only what it has recorded as signed. */
+  /**
+   * Ends on-chain leases that are missing from the journal, because the node runs only orders that it has a record of
+   * quoting.
+   */
   meetStrangers(leases: readonly LeaseRef[]): void {
     const { queue, health, log } = this.deps;
     for (const { taskId, index } of leases) {
@@ -98,7 +107,7 @@ export class LeaseSteps {
     }
   }
 
-  /** Resolves when no step is in progress. */
+  /** Resolves when the actions and background work in progress have finished. */
   async settled(): Promise<void> {
     const { snapshots, volumes, links, idle, usage } = this.deps;
     await Promise.allSettled([
@@ -111,12 +120,12 @@ export class LeaseSteps {
     ]);
   }
 
-  /** Writes down a new hire. */
+  /** Records an order that has newly appeared on the chain, and returns the updated record. */
   private meet(record: LeaseRecord, lease: ChainLease): LeaseRecord {
     const { taskId, index, quote, hiredAt } = record;
     if (lease.kind !== "hired" || lease.startedAt === hiredAt) return record;
     const { journal, log } = this.deps;
-    // Check the rate before recording the hire, because it would not be checked again after a crash.
+    // Check the rate before recording the order, because the check would not be repeated after a crash.
     if (quote === undefined || lease.ratePerHour < quote.ratePerHour)
       journal.recordLeft(record, { reason: "unknown-quote" });
     journal.recordHire(record, lease.startedAt);
@@ -125,7 +134,7 @@ export class LeaseSteps {
     return journal.find(record) ?? record;
   }
 
-  /** Stops a lease's commands at the deadline of a drain, as its consumer would. */
+  /** Stops a lease's commands once the node's drain deadline has passed, just as if the consumer had stopped them. */
   private drain(record: LeaseRecord): LeaseRecord {
     const { health, clock, cluster, journal } = this.deps;
     const { stopCause, run, result, left } = record;
@@ -144,12 +153,12 @@ export class LeaseSteps {
     return journal.find(record) ?? record;
   }
 
-  /** Claims the pay so far, which also prepays the next period. */
+  /** Claims the payment earned so far. The same transaction prepays the next period. */
   private claim({ taskId, index, kept }: LeaseRecord): void {
     this.send({ name: "claim", args: [taskId, BigInt(index), kept ?? zeroHash] });
   }
 
-  /** Sends a call without waiting for it. If it fails, a later round sends it again. */
+  /** Sends a contract call without waiting for it. If it fails, a later pass of the loop sends it again. */
   private send(call: Extract<Call, { name: "claim" | "complete" }>): void {
     const { queue, log } = this.deps;
     const key = `${call.name}:${call.args[0]}:${call.args[1]}`;
@@ -175,7 +184,7 @@ export class LeaseSteps {
     log.debug({ taskId, index, chain: facts.chain.kind, plan: describe(plan) }, "planned");
     this.attend(record, facts, signal);
     const seen = cluster.find(record);
-    // A restart needs the attempt's last step, also if a worker was lost in the middle of it.
+    // A restart needs the attempt's last training step on record, even if a lost worker cut the attempt short.
     const isRestart = plan.kind === "act" && ["restart", "fallBack"].includes(plan.action.kind);
     this.deps.times.consider(
       record,
@@ -249,7 +258,7 @@ export class LeaseSteps {
     const key = leaseName(record);
     const context = { record, terms: chain.termsOf(record), seen: cluster.find(record) };
     const end = metrics.actionSeconds.startTimer({ action: kind });
-    // Agents report no progress while they open the inputs and restore saved files.
+    // Agents report no progress while they decrypt the inputs and restore saved files.
     const openingMs =
       kind === "run" ? 1000 * (loadingSeconds(bytesToOpen(record)) + savingSeconds(record.envelope)) : 0;
     const limit = new SilenceLimit(signal, SILENT_MS + openingMs);
@@ -275,7 +284,7 @@ export class LeaseSteps {
     return this.busy.has(key) || this.retries.waitingUntil(key, this.deps.clock.now()) !== undefined;
   }
 
-  /** Returns the milliseconds until the next attempt. */
+  /** Records a failure, and returns the delay before the retry, in milliseconds. */
   private failed(key: string, error: unknown): number {
     const now = this.deps.clock.now();
     this.deps.health.note(error);
@@ -283,7 +292,7 @@ export class LeaseSteps {
   }
 }
 
-/** Returns the most that a worker opens before an attempt. Saved files may fill its storage. */
+/** Returns an upper bound on the bytes that a worker decrypts before an attempt. Restored files may fill its whole storage. */
 function bytesToOpen({ envelope, attempt, key }: LeaseRecord): number {
   const hasSaved = attempt > 1 || (key?.output ?? key?.checkpoint) !== undefined;
   return Math.max(

@@ -4,7 +4,7 @@ import type { LeaseObservation } from "../cluster/driver.ts";
 /** Exit codes after SIGTERM or SIGKILL, which usually mean that another worker failed first. */
 const ENDED_BY_OTHERS: readonly number[] = [128 + 9, 128 + 15];
 
-/** Returns the state of each worker for the consumer, by rank. Workers without a pod have not been created yet. */
+/** Returns each worker's state as it is reported to the consumer, by rank. A worker that has no pod yet is `pending`. */
 export function workerStatesOf(
   seen: Pick<LeaseObservation, "workers" | "end"> | undefined,
   workers: number,

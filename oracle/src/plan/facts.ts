@@ -3,12 +3,12 @@ import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
 import type { Silence } from "./idle.ts";
 
-/** Unix seconds of the chain's time. */
+/** A time by the chain's clock, in Unix seconds. */
 export type Seconds = number;
 
-/** All facts on which decisions about a lease depend. */
+/** Everything that the planner needs to know to decide a lease's next action. */
 export interface LeaseFacts {
-  /** The current answer of the RPCs. */
+  /** The lease's on-chain state, as the RPCs currently report it. */
   readonly chain: ChainLease;
   /** The last terms read from the chain. They stay available while no RPC answers. */
   readonly terms: HiredLease | undefined;
@@ -17,7 +17,7 @@ export interface LeaseFacts {
   readonly node: NodeFacts;
 }
 
-/** The relevant part of the journal. */
+/** The fields of a lease's journal record that the planner reads. */
 export type RecordFacts = Pick<
   LeaseRecord,
   | "order"
@@ -53,17 +53,20 @@ export type SeenLease = Pick<
 >;
 
 /**
- * What the cluster says about the lease's workers. `isReachable` is false if the cluster does not answer, or
- * if the last list is older than the daemon's own last step. Then the workers may be running.
+ * The observed state of a lease's workers. `isReachable` is false if the cluster does not respond, or if the last
+ * observation predates the daemon's last action. In both cases the workers may still be running.
  */
 export type ClusterFacts =
   | { readonly isReachable: false }
   | {
       readonly isReachable: true;
-      /** Undefined: the cluster has had nothing of the lease for `missingFor` seconds. */
+      /**
+       * The lease's workers. Undefined if the cluster has no objects for the lease; `missingFor` then says for how many
+       * seconds.
+       */
       readonly lease?: SeenLease | undefined;
       readonly missingFor: number;
-      /** Seconds since workers are missing or not ready; 0 while all are there. */
+      /** How many seconds some workers have been missing or not ready. 0 while all are present. */
       readonly pendingFor: number;
       /** Seconds since the attempt ended; 0 while it runs. */
       readonly endedFor: number;
@@ -71,21 +74,21 @@ export type ClusterFacts =
 
 /** Facts about the node itself. */
 export interface NodeFacts {
-  /** False if another daemon uses this key, so that this one must not sign. */
+  /** False if another daemon instance is using the same operator key, in which case this one must not sign. */
   readonly maySign: boolean;
   readonly diskFull: boolean;
-  /** True if finished pods are kept for inspection (local networks). */
+  /** True if finished pods are left in place for inspection, as on local networks. */
   readonly keepFinishedPods: boolean;
-  /** The lease's workers can reach those of the run's other providers, if there are any. */
+  /** True if the lease's workers can reach those of the run's other providers, or if there are no others. */
   readonly isLinked: boolean;
-  /** Since when they reach too few of them to go on. */
+  /** When a network partition left the workers with too few of the run's other providers to continue. */
   readonly cutOffAt?: Seconds | undefined;
-  /** Seconds since a part last came from the pods. */
+  /** Seconds since a chunk was last transferred from or to the pods. */
   readonly copiedAgo?: number | undefined;
-  /** Missing while no command runs, and until the task's spec is read. */
+  /** How long the run's logs have been silent. Undefined while no command is running, and until the task spec has been read. */
   readonly silence?: Silence | undefined;
-  /** The lease's claim is in the transaction queue. */
+  /** True while a claim for this lease is in the transaction queue. */
   readonly isClaiming: boolean;
-  /** The lease's last claim is in the transaction queue. */
+  /** True while the lease's final claim is in the transaction queue. */
   readonly isCompleting: boolean;
 }

@@ -1,22 +1,25 @@
-/** Added to a task's `idle`, in seconds. A client that follows the run stops it first, and so can tell its user. */
+/** Added to a task's idle timeout, so that a client watching the run stops it before the node does and can tell the user. */
 export const IDLE_MARGIN_SECONDS = 15;
-/** How long the node must have read the workers' logs before it trusts their silence, in seconds. Unread lines arrive in this time. */
+/**
+ * How long the node must have been streaming the workers' logs before it trusts their silence. This gives a backlog time
+ * to arrive.
+ */
 export const CATCH_UP_SECONDS = 10;
 
-/** How long the logs of a run have been silent, in seconds. Undefined: not known. */
+/** How many seconds a run's logs have been silent at each provider. A value is undefined if it is not known. */
 export interface Silence {
-  /** The task's `idle`. 0: no limit. */
+  /** The task's idle timeout in seconds, or 0 for no limit. */
   readonly limit: number;
   readonly own: number | undefined;
-  /** One for each other provider of the run. */
+  /** The seconds of log silence at each of the run's other providers. */
   readonly others: readonly (number | undefined)[];
 }
 
-/** What the node knows about the log of running commands. Times in Unix seconds of its own clock. */
+/** The timestamps from which log silence is computed, in Unix seconds by the node's clock. */
 export interface LogTimes {
-  /** Since when it has read all workers' logs without a break. */
+  /** The time since which the node has streamed all workers' logs without interruption. */
   readonly followedSince: number | undefined;
-  /** When the attempt began. Release 0.1.0 did not record it. */
+  /** When the attempt began. Dekuper 0.1.0 did not record this. */
   readonly attemptAt: number | undefined;
   readonly writtenAt: number | undefined;
 }
@@ -30,7 +33,10 @@ export function silenceOf(
   return Math.max(0, now - Math.max(writtenAt, attemptAt ?? followedSince));
 }
 
-/** Returns how many seconds a log must still be silent before it allows a stop. Infinite if that is not known. */
+/**
+ * Returns how many more seconds a log must stay silent before the run counts as idle. Infinite if unknown, or if there is
+ * no limit.
+ */
 export function secondsUntilIdle(limit: number, silentFor: number | undefined): number {
   if (limit === 0 || silentFor === undefined) return Number.POSITIVE_INFINITY;
   return Math.max(0, limit + IDLE_MARGIN_SECONDS - silentFor);

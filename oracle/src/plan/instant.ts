@@ -1,35 +1,53 @@
+/**
+ * Decides when it is safe to take a snapshot. Unless a script asks for one itself (a commit), the node has to infer from
+ * file activity and logged training steps that no checkpoint is half-written, and that all workers are at the same
+ * checkpoint. If no such moment comes in time, it takes the snapshot anyway and marks it as `forced`.
+ */
+
 import type { Moment } from "../cluster/driver.ts";
 import type { SnapshotKind } from "../journal/leases.ts";
 
-/** A snapshot is forced after this wait, in seconds. The first one waits longer for a save of large files. */
+/**
+ * How long to wait for a safe moment before forcing a snapshot. `large` applies to large files, unless the last snapshot
+ * was forced too.
+ */
 export const FORCE_SECONDS = { usual: 60, large: 300 } as const;
-/** Without a step after it, a save that no earlier one explains counts as complete after so many quiet seconds. */
+/**
+ * Seconds without writes after which a checkpoint counts as complete, if neither earlier checkpoints nor a later training
+ * step show that it is.
+ */
 export const QUIET_SECONDS = { alone: 2, usual: 4, large: 45 } as const;
-/** Workers that stay at different saves for this long, or while the slowest is seen to go on so often, do not save together. */
+/**
+ * Workers are assumed to checkpoint independently once they have been out of sync for this long, or for this many saves of
+ * the slowest.
+ */
 export const APART = { seconds: 600, saves: 5 } as const;
 
-/** Since when workers have been at different saves, the count of the slowest, and how often that has changed. */
+/**
+ * Tracks workers that are at different checkpoints: since when, the slowest worker's number of saves, and how often that
+ * number has risen.
+ */
 export interface Apart {
   readonly since: number;
   readonly count: number;
   readonly changes: number;
 }
 
-/** Times are in Unix seconds. */
+/** What the timing of a snapshot depends on, besides the workers' file activity. Times are in Unix seconds. */
 export interface Circumstances {
   readonly now: number;
-  /** When the search for an instant began. */
+  /** When the node began waiting for a safe moment to take the snapshot. */
   readonly since: number;
-  /** When the log last named a new step. */
+  /** When the log last showed a new training step. */
   readonly steppedAt?: number | undefined;
-  /** The task's `grace`, which is about as long as its save. */
+  /** The task's `grace` period, used as an estimate of how long it takes to write a checkpoint. */
   readonly graceSeconds: number;
-  /** The kind of the snapshot that a restart would take. */
+  /** The kind of the snapshot that a restart would currently resume from. */
   readonly current?: SnapshotKind | undefined;
   readonly apart?: Apart | undefined;
 }
 
-/** Returns the kind of a snapshot of these workers, or undefined if it should wait for a better instant. */
+/** Returns the kind that a snapshot taken now would have, or undefined if the node should wait for a better moment. */
 export function judgeInstant(moments: readonly Moment[], facts: Circumstances): SnapshotKind | undefined {
   const { now, since, steppedAt, graceSeconds, current, apart } = facts;
   const all = moments.map((moment) => activityOf(moment, moments));
@@ -37,7 +55,7 @@ export function judgeInstant(moments: readonly Moment[], facts: Circumstances): 
   const isApart = apart !== undefined && now - apart.since < APART.seconds && apart.changes < APART.saves;
 
   if (moments.every(({ hasEnded }) => hasEnded)) {
-    const end = current === "commit" ? current : "end"; // the next attempt waits for commits too
+    const end = current === "commit" ? current : "end"; // so that the next attempt also waits for the script's commits
     if (all.every(({ phase }) => phase === "finished")) return end;
     if (has("starting")) return "unsaved";
     if (has("saving") || isApart) return "cut";
@@ -62,7 +80,10 @@ export function judgeInstant(moments: readonly Moment[], facts: Circumstances): 
   return now - since >= patience ? "forced" : undefined;
 }
 
-/** Workers that save together have written each series of files that they share equally often. */
+/**
+ * Tracks whether workers are at different checkpoints. Returns undefined if they are in sync, meaning that they have all
+ * written each shared series of files the same number of times.
+ */
 export function apartOf(
   moments: readonly Moment[],
   before: Apart | undefined,
@@ -83,7 +104,10 @@ export function apartOf(
 
 type Activity = NonNullable<Moment["activity"]>;
 
-/** An agent of release 0.3.0 edits its copy during a save, so any sign of that counts as saving. */
+/**
+ * Returns a worker's write activity, inferring it for agents of Dekuper 0.3.0. Those edit their copy of the files while a
+ * checkpoint is being written, so any sign of such edits counts as saving.
+ */
 function activityOf(moment: Moment, all: readonly Moment[]): Activity {
   const { activity, isSaving, isRepaired, isFinished, heldBack, numbered } = moment;
   if (activity !== undefined) return activity;

@@ -1,19 +1,25 @@
+/**
+ * The entry point of the lease planner. From what the chain, the journal and the cluster say about a lease, it returns one
+ * action, a reason to wait, or `done`. It performs no I/O: `lease/actions.ts` carries out its decisions. This file covers
+ * the start and the end of a lease, and `run.ts` covers the time while an attempt is running.
+ */
+
 import { cacheBytesOf, loadingSeconds } from "@dekuper/protocol";
 import type { ChainLease } from "../chain/leases.ts";
 import type { LeaseFacts, RecordFacts, Seconds, SeenLease } from "./facts.ts";
 import { act, done, leave, type Plan, wait } from "./plan.ts";
 import { causeOf, isEnough, lost, MAX_STRIKES, planRun, planStopped } from "./run.ts";
 
-/** How long a hired node waits for the task's key, and for pods that are being made, seconds. */
+/** How long the node waits after an order for the task's key to arrive and for the pods to start. */
 export const START_SECONDS = 600;
-/** How long a hired node keeps a lease whose pods the cluster refuses, seconds. */
+/** How long the cluster may keep refusing an ordered lease's pods before the node aborts the lease. */
 export const REFUSED_SECONDS = 30;
-/** Time after a quote's expiry in which a reorg may still restore a vanished order, in seconds. */
+/** How long after a quote expires a chain reorganization may still bring back an order that has disappeared. */
 export const REORG_SECONDS = 60;
 
 /**
- * Decides the next safe step for a hired lease. It is a pure function of the current state, so after a crash
- * between any two steps it decides the same again.
+ * Decides the next safe action for an ordered lease. It is a pure function of the current state, so it reaches the same
+ * decision again after a crash between any two actions.
  */
 export function planLease(facts: LeaseFacts, now: Seconds): Plan {
   const { chain, record } = facts;
@@ -24,7 +30,10 @@ export function planLease(facts: LeaseFacts, now: Seconds): Plan {
   return record.steps.has("started") ? planRun(facts, now) : planStart(facts, now);
 }
 
-/** An evicted pod must not hold its machine between two attempts, or while its saved run waits for a move or for the next run. */
+/**
+ * Tells whether an evicted pod is needlessly occupying its machine: between attempts, while paused for a move, or while
+ * waiting for the next run.
+ */
 function hasIdleEvictedPod({ record, cluster }: LeaseFacts): boolean {
   if (!cluster.isReachable || !cluster.lease?.workers.some(({ isEvicted }) => isEvicted)) return false;
   const isPaused = record.pause?.sentAt !== undefined && record.savedAttempt === record.attempt;
@@ -37,7 +46,7 @@ function isGone(chain: ChainLease, { quote }: Pick<RecordFacts, "quote">): boole
   return chain.kind === "absent" && chain.at > (quote?.expiry ?? 0) + REORG_SECONDS;
 }
 
-/** Tells whether the pods of a lease with a result still wait for another run. */
+/** Tells whether the pods of a finished run should still stay warm for another run. */
 function isKept(facts: LeaseFacts, now: Seconds): boolean {
   const { chain, record, cluster } = facts;
   const isLost = cluster.isReachable && (cluster.lease?.stage ?? "gone") === "gone";
@@ -46,7 +55,7 @@ function isKept(facts: LeaseFacts, now: Seconds): boolean {
   );
 }
 
-/** No command is running any more: claim the last pay, and free the machines. */
+/** Plans the end of a lease whose commands are over: claim the final payment, then free the machines. */
 function planEnd({ chain, record, cluster, node }: LeaseFacts): Plan {
   if (chain.kind === "hired" && !node.isCompleting)
     return node.maySign ? act("complete") : wait("signing-stopped");
@@ -62,20 +71,23 @@ function planEnd({ chain, record, cluster, node }: LeaseFacts): Plan {
 export const isRestart = ({ attempt, round }: Pick<RecordFacts, "attempt" | "round">): boolean =>
   attempt > (round?.firstAttempt ?? 1);
 
-/** Returns the most that a worker opens before a run's first attempt, apart from saved files. Volumes may fill its storage. */
+/**
+ * Returns an upper bound on the bytes that a worker decrypts before the first attempt, excluding restored snapshots.
+ * Volumes may fill its whole storage.
+ */
 export function bytesAtStart({ envelope, key }: Pick<RecordFacts, "envelope" | "key">): number {
   const { mounts, resources, inputBytes } = envelope;
   const caches = key?.volumes === undefined ? 0 : cacheBytesOf(resources);
   return (mounts === undefined ? inputBytes : resources.storageMiB * 2 ** 20) + caches;
 }
 
-/** The attempt has not begun. */
+/** Decides the next action for a lease whose current attempt has not started yet. */
 function planStart(facts: LeaseFacts, now: Seconds): Plan {
   const { chain, terms, record, cluster } = facts;
   const since = Math.max(record.hiredAt ?? 0, record.restartedAt ?? 0);
   const lease = cluster.isReachable ? cluster.lease : undefined;
   if (isRestart(record) && lease !== undefined && lease.stage !== "gone" && !lease.terminating) {
-    // Earlier attempts may have written something.
+    // Earlier attempts may have written output, so a stop must still produce a result.
     const cause = causeOf(facts, now);
     if (cause !== undefined) return planStopped(facts, lease, cause, now);
   }
@@ -83,7 +95,7 @@ function planStart(facts: LeaseFacts, now: Seconds): Plan {
   if (terms !== undefined && now >= terms.endsAt) return leave("stopped");
   if (terms !== undefined && now >= terms.fundedUntil) return leave("out-of-money");
   const loading = record.key === undefined ? 0 : Math.floor(loadingSeconds(bytesAtStart(record)));
-  const { copiedAgo = Number.POSITIVE_INFINITY } = facts.node; // saved files may take hours to come back
+  const { copiedAgo = Number.POSITIVE_INFINITY } = facts.node; // restoring saved files may take hours
   if (now >= Math.max(since, now - copiedAgo) + START_SECONDS + loading)
     return leave(record.key === undefined ? "no-key" : "not-started");
   if (chain.kind !== "hired") return wait(chain.kind === "absent" ? "hire" : "chain-unreadable");
@@ -92,7 +104,7 @@ function planStart(facts: LeaseFacts, now: Seconds): Plan {
     : wait("cluster-unreachable");
 }
 
-/** `isLate`: a refusal of the cluster counts as final now. */
+/** Plans the creation of the pods and the start of the attempt. If `isLate` is set, a refusal by the cluster is final. */
 function planWorkers({ record, node }: LeaseFacts, lease: SeenLease | undefined, isLate: boolean): Plan {
   if (lease === undefined) return act("prepare");
   const { stage, reason, terminating, attempt } = lease;
@@ -106,8 +118,8 @@ function planWorkers({ record, node }: LeaseFacts, lease: SeenLease | undefined,
   if (record.key === undefined) return stage === "ready" ? wait("key") : act("tearDown");
   if (node.diskFull) return wait("disk-full");
   if (!node.isLinked) return wait("links");
-  // Some workers have started this attempt, but others are new. Only another attempt can start on all of them together.
+  // Some workers have started this attempt, but others are new. Starting them all together requires a new attempt.
   if ((stage === "ready" || stage === "pending") && attempt >= record.attempt)
     return record.strikes < MAX_STRIKES ? act("restart") : leave("not-started");
-  return act("run"); // also if the attempt began before the journal recorded it
+  return act("run"); // even if the attempt has begun but is not in the journal yet
 }

@@ -1,12 +1,18 @@
+/**
+ * Decides when the node claims payment, and what it does when a consumer's money runs low. A lease is prepaid for a
+ * limited time, and each claim both collects what the node has earned and prepays the next period. If the consumer's
+ * balance cannot cover that, the node stops the run early enough to deliver the result within the paid time.
+ */
+
 import { type Envelope, type Order, savingSeconds } from "@dekuper/protocol";
 import type { HiredLease } from "../chain/leases.ts";
 import type { LeaseFacts, Seconds } from "./facts.ts";
 
-/** Longest time between two claims, seconds. */
+/** The longest time between two claims of a lease's payment. */
 const MOST_UNCLAIMED = 3_600;
-/** If less than this is prepaid, the node warns the consumer, in seconds. */
+/** The node issues a low-funds warning when less than this much prepaid time remains. */
 const WARN_BELOW = 1_800;
-/** If less than this is prepaid, the node hands over the result and ends the lease, in seconds. */
+/** The node delivers the result and ends the lease when less than this much prepaid time remains. */
 const LEAVE_BELOW = 600;
 
 type Funds = Pick<HiredLease, "paidUntil" | "fundedUntil" | "endsAt">;
@@ -15,12 +21,15 @@ type Terms = {
   readonly envelope: Pick<Envelope, "longGrace">;
 };
 
-/** Times at which the node must react to the lease's money. A time is undefined if the money lasts until the planned end. */
+/**
+ * When to claim payment, warn of low funds and end the lease. The last two are undefined if the lease is funded to its
+ * planned end.
+ */
 export interface Money {
   readonly claimAt: Seconds;
-  /** The consumer should add money. */
+  /** When to warn that the consumer should add funds. */
   readonly warnAt: Seconds | undefined;
-  /** The node hands over the result and ends the lease. */
+  /** When to deliver the result and end the lease for lack of funds. */
   readonly leaveAt: Seconds | undefined;
 }
 
@@ -36,8 +45,8 @@ export function moneyOf({ paidUntil, fundedUntil, endsAt }: Funds, { order, enve
   const leaveBelow = Math.min(LEAVE_BELOW, Math.floor(ahead / 6)) + saving;
   const shortAt = fundedUntil - leaveBelow;
   const regular = paidUntil + Math.max(1, Math.min(MOST_UNCLAIMED, Math.floor(ahead / 2)));
-  // Claim once more when the money runs low, because the consumer may have added some. If this claim gets no
-  // answer, the node ends the lease a little later.
+  // Claim once more when funds run low, because the consumer may have topped up. If that claim does not show up on the chain,
+  // the node ends the lease a little later.
   const isAnswered = paidUntil >= shortAt;
   return {
     claimAt: isAnswered ? regular : Math.min(regular, shortAt),
@@ -46,7 +55,7 @@ export function moneyOf({ paidUntil, fundedUntil, endsAt }: Funds, { order, enve
   };
 }
 
-/** Tells whether to claim now. The node claims during every step of a lease, because handing over the result is also paid. */
+/** Tells whether to claim payment now. Claims continue in every phase of a lease, because delivering the result is billed too. */
 export function isClaimDue({ chain, record, node }: LeaseFacts, now: Seconds): boolean {
   const isOver = (record.result ?? record.left) !== undefined && record.keepsUntil === undefined;
   if (chain.kind !== "hired" || isOver) return false;

@@ -2,21 +2,22 @@ import type { Refusal } from "@dekuper/protocol";
 import type { StopCause } from "../journal/leases.ts";
 
 /**
- * What to do about one lease. Every action is safe to repeat.
- * - `prepare`: make the workers' pods, in which agents wait
- * - `run`: open the inputs at all workers, and start the attempt
- * - `extend`: move the commands' time limit, as the chain has moved the lease's end
- * - `stop`: end the commands
- * - `pause`, `hold`: end the commands for a move; copy all that they left, or fail
- * - `save`: take a last snapshot of commands that did not succeed
- * - `dismiss`: let evicted pods go, once their files are copied
- * - `restart`: count another attempt, which goes on from the last snapshot
- * - `fallBack`: the same from the snapshot before a forced one
- * - `seal`: store outputs and logs, and sign the result
- * - `leave`: note why there is no result
- * - `unkeep`: stop keeping the pods for another run
- * - `complete`: send the last claim
- * - `release`, `tearDown`: free the machines; after `release` the finished pods can still be looked at
+ * An action that the daemon can take for a lease. Every action is safe to repeat.
+ * - `prepare`: create the workers' pods, whose agents then wait for the start
+ * - `run`: decrypt the inputs on all workers, and start the attempt
+ * - `extend`: raise the commands' time limit after the lease was extended on the chain
+ * - `stop`: stop the commands
+ * - `pause`: stop the commands so that the run can move to another provider
+ * - `hold`: copy all files of the paused commands, or fail
+ * - `save`: take a final snapshot of commands that did not succeed
+ * - `dismiss`: let evicted pods terminate, once their files are copied
+ * - `restart`: record a new attempt, which resumes from the last snapshot
+ * - `fallBack`: like `restart`, but from the last good snapshot before a forced one
+ * - `seal`: store the outputs and logs, and sign the result
+ * - `leave`: abort the lease, and record why there is no result
+ * - `unkeep`: stop keeping the pods warm for another run
+ * - `complete`: send the final claim
+ * - `release`, `tearDown`: free the machines; after `release`, the finished pods can still be inspected
  */
 export type LeaseAction =
   | {
@@ -53,7 +54,7 @@ export type WaitReason =
   | "kept"
   | "mined";
 
-/** The next safe step, or what the lease waits for, or that nothing is left to do. */
+/** The planner's decision for a lease: take an action, wait for something, or close the lease. */
 export type Plan =
   | { readonly kind: "act"; readonly action: LeaseAction }
   | { readonly kind: "wait"; readonly reason: WaitReason }
@@ -64,7 +65,7 @@ export const act = (kind: Exclude<LeaseAction["kind"], "stop" | "leave">): Plan 
   action: { kind },
 });
 export const stop = (cause: StopCause): Plan => ({ kind: "act", action: { kind: "stop", cause } });
-/** `has`: the value that decided. */
+/** Returns a plan to abort the lease without a result. `has` is the observed value that led to the decision. */
 export const leave = (reason: string, has?: string): Plan => ({
   kind: "act",
   action: { kind: "leave", left: { reason, ...(has === undefined ? {} : { has: has.slice(0, 128) }) } },

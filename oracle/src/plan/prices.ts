@@ -10,13 +10,16 @@ import {
 } from "@dekuper/protocol";
 import { type ClusterMachine, poolOf } from "../cluster/pools.ts";
 
-/** A provider's prices, in token base units per hour. `gpuHour` holds for the models that `gpus` does not name. */
+/** A provider's prices, in token base units per hour. `gpuHour` applies to GPU models that are not listed in `gpus`. */
 export interface PriceList extends Rates {
-  /** By model, as tasks name them: `H100`, or `A100 80GB+`. */
+  /** Hourly prices by GPU model, written as in task files: `H100` or `A100 80GB+`. */
   readonly gpus?: Readonly<Record<string, bigint>> | undefined;
 }
 
-/** Returns the price of a kind of GPU. If several entries match, the one that asks for the most memory counts. */
+/**
+ * Returns the hourly price of a GPU. If several entries match, one that names the model wins, then the one with the most
+ * memory.
+ */
 export function gpuHourOf(kind: GpuKind, { gpuHour, gpus = {} }: PriceList): bigint {
   const memoryOf = (model: string) => Number(/(\d+)GB\+$/.exec(model)?.[1] ?? 0);
   const isNamed = (model: string) => Number(!/^\d+GB\+$/.test(model));
@@ -26,7 +29,7 @@ export function gpuHourOf(kind: GpuKind, { gpuHour, gpus = {} }: PriceList): big
   return best?.[1] ?? gpuHour;
 }
 
-/** Gives each kind of machine with GPUs their price. GPUs without a price are not for sale, and neither is their machine. */
+/** Adds the GPU price to each machine type. Machines whose GPUs have no price are not for sale, and are left out. */
 export function priced<Kind extends Machine>(
   machines: readonly Kind[],
   rates: PriceList,
@@ -38,28 +41,32 @@ export function priced<Kind extends Machine>(
   });
 }
 
-/** Pools in which a lease could run, and the price of one worker there, in token base units per hour. */
+/**
+ * A set of machine pools (instance types) that could run a lease, and the price per worker there, in token base units per
+ * hour.
+ */
 export interface Choice {
   readonly pools: readonly string[];
   readonly rate: bigint;
 }
 
 interface Stock {
-  /** The kinds of machines, as if empty. */
+  /** The cluster's machine types at full capacity, ignoring current usage. */
   readonly machines: readonly ClusterMachine[];
   readonly rates: PriceList;
 }
 
 /**
- * Lists where a task could run, the cheapest first. A dearer choice adds dearer pools, and all workers pay the price of the
- * dearest. Workers with RDMA stay on one fabric. `only`: the pools that the lease has already.
+ * Lists the sets of machine pools that could run a task, cheapest first. Later sets add more expensive pools, and every
+ * worker is charged at the highest price in the set. Workers that need RDMA stay on one fabric. `only` restricts the
+ * choice to the pools already assigned to the lease.
  */
 export function choicesFor(need: Resources, { machines, rates }: Stock, only?: readonly string[]): Choice[] {
   const pools = new Map<string, { readonly rate: bigint; readonly fabric: string | undefined }>();
   for (const machine of priced(machines, rates)) {
     const pool = poolOf(machine);
     if (roomFor(need, machine) === 0 || only?.includes(pool) === false) continue;
-    // The scheduler may take any machine of a pool.
+    // The scheduler may pick any machine in a pool, so use the pool's highest rate.
     const rate = workerRateOn(machine, rates, need);
     const fabric = need.interconnect === undefined ? undefined : machine.fabric;
     if (rate > (pools.get(pool)?.rate ?? 0n)) pools.set(pool, { rate, fabric });

@@ -1,3 +1,9 @@
+/**
+ * Pure rules for selling capacity. `planOffer` decides whether a task fits the cluster and at what price, and `planTerms`
+ * checks the order before the node signs that price as a quote. Several consumers may hold quotes for the same machines,
+ * so `planSlot` picks nonces that let the first order invalidate the competing quotes.
+ */
+
 import {
   closedTo,
   costOf,
@@ -20,36 +26,36 @@ import { isUnfitFor } from "../cluster/unfit-image.ts";
 import { choicesFor, type PriceList, priced } from "./prices.ts";
 import { holdsAll, type Need } from "./room.ts";
 
-/** Facts on which an offer depends. */
+/** The node's prices, limits and capacity, from which it computes an offer. */
 export interface SellingFacts {
-  /** Why the node takes nothing at all now, such as `stopping`. */
+  /** Why the node currently refuses all tasks, such as `stopping`. */
   readonly problem: string | undefined;
   readonly rates: PriceList;
-  /** The longest run, in seconds. Default: any. */
+  /** The longest run that the node accepts, in seconds. Unlimited by default. */
   readonly maxDuration?: number | undefined;
   readonly isolation: Isolation;
-  /** The kinds of machines, as if empty. */
+  /** The cluster's machine types at full capacity, ignoring current usage. */
   readonly machines: readonly ClusterMachine[];
-  /** The free resources of each machine. Pods that wait for a hire count as free. */
+  /** The free resources of each machine. Resources held by pods that are still waiting for an order count as free. */
   readonly free: readonly ClusterMachine[];
-  /** Workers of leases that were hired and that are on no machine yet. */
+  /** The workers of ordered leases that have not been scheduled on a machine yet. */
   readonly owed: readonly Need[];
   readonly maxInputBytes: number;
-  /** What tasks may reach on the Internet. */
+  /** The egress allowlist: the Internet destinations that tasks may reach. */
   readonly network: readonly string[];
-  /** Missing if the node cannot connect its workers to other providers. */
+  /** How the node can connect its workers to other providers. Undefined if it cannot. */
   readonly links?: LinksOffer | undefined;
 }
 
-/** `ratePerHour` in token base units, of all these workers together. */
+/** The node's offer for a task, or its refusal. `ratePerHour` is the total for all workers, in token base units. */
 export type Offer =
   | { readonly workers: number; readonly ratePerHour: bigint; readonly pools: readonly string[] }
   | { readonly refused: Refusal };
 
 /**
- * Decides whether a node accepts a task now, with how many workers, and at which rate. If the number of
- * workers may vary, the task gets as many as are free in the cheapest pools that have enough. `only`: the pools in which
- * its pods wait already. Whether the image exists is checked separately.
+ * Decides whether the node accepts a task now, with how many workers, and at what rate. A task with a variable number of
+ * workers gets as many as are free in the cheapest machine pools that have enough. `only` restricts the choice to the
+ * pools where its pods are already waiting. Whether the image exists is checked separately.
  */
 export function planOffer(envelope: Envelope, node: SellingFacts, only?: readonly string[]): Offer {
   const fits = ({ unfit }: ClusterMachine) => !isUnfitFor(unfit, envelope);
@@ -70,7 +76,7 @@ function planAmong(envelope: Envelope, node: SellingFacts, only?: readonly strin
   const { isolation, maxDuration = duration } = node;
   const machines = priced(node.machines, node.rates);
   if (node.problem !== undefined) return { refused: { reason: node.problem } };
-  // They are cordoned or not ready, or their kubelet has just started and does not know its GPUs yet.
+  // All machines are cordoned or not ready, or their kubelets have just started and have not found their GPUs yet.
   if (node.machines.length === 0) return { refused: { reason: "no-machines" } };
   if (envelope.providers !== undefined && node.links === undefined)
     return { refused: { reason: "no-links" } };
@@ -89,7 +95,7 @@ function planAmong(envelope: Envelope, node: SellingFacts, only?: readonly strin
     const workers = mostThatFit({ ...envelope, pools }, node);
     if (workers > 0) return { workers, ratePerHour: rate * BigInt(workers), pools };
   }
-  // The machines of all fabrics together may be enough, and those of each one too few.
+  // The cluster may have enough machines in total, but too few on any single RDMA fabric.
   const empty = { free: machines, owed: [] };
   const most = Math.max(
     0,
@@ -117,7 +123,10 @@ function mostThatFit(envelope: Envelope & Need, { free, owed }: Pick<SellingFact
   return fits < fewestOf(envelope) ? 0 : fits;
 }
 
-/** Returns why a node does not sign a price for an order. `ratePerHour` and `free` (the consumer's balance) in token base units. */
+/**
+ * Returns why the node refuses to quote for an order, if it does. `ratePerHour` and `free` (the consumer's balance) are in
+ * token base units.
+ */
 export function planTerms(
   order: Pick<Order, "duration" | "prepaid">,
   envelope: Pick<Envelope, "duration" | "keep">,
@@ -135,15 +144,15 @@ export function planTerms(
 
 /** A quote that can still be used. */
 export interface LiveQuote extends Need {
-  /** Upper 192 bits of its nonce. */
+  /** The upper 192 bits of the quote's nonce. Of all quotes that share this value, only one can be ordered. */
   readonly slot: bigint;
 }
 
 /**
- * Chooses the slot of a new quote. The first order that uses a slot invalidates all other quotes with that
- * slot. Quotes whose leases fit on the machines together get separate slots. A quote that does not fit shares
- * the slot of one with enough room for it. If there is none, it gets its own slot, and if both are hired, the
- * node ends the younger lease at once.
+ * Chooses the nonce slot of a new quote. The first order that uses a slot invalidates all other quotes in that slot.
+ * Quotes whose leases fit on the machines together get separate slots. A quote that does not fit shares the slot of a
+ * quote that it could replace. If there is none, it gets its own slot, and if both are ordered, the node ends the newer
+ * lease at once.
  */
 export function planSlot(
   need: Need,
@@ -161,7 +170,7 @@ export function planSlot(
   for (let slot = 0n; ; slot++) if (!slots.has(slot)) return slot;
 }
 
-/** Room for either of two leases. */
+/** Returns resource requirements large enough to cover either of two leases. */
 function largest(one: Need, other: Need): Need {
   const [a, b] = [one.resources, other.resources];
   const resources: Resources = {

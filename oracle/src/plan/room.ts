@@ -3,13 +3,13 @@ import { type ClusterMachine, poolOf } from "../cluster/pools.ts";
 
 /** What a lease needs: the number of workers, and the resources of each. */
 export type Need = Pick<Envelope, "resources" | "workers"> & {
-  /** The pools in which they may run. Default: all. */
+  /** The machine pools (instance types) in which the workers may run. Defaults to all pools. */
   readonly pools?: readonly string[] | undefined;
 };
 
 /**
- * Tells whether the machines have room for the workers of all these leases together. Places the largest
- * first, each where it leaves the least free.
+ * Tells whether the workers of all these leases fit on the machines together. It places the largest workers first, each on
+ * the machine where it leaves the least capacity free.
  */
 export function holdsAll(machines: readonly ClusterMachine[], needs: readonly Need[]): boolean {
   const free = machines.flatMap((machine) => Array.from({ length: machine.count }, () => ({ ...machine })));
@@ -28,7 +28,7 @@ export function holdsAll(machines: readonly ClusterMachine[], needs: readonly Ne
 }
 
 function take(machine: { -readonly [Key in keyof Machine]: Machine[Key] }, each: Resources, workers: number) {
-  if (each.gpus * workers > 0) machine.interconnect = undefined; // it is no longer whole
+  if (each.gpus * workers > 0) machine.interconnect = undefined; // the interconnect needs all of the machine's GPUs to be free
   machine.gpus -= each.gpus * workers;
   machine.vCpus -= each.vCpus * workers;
   machine.memoryMiB -= each.memoryMiB * workers;

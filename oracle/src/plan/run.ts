@@ -1,3 +1,9 @@
+/**
+ * The planner's rules for a lease whose attempt has started: when to wait for a lost worker, restart, stop, or produce the
+ * result. All workers always restart together. Both the wait for a lost worker and the number of restarts without progress
+ * are limited, so that the consumer does not keep paying for a run that cannot advance.
+ */
+
 import { fewestOf, isAbsent, MAX_GRACE_SECONDS, savingSeconds } from "@dekuper/protocol";
 import type { HiredLease } from "../chain/leases.ts";
 import type { StopCause } from "../journal/leases.ts";
@@ -10,23 +16,29 @@ import { CUT_OFF_SECONDS } from "./sites.ts";
 
 /** Time after which missing pods count as lost, in seconds. */
 export const MISSING_SECONDS = 5;
-/** Time for the agents to report a started attempt, in seconds. */
+/** How long the pod agents have to report that an attempt has started. */
 export const NOTICE_SECONDS = 10;
 /** How long the other workers wait for a lost one to be replaced, seconds. */
 export const REPLACE_SECONDS = 300;
-/** The same, if the cluster says that it cannot replace it, such as `Unschedulable`, or if the commands are to end anyway. */
+/**
+ * How long to wait for a lost worker if the cluster cannot replace it (for example, `Unschedulable`), or if the run is
+ * stopping anyway.
+ */
 export const IRREPLACEABLE_SECONDS = 60;
 /** How long a run with a variable number of workers waits for a lost one, in seconds. A restart takes about as long. */
 export const PATIENCE_SECONDS = 15;
-/** The same, if the cluster says that it cannot replace it now. The lost pod may hold its machine for a moment. */
+/**
+ * How long a run with a variable number of workers waits for a lost one that the cluster cannot replace right now. The
+ * lost pod may still occupy its machine for a moment.
+ */
 export const NO_ROOM_SECONDS = 3;
-/** How long the node tries in vain to read the output of commands that have ended, seconds. */
+/** How long the node keeps trying to read the output of finished commands before it gives up. */
 export const UNREADABLE_SECONDS = 3_600;
-/** How long a command that was told to end may take before it is told again, seconds. */
+/** How long a command has to exit before it is told to stop again. */
 export const STOP_SECONDS = MAX_GRACE_SECONDS + 30;
 /** Maximum number of consecutive restarts without progress: see `LeaseRecord.strikes`. */
 export const MAX_STRIKES = 3;
-/** Time before a lease's end in which the command must be over, seconds. */
+/** How long before the end of a lease the command must have exited. */
 const LAST_SECONDS = 300;
 
 /** Decides the next step for a lease whose attempt has begun. */
@@ -51,7 +63,7 @@ export function planRun(facts: LeaseFacts, now: Seconds): Plan {
       isEnough(record, lease) &&
       mayRestart(record)
     )
-      return act(record.savedAttempt === record.attempt ? "restart" : "save"); // the others change places
+      return act(record.savedAttempt === record.attempt ? "restart" : "save"); // save first, as the remaining workers get new ranks
     return pendingFor < (hasRoom ? REPLACE_SECONDS : IRREPLACEABLE_SECONDS) ? wait("workers") : lost(reason);
   }
   const isBehind = stage !== "gone" && attempt < record.attempt;
@@ -70,19 +82,22 @@ export function planRun(facts: LeaseFacts, now: Seconds): Plan {
   return now < (record.stopSentAt ?? 0) + STOP_SECONDS ? wait("workers") : stop(cause);
 }
 
-/** Returns the time that extensions have added since the run began, in seconds. */
+/** Returns how many seconds the lease has been extended by since the current run began. */
 export function extensionOf(terms: HiredLease | undefined, { round }: Pick<RecordFacts, "round">): number {
   return (terms?.extendedSeconds ?? 0) - (round?.extendedBefore ?? 0);
 }
 
-/** Returns why the commands must stop now: the consumer stopped them, they are no longer paid, or they wait for others in vain. */
+/**
+ * Returns why the commands must stop now, if they must: a stop request, the end of the paid time, or a long partition from
+ * the other providers.
+ */
 export function causeOf({ record, terms, node }: LeaseFacts, now: Seconds): StopCause | undefined {
   const cutOff = now >= (node.cutOffAt ?? now) + CUT_OFF_SECONDS ? "cut-off" : undefined;
   return record.stopCause ?? (terms && stopCauseOf(terms, record, now)) ?? cutOff;
 }
 
 /**
- * Decides how to stop a run while a worker is missing. The result contains the others' output and the last
+ * Decides how to stop a run while a worker is missing. The result contains the remaining workers' output and the last
  * snapshot of the missing worker.
  */
 export function planStopped(
@@ -95,15 +110,15 @@ export function planStopped(
   if (workers.some(({ state }) => state === "running"))
     return now < (record.stopSentAt ?? 0) + STOP_SECONDS ? wait("workers") : stop(cause);
   if (node.diskFull) return wait("disk-full");
-  // After a start of the daemon, the agents are unreachable for some seconds.
+  // After the daemon starts, the pod agents are unreachable for a few seconds.
   const patience = workers.some(({ state }) => state === "ended") ? NOTICE_SECONDS : IRREPLACEABLE_SECONDS;
   const isEarly = stage === "pending" && cluster.isReachable && cluster.pendingFor < patience;
   return isEarly ? wait("workers") : act("seal");
 }
 
 /**
- * Decides for running commands. If a missing worker is back, all restart from a fresh checkpoint. If it does not
- * come back, the node ends the lease, so that the consumer does not pay for missing workers.
+ * Decides the next action while the commands are running. When a missing worker returns, all workers restart from a fresh
+ * checkpoint. If it does not return, the node ends the lease, so that the consumer does not pay for missing workers.
  */
 function planRunning(record: RecordFacts, { workers, reason }: SeenLease, pendingFor: number): Plan {
   if (workers.every(({ place }) => place !== undefined)) return wait("running");
@@ -124,7 +139,10 @@ function planLost(record: RecordFacts, lease: SeenLease | undefined): Plan {
   return mayRestart(record) && record.pause?.isFinal !== true ? act("restart") : lost(lease?.reason);
 }
 
-/** Decides the next step after all commands have ended. Restarts them if they failed after a new checkpoint, or in the middle of one. */
+/**
+ * Decides the next action after all commands have exited. Restarts them if they failed while or after writing a new
+ * checkpoint.
+ */
 function planEnded(
   { record, cluster, node }: LeaseFacts,
   { end }: SeenLease,
@@ -136,7 +154,7 @@ function planEnded(
   if (node.diskFull) return wait("disk-full");
   if (end?.isEvicted && (record.stopCause ?? record.run) === undefined) {
     if (cause !== undefined) return stop(cause);
-    return act(record.savedAttempt === record.attempt ? "dismiss" : "save"); // from then on, the worker is lost
+    return act(record.savedAttempt === record.attempt ? "dismiss" : "save"); // after `dismiss`, the worker counts as lost
   }
   if ((end?.exitCode === 0 && record.stopCause === undefined) || record.run !== undefined) return act("seal");
   if (record.savedAttempt !== record.attempt) return act("save");
@@ -158,12 +176,15 @@ function mayRestart({ key, stopCause, strikes }: RecordFacts): boolean {
 
 export const lost = (reason = "PodDeleted") => leave("pod-lost", reason);
 
-/** Why running commands must end now: they are not paid any longer. */
+/**
+ * Returns why the lease's on-chain terms require a stop now: the consumer ended the lease, or its time or money is running
+ * out.
+ */
 function stopCauseOf(terms: HiredLease, record: RecordFacts, now: Seconds): StopCause | undefined {
   const { order, envelope, hiredAt = terms.startedAt } = record;
   const { endsAt, paidUntil, extendedSeconds = 0 } = terms;
   const isStopped = endsAt < hiredAt + order.duration + extendedSeconds;
-  // If a claim finds no money, the lease ends at the time of the claim. After a consumer's `stop` it ends at another time.
+  // A claim that finds no funds ends the lease exactly at `paidUntil`. Any other early end was the consumer's `stop`.
   if (isStopped && now >= endsAt) return endsAt === paidUntil ? "money" : "consumer";
   if (!isStopped && now >= endsAt - Math.floor((lastSeconds(record) + savingSeconds(envelope)) / 2))
     return "time";
@@ -171,7 +192,10 @@ function stopCauseOf(terms: HiredLease, record: RecordFacts, now: Seconds): Stop
   return leaveAt !== undefined && now >= leaveAt ? "money" : undefined;
 }
 
-/** Time before the end of a lease in which the command must be over, seconds: less for a very short lease. */
+/**
+ * Returns how many seconds before the end of a lease the command must have exited. The margin is smaller for very short
+ * leases.
+ */
 export function lastSeconds({ order, envelope }: Pick<RecordFacts, "order" | "envelope">): number {
   return Math.min(LAST_SECONDS, Math.floor(order.duration / 4)) + savingSeconds(envelope);
 }

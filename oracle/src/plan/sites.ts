@@ -1,19 +1,19 @@
-/** How long a node waits for the other providers of a run before it ends its own part, in seconds. */
+/** How long a node may be partitioned from a run's other providers before it stops its own workers. */
 export const CUT_OFF_SECONDS = 600;
 
 /**
- * What a node knows about another site of a run.
+ * What a node knows about another provider of the same run.
  * - `linked`: its workers can be reached, however slowly
  * - `finished`: its commands have succeeded
- * - `unreachable`: the consumer pays it, so it may be working on the other side of a partition
- * - `gone`: it is no longer paid, and has not finished
+ * - `unreachable`: it is still being paid, so it may be working on the other side of a partition
+ * - `gone`: it is no longer being paid, and has not finished
  */
 export type SiteState = "linked" | "finished" | "unreachable" | "gone";
 
 /**
- * Tells whether a node may go on with the sites that it reaches. These must be at least `needed`, and more than
- * the unreachable ones. Of two equal halves, the one with the first site goes on.
- * `states` has all sites in order; the node's own is `linked`.
+ * Tells whether a node may continue with the providers that it can reach. There must be at least `needed` of them, and
+ * they must outnumber the unreachable ones. In a tie, the half with the lowest site index continues. `states` lists all
+ * sites in order, with the node's own as `linked`.
  */
 export function mayGoOn(states: readonly SiteState[], needed: number): boolean {
   const count = (wanted: SiteState) => states.filter((state) => state === wanted).length;

@@ -1,24 +1,30 @@
 import type { SellingFacts } from "./quote.ts";
 import { holdsAll, type Need } from "./room.ts";
 
-/** Most orders of one account that a node prepares at a time. Each may download inputs and pull an image without pay. */
+/**
+ * The most orders that a node prepares at once for one account, since each may download inputs and pull an image before
+ * billing starts.
+ */
 export const ORDERS_AT_A_TIME = 4;
-/** Time after which a silent order makes way for another one of its account, in seconds. Clients ask every second, but lines and nodes may be slow. */
+/**
+ * An order whose client has not polled for this long can be displaced by another order of the same account. Clients poll
+ * every second, but networks and nodes may be slow.
+ */
 export const SILENT_SECONDS = 15;
 
-/** A lease that is not hired yet. */
+/** A lease that is being prepared but has not been ordered yet. */
 export interface Unpaid extends Need {
   readonly taskId: string;
-  /** What its order will lock, token base units. */
+  /** The amount that the order will lock in escrow, in token base units. */
   readonly cost: bigint;
-  /** When its client last asked for it, Unix seconds. */
+  /** When the client last asked about the lease, in Unix seconds. */
   readonly askedAt: number;
 }
 
 /**
- * Decides whether the node prepares a lease beside those of the account's other orders. It does if the balance and the free
- * machines suffice for all of them, so several orders hold no more than one large order could. Returns the silent leases that
- * must make way, or `wait`.
+ * Decides whether the node may prepare a lease alongside the account's other pending orders. The balance and the free
+ * machines must suffice for all of them, so several orders can tie up no more than one large order could. Returns the
+ * leases of inactive clients that must be dropped first, or `wait`.
  */
 export function planTurn<Other extends Unpaid>(
   lease: Unpaid,

@@ -2,37 +2,38 @@ import { PREPARED_SECONDS } from "@dekuper/protocol";
 import type { SellingFacts } from "./quote.ts";
 import { holdsAll, type Need } from "./room.ts";
 
-/** How long a lease is remembered after its last quote: a reorg may bring back its order, seconds. */
+/** How long a lease is remembered after its last quote expires, in case a chain reorganization brings back its order. */
 const REMEMBERED_SECONDS = 600;
 
-/** Time after which waiting pods make room for newer ones, in seconds, so that a consumer cannot block a machine without paying. */
+/** Pods that have waited this long for an order yield to newer ones, so that a consumer cannot block a machine without paying. */
 const TURN_SECONDS = 1_800;
 
-/** A lease that was prepared, and for which the node is not hired yet. Times in Unix seconds. */
+/** A lease that has been prepared but not yet ordered. Times are in Unix seconds. */
 export interface WaitingLease extends Need {
-  /** When its client first asked for it. */
+  /** When the client first asked the node to prepare the lease. */
   readonly preparedAt: number;
-  /** When its client last asked for it. */
+  /** When the client last asked about the lease. */
   readonly askedAt: number;
-  /** When its last quote ends; 0 if it has none. */
+  /** When the lease's latest quote expires, or 0 if it has none. */
   readonly quotedUntil: number;
   readonly hasPods: boolean;
-  /** Its image can only be pulled after the hire. */
+  /** True if the image is private, and so can be pulled only after the order. */
   readonly isPrivate?: boolean | undefined;
 }
 
 /**
- * What becomes of a waiting lease.
- * - `hold`: its pods may be there, and are made if they are missing
- * - `yield`: its pods make way for others, or are not made; it gets them when the node is hired
- * - `drop`: its client is silent, so its pods go
- * - `forget`: nothing can come of it any more
+ * What to do with a lease that is waiting for its order.
+ * - `hold`: keep its pods, and create them if they are missing
+ * - `yield`: leave the capacity to other leases; it gets pods once it is ordered
+ * - `drop`: delete its pods, because its client has stopped polling
+ * - `forget`: delete the lease, because it can no longer be ordered
  */
 export type Fate = "hold" | "yield" | "drop" | "forget";
 
 /**
- * Decides which waiting leases have pods. Hired leases take precedence. Among waiting ones, those with pods go first,
- * then the oldest; those that have waited for half an hour go last. `isStuck`: a hired lease's pods find no machine.
+ * Decides which leases get pods while they wait for an order. Ordered leases take precedence. Next come waiting leases
+ * that already have pods, then the oldest, and last those that have waited for half an hour. `isStuck` means that an
+ * ordered lease's pods cannot be scheduled.
  */
 export function planWaiting<Lease extends WaitingLease>(
   leases: readonly Lease[],

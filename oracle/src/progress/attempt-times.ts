@@ -4,7 +4,7 @@ import { leaseName } from "../chain/leases.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import { StepReader } from "./step-reader.ts";
 
-/** Interval between writes of a running attempt's steps, in seconds. */
+/** How often a running attempt's training progress is written to the journal. */
 const WRITE_SECONDS = 300;
 
 interface Reading {
@@ -14,7 +14,7 @@ interface Reading {
   writtenAt: number;
 }
 
-/** Notes when each attempt of a lease ran and made steps, from which clients compute a run's goodput. */
+/** Records when each attempt of a lease ran and logged training steps. Clients compute a run's goodput from these times. */
 export class AttemptTimes {
   private readonly journal: Pick<LeaseJournal, "recordAttempts" | "find">;
   private readonly clock: Pick<Clock, "now">;
@@ -25,13 +25,16 @@ export class AttemptTimes {
     this.clock = clock;
   }
 
-  /** Takes the next bytes of the first worker's log. */
+  /** Scans the next bytes of the first worker's log for training steps. */
   read(lease: LeaseRef, bytes: Uint8Array): void {
     const record = this.journal.find(lease);
     if (record?.steps.has("started")) this.readingOf(record).reader.read(bytes, this.now());
   }
 
-  /** Writes down what has changed. Call it before each step of a hired lease. `hasEnded`: its commands have. */
+  /**
+   * Writes new progress to the journal when due. Call it before each action of an ordered lease. `hasEnded` means that the
+   * commands have exited.
+   */
   consider(record: LeaseRecord, hasEnded: boolean): void {
     const last = record.attempts?.at(-1);
     if (last === undefined) return;
@@ -51,7 +54,7 @@ export class AttemptTimes {
       Object.assign(reading, { written: reading.reader.steps, writtenAt: this.now() });
   }
 
-  /** Returns the lease's newest attempts, the oldest first. */
+  /** Returns the lease's most recent attempts, in chronological order. */
   of(record: LeaseRecord): AttemptTime[] {
     const reading = this.readings.get(leaseName(record));
     return (record.attempts ?? []).slice(-MAX_ATTEMPT_TIMES).map((one) => {

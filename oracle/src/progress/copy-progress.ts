@@ -8,13 +8,16 @@ type Arrival = AnswerOf<"saving">["parts"][number];
 
 interface Progress {
   bytes: number;
-  /** Unix milliseconds. */
+  /** When a chunk was last transferred, in Unix milliseconds. */
   movedAt: number;
-  /** What has come since the commands were paused for a move. */
+  /** The chunks received since the run was paused to move to another provider. */
   arrivals: Arrival[];
 }
 
-/** Follows the parts that come from each lease's pods, so that clients see a copy go on, and can pass it on while it does. */
+/**
+ * Tracks the chunks received from each lease's pods, so that clients can see a copy's progress and forward chunks before
+ * it finishes.
+ */
 export class CopyProgress {
   private readonly clock: Pick<Clock, "now">;
   private readonly leases = new Map<string, Progress>();
@@ -23,7 +26,7 @@ export class CopyProgress {
     this.clock = clock;
   }
 
-  /** `from`: the worker, and the name of the pin that has the parts. */
+  /** Records transferred chunks. `from` identifies the worker that sent them and the pin that holds them. */
   note(lease: LeaseRecord, parts: readonly StoredPart[], from?: Omit<Arrival, "name">): void {
     const progress = this.leases.get(leaseName(lease)) ?? { bytes: 0, movedAt: 0, arrivals: [] };
     this.leases.set(leaseName(lease), progress);
@@ -35,13 +38,13 @@ export class CopyProgress {
     }
   }
 
-  /** Returns the bytes that have come, and the seconds since the last of them. */
+  /** Returns the bytes transferred so far, and the seconds since the last transfer. */
   of(lease: LeaseRef): { readonly bytes: number; readonly idleFor: number } | undefined {
     const progress = this.leases.get(leaseName(lease));
     return progress && { bytes: progress.bytes, idleFor: (this.clock.now() - progress.movedAt) / 1000 };
   }
 
-  /** Answers `saving`. */
+  /** Handles the `saving` request: returns one page of the chunks received since the run was paused. */
   arrivals(lease: LeaseRef, offset: number): AnswerOf<"saving"> {
     return {
       parts: this.leases.get(leaseName(lease))?.arrivals.slice(offset, offset + MAX_SAVING_PARTS) ?? [],

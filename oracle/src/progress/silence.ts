@@ -7,7 +7,7 @@ export class SilenceLimit {
   private readonly timer: NodeJS.Timeout;
   private readonly onTouch: (() => void) | undefined;
 
-  /** `ms`: longest silence, milliseconds. Aborts also when `parent` does. `onTouch` passes the progress on. */
+  /** Aborts after `ms` milliseconds without progress, or when `parent` aborts. `onTouch` is called on each report of progress. */
   constructor(parent: AbortSignal, ms: number, onTouch?: () => void) {
     this.onTouch = onTouch;
     this.signal = AbortSignal.any([parent, this.silent.signal]);
@@ -17,7 +17,7 @@ export class SilenceLimit {
     );
   }
 
-  /** Reports progress. */
+  /** Reports progress, which restarts the timer. */
   touch(): void {
     this.timer.refresh();
     this.onTouch?.();

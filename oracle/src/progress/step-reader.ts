@@ -1,19 +1,22 @@
 import type { AttemptSteps } from "@dekuper/protocol";
 
 const NAMED = /(?<![a-z_])(?:global_)?(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d{1,12})(?![.\d])/i;
-/** A bar of tqdm without a description, as Trainer draws it. */
+/** Matches a tqdm progress bar without a description, as the Hugging Face Trainer prints it. */
 const BAR = /^ *\d+%\|[^|]*\| ([1-9]\d{0,11})\/(\d+) \[/;
-/** Bytes to search at the end of each piece of a log, so that a flood costs little. */
+/** Only this many bytes at the end of each piece of a log are searched, so that a flood of output stays cheap. */
 const SEARCHED_BYTES = 4_096;
 const MAX_LINE_LENGTH = 1_000;
-/** After this many rising steps below the highest one, the log counts something else too, such as the steps of each epoch. */
+/**
+ * Parsing stops after this many rising step numbers below the highest one seen: the log must have another counter, such as
+ * steps per epoch.
+ */
 const MAX_FALLS = 3;
-/** Steps that take this many times as long as those before, and this many seconds more, have stalled. */
+/** Training counts as stalled when steps take longer than `factor` times their usual duration plus `seconds`. */
 const STALL = { factor: 3, seconds: 5 } as const;
 
-/** Finds in the log of one attempt when it made which steps. */
+/** Extracts training step numbers and their times from the log of one attempt. */
 export class StepReader {
-  /** Undefined while the log names no rising steps. */
+  /** The first and last training steps found, with their times. Undefined while the log shows no rising step numbers. */
   steps: AttemptSteps | undefined;
   private rest = "";
   private barTotal: string | undefined;
@@ -24,7 +27,7 @@ export class StepReader {
     this.steps = steps;
   }
 
-  /** `at`: when the bytes arrived, Unix time. */
+  /** Parses the next bytes of the log. `at` is when they arrived, in Unix seconds. */
   read(bytes: Uint8Array, at: number): void {
     if (this.falls >= MAX_FALLS) return;
     const before = bytes.length > SEARCHED_BYTES ? "" : this.rest;
@@ -49,7 +52,7 @@ export class StepReader {
 
   private stepIn(line: string): number | undefined {
     const [, done, total] = BAR.exec(line) ?? [];
-    this.barTotal ??= total; // an evaluation has a bar of another length
+    this.barTotal ??= total; // track only the first bar; evaluation bars have a different total
     const step = NAMED.exec(line)?.[1] ?? (total === this.barTotal ? done : undefined);
     return step === undefined ? undefined : Number(step);
   }

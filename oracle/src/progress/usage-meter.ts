@@ -13,13 +13,13 @@ export interface UsageMeterDeps {
   readonly log: Pick<OracleLog, "warn">;
 }
 
-/** The pause between two samples grows by a tenth of the run's age, from the first to the last of these. In seconds. */
+/** The sampling interval starts at `first` seconds and grows by a tenth of the run's age, up to `last`. */
 const PAUSE = { first: 5, last: 60 } as const;
-/** Interval between writes of a running lease's history, in seconds. */
+/** How often a running lease's usage history is written to the journal. */
 const WRITE_SECONDS = 300;
 const ANSWER_MS = 20_000;
 
-/** The history of one run. Times in Unix seconds. */
+/** One run's resource usage history and sampling schedule. Times are in Unix seconds. */
 interface Entry {
   readonly round: number | undefined;
   readonly since: number;
@@ -30,7 +30,7 @@ interface Entry {
   busy?: Promise<void> | undefined;
 }
 
-/** Samples what the first worker of each lease uses, so that its consumer sees that also later, and on any machine. */
+/** Samples the resource usage of each lease's first worker, so that the consumer can view the history later, from any machine. */
 export class UsageMeter {
   private readonly deps: UsageMeterDeps;
   private readonly entries = new Map<string, Entry>();
@@ -40,8 +40,8 @@ export class UsageMeter {
   }
 
   /**
-   * Measures in the background if that is due. Call it before each step of a hired lease. `rank`: of its first worker, while that runs.
-   * `isActing`: the step may end the run, so the history is written first.
+   * Takes a sample in the background if one is due. Call it before each action of an ordered lease. `rank` is the first
+   * worker's rank while it is running. With `isActing`, the history is written first, because the action may end the run.
    */
   consider(record: LeaseRecord, rank: number | undefined, signal: AbortSignal, isActing = false): void {
     const now = this.now();
@@ -79,19 +79,19 @@ export class UsageMeter {
       const stats = await driver.stats(lease, rank, until, false);
       entry.usage = withStats(entry.usage, stats, this.now());
     } catch (error) {
-      // A pod may go at any time, and the history then has a gap.
+      // A pod may disappear at any time, which just leaves a gap in the history.
       if (!until.aborted && !isDekuperError(error))
         log.warn({ lease: leaseName(lease), error: errorFields(error) }, "usage-unknown");
     }
   }
 
-  /** The next run on a kept machine has a history of its own. */
+  /** Returns the history of the lease's current run. Each run that reuses warm pods has its own history. */
   private entryOf(record: LeaseRecord): Entry | undefined {
     const entry = this.entries.get(leaseName(record));
     return entry?.round === record.round?.number ? entry : undefined;
   }
 
-  /** The first sample waits, so that it does not slow the command's start. */
+  /** Starts a run's history. The first sample is delayed, so that it does not slow the command's start. */
   private begin(record: LeaseRecord): Entry {
     const { usage, round } = record;
     const now = this.now();

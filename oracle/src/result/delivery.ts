@@ -1,23 +1,26 @@
 import { type Bundle, type Digest, MAX_PART_BYTES, sealBundle, type TaskKey } from "@dekuper/protocol";
 import type { StoredTree } from "../journal/leases.ts";
 
-/** The results of one worker. */
+/** The output and log of one worker. */
 export interface WorkerResult {
-  /** Its /output, which lies on the node's disk already. Null: it has written nothing. */
+  /** The worker's /output folder, already stored on the node's disk. Null if the worker wrote nothing. */
   readonly tree: StoredTree | null;
-  /** Its log, piece by piece. */
+  /** The worker's log, as a stream of bytes. */
   readonly log: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
-/** A delivery on the node's disk. */
+/** The encrypted bundle of a run's outputs and logs, stored on the node's disk. */
 export interface SealedDelivery {
-  /** Names the bundle. */
+  /** The content hash that identifies the bundle. */
   readonly digest: Digest;
-  /** Sealed bytes of everything in it. */
+  /** The total encrypted size of the bundle, its outputs and its logs, in bytes. */
   readonly size: number;
 }
 
-/** Seals the logs, and names them and the outputs in one bundle. `resultOf` is asked for one rank after the other, from 0 on. */
+/**
+ * Encrypts the logs, and stores one bundle that lists them and the outputs. `resultOf` is called for each rank in order,
+ * starting at 0.
+ */
 export async function sealDelivery(
   key: TaskKey,
   workers: number,
@@ -46,7 +49,7 @@ export async function sealDelivery(
   return { digest: name, size: size + bytes.length };
 }
 
-/** Combines pieces into full parts. Only the last may be smaller. */
+/** Regroups a byte stream into full-size chunks. Only the last chunk may be smaller. */
 async function* inParts(log: WorkerResult["log"]): AsyncGenerator<Uint8Array, void, undefined> {
   let pieces: Uint8Array[] = [];
   let room = MAX_PART_BYTES;

@@ -4,7 +4,7 @@ import type { PrivateKeyAccount } from "viem/accounts";
 import type { EndedRun, LeaseRecord, LeaseSecrets, SignedResult, StopCause } from "../journal/leases.ts";
 import type { SealedDelivery } from "./delivery.ts";
 
-/** How a run ended, as its result says it. */
+/** Returns the outcome to report in a run's signed result. */
 export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcome {
   if (stopped === "consumer" || stopped === "drained" || stopped === "moved" || stopped === "idle")
     return "Stopped";
@@ -16,7 +16,7 @@ export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcom
   return run.exitCode === 0 ? "Success" : "NonZeroExit";
 }
 
-/** Creates the statement of a run's result, and signs it with the operator's key. */
+/** Creates the receipt (statement) for a run's result, and signs it with the operator key. */
 export async function signResult(
   {
     taskId,

@@ -14,27 +14,30 @@ import type { Outcome } from "./tables.ts";
 export interface LedgerDeps {
   readonly db: Pick<Database, "run" | "get">;
   readonly journal: Pick<LeaseJournal, "find">;
-  /** Unix milliseconds. */
+  /** Returns the current time, in Unix milliseconds. */
   readonly now: () => number;
   readonly onError: (error: unknown) => void;
 }
 
-/** Questions about the same task count as one request if less than this lies between them, in seconds. */
+/** Requests about the same task count as one if they are less than this far apart. */
 const SAME_SECONDS = 600;
-/** Anybody can ask, so only the newest requests are kept. */
+/** Anyone can request an offer, so only this many of the newest requests are stored. */
 const MOST_REQUESTS = 50_000;
 
-/** Writes down payments and requests for the node's owner. It never throws, so that a full disk costs no lease its pay. */
+/**
+ * Records payments and offer requests for the node owner's reports. It never throws, so a full disk cannot block a lease's
+ * payment.
+ */
 export class Ledger {
   private readonly deps: LedgerDeps;
-  /** Number of payments since the start. */
+  /** The number of payments since the daemon started. */
   payments = 0;
 
   constructor(deps: LedgerDeps) {
     this.deps = deps;
   }
 
-  /** Records the payments in the receipt of one of the node's transactions. Nobody else's transaction pays a node. */
+  /** Records the payments in a transaction receipt's logs. A node is only ever paid by its own transactions. */
   paid(logs: readonly Log[]): void {
     const { db, journal } = this.deps;
     this.quietly(() => {
@@ -49,7 +52,7 @@ export class Ledger {
         const gpus = record === undefined ? 0 : record.envelope.resources.gpus * record.envelope.workers;
         this.payments++;
         if (amount === 0n) continue;
-        // After a reorg, the same time is paid again.
+        // After a chain reorganization the same period is paid again, so replace the earlier row.
         db.run(
           "INSERT OR REPLACE INTO payments VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
           ...[taskId, index, from, until, String(amount), String(fee)],
@@ -59,7 +62,7 @@ export class Ledger {
     });
   }
 
-  /** Records the node's answer to a task. */
+  /** Records whether the node made an offer for a task or refused it. */
   answered(envelope: Envelope, refused: Refusal | undefined): void {
     this.record(envelope, refused === undefined ? "offered" : outcomeOf(refused));
   }
@@ -92,7 +95,7 @@ export class Ledger {
   }
 }
 
-/** Names the GPUs that a lease has, or `CPU`. */
+/** Returns the name of a lease's GPU model, or `CPU` if it has no GPUs. */
 export function modelOf({
   envelope: { resources },
   pools = [],

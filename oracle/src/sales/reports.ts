@@ -4,20 +4,20 @@ import { Database } from "../journal/database.ts";
 import type { Row } from "../journal/tables.ts";
 import { type Outcome, salesTables } from "./tables.ts";
 
-/** What one consumer has paid for one model on one day. Amounts in token base units. */
+/** What one consumer paid for one GPU model on one day. Amounts are in token base units. */
 export interface Earning {
-  /** Such as `2026-01-31`, in UTC. */
+  /** The date in UTC, such as `2026-01-31`. */
   readonly day: string;
-  /** Of the GPUs, or `CPU`. */
+  /** The GPU model, or `CPU` for leases without GPUs. */
   readonly model: string;
   readonly consumer: string;
   readonly gpuSeconds: number;
-  /** What the owner got, after the market's fee. */
+  /** What the node's owner received, after the market's fee. */
   readonly earned: bigint;
   readonly fee: bigint;
 }
 
-/** Unix times. `until` is the first second after the period. */
+/** A time range in Unix seconds. `until` is exclusive. */
 export interface Period {
   readonly from: number;
   readonly until: number;
@@ -25,7 +25,7 @@ export interface Period {
 
 const DAY = 86_400;
 
-/** Reads a node's earnings, the oldest first. A payment for time on two days is split between them. */
+/** Reads a node's earnings, oldest first. A payment that spans two days is split between them. */
 export function readEarnings(stateDir: string, period: Period): Earning[] {
   const sums = new Map<string, Earning>();
   const sql = "SELECT * FROM payments WHERE until > ? AND since < ? ORDER BY since";
@@ -55,7 +55,7 @@ export function readEarnings(stateDir: string, period: Period): Earning[] {
   return [...sums.values()].sort((one, other) => one.day.localeCompare(other.day));
 }
 
-/** Counts the requests of a period by what became of them, the most frequent first. */
+/** Counts a period's offer requests by outcome, most frequent first. */
 export function readRequests(stateDir: string, period: Period): { outcome: Outcome; count: number }[] {
   const sql = `SELECT outcome, count(*) AS count FROM requests WHERE asked_at >= ? AND asked_at < ?
                GROUP BY outcome ORDER BY count DESC, outcome`;

@@ -20,8 +20,11 @@ const schema = `
   CREATE INDEX requests_by_task ON requests (task, asked_at);
 `;
 
-/** What a node has sold, and what it has not. No lease depends on it. */
+/** The database of a node's payments and offer requests. It serves only reports: no lease depends on it. */
 export const salesTables: Tables = { file: "sales.sqlite", schema, version: 1, synchronous: "NORMAL" };
 
-/** What became of a request: `taken`, `offered` (and not ordered), `gpu-memory`, or the reason of a refusal. */
+/**
+ * The outcome of an offer request: `taken` (ordered), `offered` (but not ordered), `gpu-memory` (too little of it), or
+ * another refusal reason.
+ */
 export type Outcome = string;

@@ -1,3 +1,9 @@
+/**
+ * Moves volumes and caches between the node's disk and a lease's pods. All workers start with the same contents, but only
+ * the first worker's changes are copied back: periodically, and once more after the commands exit. A failed final copy of
+ * a named volume is an error, whereas caches are best effort. See docs/design/volumes.md.
+ */
+
 import {
   CACHES,
   cacheBytesOf,
@@ -38,18 +44,18 @@ export interface LeaseVolumesDeps {
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "warn">;
   readonly settings: Pick<OracleConfig["volumes"], "keep"> & { readonly maxBytes: number };
-  /** Shortest time between two copies while commands run, in milliseconds. */
+  /** The minimum time between two copies of the volumes while commands are running, in milliseconds. */
   readonly intervalMs: number;
 }
 
-/** A pause is at least so many times as long as the copy before it. */
+/** After copying the volumes, the node waits at least this many times as long as the copy took. */
 const PAUSE_FACTOR = 10;
 const SILENT_MS = 2 * 60_000;
 
 const isNamed = ({ folder }: Pick<VolumeKey, "folder">): boolean => /^volume\/\d$/.test(folder);
 const isCache = ({ folder }: VolumeKey): boolean => CACHES.some((name) => folder === `cache/${name}`);
 
-/** Fills the volumes of a lease's pods, and copies those of its first worker back. */
+/** Populates the volumes in a lease's pods, and copies the first worker's volumes back to the node. */
 export class LeaseVolumes {
   private readonly deps: LeaseVolumesDeps;
   private readonly turns = new Map<string, { dueAt: number; stop?: AbortController; done?: Promise<void> }>();
@@ -58,7 +64,7 @@ export class LeaseVolumes {
     this.deps = deps;
   }
 
-  /** Keeps a hired lease's inputs for the next run. Returns their tree, if they have a key of their own. */
+  /** Caches an ordered lease's inputs for the next run. Returns their file tree if they are encrypted with a key of their own. */
   async keepInputs(lease: LeaseRecord): Promise<KeyedTree | undefined> {
     const { inputs: root, volumes = [] } = lease.key ?? {};
     const key = volumes.find(({ folder }) => folder === "inputs");
@@ -70,7 +76,10 @@ export class LeaseVolumes {
     return { root, to: "", seed: key.seed, salt: key.id };
   }
 
-  /** Returns the folders for the workers of an attempt. Leaves out caches for which the task has no room. `features`: of their agents. */
+  /**
+   * Returns the volumes and caches to mount for an attempt, skipping caches that do not fit. `features` lists what the pod
+   * agents support.
+   */
   async open(lease: LeaseRecord, features: readonly string[] = []): Promise<readonly VolumeOrder[]> {
     const { volumes, journal, blobs } = this.deps;
     const { consumer, envelope, key } = lease;
@@ -95,7 +104,7 @@ export class LeaseVolumes {
     return orders;
   }
 
-  /** Starts a copy in the background, if one is due. */
+  /** Starts copying the lease's volumes in the background, if a copy is due. */
   consider(lease: LeaseRecord, rank: number | undefined, signal: AbortSignal): void {
     if (lease.volumes === undefined || rank === undefined) return;
     const { clock, intervalMs } = this.deps;
@@ -115,14 +124,17 @@ export class LeaseVolumes {
     this.turns.set(leaseName(lease), { dueAt: Number.POSITIVE_INFINITY, stop, done });
   }
 
-  /** Takes the last copy, after the commands have ended. Throws the driver's errors for a named volume. */
+  /**
+   * Copies the volumes a final time, after the commands have exited. Throws the cluster driver's errors for named volumes,
+   * but not for caches.
+   */
   async save(lease: LeaseRecord, rank: number | undefined, limit: SilenceLimit): Promise<void> {
     await this.turns.get(leaseName(lease))?.done;
     if (rank !== undefined) await this.copy(lease, rank, limit, true);
     await this.stop(lease);
   }
 
-  /** Aborts a current copy, before the pods are deleted or get other files. */
+  /** Aborts the copy in progress. Call it before deleting the pods or replacing their files. */
   async stop(lease: LeaseRef): Promise<void> {
     const { stop, done } = this.turns.get(leaseName(lease)) ?? {};
     stop?.abort();
@@ -134,7 +146,10 @@ export class LeaseVolumes {
     await Promise.all([...this.turns.values()].map(({ done }) => done));
   }
 
-  /** Returns the line of a lease's present run, and begins it if there is none. `canRefill`: a kept pod can take another tree. */
+  /**
+   * Finds or creates the current run's entry in a volume's history. `canRefill` is true if a warm pod can replace the
+   * volume's contents.
+   */
   private lineOf(lease: LeaseRecord, volume: VolumeKey, canRefill: boolean): Line {
     const { volumes, journal } = this.deps;
     const { consumer, taskId, index } = lease;
@@ -173,10 +188,10 @@ export class LeaseVolumes {
       if (taken === "failed") continue;
       const { root, size: bytes = 0 } = taken ?? {};
       if (isCache(volume)) room -= bytes;
-      // Only the last copy of a cache counts. It need not send again what came before.
+      // Only the final copy of a cache is recorded. Earlier copies just reduce what it has to transfer.
       if (isCache(volume) && !isLast) continue;
       const copies = copiesOfVolume(lease, id);
-      // An unchanged copy is no save. A merge is one, and supersedes its sides.
+      // An unchanged copy is not recorded as a save, unless it is a merge, which must supersede the saves that it merged.
       const isMerge = line?.number === 0 && volume.from?.keys !== undefined;
       if (line ? isMerge || root !== line.root : (root ?? null) !== before) {
         await trees.keep(
@@ -199,7 +214,7 @@ export class LeaseVolumes {
     }
   }
 
-  /** Stores a worker's folder among the lease's copies of the volume, in the place of the copy before. */
+  /** Copies a volume's folder from a worker into the blob store, replacing the lease's previous copy. */
   private async take(
     lease: LeaseRecord,
     { id, from, ...volume }: VolumeKey,
@@ -209,7 +224,7 @@ export class LeaseVolumes {
   ): Promise<Snapshot | undefined> {
     const { driver, blobs, progress } = this.deps;
     const copies = copiesOfVolume(lease, id);
-    // A tree must not name the parts of another key.
+    // A tree must not refer to chunks that are encrypted with another key.
     const hasOneKey = from === undefined || (from.salt === id && !from.keys?.length);
     const store = blobs.forPods({
       known: [

@@ -11,15 +11,18 @@ import type { Line } from "./save-store.ts";
 type Origin = Pick<Line, "root" | "parents" | "isBlind" | "hasConflicts" | "by">;
 
 interface Known {
-  /** The volume with its last save. */
+  /** The volume's latest save on this node, if any. */
   readonly last: Pick<KeptVolume, "root"> | undefined;
-  /** The root that the lease's pods have already. Null: the volume is empty there. */
+  /** The Merkle root of the volume's contents already in the lease's pods. Null if the volume is empty there. */
   readonly inPods: Digest | null | undefined;
-  /** False if their agents fill a volume only once. */
+  /** False if the pod agents can populate a volume only once. */
   readonly canRefill: boolean;
 }
 
-/** Returns what a run's volume begins with, and the saves that this stands for. Clients up to 0.2.0 leave that to the node. */
+/**
+ * Returns a volume's initial contents for a run, and the saves that they descend from. Clients up to Dekuper 0.2.0 leave
+ * this choice to the node.
+ */
 export function originOf(
   { from, parents, hasConflicts }: VolumeKey,
   lines: readonly Line[],
@@ -30,7 +33,7 @@ export function originOf(
   const saveWith = (root: Digest | null | undefined) =>
     lines.findLast((line) => line.number > 0 && line.root === (root ?? undefined));
   const isMoved = inPods === undefined && from !== undefined;
-  // A moved volume takes the place of the save that the client has seen here.
+  // A volume moved from another provider supersedes the save that the client saw on this node.
   const parent = saveWith(inPods === undefined ? last?.root : inPods);
   const root = isMoved ? from.root : inPods === undefined ? last?.root : (inPods ?? undefined);
   return {

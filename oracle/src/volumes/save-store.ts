@@ -4,23 +4,29 @@ import type { Address, Hex } from "viem";
 import type { Database } from "../journal/database.ts";
 import type { Row } from "../journal/tables.ts";
 
-/** A volume among those of all consumers. */
+/** Identifies a volume on this node by its owner and its id. */
 export interface VolumeRef {
   readonly consumer: Address;
   readonly id: Hex;
 }
 
-/** A run that uses a named volume, with its last save. `number` is 0 until it has one: then `root` is what the run began with. */
+/**
+ * One run's entry (its "line") in a named volume's history, with the run's latest save. Before the first save, `number` is
+ * 0 and `root` refers to the contents that the run started with.
+ */
 export interface Line extends KeptSave, LeaseRef {
   readonly replica: string;
   readonly round: number;
-  /** The stamp for the unstamped entries of what it began with. */
+  /** The version stamp to assume for files in the initial contents that have none. */
   readonly by?: string | undefined;
 }
 
 const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
 
-/** Records the lines of named volumes: see `lineage.ts` of the protocol. `VolumeStore` has the volumes themselves. */
+/**
+ * Stores which runs have used each named volume, and what they saved (see the protocol's `lineage.ts`). `VolumeStore`
+ * stores the volumes themselves.
+ */
 export class SaveStore {
   private readonly db: Database;
 
@@ -28,18 +34,18 @@ export class SaveStore {
     this.db = db;
   }
 
-  /** The oldest first. */
+  /** Returns the entries of the runs that have used a volume, oldest first. */
   linesOf({ consumer, id }: VolumeRef): Line[] {
     const sql = `SELECT saves.*, replica FROM saves JOIN volumes ON volume = volumes.number WHERE volume = ${ONE} ORDER BY line`;
     return this.db.all(sql, consumer, id).map(lineOf);
   }
 
-  /** Returns the number of a volume's last line. */
+  /** Returns the sequence number of the latest run that used a volume, or 0 if none has. */
   countOf({ consumer, id }: VolumeRef): number {
     return Number(this.db.get(`SELECT lines FROM volumes WHERE number = ${ONE}`, consumer, id)?.lines ?? 0);
   }
 
-  /** Adds a line, and its volume if that is new. */
+  /** Adds a run to a volume's history, creating the volume if necessary. */
   begin(
     { consumer, id, label, keptUntil }: VolumeRef & { readonly label: Hex; readonly keptUntil: number },
     line: Omit<Line, "replica" | "line" | "number" | "bytes" | "savedAt">,
@@ -59,7 +65,7 @@ export class SaveStore {
     });
   }
 
-  /** Records a line's next save. Clients up to 0.2.0 see only that one. */
+  /** Records a run's new save, and makes it the volume's latest, which is the only save that clients up to Dekuper 0.2.0 see. */
   save({ consumer, id }: VolumeRef, { line, number, taskId, root, bytes, savedAt }: Line): void {
     const state = [root ?? null, bytes, savedAt];
     this.db.transaction(() => {
@@ -78,7 +84,7 @@ export class SaveStore {
     this.db.run(`DELETE FROM saves WHERE volume = ${ONE} AND line = ?`, consumer, id, line);
   }
 
-  /** Records the bytes of all of a volume's saves together. */
+  /** Records the combined size of all of a volume's saves, in bytes. */
   measure({ consumer, id }: VolumeRef, bytes: number): void {
     this.db.run(
       "UPDATE volumes SET side_bytes = max(0, ? - bytes) WHERE consumer = ? AND id = ?",

@@ -26,24 +26,24 @@ export interface VolumeServiceDeps {
   readonly volumes: VolumeStore;
   readonly blobs: Pick<BlobStore, "add" | "pins" | "drop" | "bytesOf" | "freeBytes" | "sync">;
   readonly journal: Pick<LeaseJournal, "find" | "live">;
-  /** `keep` in seconds. */
+  /** How long volumes are retained (`keep`, in seconds), and the limit on their total size. */
   readonly settings: { readonly keep: number; readonly maxBytes: number };
-  /** What must stay free on the disk, in bytes [0]. */
+  /** The disk space that must stay free, in bytes. Defaults to 0. */
   readonly reserveBytes?: number;
-  /** In milliseconds. */
+  /** Returns the current time, in Unix milliseconds. */
   readonly now: () => number;
 }
 
-/** Volumes in one answer. With the longest labels they fit into a header. */
+/** The number of volumes per response. This many fit in a message header even with the longest labels. */
 const PAGE = 8;
-/** Room for the saves in one answer, in bytes. */
+/** The size limit for the list of a volume's saves in one response. */
 const SAVES_BYTES = MAX_HEADER_BYTES - 1_024;
-/** One consumer's named volumes may take this share of the room. */
+/** The fraction of the node's volume storage that one consumer's named volumes may use. */
 const CONSUMER_SHARE = 1 / 4;
-/** Caches and inputs give way while the disk has less than this free beside its reserve, in bytes. */
+/** Caches and cached inputs are evicted while the disk has less than this much free space beyond its reserve. */
 const SPARE_BYTES = 8 * 2 ** 30;
 
-/** Answers consumers' requests about their volumes, and keeps them within the provider's limits. */
+/** Handles consumers' requests about their volumes, and keeps volume storage within the provider's limits. */
 export class VolumeService implements Pick<Answers, "volumes" | "saves" | "discard" | "reuse"> {
   readonly trees: VolumeTrees;
   private readonly deps: VolumeServiceDeps;
@@ -53,13 +53,16 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
     this.trees = new VolumeTrees(deps);
   }
 
-  /** Returns what an offer says about volumes. Only a volume's consumer knows its id. */
+  /** Returns the stored size of these volumes and the retention time, for an offer. Only a volume's owner knows its id. */
   offerFor(ids: readonly Hex[] = []): { readonly keptBytes?: number; readonly volumeSeconds?: number } {
     const { volumes, settings } = this.deps;
     return settings.maxBytes === 0 ? {} : { keptBytes: volumes.bytesOf(ids), volumeSeconds: settings.keep };
   }
 
-  /** Tells whether the node takes a task with named volumes. A run that it has taken may exceed the limits, and loses nothing. */
+  /**
+   * Tells whether there is space to accept a task with named volumes. Once accepted, a run may exceed the limits without
+   * losing data.
+   */
   hasRoom(consumer: Address | undefined): boolean {
     const { volumes, settings } = this.deps;
     const own = consumer === undefined ? 0 : volumes.namedBytes(consumer);
@@ -132,18 +135,18 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
     const trees = prefixesOf(consumer, id).map((prefix) => prefix + root);
     await blobs.add(start, [], trees);
     await blobs.add(uploadsOf(record), [], trees);
-    // A tree's pin goes as a whole. So if it is here now, it was whole before.
+    // A tree's pin is only ever dropped as a whole, so if it still exists, the calls above saw the complete tree.
     const isHere = (await blobs.pins(treesOfVolume({ consumer, id, isNamed: true }) + root)).length > 0;
     return { has: isStart ? String(Number(isHere)) : "" };
   }
 
-  /** Removes what has expired or has no room. `now` is Unix time. */
+  /** Removes expired volumes, and evicts caches if disk space is short. `now` is in Unix seconds. */
   async tidy(now: number): Promise<void> {
     const { blobs, reserveBytes = 0 } = this.deps;
     await this.free(Math.max(0, reserveBytes + SPARE_BYTES - (await blobs.freeBytes())), now);
   }
 
-  /** Removes caches and inputs of so many bytes, and what has expired at a Unix time. */
+  /** Evicts caches and cached inputs to free `bytes`, and removes volumes that have expired by `now` (Unix seconds). */
   async free(bytes: number, now: number): Promise<void> {
     const { volumes, blobs, journal, settings } = this.deps;
     volumes.sweep(now, Math.min(settings.maxBytes, volumes.bytes - bytes));
@@ -159,7 +162,7 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
         released.add(treesOfVolume(volume));
         continue;
       }
-      // The inputs of each day expire by themselves.
+      // Cached inputs are pinned per day, and each day's pin expires separately.
       const found = volumes.find(consumer, id);
       if (inUse.has(id) || (found && changedAt / 1000 + settings.keep > now)) continue;
       await blobs.drop([name]);

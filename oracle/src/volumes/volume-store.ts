@@ -4,7 +4,11 @@ import type { Database } from "../journal/database.ts";
 import type { Row, Tables } from "../journal/tables.ts";
 import { SaveStore } from "./save-store.ts";
 
-/** Times in Unix seconds. `is_named`: the node must keep it until `kept_until`; others may go earlier. `volume_parts` has only rows of release 0.2.0, until the daemon has moved them to pins. */
+/**
+ * Schema version 1. Times are in Unix seconds. A volume with `is_named` must be retained until `kept_until`, while others
+ * may be evicted earlier. `volume_parts` only holds rows written by Dekuper 0.2.0, until the daemon has converted them to
+ * pins.
+ */
 const firstSchema = `
   CREATE TABLE volumes (
     number INTEGER PRIMARY KEY, consumer TEXT NOT NULL, id TEXT NOT NULL, label TEXT NOT NULL, is_named INTEGER NOT NULL,
@@ -19,8 +23,9 @@ const firstSchema = `
   CREATE INDEX volume_parts_by_digest ON volume_parts (digest);
 `;
 /**
- * A named volume's row describes its last save, and has `saved_at` 0 before the first. `side_bytes`: what its other saves add. A volume of
- * release 0.2.0 gets the replica and the line that clients assume for it.
+ * Schema version 2 adds the history of saves. A named volume's row describes its latest save, and has `saved_at` 0 before
+ * the first. `side_bytes` is the extra space that its other saves use. Volumes from Dekuper 0.2.0 get the `replica` and
+ * `line` values that clients assume for them.
  */
 const withSaves = `
   ALTER TABLE volumes ADD COLUMN replica TEXT;
@@ -44,12 +49,12 @@ export const volumeTables: Tables = {
   synchronous: "FULL",
 };
 
-/** A new state of a cache, or of a project's inputs. */
+/** A new version of a cache, or of a project's cached inputs. */
 export interface Saving extends Pick<VolumeKey, "id" | "label"> {
   readonly consumer: Address;
   readonly taskId: Hex;
   readonly root?: Digest | undefined;
-  /** Sealed bytes. */
+  /** The encrypted size, in bytes. */
   readonly bytes: number;
   readonly savedAt: number;
   readonly keptUntil: number;
@@ -57,7 +62,10 @@ export interface Saving extends Pick<VolumeKey, "id" | "label"> {
 
 const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
 
-/** Records the volumes, whose parts have pins: see `treesOfVolume`. The node has a volume's key only while a run uses it. */
+/**
+ * Stores the metadata of volumes. Their chunks are pinned in the blob store (see `treesOfVolume`). The node has a volume's
+ * key only while a run uses it.
+ */
 export class VolumeStore {
   readonly saves: SaveStore;
   private readonly db: Database;
@@ -81,7 +89,7 @@ export class VolumeStore {
     this.db.run(`UPDATE volumes SET bytes = ? WHERE number = ${ONE}`, bytes, consumer, id);
   }
 
-  /** Never shortens the time. */
+  /** Extends a volume's retention to `until` (Unix seconds). Never shortens it. */
   keepUntil(consumer: Address, id: Hex, until: number): void {
     this.db.run(
       `UPDATE volumes SET kept_until = max(kept_until, ?) WHERE number = ${ONE}`,
@@ -96,7 +104,7 @@ export class VolumeStore {
     return row && volumeOf(row);
   }
 
-  /** Returns at most `most` volumes of a consumer, by id. */
+  /** Returns up to `most` of a consumer's volumes, ordered by id. */
   list(
     consumer: Address,
     { ids, after = "" }: { ids?: readonly Hex[] | undefined; after?: string | undefined },
@@ -120,7 +128,7 @@ export class VolumeStore {
     return Number(this.db.get(sql, JSON.stringify(ids))?.bytes);
   }
 
-  /** Returns the bytes of the named volumes, of one consumer or of all. */
+  /** Returns the total size of one consumer's named volumes, or of all consumers' if none is given. */
   namedBytes(consumer?: Address): number {
     const sql =
       "SELECT total(bytes + side_bytes) AS bytes FROM volumes WHERE is_named AND (?1 IS NULL OR consumer = ?1)";
@@ -128,8 +136,8 @@ export class VolumeStore {
   }
 
   /**
-   * Removes what has expired. While the rest exceeds `maxBytes`, it removes caches and inputs: the least recently used
-   * one of the consumer who has most.
+   * Removes expired volumes. Then evicts caches and cached inputs until the total is within `maxBytes`, each time taking
+   * the least recently used entry of the consumer with the most cached data.
    */
   sweep(now: number, maxBytes: number): void {
     const { db } = this;
@@ -139,7 +147,7 @@ export class VolumeStore {
     while (this.bytes > maxBytes && db.run(`DELETE FROM volumes WHERE number = (${next})`) > 0);
   }
 
-  /** Sealed bytes of all volumes. */
+  /** The total encrypted size of all volumes, in bytes. */
   get bytes(): number {
     return Number(this.db.get("SELECT total(bytes + side_bytes) AS bytes FROM volumes")?.bytes);
   }

@@ -9,16 +9,16 @@ export interface VolumeTreesDeps {
   readonly volumes: Pick<VolumeStore, "find" | "saves">;
   readonly blobs: Pick<BlobStore, "add" | "pins" | "drop" | "sync" | "bytesOf">;
   readonly journal: Pick<LeaseJournal, "find">;
-  /** In milliseconds. */
+  /** Returns the current time, in Unix milliseconds. */
   readonly now: () => number;
 }
 
 type Kind = VolumeRef & { readonly isNamed: boolean };
 
-/** A superseded save stays while it is read, so that its transfer to another node can end. This long after the last read, in milliseconds. */
+/** A superseded save is retained for this long after it was last read, so that a transfer to another node can finish. */
 const READ_MS = 60_000;
 
-/** Keeps the trees of volumes and caches as long as they are needed, and no longer. */
+/** Pins the file trees of volumes and caches in the blob store, and releases them once they are no longer needed. */
 export class VolumeTrees {
   private readonly deps: VolumeTreesDeps;
   private readonly saves: SaveStore;
@@ -29,7 +29,7 @@ export class VolumeTrees {
     this.saves = deps.volumes.saves;
   }
 
-  /** Tells whether a line can still save. */
+  /** Tells whether the run behind a history entry is still active, and so may save the volume again. */
   isOpen(line: Line): boolean {
     const record = this.deps.journal.find(line);
     return (
@@ -37,7 +37,7 @@ export class VolumeTrees {
     );
   }
 
-  /** Takes over a tree from the pin `from`, and then calls `record`. Drops what that supersedes. */
+  /** Pins a tree for the volume, taking its chunks from the pin `from`. Then calls `record`, and drops superseded trees. */
   keep(volume: Kind, tree: { readonly root: Digest; readonly from: string } | undefined, record: () => void) {
     return this.inTurn(volume, async (): Promise<void> => {
       if (tree !== undefined) {
@@ -49,7 +49,7 @@ export class VolumeTrees {
     });
   }
 
-  /** Drops the trees that no side of a merge, no running lease and no transfer needs. */
+  /** Drops a volume's trees that are not needed by a future merge, a running lease or a transfer. */
   release(volume: Kind): Promise<void> {
     return this.inTurn(volume, () => this.dropSuperseded(volume));
   }
@@ -69,7 +69,7 @@ export class VolumeTrees {
       this.saves.measure(volume, await blobs.bytesOf([treesOfVolume(volume)]));
   }
 
-  /** A tree has its pin before its record, so nothing may drop pins in between. */
+  /** Serializes work on a volume. A tree is pinned before it is recorded, so no cleanup may run in between. */
   private inTurn(volume: Kind, work: () => Promise<void>): Promise<void> {
     const name = treesOfVolume(volume);
     const done = (this.turns.get(name) ?? Promise.resolve()).then(work);
