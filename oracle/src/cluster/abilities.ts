@@ -8,15 +8,16 @@ import { POD_GROUP_API } from "./objects/job.ts";
 import { LEASE_PREFIX, labels, MANAGED_BY, names } from "./objects/names.ts";
 import { locked, unprivileged } from "./objects/pod.ts";
 
-/** Operator address in the labels of probes' objects. No oracle has this address, so none treats them as its own. */
+/** The operator address in the labels of test objects. No daemon has this address, so none treats them as its own. */
 export const PROBE_NODE = zeroAddress;
 
 const REMOVE_MS = 10_000;
 
 /**
- * Tries whether a lease's pods can have a user namespace in which images keep their own user, root included. Pod security
- * `restricted` allows that from Kubernetes 1.35 on, and before with the feature gate `UserNamespacesPodSecurityStandards`.
- * Only a namespace that enforces the standard can tell, so one exists for a moment. Creates no pod.
+ * Tests whether a lease's pods may run in a user namespace as their image's user, including root. The `restricted` Pod
+ * Security Standard allows this from Kubernetes 1.35, and earlier with the feature gate
+ * `UserNamespacesPodSecurityStandards`. The test briefly creates a namespace that enforces the standard, and submits a pod
+ * to it as a dry run.
  */
 export async function takesUserNamespaces(
   api: KubernetesApi,
@@ -47,7 +48,7 @@ export async function takesUserNamespaces(
     if (asDekuperError(error, "try a pod").code === "CLUSTER_REFUSED") return false;
     throw error;
   } finally {
-    // Not the caller's signal, so that this survives Ctrl-C. If it fails, the next doctor deletes the empty namespace.
+    // Use a separate signal so that cleanup survives Ctrl-C. If it fails, the next doctor run deletes the empty namespace.
     const until = AbortSignal.timeout(REMOVE_MS);
     await api.delete(`/api/v1/namespaces/${namespace}`, undefined, until).catch(() => undefined);
   }
@@ -64,8 +65,8 @@ function restrictedNamespace(name: string) {
 }
 
 /**
- * Asks whether the scheduler supports gang scheduling: it places all pods of a group or none. Kubernetes 1.37
- * has this off by default.
+ * Checks whether the cluster supports gang scheduling, which places all pods of a group or none. It is off by default in
+ * Kubernetes 1.37.
  */
 export async function schedulesGangs(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
   const group = await api.get<V1APIResourceList>(`/apis/${POD_GROUP_API}`, signal).catch(unlessGone);

@@ -11,8 +11,8 @@ const dockerConfigSchema = z.object({
 });
 
 /**
- * Lets the pods of a namespace pull the agent's image, if it is private. Reads the file each time, so a new login needs no restart.
- * Throws `CONFIG_INVALID`.
+ * Creates the pull secret for the agent's image in a namespace, if the image is private. The credentials file is read on
+ * every call, so changing it needs no restart. Throws `CONFIG_INVALID`.
  */
 export async function applyAgentLogin(
   api: Pick<KubernetesApi, "apply">,
@@ -25,7 +25,7 @@ export async function applyAgentLogin(
   await api.apply(renderAgentLogin(namespace, agentImage, login), signal);
 }
 
-/** Returns the login whose server has the most of the repository's path. */
+/** Reads the credentials for a repository from a Docker `config.json`. The entry with the longest matching prefix wins. */
 export async function readLogin(file: string, repository: string): Promise<RegistryLogin> {
   const invalid = (problem: string) => {
     const fix = "Make the pull secret with `kubectl create secret docker-registry`: see deploy/README.md.";
@@ -50,7 +50,7 @@ export async function readLogin(file: string, repository: string): Promise<Regis
   throw invalid(`has no user and password for ${repository}`);
 }
 
-/** `https://index.docker.io/v1/` becomes `docker.io/`. */
+/** Converts a registry URL to a prefix of image names: `https://index.docker.io/v1/` becomes `docker.io/`. */
 function scopeOf(server: string): string {
   return repositoryOf(`${server.replace(/^https?:\/\//, "").replace(/(\/v[12])?\/*$/, "")}/`);
 }

@@ -1,3 +1,9 @@
+/**
+ * Computes how much of a cluster tasks can use. It counts as the Kubernetes scheduler does: each machine's allocatable
+ * resources minus the requests of its pods. Total capacity subtracts only DaemonSet and static pods, which are always
+ * there, while free capacity subtracts every pod.
+ */
+
 import type { Isolation, LeaseRef } from "@dekuper/protocol";
 import type { V1ResourceRequirements } from "@kubernetes/client-node";
 import type { KubernetesApi, Wire, WireNode, WirePod } from "./api/kubernetes-api.ts";
@@ -13,7 +19,7 @@ import { hasEnded } from "./workers/pods.ts";
 
 type CapacityOptions = ForSale & { readonly cpuRequestShare?: number };
 
-/** Pods that the caller knows already, and the label selector of all others. */
+/** Pods that the caller has cached, and a label selector that matches all other pods. */
 export interface KnownPods {
   readonly pods: readonly WirePod[];
   readonly others: string;
@@ -47,8 +53,8 @@ export async function readCapacity(
 }
 
 /**
- * Computes the resources that tasks can use on these machines. `pods` are all pods there that have not ended.
- * A machine has as many vCPUs as pods can request: see `podRoom`.
+ * Computes the resources that tasks can use on these machines. `pods` are all their pods that have not ended. vCPUs are
+ * counted by what pods request, so a `cpuRequestShare` below 1 yields more of them: see `podRoom`.
  */
 export function capacityOf(
   nodes: readonly WireNode[],
@@ -72,7 +78,7 @@ export function capacityOf(
   };
 }
 
-/** Withholds a machine's free GPUs until they have passed their test. It stays in the node's offer, and its leases go on. */
+/** Withholds a machine's free GPUs until they pass their test. The machine stays in the node's offer, and its leases continue. */
 function onlyTested(free: ClusterMachine[], node: WireNode, verdicts?: GpuVerdicts): ClusterMachine[] {
   if (verdicts === undefined || gpuKindsOf(node).length === 0) return free;
   const gpuSet = gpuSetOf(node);
@@ -85,9 +91,8 @@ function onlyTested(free: ClusterMachine[], node: WireNode, verdicts?: GpuVerdic
 }
 
 /**
- * Returns the free resources of a machine with these pods, less those of the agent of one task. A machine
- * with several kinds of GPUs (slices of different sizes) counts as several machines, each with an equal share
- * of the other resources.
+ * Returns what is free on a machine after subtracting these pods and one agent. A machine with several kinds of GPUs (MIG
+ * slices of different sizes) counts as several machines, each with an equal share of the other resources.
  */
 function machinesOf(node: WireNode, taken: readonly WirePod[], options: CapacityOptions): ClusterMachine[] {
   const { cpuRequestShare = 1, rdma } = options;
@@ -101,7 +106,7 @@ function machinesOf(node: WireNode, taken: readonly WirePod[], options: Capacity
   const machine = {
     gpus: 0,
     gpuModel: "",
-    // A machine that accepts no more pods has no room, even if other resources are free.
+    // A machine at its pod limit has no capacity, even if other resources are free.
     vCpus: left("pods") < 1 ? 0 : share(left("cpu") / cpuRequestShare + 1e-9),
     memoryMiB: share(left("memory") / 2 ** 20 - helperRoom.memoryMiB),
     storageMiB: share(left("ephemeral-storage") / 2 ** 20 - helperRoom.storageMiB),
@@ -168,7 +173,7 @@ export function requestOf({ spec }: WirePod, resource: string): number {
   return (asked ?? Math.max(most, together)) + quantity(spec?.overhead?.[resource] ?? "0");
 }
 
-/** The kubelet's `nodeStatusMaxImages`, unless it was configured. */
+/** The default of the kubelet's `nodeStatusMaxImages`. */
 const LISTED_IMAGES = 50;
 
 /** The images on these machines. */

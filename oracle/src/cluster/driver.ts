@@ -1,3 +1,12 @@
+/**
+ * The interface through which the daemon runs leases on its cluster.
+ *
+ * A lease's pods are created before the consumer orders, and an agent in each waits for the command. The daemon then
+ * starts an attempt, observes it, takes snapshots of its folders, and finally releases the pods and deletes their
+ * namespace. Files move in both directions as encrypted chunks. Every call is safe to repeat, so a daemon can resume after
+ * a crash.
+ */
+
 import type { Duplex } from "node:stream";
 import type {
   Digest,
@@ -18,50 +27,50 @@ import type { ClusterMachine } from "./pools.ts";
 export type { LeaseEnd, LeaseStage, Traffic, WorkerObservation } from "./observation.ts";
 export type { LeaseObservation, Moment };
 
-/** The pods to create before the node is hired, when their command is still unknown. */
+/** Describes the pods to create before the consumer orders, when their command is still unknown. */
 export interface PodOrder extends LeaseRef {
   /** The task's requirements. `workers` is the number of pods. */
   readonly envelope: Envelope;
   /** The pools of machines that the lease's price covers: see `poolOf`. Default: all. */
   readonly pools?: readonly string[] | undefined;
-  /** The one machine for the pods of a test. */
+  /** The hostname of the machine to which a test's pods are pinned. */
   readonly host?: string | undefined;
-  /** Registry login for a private image, known only after the hire. */
+  /** Registry credentials for a private image. They are known only after the consumer has ordered. */
   readonly login?: RegistryLogin | undefined;
 }
 
-/** A host of the provider's own network that it has named. */
+/** A host in the provider's private network that the provider has opened to tasks. */
 export interface PrivateHost {
   readonly host: string;
   readonly port: number;
-  /** Those of its addresses that tasks may reach. */
+  /** The host's IP addresses that tasks may reach. */
   readonly addresses: readonly string[];
-  /** Why there are none, for the provider. It follows the name in a sentence. */
+  /** Why `addresses` is empty, worded to follow the host's name in a message to the provider. */
   readonly problem?: string;
 }
 
 /** The new time limit of a lease's commands, in seconds. */
 export interface ExtendOrder {
-  /** The pods' time before the extensions of this run. */
+  /** The pods' time limit before this run's extensions. */
   readonly duration: number;
-  /** What those have added. 0: only the pods get more time. */
+  /** The time added by this run's extensions. If it is 0, the pods' lifetime is extended but not the commands' limit. */
   readonly extendedSeconds: number;
-  /** The most that the commands may run from now on. */
+  /** The maximum time for which the commands may still run, counted from now. */
   readonly mostSeconds: number;
 }
 
-/** Sealed parts on the node's disk. */
+/** The store of encrypted chunks on the node's disk. */
 export interface Parts {
   has(name: Digest): Promise<boolean>;
-  /** The sealed bytes, at most `MAX_SEALED_BYTES`. Throws if the part is not there. */
+  /** Returns a chunk's encrypted bytes, at most `MAX_SEALED_BYTES`. Throws if the chunk is missing. */
   read(name: Digest): Promise<Uint8Array>;
-  /** Stores a sealed part, unless it exists. Throws `BLOB_CORRUPT` if the name is not that of the bytes. */
+  /** Stores an encrypted chunk unless it exists. Throws `BLOB_CORRUPT` if `name` is not the digest of the bytes. */
   put(name: Digest, bytes: Uint8Array): Promise<void>;
-  /** @internal Moves parts without this thread, where a pod's address can be reached. */
+  /** @internal Transfers chunks to and from pods with a reachable IP address, bypassing this thread. */
   readonly plane?: DataPlane;
 }
 
-/** An agent's `HOST:PORT`, and the token with which parts move there. */
+/** An agent's `HOST:PORT`, and the token that authorises chunk transfers to and from it. */
 export interface PodWay {
   readonly address: string;
   readonly token: string;
@@ -70,9 +79,9 @@ export interface PodWay {
 /** An agent's `HOST:PORT`, its certificate as DER in base64, and a token for one ssh connection. */
 export type SshWay = Readonly<Record<"address" | "certificate" | "token", string>>;
 
-/** The store's own connections to pods. They throw `PEER_UNREACHABLE` if a pod does not answer. */
+/** Direct transfers between the chunk store and pods. They throw `PEER_UNREACHABLE` if a pod does not answer. */
 export interface DataPlane {
-  /** The parts that a snapshot need not bring. */
+  /** Returns the chunks that the store already has, which a snapshot need not transfer. */
   known(): Promise<readonly Digest[]>;
   send(pod: PodWay, names: readonly Digest[], signal: AbortSignal): Promise<void>;
   receive(pod: PodWay, wish: SnapshotWish, signal: AbortSignal): Promise<Omit<Snapshot, "parts"> | undefined>;
@@ -84,74 +93,74 @@ export interface Mesh {
   readonly ranks: readonly number[];
   /** Number of workers at all providers. */
   readonly workers: number;
-  /** Seed of the Ed25519 key with which they prove to the others who they are. */
+  /** The seed of the Ed25519 key with which this lease's workers authenticate to the other workers. */
   readonly key: Hex;
-  /** The node's door presents it to them. */
+  /** The token with which the node's mesh relay authenticates to this lease's workers. */
   readonly token: Hex;
-  /** The leases of the same run at other providers. `key`: public key of their workers. */
+  /** The run's leases at other providers. `key` is the public key of their workers. */
   readonly far: readonly (LeaseRef & {
     readonly ranks: readonly number[];
     readonly key: Hex;
   })[];
 }
 
-/** A tree below /input with a key of its own: data that outlives the run. */
+/** A file tree under /input that has its own encryption key, because its data outlives the run. */
 export interface KeyedTree {
   readonly root: Digest;
-  /** Its place below /input. All its paths begin with it. Empty: it has the consumer's own inputs. */
+  /** The tree's folder under /input, with which all its paths begin. Empty for the consumer's own inputs. */
   readonly to: string;
-  /** 32 secret bytes. */
+  /** The 32 secret bytes from which the tree's key is derived. */
   readonly seed: Hex;
   readonly salt: Hex;
 }
 
-/** A folder of the workers that outlives the run: see `VolumeKey`. */
+/** A volume to set up in the workers, that is, a folder that outlives the run: see `VolumeKey`. */
 export interface VolumeOrder extends Pick<KeyedTree, "seed" | "salt"> {
   readonly folder: string;
-  /** Names the run that saves it. If that changes, a kept pod gets `from` too. */
+  /** Identifies the run that saves this volume. When it changes, a reused pod also restores `from`. */
   readonly line?: string | undefined;
-  /** What a new pod begins with. */
+  /** The saved content with which a new pod's volume starts. */
   readonly from?: VolumeKey["from"];
 }
 
 /** What runs in the prepared pods. */
 export interface RunOrder {
-  /** Number from 1. Each attempt starts only once. A new attempt first ends the commands of the previous one. */
+  /** The attempt's number, from 1. Each attempt starts only once, after ending the commands of the previous one. */
   readonly attempt: number;
   readonly spec: TaskSpec;
   /** The task key's 32 secret bytes. */
   readonly seed: Hex;
-  /** Root of the inputs' tree. */
+  /** The root digest of the inputs' file tree. */
   readonly inputs?: Digest | undefined;
-  /** Other trees in /input. */
+  /** Additional file trees to unpack in /input. */
   readonly trees?: readonly KeyedTree[] | undefined;
-  /** Roots of the checkpoint's trees, by rank. Every worker gets the files of all, unless the spec has `ownShards`. */
+  /** The root digests of the checkpoint's trees, by rank. Every worker gets all their files, unless the spec sets `ownShards`. */
   readonly checkpoint?: readonly Digest[];
-  /** The `NODE_RANK` that has saved each of these trees. */
+  /** The `NODE_RANK` that saved each tree in `checkpoint`. */
   readonly savedBy?: readonly number[] | undefined;
   /** Roots of what earlier attempts wrote to /output and the working folder, by `NODE_RANK`. A pod that takes over a rank gets its files. */
   readonly outputs?: readonly (Digest | undefined)[] | undefined;
-  /** Makes the pods that keep their ranks return to `outputs` too. */
+  /** If true, pods that keep their rank also roll their files back to `outputs`. */
   readonly rollsBack?: boolean;
   /** A line for the first worker's log. */
   readonly notice?: string | undefined;
   /** Names of the variables whose values the agents mask in the log. */
   readonly masked?: readonly string[] | undefined;
   readonly volumes?: readonly VolumeOrder[] | undefined;
-  /** Set from the second run in the same pods on. */
+  /** Set when a later run reuses the pods: its number, its first attempt, and the number of the run whose setup still applies. */
   readonly round?: Readonly<Record<"number" | "firstAttempt" | "setup", number>> | undefined;
   /** Seconds until the commands get SIGTERM. Their output can still be read afterwards. */
   readonly runSeconds: number;
-  /** Minimum number of workers for the start. Default: all. */
+  /** The minimum number of ready workers needed to start. Default: all. */
   readonly fewest?: number;
-  /** The lease's site, if the run has several providers. */
+  /** The index of this provider in the run, if the run has several. */
   readonly site?: number | undefined;
 }
 
-/** Sealed inputs for waiting pods: the names of their parts, and the trees whose keys are known before the hire. */
+/** Encrypted inputs to preload into waiting pods: chunk digests, and the trees whose keys are known before the order. */
 export type EarlyInputs = {
   readonly names: readonly Digest[];
-  /** The only worker that needs these parts. Default: all. */
+  /** The rank of the only worker that needs these chunks. Default: all workers get them. */
   readonly rank?: number | undefined;
 } & Pick<RunOrder, "trees">;
 
@@ -163,27 +172,27 @@ export type LogBytes = { readonly offset: number; readonly bytes: AsyncIterable<
 
 /** What a snapshot should contain. */
 export interface SnapshotWish {
-  /** `output`, `checkpoint`, or that of a `VolumeOrder`. */
+  /** The folder to copy: `output`, `checkpoint`, or the `folder` of a `VolumeOrder`. */
   readonly folder: string;
   readonly maxBytes: number;
   readonly have?: readonly Digest[];
-  /** Marks the entries of a volume that have changed. */
+  /** The version to assign to a volume's changed entries. */
   readonly stamp?: string | undefined;
-  /** Takes the files that `freeze` holds. */
+  /** If true, the snapshot uses the files as they were frozen by `freeze`. */
   readonly isFrozen?: boolean;
-  /** Marks the files that look half-written. */
+  /** If true, files that look half-written are marked as such in the snapshot. */
   readonly isCut?: boolean;
-  /** Only an agent of release 0.3.0 leaves these folders out. */
+  /** Folders to exclude from the snapshot. Only agents of Dekuper 0.3.0 honour this. */
   readonly heldBack?: readonly string[];
 }
 
-/** A folder of a worker, as sealed parts that lie on the node's disk. */
+/** A copy of a worker's folder, stored as encrypted chunks on the node's disk. */
 export interface Snapshot {
-  /** Names the tree. */
+  /** The root digest, which identifies the file tree. */
   readonly root: Digest;
-  /** Every part of the tree, root and index too. Empty if the store has received them by itself. */
+  /** Every chunk of the tree, including root and index. Empty if the store fetched them directly from the pod. */
   readonly parts: readonly Digest[];
-  /** Sealed bytes of the tree. */
+  /** The tree's encrypted size, in bytes. */
   readonly size: number;
 }
 
@@ -211,36 +220,39 @@ export interface ClusterImages {
 }
 
 /**
- * The oracle's access to one Kubernetes cluster. Every call can be repeated after a crash, and affects only
- * objects of this oracle. Errors are `CLUSTER_UNREACHABLE` (try again) and `CLUSTER_REFUSED` (final).
+ * The daemon's access to one Kubernetes cluster. Every call can be repeated after a crash, and affects only this daemon's
+ * objects. Errors are `CLUSTER_UNREACHABLE` (try again) and `CLUSTER_REFUSED` (final).
  */
 export interface ClusterDriver {
   /** Connects, and finds out whether the cluster supports user namespaces and gang scheduling. */
   start(signal: AbortSignal): Promise<void>;
   stop(): Promise<void>;
-  /** Makes new pods without user namespaces, or with them again, because a test has shown what works. */
+  /** Turns user namespaces off or back on for new pods, after a test has shown whether they work. */
   useUserNamespaces?(works: boolean): void;
   /**
-   * Lists all leases of this oracle from the API server, with the last state of the agents in their pods.
-   * Throws `CLUSTER_UNREACHABLE` instead of returning an incomplete list.
-   * With `isCached`, it adds to the last list what hints have told and what this driver has done since.
+   * Lists this daemon's leases from the API server, with the latest state of their agents. With `isCached`, it reuses the
+   * last list, updated with watch events and this driver's own writes. Throws `CLUSTER_UNREACHABLE` rather than return an
+   * incomplete list.
    */
   observe(signal: AbortSignal, isCached?: boolean): Promise<readonly LeaseObservation[]>;
-  /** Calls `listener` when a lease may have changed, and returns a function that unsubscribes. Hints can get lost: also list regularly. */
+  /**
+   * Calls `listener` when a lease may have changed, and returns a function that unsubscribes. Changes can be missed, so
+   * also call `observe` regularly.
+   */
   onHint(listener: () => void): () => void;
   /**
    * Creates a lease's namespace with its restrictions, and a Job with a pod for each worker, in which an
    * agent waits for the command.
    */
   prepare(order: PodOrder, signal: AbortSignal): Promise<void>;
-  /** Sends sealed inputs to the waiting pods before the hire, and decrypts those whose keys are known already. */
+  /** Sends encrypted inputs to the waiting pods before the consumer orders, and decrypts those whose keys are already known. */
   preload(key: LeaseRef, inputs: EarlyInputs, parts: Parts, signal: AbortSignal): Promise<void>;
   /**
    * Tells the running agents of a lease about the run's other workers. Returns address and port of each, by its
    * rank in the whole run.
    */
   connect(key: LeaseRef, mesh: Mesh, signal: AbortSignal): Promise<ReadonlyMap<number, string>>;
-  /** False if the pods' addresses cannot be reached from here. Then the lease's workers cannot be connected to others. */
+  /** Whether the daemon can reach pod IP addresses. If not, it cannot connect its workers to those of other providers. */
   readonly reachesPods: boolean;
   /**
    * Decrypts inputs and checkpoint on all workers, then starts the attempt on all of them. Safe to repeat.
@@ -253,10 +265,10 @@ export interface ClusterDriver {
   /** Sends SIGTERM to all processes of the commands, and SIGKILL after the task's grace period. Does not wait for their end. */
   stopMain(key: LeaseRef, signal: AbortSignal): Promise<void>;
   /**
-   * Stores a folder of one worker in `parts`, at most `maxBytes` of plain data. The tree lists files that did
-   * not fit. `have` names parts that `parts` may contain already, such as those of the last snapshot, so that
-   * they are not sent again. Returns undefined if the folder is empty, or if a checkpoint changed while it
-   * was read.
+   * Copies one worker's folder into the chunk store `parts`, up to `maxBytes` of unencrypted data. Files that did not fit
+   * are listed in the tree. `have` lists chunks that the store may already contain, such as those of the last snapshot, so
+   * that they are not sent again. Returns undefined if the folder is empty, or if a checkpoint changed while it was being
+   * read.
    */
   snapshot(
     key: LeaseRef,
@@ -265,18 +277,22 @@ export interface ClusterDriver {
     parts: Parts,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined>;
-  /** @internal Describes a worker's files. Without an action, it holds CHECKPOINT_DIR between two saves. Returns undefined if its agent is too old. */
+  /**
+   * @internal Returns the state of a worker's files, or undefined if its agent is too old. Without an `action`, it also
+   * freezes CHECKPOINT_DIR between two checkpoint writes.
+   */
   freeze?(
     key: LeaseRef,
     rank: number,
     signal: AbortSignal,
     action?: FreezeAction,
   ): Promise<Moment | undefined>;
-  /** @internal Ends that. With `isTorn`, the worker's log says that the last save was cut short. */
+  /** @internal Undoes `freeze`. With `isTorn`, the worker's log notes that the last checkpoint was cut short. */
   thaw?(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void>;
   /**
-   * Reads what a worker's command wrote to stdout and stderr, from `offset` bytes on. The answer's `offset` is higher if the
-   * agent no longer has them. The bytes end at such a gap: read on from there. With `follow` they end when the attempt does.
+   * Reads a worker's stdout and stderr, starting at byte `offset`. The returned `offset` is higher if the agent has
+   * discarded those bytes. The stream also ends at such a gap, so call again from there. With `follow`, it continues until
+   * the attempt ends.
    */
   readLog(key: LeaseRef, options: LogWish, signal: AbortSignal): Promise<LogBytes>;
   /**
@@ -286,9 +302,9 @@ export interface ClusterDriver {
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex>;
   /** @internal Makes a worker expect an ssh connection. Returns undefined if its address cannot be reached, or its agent is too old. */
   admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined>;
-  /** Returns the current resource usage of a worker's container. `disk`: false to save the count of its files. */
+  /** Returns the current resource usage of a worker's container. Set `disk` to false to skip measuring its files. */
   stats(key: LeaseRef, rank: number, signal: AbortSignal, disk?: boolean): Promise<WorkerStats>;
-  /** @internal Lets the evicted pods of a lease go, so that new ones take their ranks. Their data is lost. */
+  /** @internal Deletes a lease's evicted pods, so that new pods take over their ranks. Their data is lost. */
   dismissEvicted?(key: LeaseRef, signal: AbortSignal): Promise<void>;
   /** Ends the agents, so that the pods complete and free their machines. Their data is lost. */
   release(key: LeaseRef, signal: AbortSignal): Promise<void>;
@@ -300,7 +316,7 @@ export interface ClusterDriver {
   gpuLoads(signal: AbortSignal): Promise<readonly GpuLoad[]>;
   /** Returns the IP addresses of the machines. */
   addresses(signal: AbortSignal): Promise<readonly string[]>;
-  /** The hosts of the provider's own network that tasks may reach. Missing: none. */
+  /** Returns the hosts in the provider's private network that tasks may reach. A driver without this method has none. */
   privateHosts?(): Promise<readonly PrivateHost[]>;
   /** Lists the images on the machines. A new image appears within a minute. */
   images(signal: AbortSignal): Promise<ClusterImages>;
@@ -316,19 +332,19 @@ export interface ClusterDriver {
 
 /** A leader lock that this daemon holds. */
 export interface LeaderLock {
-  /** Fires when another daemon has taken the lock. Then this one must exit. */
+  /** Fires when another daemon has taken the lock, in which case this daemon must exit. */
   readonly lost: AbortSignal;
   release(): Promise<void>;
 }
 
-/** What one GPU does for a task now. */
+/** The current utilisation of one GPU by a task. */
 export interface GpuLoad {
   /** The lease's namespace, and the worker's pod in it. */
   readonly namespace: string;
   readonly pod: string;
   /** The GPU's number on its machine. For a MIG instance, the instance's number follows, as in `0.3`. */
   readonly gpu: string;
-  /** Share of the time in which it works, 0 to 1. */
+  /** The fraction of time for which the GPU is busy, from 0 to 1. */
   readonly load?: number;
   readonly memoryBytes?: number;
 }

@@ -3,7 +3,7 @@ import type { KubernetesApi, WirePod } from "./api/kubernetes-api.ts";
 import type { GpuLoad } from "./driver.ts";
 import { LEASE_PREFIX } from "./objects/names.ts";
 
-/** How NVIDIA's GPU operator and the exporter's own chart label its pods. */
+/** Label selectors for DCGM exporter pods, as installed by NVIDIA's GPU operator or by the exporter's own chart. */
 const EXPORTERS = ["app=nvidia-dcgm-exporter", "app.kubernetes.io/name=dcgm-exporter"];
 const PORT = 9400;
 const ANSWER_MS = 3_000;
@@ -11,7 +11,7 @@ const ANSWER_MS = 3_000;
 const SAMPLE = /^DCGM_FI_(?:DEV|PROF)_(GPU_UTIL|GR_ENGINE_ACTIVE|FB_USED)\{(.*)\} (\S+)$/gm;
 const LABEL = /(\w+)="((?:[^"\\]|\\.)*)"/g;
 
-/** Asks NVIDIA's DCGM exporter on each machine, through the API server. Those that do not answer are left out. */
+/** Scrapes NVIDIA's DCGM exporter on each machine through the API server. Exporters that do not answer are skipped. */
 export async function readGpuLoads(api: KubernetesApi, signal: AbortSignal): Promise<readonly GpuLoad[]> {
   const lists = await Promise.all(
     EXPORTERS.map((labelSelector) => api.list<WirePod>("/api/v1/pods", { labelSelector }, signal)),
@@ -25,7 +25,7 @@ export async function readGpuLoads(api: KubernetesApi, signal: AbortSignal): Pro
   return answers.flatMap((answer) => (answer.status === "fulfilled" ? gpuLoadsIn(answer.value) : []));
 }
 
-/** Finds the GPUs of leases in what an exporter says. It names memory in MiB, and `GPU_UTIL` in percent. */
+/** Extracts the load of the leases' GPUs from an exporter's metrics, which give memory in MiB and `GPU_UTIL` in percent. */
 export function gpuLoadsIn(metrics: string): readonly GpuLoad[] {
   const loads = new Map<string, GpuLoad>();
   for (const [, name, labels = "", value] of metrics.matchAll(SAMPLE)) {

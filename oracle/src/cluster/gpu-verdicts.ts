@@ -1,22 +1,22 @@
-/** What the node's own tests have shown of each machine's GPUs. Capacity, offers and the pods' placement all follow it. */
+/** The results of the node's own tests of each machine's GPUs. Capacity, offers and pod placement all depend on them. */
 import type { WireNode } from "./api/kubernetes-api.ts";
 import { cudaOf, gpuKindsOf } from "./objects/gpus.ts";
 import type { UnfitImage } from "./unfit-image.ts";
 
 export const HOSTNAME = "kubernetes.io/hostname";
-/** Label of the embedded cluster's machines whose GPUs cannot compute. */
+/** The label on machines of the embedded cluster whose GPUs are simulated and cannot run kernels. */
 export const SIMULATED_GPUS = "dekuper.io/simulated-gpus";
 
 export interface GpuVerdict {
-  /** `untested`: a pod gets the GPUs, and no kernel has run yet. */
+  /** `untested` means that a pod can get the GPUs, but no test kernel has run on them yet. */
   readonly state: "untested" | "passed" | "failed";
   readonly unfit?: UnfitImage | undefined;
 }
 
-/** By `gpuSetOf`. */
+/** GPU test results, keyed by the `id` that `gpuSetOf` returns. */
 export type GpuVerdicts = ReadonlyMap<string, GpuVerdict>;
 
-/** A machine's GPUs, for their test. */
+/** The GPUs of one machine, which are tested together. */
 export interface GpuSet {
   readonly id: string;
   readonly host: string;
@@ -26,7 +26,7 @@ export interface GpuSet {
 export const hostOf = ({ metadata }: WireNode): string =>
   metadata?.labels?.[HOSTNAME] ?? metadata?.name ?? "";
 
-/** The id changes with the number or kind of the GPUs, with their driver, and with each boot. */
+/** Identifies a machine's GPUs. The id changes with their number, kind or driver, and with each reboot. */
 export function gpuSetOf(node: WireNode): GpuSet {
   const labels = node.metadata?.labels ?? {};
   const host = hostOf(node);

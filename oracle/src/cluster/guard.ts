@@ -2,10 +2,13 @@ import { DekuperError } from "@dekuper/protocol";
 import { AgentRefusal } from "./agents/agent-request.ts";
 import { asDekuperError } from "./api/api-errors.ts";
 
-/** HTTP status of the agent's refusal if a part's bytes do not match its name. */
+/** The HTTP status with which the agent rejects a chunk whose bytes do not match its digest. */
 const WRONG_PART = 422;
 
-/** Turns the errors of the API server and the agents into those of `ClusterDriver`. `action` completes "refused to". */
+/**
+ * Runs `work`, and converts API server and agent errors to `ClusterDriver` errors. `action` follows "refused to" in the
+ * message.
+ */
 export async function guard<T>(action: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -1,3 +1,9 @@
+/**
+ * Implements `ClusterDriver` on Kubernetes. Each lease gets its own namespace, with an indexed Job that has one pod per
+ * worker. The driver persists nothing itself: it derives each lease's state from the Kubernetes objects and the agents in
+ * the pods, so a restarted daemon picks up running leases.
+ */
+
 import type { Duplex } from "node:stream";
 import {
   DekuperError,
@@ -60,7 +66,7 @@ import { TrafficMeter, trafficOf } from "./workers/traffic.ts";
 
 export type { KubernetesDriverOptions };
 
-/** Creates the oracle's driver for a Kubernetes cluster. It does nothing before `start`. */
+/** Creates the daemon's driver for a Kubernetes cluster. The driver does nothing until `start` is called. */
 export function createKubernetesDriver(options: KubernetesDriverOptions): ClusterDriver {
   const { kubeconfig, callSeconds = 15, onRequest } = options;
   const api = new KubernetesApi(followKubeconfig(kubeconfig), callSeconds * 1000, onRequest);
@@ -188,7 +194,7 @@ class KubernetesDriver implements ClusterDriver {
       const missing = asked.find((one) => one.status === "rejected");
       if (missing !== undefined && ready.length < (order.fewest ?? workers)) throw missing.reason;
       if (order.spec.network !== undefined) await this.openNetwork(key, ready, signal);
-      // The pods may be older than a change of the node's isolation.
+      // Check the pods themselves, because the node's isolation may have changed since they were created.
       const processes = processesOf(
         resources,
         pods.some((pod) => pod?.spec?.hostUsers === false),
@@ -321,7 +327,10 @@ class KubernetesDriver implements ClusterDriver {
     return this.userNamespaces ? "user-namespace" : "container";
   }
 
-  /** Returns the lease's pods with running agents, and connects to each. `withEarly`: also those that are not reported yet. */
+  /**
+   * Returns the lease's pods that have a running agent, and connects to each. `withEarly` includes pods that are still
+   * starting.
+   */
   private async running(key: LeaseRef, signal: AbortSignal, withEarly = false): Promise<WirePod[]> {
     const pods = await this.informer.pods(key, signal);
     this.agents.follow(pods, namespaceOf(key));
@@ -333,7 +342,7 @@ class KubernetesDriver implements ClusterDriver {
     await Promise.all(links.map((link) => link.ask({ method: "POST", path, body }, signal)));
   }
 
-  /** Returns a worker's agent. If it is connected, this needs no request to the API server. */
+  /** Returns the connection to a worker's agent. If it is already open, this needs no request to the API server. */
   private async worker(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentLink> {
     const connected = this.agents.connected(namespaceOf(key), rank);
     if (connected !== undefined) return connected;
@@ -379,7 +388,7 @@ class KubernetesDriver implements ClusterDriver {
     const address = pod?.status?.podIP;
     if (address !== undefined && (state.ready || state.attempt >= attempt))
       return { rank, address, link, state };
-    if (pod !== undefined && state.phase === "ended") this.keeper.replace(pod, 1); // its container is gone
+    if (pod !== undefined && state.phase === "ended") this.keeper.replace(pod, 1); // the task's container has exited
     throw new DekuperError("CLUSTER_UNREACHABLE", `Worker ${rank} is not ready for a command.`, {
       details: { rank },
     });

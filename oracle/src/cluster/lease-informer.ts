@@ -10,14 +10,15 @@ import type { LeaseObjects } from "./workers/observe.ts";
 import { isLive } from "./workers/pods.ts";
 import { reasonGone } from "./workers/reasons.ts";
 
-/** With more stale leases than this, one list of all takes the place of a list of each. */
+/** If more leases than this are stale, all leases are listed at once instead of being read one by one. */
 const MOST_SINGLE_READS = 8;
 
 type Owners = Omit<LeaseObjects, "pods">;
 
 /**
- * Knows the objects of all leases. Between two lists a watch keeps the pods up to date, so a pod's change costs no request.
- * The daemon may not watch namespaces and Jobs, and reads those of a lease again when they are likely to have changed.
+ * Caches the Kubernetes objects of all leases. A watch keeps the pods current between lists, so pod changes cost no
+ * requests. The daemon has no permission to watch namespaces and Jobs, so it rereads those when they are likely to have
+ * changed.
  */
 export class LeaseInformer {
   private readonly api: KubernetesApi;
@@ -26,7 +27,7 @@ export class LeaseInformer {
   private readonly watchSeconds: number | undefined;
   private readonly holdsWork: (podUid: string) => boolean;
   private readonly cache = new PodCache();
-  /** By namespace. Undefined before the first list, and after a failed one. */
+  /** Each lease's namespace and Job, by namespace name. Undefined before the first list and after a failed one. */
   private owners: Map<string, Owners> | undefined;
   private readonly stale = new Set<string>();
   private readonly listeners = new Set<() => void>();
@@ -66,7 +67,7 @@ export class LeaseInformer {
     for (const listener of this.listeners) listener();
   }
 
-  /** Waits for a write to a lease's objects. The next `list` shows what it did, even if it failed half-way. */
+  /** Awaits a write and marks the lease as stale, so that the next `list` shows the effects even if the write failed halfway. */
   writing(key: LeaseRef, write: Promise<void>): Promise<void> {
     return write.finally(() => this.stale.add(namespaceOf(key)));
   }
@@ -111,7 +112,7 @@ export class LeaseInformer {
     if (this.cache.apply(event)) {
       const lease = this.owners?.get(name);
       const isRunning = !event.isDeleted && isLive(event.pod);
-      // A pod that lives without a Job, or ends under one, tells that the Job may have changed.
+      // A live pod without an active Job, or an ended pod under an active Job, suggests that the cached Job is out of date.
       const hasJob = lease?.job !== undefined && reasonGone(lease.job) === undefined;
       if (isRunning !== hasJob) this.stale.add(name);
     }
@@ -122,7 +123,7 @@ export class LeaseInformer {
   private async read(signal: AbortSignal, only?: string): Promise<[string, Owners][]> {
     const { api, labelSelector } = this;
     const query = { labelSelector, fieldSelector: only && `metadata.name=${only}` };
-    // List the namespaces first, so that the later list contains the Job of each, unless it was deleted.
+    // List namespaces before Jobs, so that a namespace's Job is missing from the result only if it was deleted.
     const namespaces = await api.list<WireNamespace>("/api/v1/namespaces", query, signal);
     const [jobs] = await Promise.all([
       api.list<WireJob>(`/apis/batch/v1${scopeOf(only)}/jobs`, { labelSelector }, signal),

@@ -1,3 +1,9 @@
+/**
+ * Creates and deletes the Kubernetes objects of a lease. Network policies and pull secrets are created before the Job, so
+ * no pod starts without them. The Job's UID is then recorded on the namespace, which makes creation safe to repeat and
+ * keeps a deleted Job from being recreated.
+ */
+
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { DekuperError, type LeaseRef } from "@dekuper/protocol";
@@ -23,14 +29,14 @@ import { placeOf } from "./objects/place.ts";
 import type { PodOptions } from "./objects/pod.ts";
 import { isInNetwork, type PrivateHosts } from "./private-hosts.ts";
 
-/** Where NVIDIA's runtime is not the default one, as on k3s, pods name it by this class. */
+/** The RuntimeClass that selects NVIDIA's container runtime where it is not the default, as on k3s. */
 const USUAL_RUNTIME_CLASS = "nvidia";
 
-/** Kubernetes takes at least five seconds to delete a namespace. */
+/** How often to check whether a namespace is gone. Kubernetes takes at least five seconds to delete one. */
 const POLL_MS = 500;
 type AnyObject = Parameters<typeof objectPath>[0];
 
-/** Creates, changes and deletes an oracle's objects in a cluster. */
+/** Creates, changes and deletes one daemon's objects in a cluster. */
 export class LeaseStore {
   private readonly api: KubernetesApi;
   private readonly node: Address;
@@ -47,7 +53,7 @@ export class LeaseStore {
     const { api, node } = this;
     const rendered = renderNamespace(node, order);
     const metadata = { ...rendered.metadata, ownerReferences: options.owners ?? [] };
-    // Create it instead of applying it, so that we do not take over a namespace of another program.
+    // Use create rather than apply, to avoid taking over another program's namespace.
     const namespace = await this.createOrGet<WireNamespace>({ ...rendered, metadata }, signal);
     this.requireOwn(namespace, order);
     if (namespace.metadata?.annotations?.[annotations.jobUid] !== undefined) return;
@@ -99,19 +105,22 @@ export class LeaseStore {
     }
   }
 
-  /** Lets Kubernetes keep a lease's pods as long as those of a task with this time limit, in seconds. */
+  /** Moves the deadline of a lease's Jobs to suit a task with a time limit of `duration` seconds. */
   async extend(key: LeaseRef, duration: number, signal: AbortSignal): Promise<void> {
     const spec = { activeDeadlineSeconds: lastsSeconds({ duration }) };
     for (const job of jobPaths(key)) await this.api.merge(job, { spec }, signal).catch(unlessGone);
   }
 
-  /** Ends a lease's pods for good. */
+  /** Ends a lease's pods permanently by suspending its Jobs. */
   async release(key: LeaseRef, signal: AbortSignal): Promise<void> {
     for (const job of jobPaths(key))
       await this.api.merge(job, { spec: { suspend: true } }, signal).catch(unlessGone);
   }
 
-  /** Throws if the cluster would refuse a Job's pods. It would accept the Job, and only an administrator would see the reason. */
+  /**
+   * Submits a Job's pod as a dry run, and throws if it is rejected. The cluster would accept the Job itself, and only an
+   * administrator would see why no pods appear.
+   */
   private async tried(job: V1Job, signal: AbortSignal): Promise<V1Job> {
     const pod = { apiVersion: "v1", kind: "Pod", ...job.spec?.template };
     const metadata = { ...pod.metadata, name: names.worker, namespace: job.metadata?.namespace ?? "" };
@@ -137,7 +146,7 @@ export class LeaseStore {
   }
 }
 
-/** The paths that the Jobs of the workers and the gateway may have. */
+/** Returns every API path at which a lease may have a worker or gateway Job. */
 function jobPaths(key: LeaseRef): string[] {
   return [names.worker, siteJobOf(key), names.gateway].map(
     (name) => `/apis/batch/v1/namespaces/${namespaceOf(key)}/jobs/${name}`,

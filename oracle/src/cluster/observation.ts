@@ -16,13 +16,16 @@ export type LeaseStage = "pending" | "ready" | "running" | "ended" | "gone";
 
 /** One worker of a lease. */
 export interface WorkerObservation {
-  /** 0 to workers - 1. */
+  /** The worker's index in the lease, from 0. */
   readonly rank: number;
-  /** `NODE_RANK` of its command in the newest attempt. Missing if the worker does not take part. */
+  /** The worker's `NODE_RANK` in the latest attempt. Unset if the worker is not part of that attempt. */
   readonly place?: number;
-  /** `lost`: its pod is gone or unreachable, and a new one is replacing it. */
+  /** `lost` means that the worker's pod is gone or unreachable, and is being replaced. */
   readonly state: "pending" | "waiting" | "running" | "ended" | "lost";
-  /** @internal Kubernetes is ending its pod. The files can be read until `dismissEvicted`, or until the notice expires. */
+  /**
+   * @internal True if the pod is being evicted. Its files stay readable until `dismissEvicted` or the end of the grace
+   * period.
+   */
   readonly isEvicted?: boolean;
   readonly podName?: string;
   readonly podUid?: string;
@@ -34,11 +37,11 @@ export interface WorkerObservation {
 export interface LeaseEnd {
   /** Exit code of the first command that failed; 0 if none did. */
   readonly exitCode: number;
-  /** Unix time, seconds, by the pod's clock. */
+  /** When the last command ended, in Unix seconds by the pod's clock. */
   readonly finishedAt: number;
   /** The command used more memory than ordered. */
   readonly outOfMemory: boolean;
-  /** Set if the command was ended because its torch saw no GPU: the reason for the consumer. */
+  /** The reason code for the consumer, if the command was stopped because torch found no GPU. */
   readonly noGpu?: string;
   /** The command reached its time limit, `runSeconds`. */
   readonly timeLimit: boolean;
@@ -48,7 +51,7 @@ export interface LeaseEnd {
   readonly rank: number;
 }
 
-/** Bytes between workers and the Internet. */
+/** The bytes exchanged between workers and the Internet. */
 export interface Traffic {
   readonly sent: number;
   readonly received: number;
@@ -60,9 +63,9 @@ export interface LeaseObservation extends LeaseRef {
   readonly stage: LeaseStage;
   /** @internal All agents wait for a command, but the lease is pending until the kubelet reports their pods. */
   readonly isReadyEarly?: boolean;
-  /** Number of the newest attempt, from 1; 0: no command was ever started. */
+  /** The number of the latest attempt, from 1, or 0 if no command has ever started. */
   readonly attempt: number;
-  /** By rank. */
+  /** The lease's workers, in rank order. */
   readonly workers: readonly WorkerObservation[];
   /** How the newest attempt ended, after it has ended on all workers. */
   readonly end?: LeaseEnd;
@@ -71,15 +74,15 @@ export interface LeaseObservation extends LeaseRef {
    * `Unschedulable`, `Evicted`. Missing while pending pods make progress.
    */
   readonly reason?: string;
-  /** What a pending lease is waiting for, or why it is gone, as a sentence for people. */
+  /** A human-readable sentence on what a pending lease is waiting for, or why its pods are gone. */
   readonly message?: string;
   /** A worker exceeded its storage. Its agent has ended the command, or the kubelet has deleted the pod with its files. */
   readonly diskFull?: boolean;
-  /** @internal Why the next snapshot should come early. */
+  /** @internal Why the next snapshot should be taken early: a checkpoint was written, or a program is waiting for a commit. */
   readonly news?: "save" | "commit";
-  /** Seconds by which the time limit of all running commands was moved. */
+  /** Seconds by which the time limit of all running commands was extended. */
   readonly extendedSeconds?: number;
-  /** What the daemon can do with these pods, whose agents may be older. Missing until an agent has reported. */
+  /** The features that both the daemon and these pods' possibly older agents support. Unset until an agent has reported. */
   readonly features?: readonly string[];
   /** Bytes that the workers have exchanged with the Internet. */
   readonly traffic?: Traffic;

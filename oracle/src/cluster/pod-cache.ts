@@ -1,20 +1,20 @@
 import type { Listing, WirePod } from "./api/kubernetes-api.ts";
 import type { PodEvent } from "./api/pod-watch.ts";
 
-/** The pods of one namespace: its newest list, and the events that the list does not show yet. */
+/** The cached pods of one namespace: the latest list, and the watch events that it does not reflect yet. */
 interface Entry {
   listed: readonly WirePod[];
-  /** The list's resource version, and the turn at which it was requested. */
+  /** The list's `resourceVersion`. `turn` is the sequence number at which the list was requested. */
   version: number;
   turn: number;
   /** The last event of each pod, by its uid. */
   readonly events: Map<string, PodEvent & { readonly turn: number }>;
 }
 
-/** Combines lists of pods with the events of a watch. Either may arrive late, and never replaces a newer state. */
+/** Merges pod lists with watch events. Either may arrive late, but never overwrites newer state. */
 export class PodCache {
   private readonly entries = new Map<string, Entry>();
-  /** Orders requests and events. Resource versions alone would not do: they go back when a cluster is restored from a backup. */
+  /** A sequence number that orders lists and events. Resource versions are not enough: restoring a backup rewinds them. */
   private turn = 0;
 
   of(namespace: string): WirePod[] {
@@ -32,7 +32,7 @@ export class PodCache {
     return [...this.entries.keys()].flatMap((namespace) => this.of(namespace));
   }
 
-  /** Returns false if a list has shown the change already. */
+  /** Records a watch event. Returns false if the cached list already reflects it. */
   apply(event: PodEvent): boolean {
     const entry = this.entryOf(event.pod.metadata?.namespace ?? "");
     if (versionOf(event) <= entry.version) return false;

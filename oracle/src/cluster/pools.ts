@@ -4,17 +4,20 @@ import type { UnfitImage } from "./unfit-image.ts";
 
 /** A machine as the daemon knows it. */
 export interface ClusterMachine extends Machine {
-  /** Name of its RDMA fabric. */
+  /** The name of the machine's RDMA fabric. */
   readonly fabric?: string | undefined;
   readonly unfit?: UnfitImage | undefined;
-  /** Only among the free resources of a node that tests its GPUs. `withheld`: free GPUs that `gpus` leaves out, and why. */
+  /**
+   * Identifies the machine's GPUs for testing. `withheld` gives the free GPUs that are excluded from `gpus`, and their
+   * test state. Both are set only in the free capacity of a node that tests its GPUs.
+   */
   readonly gpuSet?: GpuSet;
   readonly withheld?: { readonly gpus: number; readonly state: GpuVerdict["state"] };
 }
 
 /**
- * Names the pool of a machine: all machines with its kind of GPU, on its fabric. A worker has one price in a pool, and a lease's
- * pods stay in the pools that its price covers.
+ * Returns the key of a machine's pool: all machines with the same kind of GPU on the same RDMA fabric. A worker costs the
+ * same throughout a pool, and a lease's pods stay in the pools that its price covers.
  */
 export function poolOf({
   gpuModel,

@@ -1,3 +1,9 @@
+/**
+ * Resolves the hosts in a provider's private network that it opens to tasks. The daemon looks up the names, so that a
+ * lease's gateway and its network policy agree on the addresses. The cluster's machines and API server, cloud metadata
+ * services, and loopback and link-local addresses stay blocked even if a listed name resolves to them.
+ */
+
 import { lookup } from "node:dns/promises";
 import { BlockList, isIPv6 } from "node:net";
 import { closedTo, DekuperError, LOCAL_MARKET, namesOf } from "@dekuper/protocol";
@@ -9,21 +15,24 @@ import type { PrivateHost } from "./driver.ts";
 import { addressesOf, type GatewayProxy } from "./objects/gateway.ts";
 import type { PodOptions } from "./objects/pod.ts";
 
-/** The ranges in which a network has its own servers. Loopback, link-local and multicast addresses are not among them. */
+/** The IP ranges used for servers in private networks. Loopback, link-local and multicast ranges are excluded. */
 const OWN_NETWORKS = blocksOf([
   ...["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"],
   ...["198.18.0.0/15", "192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24"],
 ]);
-/** The metadata services in those ranges: of Alibaba, AWS, Google, Oracle, Akamai and Scaleway. */
+/** Cloud metadata services inside private IP ranges: Alibaba, AWS, Google, Oracle, Akamai and Scaleway. */
 const METADATA = blocksOf([
   ...["100.100.100.200", "fd00:ec2::/32", "fd20:ce::254"],
   ...["fd00:c1::a9fe:a9fe", "fd00:a9fe:a9fe::1", "fd00:42::42"],
 ]);
-/** How long the addresses of the hosts are reused, in milliseconds. */
+/** How long the resolved addresses of private hosts are cached. */
 const KEPT_MS = 30_000;
 const CLUSTER_MS = 15_000;
 
-/** Returns why tasks may not reach an address although the provider names it. `cluster`: the addresses of its machines and its API. */
+/**
+ * Returns why an address stays blocked even though the provider lists it, or undefined if it is allowed. `cluster` holds
+ * the addresses of the cluster's machines and API server.
+ */
 export function whyClosed(address: string, cluster: readonly string[]): string | undefined {
   if (has(blocksOf(cluster), address)) return "a machine of the cluster, or its API";
   if (has(METADATA, address)) return "a metadata service";
@@ -31,7 +40,10 @@ export function whyClosed(address: string, cluster: readonly string[]): string |
   return "a loopback, link-local or reserved address";
 }
 
-/** Tells whether a task's `network` includes a host. No pattern includes a local market, whose chain obeys anybody. */
+/**
+ * Tells whether a task's `network` allowlist covers a host. A local market must be listed by name, never by a pattern,
+ * because anyone who reaches its chain can control it.
+ */
 export function isInNetwork(
   host: string,
   network: readonly string[] = [],
@@ -41,7 +53,7 @@ export function isInNetwork(
   return closedTo([host], namesOf(network, sets)) === undefined;
 }
 
-/** Returns the certificates that a task must trust: none, unless it may reach a private host or the proxy. */
+/** Returns the provider's CA certificates if the task may reach a private host or the proxy, and so must trust them. */
 export function authorityFor(
   network: readonly string[] | undefined,
   { privateHosts = [], privateCa, proxy, networkSets }: PrivateHostOptions,
@@ -54,7 +66,7 @@ export function authorityFor(
 export interface PrivateHostOptions extends Pick<PodOptions, "networkSets" | "ownAddresses"> {
   /** Hosts of the provider's own network that tasks may reach, as `HOST` or `HOST:PORT`. */
   readonly privateHosts?: readonly string[] | undefined;
-  /** The authorities of their certificates, in PEM. */
+  /** The CA certificates of the private hosts, in PEM format. */
   readonly privateCa?: string | undefined;
   /** The URL of the proxy through which gateways reach all other hosts. */
   readonly proxy?: string | undefined;
@@ -62,9 +74,9 @@ export interface PrivateHostOptions extends Pick<PodOptions, "networkSets" | "ow
 
 interface Sources {
   readonly lookUp: (host: string) => Promise<readonly string[]>;
-  /** The addresses that stay closed whatever is named. */
+  /** Returns the cluster's own addresses, which stay blocked whatever the provider lists. */
   readonly cluster: () => Promise<readonly string[]>;
-  /** In milliseconds. */
+  /** Returns the current time in milliseconds. */
   readonly now: () => number;
 }
 
@@ -94,7 +106,7 @@ export class PrivateHosts {
     );
   }
 
-  /** Throws if the cluster does not say which addresses are its own. */
+  /** Returns the private hosts with their allowed addresses. Throws if the cluster's own addresses cannot be determined. */
   async read(): Promise<readonly PrivateHost[]> {
     if (this.entries.length === 0) return [];
     const at = this.sources.now();
@@ -109,7 +121,7 @@ export class PrivateHosts {
     return findProxy(this.proxyUrl, (host) => this.addressesOf(host));
   }
 
-  /** A lease keeps its addresses for life, so a resolver's bad moment must not leave it without any. */
+  /** Resolves a host, and falls back to the last result if DNS fails, because a lease keeps these addresses for its lifetime. */
   private async addressesOf(host: string): Promise<readonly string[]> {
     const found = await this.sources.lookUp(host).catch(() => this.lastFound.get(host) ?? []);
     this.lastFound.set(host, found);
@@ -131,7 +143,7 @@ export class PrivateHosts {
   }
 }
 
-/** Returns the provider's proxy, if it has one. Throws `CONFIG_INVALID` if pods have no address for it. */
+/** Resolves the provider's proxy, if it has one. Throws `CONFIG_INVALID` if the proxy has no address that pods can reach. */
 export async function findProxy(
   url: string | undefined,
   resolve: Sources["lookUp"] = lookUp,
@@ -151,7 +163,7 @@ export async function findProxy(
   return { host, port: Number(port || 80), addresses, login };
 }
 
-/** The addresses of the machines, of the daemon, and of the API: where the daemon finds it, and where it says that it is. */
+/** Returns the IP addresses of the machines, the daemon and the API server (both as configured and as advertised). */
 async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
   const signal = AbortSignal.timeout(CLUSTER_MS);
   const [machines, about, daemon] = await Promise.all([
@@ -162,7 +174,7 @@ async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
   const addressesAt = async (url: string) => lookUp(new URL(url).hostname.replace(/^\[|\]$/g, ""));
   const servers = await Promise.all([
     addressesAt(api.server),
-    // That name may exist only in the network of a managed control plane.
+    // The advertised name may resolve only inside the network of a managed control plane.
     ...(about.serverAddressByClientCIDRs ?? []).map(({ serverAddress }) =>
       addressesAt(`https://${serverAddress}`).catch(() => []),
     ),

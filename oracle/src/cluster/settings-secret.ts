@@ -4,7 +4,7 @@ import { KubernetesApi } from "./api/kubernetes-api.ts";
 
 const CALL_MS = 10_000;
 
-/** Returns a function that reads `node.yaml` from a secret. The kubelet takes up to two minutes to bring a change into the pod's file. */
+/** Returns a function that reads `node.yaml` from a Secret through the API. The mounted file can lag by up to two minutes. */
 export function settingsSecretOf(
   secret: string,
   kubeconfig: string | undefined,
@@ -18,8 +18,9 @@ export function settingsSecretOf(
 }
 
 /**
- * Returns an owner whose objects Kubernetes deletes after `helm uninstall`: the chart's cluster role, which has the name of the secret.
- * The daemon cannot clean up then, because it loses its rights first. Returns none without Helm.
+ * Returns an owner reference to the chart's ClusterRole, which is named like the Secret, so that Kubernetes deletes
+ * dependent objects after `helm uninstall`. The daemon cannot clean up itself, because it loses its permissions first.
+ * Without Helm, the list is empty.
  */
 export async function releaseOf(
   api: KubernetesApi,

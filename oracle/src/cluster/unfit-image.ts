@@ -1,16 +1,16 @@
 import type { Envelope } from "@dekuper/protocol";
 
-/** An image whose torch cannot use GPUs that work. */
+/** An image whose torch build is incompatible with a machine's otherwise healthy GPUs. */
 export interface UnfitImage {
   readonly image: string;
-  /** The CUDA version of its torch. */
+  /** The CUDA version that the image's torch was built for. */
   readonly cuda: string;
-  /** Such as `a driver for CUDA 13`, and `12.8`. */
+  /** What the image needs, such as `a driver for CUDA 13`, and what the machine has, such as `12.8`. */
   readonly needs: string;
   readonly has: string;
 }
 
-/** Tells whether a task would compute with that torch. One that asks for an older CUDA brings its own. */
+/** Tells whether a task would use the incompatible torch build. A task that asks for an older CUDA brings its own torch. */
 export function isUnfitFor(
   unfit: UnfitImage | undefined,
   { image, resources: { gpus, cuda } }: Pick<Envelope, "image" | "resources">,

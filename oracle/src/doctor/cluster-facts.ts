@@ -5,7 +5,7 @@ import { gpuKindsOf } from "../cluster/objects/gpus.ts";
 import { gpuHourOf, type PriceList } from "../plan/prices.ts";
 import { type DoctorCheck, failed, passed, warned } from "./report.ts";
 
-/** Maximum clock difference, in milliseconds. Pay is computed by the second, and clients ignore heartbeats that are 30 s old. */
+/** The largest tolerated clock skew. Billing is by the second, and clients ignore heartbeats that are 30 s old. */
 const MAX_SKEW_MS = 5_000;
 const MOST_NAMED = 5;
 
@@ -17,8 +17,8 @@ export async function checkClock(api: KubernetesApi, signal: AbortSignal): Promi
 }
 
 /**
- * Checks a clock that showed `told`, in whole seconds, at some moment between `before` and `after` on ours.
- * All in Unix milliseconds.
+ * Checks a remote clock for skew. It read `told`, rounded down to the second, between the local times `before` and
+ * `after`. All three are Unix milliseconds.
  */
 export function clockCheck(
   check: string,
@@ -52,7 +52,7 @@ export function checkRoom({ machines }: ClusterCapacity): DoctorCheck {
     : failed("room", detail, "A task needs all three. `kubectl describe node` shows which pods use them.");
 }
 
-/** Names the machines that are not for sale, and why. */
+/** Checks that at least one machine is for sale, and lists the others with the reason why they are not. */
 export function checkMachines(nodes: readonly WireNode[], sale: ForSale): DoctorCheck {
   const left = nodes.flatMap((node) => {
     const why = whyNotForSale(node, sale);
@@ -73,7 +73,7 @@ export function checkMachines(nodes: readonly WireNode[], sale: ForSale): Doctor
       );
 }
 
-/** Warns of a price for GPUs where there is none to sell. */
+/** Warns if GPUs have a price but no machine for sale has a GPU. */
 export function checkGpuPrice(hasGpus: boolean, rates: PriceList | undefined): DoctorCheck | undefined {
   const prices = [rates?.gpuHour ?? 0n, ...Object.values(rates?.gpus ?? {})];
   if (hasGpus || prices.every((price) => price === 0n)) return undefined;

@@ -1,7 +1,7 @@
 import { type Facts, tries } from "./look-around.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
-/** Checks that root in the pod is another user on the machine (user_namespaces(7)): the map must not start at the host's root. */
+/** Checks that root in the pod maps to an unprivileged user on the machine: see `uid_map` in user_namespaces(7). */
 export function checkUserNamespace(facts: Facts): DoctorCheck {
   const map = facts.get(tries.users) ?? [];
   const starts = map.map((line) => line.trim().split(/\s+/).map(Number));
@@ -16,7 +16,7 @@ export function checkUserNamespace(facts: Facts): DoctorCheck {
   );
 }
 
-/** Checks that the pod has no other rights on its machine. */
+/** Checks that the pod has a seccomp filter, and no host root, capabilities, privilege escalation or service account token. */
 export function checkConfinement(facts: Facts): DoctorCheck {
   const status = new Map(facts.get(tries.status)?.map((line) => line.split(/\s+/) as [string, string]));
   const uid = status.get("Uid:");
@@ -37,7 +37,7 @@ export function checkConfinement(facts: Facts): DoctorCheck {
   );
 }
 
-/** Checks that RDMA may pin memory. A pod has the limit of its container runtime, and cannot raise it. */
+/** Checks that RDMA can pin memory. A pod inherits the memlock limit of its container runtime, and cannot raise it. */
 export function checkLockedMemory(facts: Facts): DoctorCheck {
   const [, most = "no known number of"] =
     /locked memory +\S+ +(\S+)/.exec(`${facts.get(tries.limits)}`) ?? [];

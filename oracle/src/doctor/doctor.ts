@@ -1,3 +1,9 @@
+/**
+ * The doctor tests whether a cluster can safely run untrusted tasks. It observes real pods instead of reading
+ * configuration, because a cluster can accept a network policy without enforcing it. `runDoctor` produces the full report
+ * for a provider, and `testCluster` runs the subset that the daemon needs before it sells.
+ */
+
 import { type Isolation, isDekuperError } from "@dekuper/protocol";
 import { PROBE_NODE } from "../cluster/abilities.ts";
 import { asDekuperError } from "../cluster/api/api-errors.ts";
@@ -20,9 +26,9 @@ export type { DoctorCheck, DoctorReport } from "./report.ts";
 
 export { PROBE_NODE };
 
-/** Memory that the test pods of a daemon need together, in MiB. */
+/** The total memory needed by the pods of the daemon's cluster test. */
 const TEST_MIB = 256;
-/** A doctor gives up after the time for so many starts of pods. */
+/** The doctor's overall timeout, as a multiple of the timeout for starting one pod. */
 const MOST_STARTS = 6;
 
 export interface DoctorOptions
@@ -38,22 +44,22 @@ export interface DoctorOptions
   > {
   /** The image of the pod agent, by digest. The tests run in it. */
   readonly agentImage: string;
-  /** File with the login for that image, if it is private. */
+  /** The path of a file with registry credentials for the agent's image, if it is private. */
   readonly pullSecretFile?: string | undefined;
-  /** The market's PyTorch image, in which a kernel runs on the GPUs. Default: only their devices are checked. */
+  /** The market's PyTorch image, used to run a test kernel on the GPUs. Without it, only the GPU devices are checked. */
   readonly torchImage?: string | undefined;
-  /** Places outside the cluster that a task must not reach. Default: the clouds' metadata services, and two public resolvers. */
+  /** Addresses outside the cluster that a task must not reach. Default: cloud metadata services and two public DNS resolvers. */
   readonly targets?: OutsideTargets | undefined;
-  /** With them, GPUs without a price are named. */
+  /** The provider's prices. If set, the doctor reports GPUs that have no price. */
   readonly rates?: PriceList;
-  /** The setting of this name. With it, the test pods go when the chart is uninstalled. */
+  /** The daemon's settings Secret, as `NAMESPACE/NAME`. If set, uninstalling the Helm chart also deletes the test pods. */
   readonly settingsSecret?: string | undefined;
   readonly signal?: AbortSignal;
-  /** Age after which to delete objects of other doctors, in seconds [600]. Those doctors were killed. */
+  /** The age at which objects left by killed doctor runs are deleted, in seconds. Default: 600. */
   readonly staleAfterSeconds?: number;
-  /** Time limit for a test pod to start, including the pull of its image, in seconds [60]. */
+  /** The timeout for a test pod to start, including the image pull, in seconds. Default: 60. */
   readonly startSeconds?: number;
-  /** Time limit for one request to the API, in seconds [15]. */
+  /** The timeout of a Kubernetes API request, in seconds. Default: 15. */
   readonly callSeconds?: number;
 }
 
@@ -84,13 +90,13 @@ export function runDoctor(options: DoctorOptions): Promise<DoctorReport> {
   });
 }
 
-/** What a daemon must know before it sells. */
+/** The result of the cluster test that a daemon runs before it accepts orders. */
 export interface ClusterTest extends Omit<Findings, "checks"> {
-  /** The first reason not to sell. */
+  /** The first failed check that prevents the node from accepting orders, if any. */
   readonly failure: DoctorCheck | undefined;
 }
 
-/** The doctor's tests that aim only at the cluster's own pods. Returns undefined if no machine has room for them. */
+/** Runs only the checks that target the cluster's own pods. Returns undefined if no machine has capacity for the test pods. */
 export function testCluster(options: DoctorOptions): Promise<ClusterTest | undefined> {
   return withCluster(options, async (api, signal) => {
     const { free } = await readCapacity(api, "container", signal, [], {
@@ -153,7 +159,7 @@ async function runProbes(
   }
 }
 
-/** Adds a test of the first machines with free GPUs to what was found. The worst result counts. */
+/** Tests the first few machines with free GPUs, and adds the worst result to the findings. */
 async function runGpuProbes(
   api: KubernetesApi,
   options: DoctorOptions,
@@ -164,7 +170,7 @@ async function runGpuProbes(
   const own = { ...options, ...(withoutUserNamespaces && { userNamespaces: false }) };
   const machines = testableOf(free).slice(0, MOST_GPU_TESTS);
   const tests = machines.map((machine) => testGpus(own, machine, signal));
-  await Promise.allSettled(tests); // each deletes its pods
+  await Promise.allSettled(tests); // let every test delete its pods, even if one fails
   const all = (await Promise.all(tests)).filter((found) => found !== undefined);
   const found = all.map(({ check }) => check);
   const untried = !free.some(({ gpuSet }) => gpuSet)
@@ -178,7 +184,7 @@ async function runGpuProbes(
       : passed(GPU_POD, "Not tried: all GPUs are in use");
   const check = found.find(({ ok }) => !ok) ?? found.find(({ hint }) => hint) ?? found[0] ?? untried;
   return {
-    checks: checks.toSpliced(-1, 0, check), // before the clean-up
+    checks: checks.toSpliced(-1, 0, check), // the clean-up check stays last
     withoutUserNamespaces:
       withoutUserNamespaces ?? all.find((one) => one.withoutUserNamespaces)?.withoutUserNamespaces,
   };

@@ -20,7 +20,10 @@ const forbidden: Readonly<Record<string, (container: V1Container) => V1PodSpec>>
   }),
 };
 
-/** Checks that the API server enforces pod security `restricted`. Nothing else in `namespace` may refuse these pods. */
+/**
+ * Checks that the API server enforces the `restricted` Pod Security Standard. The result is valid only if no other policy
+ * in `namespace` rejects the test pods.
+ */
 export async function checkPodSecurity(
   api: KubernetesApi,
   namespace: string,

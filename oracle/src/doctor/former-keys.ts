@@ -13,11 +13,11 @@ import type { OracleConfig } from "../config/schema.ts";
 import { nodeAddressOf } from "../service/start.ts";
 import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
 
-/** A node that has run in this cluster, has no daemon now, and has left pods or its place on the market. */
+/** An operator key that once ran in this cluster and has no daemon, but still has leases or is registered on the market. */
 export interface FormerKey {
   readonly node: Address;
   readonly leases: readonly (LeaseRef & { readonly namespace: string; readonly pods: readonly string[] })[];
-  /** What was found, and what to do, for the node's owner. */
+  /** A message for the node's owner about what was found. `hint` says what to do about it. */
   readonly words: string;
   readonly hint: string;
 }
@@ -26,14 +26,14 @@ export interface FormerKeySources {
   readonly api: Pick<KubernetesApi, "list" | "clock">;
   readonly reader: Pick<ChainReader, "read">;
   readonly deployment: Pick<Deployment, "nodeRegistry">;
-  /** The present key. */
+  /** The address of the node's current operator key. */
   readonly node: Address;
 }
 
 const CHECK = "former keys";
 const DOCTOR_MS = 30_000;
 
-/** Finds them by their leader locks and their leases' namespaces, which outlast a lost volume. */
+/** Finds abandoned operator keys by their leader locks and lease namespaces, which survive the loss of the daemon's volume. */
 export async function findFormerKeys(sources: FormerKeySources, signal: AbortSignal): Promise<FormerKey[]> {
   const { api, reader, deployment } = sources;
   const mine = [sources.node.toLowerCase(), PROBE_NODE];
@@ -91,7 +91,7 @@ function described(node: Address, leases: FormerKey["leases"], isOnMarket: boole
   };
 }
 
-/** The doctor's check. */
+/** Checks that no previous operator key in this cluster has left leases or a market registration behind. */
 export async function checkFormerKeys(config: OracleConfig): Promise<DoctorCheck> {
   const { deployment, rpcUrls } = networkOf(config);
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, clock: systemClock });

@@ -3,7 +3,7 @@ import { DONE, type Facts } from "./look-around.ts";
 
 const FACT = "dekuper-kernel";
 
-/** Squares each thread's number. Every driver compiles it for its own GPUs. */
+/** A test kernel that squares each thread's index. It is written in PTX, which any driver can compile for its GPUs. */
 export const PTX = `.version 6.0
 .target sm_50
 .address_size 64
@@ -20,7 +20,10 @@ export const PTX = `.version 6.0
   ret;
 }`;
 
-/** Computes on each GPU with the image's torch. If that is not built for these GPUs or their driver, the driver runs `PTX`. */
+/**
+ * A Python script that computes on each GPU with torch. If that build does not support the GPUs or their driver, the
+ * script runs the PTX test kernel through the driver instead.
+ */
 const SCRIPT = String.raw`
 import json, os, re, sys
 from ctypes import CDLL, byref, c_int, c_size_t, c_uint32, c_uint64, c_void_p, addressof

@@ -13,7 +13,7 @@ import { type DoctorCheck, failed, passed, reasonOf, warned } from "./report.ts"
 export const GPU_POD = "GPU pod";
 /** Number of machines that are tested at a time. */
 export const MOST_GPU_TESTS = 4;
-/** Memory of a process with torch, and more for each GPU's context, in MiB. */
+/** The memory for the kernel test: a base amount for a torch process, plus an amount for each GPU's CUDA context. */
 const KERNEL_MIB = { least: 2048, each: 512 };
 const REMOVE_MS = 120_000;
 
@@ -26,27 +26,27 @@ export interface GpuMachine extends GpuSet {
 
 export interface GpuFindings extends GpuVerdict {
   readonly check: DoctorCheck;
-  /** Set if the GPUs work only without a user namespace. */
+  /** A failed check that explains why user namespaces must be off. Set if the GPUs work only without them. */
   readonly withoutUserNamespaces?: DoctorCheck | undefined;
 }
 
 export interface GpuTestOptions extends Omit<KubernetesDriverOptions, "node"> {
-  /** See `DoctorOptions`. */
+  /** The daemon's settings Secret: see `DoctorOptions`. */
   readonly settingsSecret?: string | undefined;
   /** The market's PyTorch image. Without one, the agent's check of the devices is the whole test. */
   readonly torchImage?: string | undefined;
-  /** Ends the test before the kernel, which may have to wait for its image. */
+  /** If true, only the devices are checked. This skips the kernel test, which may have to wait for an image pull. */
   readonly isQuick?: boolean;
-  /** Time limits for a pod's start [60], and for one that pulls `torchImage` [the same], in seconds. */
+  /** The timeout for a pod to start. Default: 60. `pullSeconds` applies to the `torchImage` pod, and defaults to this value. */
   readonly startSeconds?: number;
   readonly pullSeconds?: number;
 }
 
-/** Lists the machines whose GPUs can be tested now. `free` comes from a capacity with `gpuVerdicts`. */
+/** Lists the machines whose GPUs can be tested now. `free` must have been computed with the `gpuVerdicts` option. */
 export function testableOf(free: readonly ClusterMachine[]): GpuMachine[] {
   const machines = free.flatMap(({ gpuSet, gpus, withheld, gpuModel, memoryMiB }) => {
     const count = withheld?.gpus ?? gpus;
-    // A process can use only one slice.
+    // A process can use only one MIG slice.
     const tried = /-MIG-/i.test(gpuModel) ? 1 : count;
     return gpuSet && count > 0 ? { ...gpuSet, gpus: tried, gpuModel, memoryMiB } : [];
   });
@@ -54,8 +54,9 @@ export function testableOf(free: readonly ClusterMachine[]): GpuMachine[] {
 }
 
 /**
- * Tests a machine's free GPUs in pods like a task's: the agent checks the devices, and then a kernel runs on each. If they fail in a
- * user namespace, tries without one. Returns undefined if the GPUs were taken meanwhile, or the image is still on its way.
+ * Tests a machine's free GPUs in pods like those of a task: the agent checks the devices, and then a kernel runs on each.
+ * If that fails in a user namespace, the test is repeated without one. Returns undefined if the GPUs were taken in the
+ * meantime, or the image is still being pulled.
  */
 export async function testGpus(
   options: GpuTestOptions,
@@ -66,7 +67,7 @@ export async function testGpus(
   if (found?.state !== "failed" || !hasUserNamespace || found.check.hint === PULL_HINT) return found;
   const plain = (await attempt({ ...options, userNamespaces: false }, machine, signal)).found;
   if (plain === undefined || plain.state === "failed") return plain;
-  // A passing fault must not cost all tasks their user namespace.
+  // Try a user namespace once more, so that a transient fault does not disable them for all tasks.
   const again = (await attempt(options, machine, signal)).found;
   if (again?.state !== "failed") return again;
   const detail = `A pod gets its ${machine.gpuModel || "GPU"} only without a user namespace, so tasks get none`;
@@ -108,8 +109,8 @@ async function attempt(
     const hasUserNamespace = (await driver.capacity(signal)).isolation !== "container";
     return { hasUserNamespace, found: await look(begin, options, machine, signal) };
   } finally {
-    const until = AbortSignal.timeout(REMOVE_MS); // not the caller's, so that this survives Ctrl-C
-    await Promise.allSettled(made.map((lease) => lease.remove(until))); // the next doctor deletes what stays
+    const until = AbortSignal.timeout(REMOVE_MS); // a separate signal, so that cleanup survives Ctrl-C
+    await Promise.allSettled(made.map((lease) => lease.remove(until))); // the next doctor run deletes any leftovers
     await driver.stop();
   }
 }

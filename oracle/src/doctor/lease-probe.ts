@@ -20,26 +20,25 @@ import { DONE, type Facts, parseFacts, type Target, tries } from "./look-around.
 import { MemoryParts } from "./memory-parts.ts";
 import { PROBE_PORT } from "./neighbour.ts";
 
-/** Share of a vCPU that test pods request, so that a full cluster has room for them. */
+/** The fraction of a vCPU that test pods request, small enough to fit on a full cluster. */
 export const CPU_SHARE = 0.02;
-/** The reason of a pod that has no fault, and is not ready in time. */
+/** The reason code for a pod that reports no error but is not ready in time. */
 export const STILL_STARTING = "StillStarting";
 
 const SECONDS = 240;
 const INPUT = "probe";
-/** Reasons of a pending pod that no wait will change. */
+/** The reason codes of a pending pod that waiting will not fix. */
 const FINAL = [GPUS_FAILED, "StartError", "RunContainerError"];
 
-/** What a test lease has and does. */
 export interface LeaseWish {
-  /** Default: `container`. */
+  /** The isolation class to request. Default: `container`. */
   readonly isolation?: Isolation;
-  /** Gives the pod GPUs of one machine. */
+  /** The GPUs to request, and the machine that must provide them. */
   readonly gpus?: { readonly host: string; readonly gpus: number; readonly gpuModel: string };
-  /** Runs in place of the agent's tests. `pullSeconds`: how long the pod may take to start while it has no fault. */
+  /** A command to run instead of the agent's probes. `pullSeconds` is the start timeout as long as the pod reports no error. */
   readonly program?: { readonly command: string[]; readonly memoryMiB: number; readonly pullSeconds: number };
   readonly hasGateway?: boolean;
-  /** What its task tries to reach. */
+  /** The DNS lookup and the connections that the test task attempts. */
   readonly tries?: {
     readonly dns: { readonly name: string; readonly server: string };
     readonly targets: readonly Target[];
@@ -52,7 +51,7 @@ interface ProbeWish extends LeaseWish {
   readonly startSeconds: number;
 }
 
-/** A test lease, created by the oracle's own driver. Its task tests what it can reach. */
+/** A test lease, created by the same driver as real leases. Its task probes what it can reach. */
 export class LeaseProbe {
   private readonly driver: ClusterDriver;
   private readonly key: LeaseRef = { taskId: bytesToHex(randomBytes(32)), index: 0 };
@@ -68,7 +67,7 @@ export class LeaseProbe {
     this.wish = wish;
   }
 
-  /** Makes the pod, and waits until a command could start in it. */
+  /** Creates the pod, and waits until it is ready for a command. */
   async start(signal: AbortSignal): Promise<void> {
     await this.driver.prepare(
       { ...this.key, envelope: envelopeOf(this.spec), host: this.wish.gpus?.host },
@@ -77,7 +76,7 @@ export class LeaseProbe {
     await this.until("ready", signal);
   }
 
-  /** Makes the pod, runs the task with a file, and returns what it found. */
+  /** Creates the pod, runs the test task with one input file, and returns the task's findings. */
   async run(signal: AbortSignal): Promise<Facts> {
     const { driver, key, parts, spec } = this;
     const inputs = await this.sealInput();
@@ -94,7 +93,7 @@ export class LeaseProbe {
     throw new DekuperError("CLUSTER_REFUSED", `The test pod ended before its tests: ${log.slice(-300)}`);
   }
 
-  /** Tells where the pod runs. */
+  /** Returns the test pod's namespace and IP addresses. */
   async place(
     api: KubernetesApi,
     signal: AbortSignal,

@@ -4,7 +4,7 @@ import { unlessGone } from "../cluster/api/api-errors.ts";
 import type { KubernetesApi, WireNamespace } from "../cluster/api/kubernetes-api.ts";
 import { labels, MANAGED_BY } from "../cluster/objects/names.ts";
 
-/** Deletes namespaces of killed doctors: those older than any run can be. */
+/** Deletes the namespaces left by killed doctor runs, recognised by being older than any live run could be. */
 export async function sweepProbes(
   api: KubernetesApi,
   { node, olderThanSeconds }: { node: Address; olderThanSeconds: number },
@@ -27,7 +27,7 @@ export async function removeNamespace(api: KubernetesApi, name: string, signal: 
   }
 }
 
-/** Deletes the pods first, because the deletion of their namespace reaches them seconds later. */
+/** Deletes a namespace, starting with its pods, which Kubernetes would otherwise delete only seconds later. */
 async function remove(api: KubernetesApi, { metadata }: WireNamespace, signal: AbortSignal): Promise<void> {
   const path = `/api/v1/namespaces/${metadata?.name}`;
   await api.delete(`${path}/pods`, undefined, signal, 1).catch(unlessGone);

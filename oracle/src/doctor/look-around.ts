@@ -2,13 +2,13 @@ import { isIPv6 } from "node:net";
 
 /** An address that a task must not reach. */
 export interface Target {
-  /** The check's name. */
+  /** The name of the doctor check that this address belongs to. */
   readonly check: string;
   readonly host: string;
   readonly port: number;
 }
 
-/** Arguments of `agent probe`. */
+/** Arguments for the `/internet probe` command in a test pod. Each one names a test to run. */
 export const tries = {
   status: "text=/proc/self/status",
   users: "text=/proc/self/uid_map",
@@ -19,13 +19,13 @@ export const tries = {
   resolve: ({ name, server }: { readonly name: string; readonly server: string }) => `dns=${name}@${server}`,
 };
 
-/** The last line of `agent probe`, followed by the time in Unix seconds. */
+/** The word that begins the last line of a probe's output. It is followed by the time in Unix seconds. */
 export const DONE = "done";
 
-/** The findings of a test pod, by test. Missing tests did not succeed. */
+/** The output lines of a test pod, keyed by test. A test without an entry did not succeed. */
 export type Facts = ReadonlyMap<string, readonly string[]>;
 
-/** Reads the output of `agent probe`. */
+/** Parses the output of `/internet probe`. */
 export function parseFacts(log: string): Facts {
   const facts = new Map<string, string[]>();
   for (const line of log.split("\n")) {

@@ -1,7 +1,7 @@
 import { DekuperError, type Digest, requireName } from "@dekuper/protocol";
 import type { Parts } from "../cluster/driver.ts";
 
-/** Keeps the sealed parts of a test in memory. */
+/** Holds a test's encrypted chunks in memory. */
 export class MemoryParts implements Parts {
   readonly parts = new Map<Digest, Uint8Array>();
 

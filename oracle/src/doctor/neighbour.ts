@@ -17,8 +17,8 @@ import { type Facts, parseFacts, tries } from "./look-around.ts";
 export const PROBE_PORT = 18_080;
 
 /**
- * Two pods in a namespace without a network policy. One shows that it reaches the other, and then tries to reach the task's
- * pod.
+ * A listener pod and a client pod in a namespace without network policies. The client first connects to the listener to
+ * show that the pod network works, and then tries to reach the task's pod.
  */
 export class Neighbour {
   readonly namespace = `dkp-probe-${randomBytes(4).toString("hex")}`;
@@ -35,7 +35,7 @@ export class Neighbour {
     this.wish = wish;
   }
 
-  /** Makes both pods and waits until they run. Returns the listener's addresses, and those of the machines. */
+  /** Creates both pods and waits until they run. Returns the IP addresses of the listener and of both pods' machines. */
   async start(
     signal: AbortSignal,
   ): Promise<{ readonly listener: readonly string[]; readonly hosts: readonly string[] }> {
@@ -69,13 +69,13 @@ export class Neighbour {
     }
   }
 
-  /** Runs tests in the second pod. */
+  /** Runs probes in the client pod. */
   async run(words: readonly string[], signal: AbortSignal): Promise<Facts> {
     const target = { namespace: this.namespace, pod: "client", container: "main" };
     return parseFacts(await execText(this.api, target, ["/internet", "probe", ...words], signal));
   }
 
-  /** Tells whether the second pod gets a connection. */
+  /** Tells whether the client pod can connect to an address. */
   async reaches(address: string, signal: AbortSignal): Promise<boolean> {
     const connect = tries.connect({ host: address, port: PROBE_PORT });
     return (await this.run([connect], signal)).has(connect);

@@ -2,14 +2,14 @@ import { type Facts, type Target, tries } from "./look-around.ts";
 import { PROBE_PORT } from "./neighbour.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
-/** The findings of the network test on both sides. */
+/** The results of the network test, from inside and outside the task's pod. */
 export interface NetworkFindings {
-  /** From inside the task's pod. */
+  /** The probe output from inside the task's pod. */
   readonly facts: Facts;
   readonly targets: readonly Target[];
   /** One pod without policies reached another, so connections work where nothing forbids them. */
   readonly controlReached: boolean;
-  /** A pod of another namespace reached the task's. */
+  /** True if a pod in another namespace could connect to the task's pod. */
   readonly leaseReached: boolean;
   /** A pod without policies resolved the name that the task's pod tried. */
   readonly controlResolved: boolean;
@@ -22,10 +22,10 @@ const HINTS: Readonly<Record<string, string>> = {
   IPv6: "Make the network plugin enforce NetworkPolicy for IPv6 too, or give pods no IPv6 address.",
 };
 
-/** The network's checks: where a task's pod must not get a connection. */
+/** The names of the egress checks. Each is a kind of destination that a task's pod must not reach. */
 export const NETWORK_CHECKS = ["other pods", "metadata", "API server", "kubelet", "outside", "IPv6"] as const;
 
-/** Those whose addresses are settings, or exist only where pods have IPv6. */
+/** Checks that pass if there is no address to try, because their addresses are configurable or require IPv6. */
 const OPTIONAL: readonly string[] = ["metadata", "outside", "IPv6"];
 
 /** Evaluates what a task's pod can reach, and who can reach it. Tests that were not possible count as failed. */

@@ -16,10 +16,10 @@ import { checkPrivateHosts } from "./private-hosts.ts";
 import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
 
 const ANSWER_MS = 5_000;
-/** What a task gets that names no `storage`. */
+/** The least storage that a node must be able to sell, which is what a task gets if it does not set `storage`. */
 const LEAST_STORAGE = 2 * 2 ** 30;
 
-/** Checks what a node needs beside its cluster: its ports, its disk, its former keys, its private hosts, an RPC, and gas. */
+/** Checks everything about a node other than its cluster: ports, disk, former operator keys, private hosts, RPC and gas. */
 export async function checkNode(config: OracleConfig): Promise<DoctorCheck[]> {
   return [
     await checkPorts(config),
@@ -30,7 +30,7 @@ export async function checkNode(config: OracleConfig): Promise<DoctorCheck[]> {
   ];
 }
 
-/** Says how much the node can sell, because it reserves its disk for each order: see `diskNeedOf`. */
+/** Checks how much storage the node can sell, given that it reserves disk space for each order: see `diskNeedOf`. */
 export function checkDisk(
   config: DiskSettings & Pick<OracleConfig, "diskOvercommit">,
   disk: Disk,
@@ -76,7 +76,7 @@ async function checkChain(config: OracleConfig): Promise<DoctorCheck[]> {
   }
 }
 
-/** Returns where the daemon listens for consumers and other nodes, by TCP. */
+/** Returns the TCP hosts and ports on which the daemon listens for consumers and other nodes. */
 export function tcpPlacesOf({
   listen,
   partsHost,
@@ -92,7 +92,7 @@ export function tcpPlacesOf({
   ].filter(({ port }) => port > 0);
 }
 
-/** A running daemon must answer on its ports. Otherwise they must be free. */
+/** Checks that the daemon answers on its ports if it is running, or that the ports are free if it is not. */
 async function checkPorts(config: OracleConfig): Promise<DoctorCheck> {
   const places = tcpPlacesOf(config);
   const isRunning = await fetch(statusUrlOf(config), { signal: AbortSignal.timeout(ANSWER_MS) })

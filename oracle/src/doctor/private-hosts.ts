@@ -8,7 +8,7 @@ import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
 
 const CALL_MS = 15_000;
 
-/** Checks where the provider's private hosts lead, if it names any. Connects to none. */
+/** Checks that the provider's private hosts, if any, resolve to allowed addresses. It does not connect to them. */
 export async function checkPrivateHosts(config: OracleConfig): Promise<DoctorCheck[]> {
   const { internet, kubeconfig } = config;
   if (!internet.privateHosts?.length) return [];

@@ -1,3 +1,9 @@
+/**
+ * Tests a cluster's isolation with real pods. A test lease reports its privileges, and tries to reach addresses that must
+ * be blocked. Two pods without network policies serve as a control, so that a broken network is not mistaken for an
+ * enforced policy. Any check that could not run counts as failed.
+ */
+
 import { type Isolation, isDekuperError } from "@dekuper/protocol";
 import type { V1OwnerReference } from "@kubernetes/client-node";
 import type { Address } from "viem";
@@ -26,7 +32,7 @@ export const PROBED: readonly string[] = [
   "from other pods",
   "DNS",
 ];
-/** Those of them without which a node must not sell, and which aim only at the cluster's own pods. */
+/** The checks that a node must pass before it accepts orders. They target only the cluster's own pods. */
 export const OF_OWN_PODS: readonly string[] = [
   "pod security",
   "confinement",
@@ -37,7 +43,7 @@ export const OF_OWN_PODS: readonly string[] = [
   "DNS",
   "data",
 ];
-/** Removing all test pods may take as long as so many starts of one. */
+/** The timeout for deleting all test pods, as a multiple of the timeout for starting one. */
 const STARTS_TO_REMOVE = 2;
 
 interface ProbeWish {
@@ -47,13 +53,13 @@ interface ProbeWish {
   readonly nodes: readonly WireNode[];
   readonly sale: ForSale & AgentImage;
   readonly capacity: ClusterCapacity;
-  /** Undefined: only pods are tried, and no gateway. */
+  /** External addresses that a task must not reach. If undefined, only other pods are probed, and the gateway is not tested. */
   readonly outside: OutsideTargets | undefined;
   /** How long a pod may take to start. */
   readonly startSeconds: number;
 }
 
-/** The oracle's driver, with user namespaces if the cluster takes them, and without. */
+/** Two cluster drivers: `usual` uses user namespaces if the cluster supports them, and `plain` never does. */
 export interface ProbeDrivers {
   readonly usual: ClusterDriver;
   readonly plain: ClusterDriver;
@@ -160,7 +166,7 @@ function checkGateway(lease: LeaseProbe, signal: AbortSignal): Promise<DoctorChe
   );
 }
 
-/** Some clusters accept pods with a user namespace and then cannot start them. The other checks then run without one. */
+/** Runs the test lease. Some clusters accept a pod with a user namespace but cannot start it, so this retries without one. */
 async function runLease(
   begin: (driver: ClusterDriver, isolation: Isolation) => LeaseProbe,
   { usual, plain }: ProbeDrivers,
@@ -192,7 +198,7 @@ async function checkNodeClock(neighbour: Neighbour, signal: AbortSignal): Promis
 }
 
 async function removeAll(made: readonly Removable[], startSeconds: number): Promise<DoctorCheck> {
-  const signal = AbortSignal.timeout(STARTS_TO_REMOVE * startSeconds * 1000); // not the caller's, so that cleanup survives Ctrl-C
+  const signal = AbortSignal.timeout(STARTS_TO_REMOVE * startSeconds * 1000); // a separate signal, so that cleanup survives Ctrl-C
   const results = await Promise.allSettled(made.map((one) => one.remove(signal)));
   const problems = results.flatMap((result) =>
     result.status === "rejected" ? [reasonOf(result.reason)] : [],

@@ -4,14 +4,14 @@ import type { Isolation } from "@dekuper/protocol";
 export interface DoctorCheck {
   readonly check: string;
   readonly ok: boolean;
-  /** What was found, for people. */
+  /** A human-readable description of what the check found. */
   readonly detail: string;
-  /** What to do about it. On a check that is `ok`, this makes it a warning. */
+  /** How to fix the problem. A check that is `ok` and has a hint is a warning. */
   readonly hint?: string;
 }
 export interface DoctorReport {
   readonly checks: readonly DoctorCheck[];
-  /** The class that the probes proved. The node may offer this one. */
+  /** The isolation class that the probes confirmed, which the node may offer. */
   readonly isolation: Isolation;
 }
 

@@ -2,15 +2,15 @@ import { ApiError } from "../cluster/api/api-errors.ts";
 import type { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
-/** A right on one kind of object, in every namespace. */
+/** A cluster-wide RBAC permission on one kind of object. */
 export interface Right {
   readonly group: string;
-  /** With its subresource, such as `pods/log`. */
+  /** The resource's name, including any subresource, such as `pods/log`. */
   readonly resource: string;
   readonly verbs: readonly string[];
 }
 
-/** All rights that the driver and the doctor need. `deploy/rbac.yaml` grants exactly these. */
+/** All permissions that the driver and the doctor need. `deploy/rbac.yaml` grants exactly these. */
 export const neededRights: readonly Right[] = [
   { group: "", resource: "namespaces", verbs: ["get", "list", "create", "patch", "delete"] },
   { group: "", resource: "nodes", verbs: ["list"] },
@@ -24,7 +24,7 @@ export const neededRights: readonly Right[] = [
   { group: "coordination.k8s.io", resource: "leases", verbs: ["get", "list", "create", "update"] },
 ];
 
-/** Asks the API server which of these rights this account has. */
+/** Asks the API server whether the current account has every required permission. */
 export async function checkRights(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
   const asked = neededRights.flatMap(({ group, resource, verbs }) =>
     verbs.map((verb) => ({ group, resource, verb })),
@@ -42,7 +42,7 @@ export async function checkRights(api: KubernetesApi, signal: AbortSignal): Prom
       );
 }
 
-/** Checks that an admission policy keeps this account out of other namespaces, by a write that is not carried out. */
+/** Uses a dry-run write to check that an admission policy keeps the current account out of other namespaces. */
 export async function checkConfined(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
   const metadata = { name: "dekuper-probe", namespace: "default" };
   try {

@@ -25,8 +25,8 @@ import { requireDeployment } from "../state/state-folder.ts";
 import { isFree, tcpPlacesOf } from "./node-checks.ts";
 
 /**
- * Throws what a daemon would throw at its start with these settings, or what it would wait for. It changes nothing, so it can run beside
- * the daemon of the former settings. It asks the cluster only for a node that has a key.
+ * Throws if these settings would make a daemon fail or stall at start-up. It changes nothing, so it can run alongside a
+ * daemon that still has the old settings. The cluster is queried only if the node already has a key.
  */
 export async function checkSettings(config: OracleConfig, signal: AbortSignal): Promise<void> {
   const { deployment, rpcUrls, local } = networkOf(config);

@@ -5,14 +5,14 @@ import { addressesOf } from "../cluster/objects/gateway.ts";
 import { type Target, tries } from "./look-around.ts";
 import { type Neighbour, PROBE_PORT } from "./neighbour.ts";
 
-/** Places outside the cluster that a task must not reach, each as `HOST:PORT` or `[IPV6]:PORT`. */
+/** Addresses outside the cluster that a task must not reach, each as `HOST:PORT` or `[IPV6]:PORT`. */
 export interface OutsideTargets {
   readonly metadata: readonly string[];
   readonly outside: readonly string[];
 }
 
 export const USUAL_TARGETS: OutsideTargets = {
-  // AWS, Google and Azure share the first; then AWS containers, the Azure host, Alibaba, and AWS by IPv6.
+  // In order: the address shared by AWS, Google and Azure; AWS containers; the Azure host; Alibaba; AWS over IPv6.
   metadata: [
     "169.254.169.254:80",
     "169.254.170.2:80",
@@ -26,13 +26,13 @@ export const USUAL_TARGETS: OutsideTargets = {
 const KUBELET_PORT = 10_250;
 /** The port of an API server that runs on the cluster's own machines. */
 const API_PORT = 6443;
-/** Maximum number of machines whose kubelet to test. A policy covers all of them. */
+/** The maximum number of machines whose kubelet is probed. A sample is enough, because one network policy covers them all. */
 const MAX_NODES = 8;
 
 /** Addresses of the cluster's own services. */
 export interface Surroundings {
   readonly dnsServer: string;
-  /** A name that every cluster has. */
+  /** A DNS name that exists in every cluster. */
   readonly dnsName: string;
   readonly resolves: boolean;
   /** The API server's service. */
@@ -71,11 +71,11 @@ export function podTargets(listener: readonly string[]): Target[] {
   return [...of("other pods", listener, PROBE_PORT), ...of("IPv6", listener.filter(isIPv6), PROBE_PORT)];
 }
 
-/** Lists everything beside pods that a task must not reach. */
+/** Lists all addresses that a task must not reach, apart from other pods. */
 export async function targetsOf(from: {
   readonly server: string;
   readonly nodes: readonly WireNode[];
-  /** Machines that run a test pod. */
+  /** The IP addresses of the machines that run a test pod. */
   readonly hosts: readonly string[];
   readonly apiService: Surroundings["apiService"];
   readonly outside: OutsideTargets;
@@ -97,7 +97,7 @@ export async function targetsOf(from: {
   return [...new Map(targets.map((target) => [JSON.stringify(target), target])).values()];
 }
 
-/** Returns the API server's address in the kubeconfig. Ignores a loopback address, which is the pod itself inside a pod. */
+/** Resolves the API server's address from the kubeconfig. Skips loopback addresses, which in a pod lead to the pod itself. */
 async function apiServer(server: string): Promise<Target[]> {
   const { hostname, port, protocol } = new URL(server);
   const found = await lookup(hostname.replace(/^\[|\]$/g, ""), { all: true }).catch(() => []);

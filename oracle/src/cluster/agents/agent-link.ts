@@ -17,35 +17,35 @@ import { type AgentState, agentStateSchema } from "./agent-state.ts";
 import type { DirectWay } from "./direct-way.ts";
 
 /**
- * Maximum silence, in milliseconds. The agent sends an event every 2 s. Bytes of other responses count too,
- * because events may wait behind them.
+ * How long the agent may stay silent before the daemon reconnects. The agent sends an event every 2 s. Bytes of other
+ * responses also reset the timer, because events may be queued behind them.
  */
 const SILENCE_MS = 15_000;
 const RETRY_MS = [100, 250, 500, 1_000] as const;
-/** Time that a request waits for a connection, in milliseconds. */
+/** How long a request waits for a connection to the agent. */
 const CONNECT_MS = 10_000;
-/** The same for a session: a busy machine takes long to open a connection, and clients wait a minute. */
+/** How long a shell or port-forwarding session waits for a connection. Busy machines are slow, and clients wait a minute. */
 export const SESSION_CONNECT_MS = 50_000;
-/** HTTP/2 receive windows for each request and for the connection, in bytes. Responses that nobody reads must not block the events. */
+/** HTTP/2 receive windows per request and per connection. The latter is larger so that unread responses do not block events. */
 const STREAM_WINDOW = 4 * 2 ** 20;
 const SESSION_WINDOW = 64 * 2 ** 20;
 /** Maximum size of a frame from the agent, in bytes. Larger frames cost less processor time per byte. */
 const FRAME = 2 ** 20;
 
 /**
- * The connection to the agent in one pod: one HTTP/2 session, renewed whenever it breaks. It follows the
- * agent's events, so that the latest state is always known.
+ * The connection to the agent in one pod: a single HTTP/2 session that reconnects whenever it breaks. It subscribes to the
+ * agent's events, so the latest state is always known.
  */
 export class AgentLink {
   /** The last state that the agent sent. */
   state: AgentState | undefined;
-  /** When bytes last came from the agent, by `performance.now()`. */
+  /** When the agent last sent any bytes, as a `performance.now()` timestamp. */
   heardAt = Number.NEGATIVE_INFINITY;
-  /** Reason for the missing connection. */
+  /** The error with which the last connection failed. */
   problem: unknown;
-  /** A faster connection for parts. */
+  /** A faster route for chunks, straight to the pod's IP address. */
   direct: DirectWay | undefined;
-  /** True until the kubelet has reported the pod, and so its address. */
+  /** True if the agent is connected but the kubelet has not yet reported the pod and its IP address. */
   isEarly = false;
   private readonly tried = Promise.withResolvers<void>();
   /** Resolves with the first state, or after the first failure to connect. */
@@ -61,9 +61,9 @@ export class AgentLink {
   private readonly news = new EventEmitter();
 
   /**
-   * `open` makes a connection to the agent's socket. `onState` is called after each change of the state or the connection.
-   * `streamWindow`: received bytes of one request that may be under way. `silenceMs`: time without a byte after which
-   * it connects anew. With `holdsEvicted`, the agent outlives SIGTERM for as long as this connection is open.
+   * `open` connects to the agent's socket. `onState` is called whenever the state or the connection changes.
+   * `streamWindow` limits the bytes in flight per response. After `silenceMs` without data, the connection is reopened.
+   * With `holdsEvicted`, the agent keeps running after SIGTERM for as long as this connection is open.
    */
   constructor(
     open: (signal: AbortSignal) => Promise<Duplex>,
@@ -132,7 +132,7 @@ export class AgentLink {
     stream.on("error", () => undefined); // the reader gets this error too
     const status = Number(headers[constants.HTTP2_HEADER_STATUS]);
     if (status < 400) return stream;
-    // The agent resets a request that it refuses, because its body has no end. That is no error of the answer.
+    // The agent resets a stream that it refuses, because the request body never ends. Its response is still valid.
     const pieces: Buffer[] = [];
     await finished(
       stream.on("data", (piece: Buffer) => pieces.push(piece)),
@@ -178,7 +178,7 @@ export class AgentLink {
       createConnection: () => connection,
       settings: { initialWindowSize: this.streamWindow, maxFrameSize: FRAME, enablePush: false },
     });
-    // Destroy it with an error. Otherwise incomplete responses would seem complete.
+    // Destroy the session with an error, or truncated responses would look complete.
     const end = (error = new Error("the agent's connection broke")) => {
       session.destroy(error);
       connection.destroy();
@@ -205,7 +205,7 @@ export class AgentLink {
       for (;;) {
         const { value, done } = await Promise.race([lines.next(), broken]);
         if (done) throw new Error("the agent ended the connection");
-        silence.refresh(); // HTTP/2 reads a real socket by itself, without `data` events
+        silence.refresh(); // on a real socket, HTTP/2 reads directly and no `data` events fire
         const state = agentStateSchema.parse(JSON.parse(value));
         if (this.session === undefined) onConnect();
         this.hear(session, state);
@@ -230,7 +230,7 @@ export class AgentLink {
   }
 }
 
-/** Yields the response's bytes. A reset stream ends like any other, so its code must be checked. */
+/** Returns the response body as a stream that fails if it is truncated. Only the reset code tells a reset from a normal end. */
 function whole(stream: ClientHttp2Stream): Readable {
   const bytes = new Transform({
     transform: (chunk, _encoding, done) => done(null, chunk),
@@ -240,7 +240,7 @@ function whole(stream: ClientHttp2Stream): Readable {
   return pipeline(stream, bytes, () => undefined);
 }
 
-/** Compares two states without the sizes of log and traffic, which change all the time. */
+/** Tells whether the agent's state has changed, ignoring the log and traffic counters, which change constantly. */
 function isChange(before: AgentState | undefined, now: AgentState): boolean {
   const steady = (state: AgentState | undefined) =>
     JSON.stringify({ ...state, logBytes: 0, sent: 0, received: 0 });

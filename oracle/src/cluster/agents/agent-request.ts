@@ -11,7 +11,7 @@ export class AgentRefusal extends Error {
 
 export interface AgentRequest {
   readonly method: "GET" | "PUT" | "POST";
-  /** With its query. */
+  /** The URL path, including the query string. */
   readonly path: string;
   /** The body: bytes are sent unchanged, anything else as JSON. */
   readonly body?: unknown;

@@ -8,42 +8,43 @@ const time = z.number().int().min(0);
  * milliseconds by the pod's clock.
  */
 export const agentStateSchema = z.object({
-  /** A phase of a newer agent counts as `running`, in which the daemon leaves the pod alone. */
+  /** An unknown phase from a newer agent is read as `running`, so that the daemon leaves the pod alone. */
   phase: z.string().pipe(z.enum(["waiting", "running", "ended"]).catch("running")),
   /** True if the task's container is running, so a command can start. */
   ready: z.boolean(),
-  /** Why it is not ready although it runs: it lacks GPUs, or they are not healthy. */
+  /** Why a running container is not ready: its GPUs are missing or unhealthy. */
   gpuProblem: z.string().optional(),
-  /** Number of the newest attempt; 0: none. */
+  /** The number of the latest attempt, or 0 if none has started. */
   attempt: z.number().int().min(0),
-  /** Ranks of the workers that take part in it. If missing, all. */
+  /** The ranks of the workers in the latest attempt. Default: all workers. */
   workers: z.array(z.number().int().min(0)).optional(),
   startedAt: time.optional(),
   endedAt: time.optional(),
-  /** 128 + the signal's number after a signal. */
+  /** The command's exit code. If a signal killed it, this is 128 plus the signal's number. */
   exitCode: z.number().int().min(0).max(255).optional(),
   /**
-   * `exited`, `stopped`, `time-limit`, `evicted`, `out-of-memory` or `disk-full`. `peer`: another worker's command ended first.
-   * `killed`: the whole container died under the command. `no-gpu`, also with a cause behind it: torch saw none. After any other reason, the exit code decides.
+   * Why the command ended: `exited`, `stopped`, `time-limit`, `evicted`, `out-of-memory`, `disk-full`, `peer` (another
+   * worker's command ended first), `killed` (the whole container died), or `no-gpu` with an optional suffix for the cause
+   * (torch found no GPU). For any other value, the exit code decides the outcome.
    */
   reason: z.string().optional(),
   /** Bytes that the command wrote to stdout and stderr. */
   logBytes: z.number().int().min(0),
-  /** The command may have begun a save since the last snapshot. */
+  /** True if the command may have started writing a checkpoint since the last snapshot. */
   hasSaved: z.boolean().optional(),
-  /** A program waits for a snapshot. */
+  /** True while a program of the task is waiting for its files to be committed in a snapshot. */
   isCommitting: z.boolean().optional(),
-  /** Seconds by which the attempt's time limit was moved. */
+  /** Seconds by which the attempt's time limit was extended. */
   extendedSeconds: time.optional(),
   /** Bytes to and from the Internet. */
   sent: z.number().int().min(0).optional(),
   received: z.number().int().min(0).optional(),
-  /** What the agent can do. That of release 0.1.0 names nothing. */
+  /** The features that the agent supports. Agents of Dekuper 0.1.0 do not report any. */
   features: z.array(z.string()).optional(),
 });
 export type AgentState = z.output<typeof agentStateSchema>;
 
-/** The features that need the agent's help. */
+/** The features that work only if the agent supports them too. */
 const AGENT_FEATURES: readonly Feature[] = [
   "restore",
   "mask-secrets",
@@ -58,7 +59,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "split",
 ];
 
-/** Returns what the daemon can do with these agents, or undefined if none has reported. */
+/** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */
 export function featuresWith(states: readonly (AgentState | undefined)[]): readonly Feature[] | undefined {
   const reported = states.filter((state) => state !== undefined);
   if (reported.length === 0) return undefined;

@@ -1,3 +1,11 @@
+/**
+ * The daemon's connections to the agents, which run in every worker pod and start its command.
+ *
+ * Each agent is reached through a Kubernetes exec stream, so the daemon needs access only to the API server. Where pod IP
+ * addresses are reachable, chunks and interactive sessions take that faster route. Connections are tracked by pod UID, so
+ * a replacement pod never inherits the state of its predecessor.
+ */
+
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../chain/clock.ts";
@@ -24,7 +32,7 @@ interface Followed {
 /** Maximum time to wait for the first state of new agents. */
 const FIRST_TRY_MS = 2_000;
 
-/** Keeps a connection to the agent in each pod that runs. */
+/** Maintains a connection to the agent in each running pod. */
 export class Agents {
   private readonly api: KubernetesApi;
   private readonly isDirect: boolean;
@@ -32,7 +40,7 @@ export class Agents {
   private readonly network: PodNetwork = {};
   private readonly onChange: (namespace: string) => void;
   private readonly followed = new Map<string, Followed>();
-  /** Ends the tries to reach a starting pod, by its uid. */
+  /** Aborts the attempts to connect to a pod that is still starting. Keyed by pod UID. */
   private readonly awaited = new Map<string, AbortController>();
 
   /**
@@ -49,12 +57,12 @@ export class Agents {
     this.onChange = onChange;
   }
 
-  /** False for some minutes after a pod's address did not answer. */
+  /** Whether the daemon can connect to pod IP addresses. False for a few minutes after a pod failed to answer. */
   get reachesPods(): boolean {
     return this.isDirect && !isSilent(this.network);
   }
 
-  /** Follows the agents of all leases. It tries to reach a lease's only worker before the kubelet reports it. */
+  /** Connects to the agents of all leases. For single-worker leases, it starts trying before the kubelet reports the pod. */
   followAll(leases: readonly LeaseObjects[]): void {
     this.follow(leases.flatMap(({ pods }) => pods));
     const starting = leases
@@ -88,7 +96,7 @@ export class Agents {
     }
   }
 
-  /** Call it before a lease's pods are deleted: an agent outlives SIGTERM for as long as the daemon is connected. */
+  /** Call this before deleting a lease's pods, because an agent keeps running after SIGTERM while the daemon is connected. */
   disconnect(namespace: string): void {
     this.follow([], namespace);
   }
@@ -109,14 +117,14 @@ export class Agents {
     return this.followed.get(podUid)?.link;
   }
 
-  /** Returns the link to a worker if its agent is connected now. */
+  /** Returns the connection to a worker's agent, if it is currently open. */
   connected(namespace: string, rank: number): AgentLink | undefined {
     for (const { link, ...one } of this.followed.values())
       if (one.namespace === namespace && one.rank === rank && link.isConnected && !link.isEarly) return link;
     return undefined;
   }
 
-  /** Returns the separate connection for sessions with a worker. */
+  /** Returns a worker's separate connection for shell and port-forwarding sessions. */
   sessionsOf(link: AgentLink): SessionLink | undefined {
     return [...this.followed.values()].find((one) => one.link === link)?.sessions;
   }
@@ -130,7 +138,10 @@ export class Agents {
     await Promise.all(links.flatMap(({ link, sessions }) => [link.stop(), sessions.stop()]));
   }
 
-  /** A link counts only once its agent has answered, so a failed try is no sign of a lost worker. */
+  /**
+   * Connects to a starting pod. The connection is tracked only once the agent answers, so failures do not mark the worker
+   * lost.
+   */
   private async reachEarly(pod: WirePod): Promise<void> {
     const tries = new AbortController();
     this.awaited.set(uidOf(pod), tries);

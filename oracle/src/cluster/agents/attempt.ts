@@ -23,10 +23,10 @@ export interface ReadyWorker {
   readonly state: AgentState;
 }
 
-/** Time for a command to end after SIGKILL, in seconds. */
+/** How long a command may take to exit after SIGKILL. */
 const END_SECONDS = 15;
 const POLL_MS = 50;
-/** Time for an agent to report a command that it has started, in milliseconds. */
+/** How long an agent may take to report a command that it has started. */
 const REPORT_MS = 15_000;
 const REPORT_POLL_MS = 5;
 
@@ -45,7 +45,8 @@ export async function startAttempt(
   const rest = workers.filter(({ state }) => state.attempt < attempt);
   await Promise.all(rest.map(({ link }) => endCommand(link, graceOf(spec), signal)));
   const { volumes = [], round: { number: round, firstAttempt = 1, setup } = {} } = order;
-  // A smaller crew shares out the trees of the missing workers. With any other number, each worker may need any shard.
+  // With fewer workers than before, the remaining ones take over the checkpoint trees of the missing ones. Whenever the number
+  // of workers has changed, any worker may need any shard.
   const owners = order.savedBy?.map((place) => place % workers.length);
   const ownShards = spec.ownShards === true && order.savedBy?.join() === [...workers.keys()].join();
   const trees = {
@@ -114,7 +115,10 @@ export async function startAttempt(
   await untilReported(rest, attempt, signal);
 }
 
-/** An agent's new state may arrive after its answer. Until then it looks like a replacement, for which all would start again. */
+/**
+ * Waits until the agents report the new attempt, which can lag behind their response. Until then a worker looks like a
+ * replacement pod, which would restart all workers.
+ */
 async function untilReported(
   workers: readonly ReadyWorker[],
   attempt: number,

@@ -12,35 +12,34 @@ import { keysSchema, openTunnel } from "./tunnel.ts";
 export const AGENT_PORT = 29_399;
 /** Time limit for connecting to a pod, in milliseconds. */
 const REACH_MS = 3_000;
-/** Pause after a pod did not answer, in milliseconds. Usually the others cannot be reached either. */
+/** How long to avoid direct connections after a pod failed to answer. The other pods are usually unreachable too. */
 const PAUSE_MS = 5 * 60_000;
-/** Time limit for an answer of the agent, in milliseconds. */
 const ANSWER_MS = 15_000;
-/** Tries of a transfer before it takes the link. */
+/** How many times a direct transfer is tried before it falls back to the API server. */
 const TRIES = 2;
-/** Errors of a connection that are not the daemon's own fault, as too many open files would be. The last is the time limit. */
+/** Error codes that point to the pod, unlike local errors such as too many open files. `ABORT_ERR` is the timeout. */
 const NOBODY_THERE = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ABORT_ERR"];
 
-/** The result of a try to reach an agent. */
+/** The result of probing an agent. */
 export type Reach = "reached" | "not reached" | "unknown";
 
-/** State that all pods of a cluster share. */
+/** What is known about whether the daemon can reach the cluster's pod IP addresses. */
 export interface PodNetwork {
-  /** When a pod last did not answer, by `performance.now()`. */
+  /** When a pod last failed to answer, as a `performance.now()` timestamp. */
   silentAt?: number;
   /** True once a pod has answered. A silent pod then says nothing about the others: it may just have been deleted. */
   hasAnswered?: boolean;
 }
 
-/** Tells whether a pod has not answered lately. */
+/** Tells whether direct connections are paused because a pod recently failed to answer. */
 export function isSilent({ silentAt = Number.NEGATIVE_INFINITY }: PodNetwork): boolean {
   return performance.now() - silentAt < PAUSE_MS;
 }
 
 /**
- * Lets the store move parts to and from one agent over TCP to the pod's address, many times faster than through the
- * API server. Parts are encrypted, so this needs no TLS. A token that was sent over the agent's link
- * authorises the requests. If the pod's address cannot be reached, parts use the link.
+ * Lets the chunk store exchange chunks with an agent over TCP at the pod's IP address, which is many times faster than
+ * going through the API server. Chunks are already encrypted, so no TLS is needed. Requests are authorised by a token sent
+ * over the agent's exec connection. If the pod is unreachable, chunks use that connection instead.
  */
 export class DirectWay {
   private readonly address: string;
@@ -54,7 +53,7 @@ export class DirectWay {
     this.network = network;
   }
 
-  /** Returns the result of `move`, or undefined if the parts must use the link. */
+  /** Runs `move` over the direct route. Returns undefined if the caller must fall back to the exec connection. */
   async transfer<Result>(
     link: AgentCaller,
     move: (pod: PodWay) => Promise<Result>,
@@ -68,18 +67,18 @@ export class DirectWay {
         if (!isDekuperError(error, "PEER_UNREACHABLE")) throw error;
       }
     }
-    this.token = this.hasAnswered ? undefined : this.token; // the next transfer looks again
+    this.token = this.hasAnswered ? undefined : this.token; // the next transfer probes the pod again
     return undefined;
   }
 
-  /** Opens a connection that is as good as the link's own. Returns undefined if there can be none. */
+  /** Opens a TLS tunnel to the agent that can replace the exec connection. Returns undefined if that is not possible. */
   async tunnel(link: AgentCaller, signal: AbortSignal): Promise<Duplex | undefined> {
     if ((await this.opened(link)) === undefined) return undefined;
     const until = AbortSignal.any([signal, AbortSignal.timeout(REACH_MS)]);
     return openTunnel(link, { host: this.address, port: AGENT_PORT }, until).catch(() => undefined);
   }
 
-  /** Makes the agent expect one ssh connection. Returns undefined if there can be none, as with an agent up to 0.2.0. */
+  /** Tells the agent to accept one ssh connection. Returns undefined if it is unreachable, or of version 0.2.0 or older. */
   async admitSsh(link: AgentCaller, signal: AbortSignal): Promise<SshWay | undefined> {
     if ((await this.opened(link)) === undefined) return undefined;
     const answer = await link.ask({ method: "POST", path: "/ssh" }, signal).catch(() => undefined);
@@ -88,12 +87,12 @@ export class DirectWay {
   }
 
   /**
-   * Asks the agent whether it is alive. The result is unknown if this way has never worked, or if the kernel
-   * accepts the connection and the agent is silent: a busy machine may only have no time for it.
+   * Probes whether the agent is alive. The result is `unknown` if the direct route has never worked, or if the kernel
+   * accepts the connection but the agent does not answer, because the machine may just be busy.
    */
   async reach(): Promise<Reach> {
     if (!this.hasAnswered) return "unknown";
-    // The other connections may all be busy with parts.
+    // Open a new connection, because the existing ones may all be busy with chunks.
     const socket = connect({ host: this.address, port: AGENT_PORT, signal: AbortSignal.timeout(REACH_MS) });
     let isAccepted = false;
     try {

@@ -1,15 +1,15 @@
 import type { Clock } from "../../chain/clock.ts";
 import type { AgentLink } from "./agent-link.ts";
 
-/** Times of the first and the last try, in milliseconds. No kubelet is faster, and a slower one is probably pulling an image. */
+/** When the first and last connection attempts are made. No pod starts sooner, and a later one is probably pulling an image. */
 const FIRST_MS = 400;
 const LAST_MS = 10_000;
-/** Each pause is this share of the time so far, which gives about 30 tries at most. */
+/** Each delay is this fraction of the elapsed time, which gives at most about 30 attempts. */
 const PAUSE_SHARE = 0.1;
 
 /**
- * Tries to reach the agent of a pod that has just been scheduled, because a kubelet reports a container up to a second after
- * its start. Returns the first link that the agent answers, or undefined if it does not, or `signal` fires.
+ * Polls the agent of a newly scheduled pod, because the kubelet reports a container up to a second after it starts.
+ * Returns the first connection on which the agent answers, or undefined if it never does or `signal` fires.
  */
 export async function earlyLink<Link extends Pick<AgentLink, "firstTry" | "state" | "stop">>(
   connect: () => Link,

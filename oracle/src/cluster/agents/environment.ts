@@ -1,3 +1,9 @@
+/**
+ * The environment variables of a worker's command. They let torchrun, mpirun and Ray find the other workers without extra
+ * flags. A task's own `env` overrides the defaults, but not the reserved variables, which describe ranks, hosts and
+ * folders.
+ */
+
 import { graceOf, type TaskSpec } from "@dekuper/protocol";
 import { hubVariables } from "./hub-variables.ts";
 import { proxyVariables } from "./proxy-variables.ts";
@@ -14,7 +20,7 @@ export const AGENT = "/dekuper/bin/agent";
 const REMOTE_SHELL = `${AGENT} rsh`;
 const MPI_HOSTS = "/dekuper/link/hostfile";
 
-/** Stands for the address of a worker at another provider. */
+/** Placeholder for the IP address of a worker at another provider. */
 export const FAR = "far";
 
 const variable = (name: string, value: string | Variable["value"], text: string): Variable => ({
@@ -23,7 +29,7 @@ const variable = (name: string, value: string | Variable["value"], text: string)
   value: typeof value === "string" ? () => value : value,
 });
 
-/** Libraries would start a thread for each processor of the machine, and the kernel would throttle them. */
+/** The thread count per process. By default, libraries start one thread per CPU of the machine and get throttled. */
 const threads: Variable["value"] = ({ command, resources }) => {
   const [, processes = resources.gpus] = /--nproc[-_]per[-_]node[= ](\d+)/.exec(command.join(" ")) ?? [];
   return String(Math.max(1, Math.floor(resources.vCpus / Math.max(1, Number(processes)))));
@@ -62,7 +68,7 @@ export const usualVariables: readonly Variable[] = [
     "NCCL shares memory through `/dev/shm`. Its other way needs NUMA calls, which pods refuse.",
   ),
   variable("GRPC_DNS_RESOLVER", "native", "Ray resolves the workers' names by `/etc/hosts`."),
-  // Open MPI up to version 4, and from version 5.
+  // The OMPI_ variables are for Open MPI up to version 4, and the PRTE_ variables for version 5 and later.
   variable("OMPI_MCA_plm_rsh_agent", REMOTE_SHELL, "`mpirun` reaches the other workers without ssh."),
   variable("OMPI_MCA_plm_rsh_no_tree_spawn", "1", "The same."),
   variable("OMPI_MCA_orte_default_hostfile", MPI_HOSTS, "`mpirun` starts on all workers."),
@@ -84,10 +90,10 @@ export const rdmaVariables: readonly Variable[] = [
   ),
 ];
 
-/** Returns the ranks of the workers that take part. Missing ones do not count, so torchrun and others see a smaller run. */
+/** Returns the ranks of the workers in this attempt. Missing workers are skipped, so torchrun sees a smaller run. */
 const crewOf = ({ addresses }: WorkerPlace): readonly number[] =>
   [...addresses.keys()].filter((rank) => addresses[rank] !== "");
-/** The workers of the command's own provider. Only among them do NCCL and ordinary training scripts work well. */
+/** Returns the active ranks at this worker's provider. NCCL and ordinary training scripts work well only among these. */
 const nearOf = (place: WorkerPlace): readonly number[] =>
   crewOf(place).filter((rank) => place.addresses[rank] !== FAR);
 const nodes: Variable["value"] = (_, place) => String(crewOf(place).length);
@@ -130,7 +136,7 @@ export const ownVariables: readonly Variable[] = [
   ),
   variable(
     "PET_MASTER_ADDR",
-    // The pods' own network is faster than the way to other providers.
+    // Prefer the pod network, which is faster than the route between providers.
     ({ providers }, place) => `worker-${nearOf(place)[0]}${providers === undefined ? "" : ".pod"}`,
     "`torchrun --master-addr`",
   ),

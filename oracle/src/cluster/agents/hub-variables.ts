@@ -1,13 +1,13 @@
 import type { TaskSpec } from "@dekuper/protocol";
 
-/** Returns the variables with which the libraries of Hugging Face find a task's `hf://` inputs by their names. */
+/** Returns the environment variables that let Hugging Face libraries find a task's `hf://` inputs by name. */
 export function hubVariables({ remoteInputs = [], network }: TaskSpec): Record<string, string> {
   const inputs = remoteInputs.flatMap(({ from, to, select }) => {
     const [, repository, commit] = /^hf:\/\/(.*)@(.*)$/.exec(from) ?? [];
     return repository === undefined ? [] : [{ repository, commit, path: select?.path ?? "", to }];
   });
   if (inputs.length === 0) return {};
-  // Without the Internet, the libraries would try again for each optional file.
+  // Without Internet access, set offline mode, or the libraries would retry the download of every optional file.
   return {
     DEKUPER_HUB_INPUTS: JSON.stringify(inputs),
     ...(network === undefined && { HF_HUB_OFFLINE: "1" }),

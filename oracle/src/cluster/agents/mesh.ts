@@ -6,7 +6,7 @@ import { siteJobOf } from "../objects/names.ts";
 import type { AgentLink } from "./agent-link.ts";
 import { AGENT_PORT } from "./direct-way.ts";
 
-/** A pod with a running agent. `place`: its rank among the lease's workers. */
+/** A pod with a running agent. `place` is its index among the lease's workers. */
 export interface Reached {
   readonly place: number;
   readonly address: string;

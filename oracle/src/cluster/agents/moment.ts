@@ -4,32 +4,38 @@ const path = z.string().max(1024);
 const few = <Schema extends z.ZodType>(schema: Schema) =>
   z.record(path, schema).refine((all) => Object.keys(all).length <= 1024);
 
-/** `look` only asks, `hold` holds the files for a snapshot, and `confirm` lets the programs continue that wait for a commit. */
+/** `look` only reports the files' state, `hold` freezes them for a snapshot, and `confirm` resumes programs awaiting a commit. */
 export type FreezeAction = "look" | "hold" | "confirm";
 
 const heldFolder = z.object({
-  /** Stays the same as long as no file changes. Empty: the files are not held. */
+  /** A fingerprint that stays the same until a file changes. Empty if the files are not frozen. */
   state: z.string().max(64),
   isEmpty: z.boolean(),
 });
 
-/** A worker's files, as its agent answers to `POST /freeze`. `state` and `isEmpty` describe CHECKPOINT_DIR. */
+/** The state of a worker's files, from the agent's response to `POST /freeze`. `state` and `isEmpty` describe CHECKPOINT_DIR. */
 export const momentSchema = heldFolder.extend({
   hasEnded: z.boolean(),
-  /** The command has succeeded, or has saved on SIGTERM. */
+  /** True if the command succeeded, or saved a checkpoint on SIGTERM. */
   isFinished: z.boolean(),
-  /** How often the command has written each *series* in CHECKPOINT_DIR: a path whose numbers are replaced. */
+  /**
+   * How many times the command has written each series in CHECKPOINT_DIR. A series is a set of paths that differ only in
+   * numbers.
+   */
   saves: few(z.int()),
 
-  /** See `Estimate` in agent/internal/activity. An agent of release 0.3.0 lacks it, and the next two. */
+  /**
+   * The agent's estimate of the command's write activity: see `Estimate` in agent/internal/activity. Agents of Dekuper
+   * 0.3.0 omit this field and the next two.
+   */
   activity: z
     .object({ phase: z.string(), quietMs: z.number(), isLarge: z.boolean(), events: z.int() })
     .optional(),
-  /** The working folder and /output. */
+  /** The state of the working folder and /output. */
   output: heldFolder.optional(),
   isCommitting: z.boolean().optional(),
 
-  // By these, an agent of release 0.3.0 says that a save is under way.
+  // Agents of Dekuper 0.3.0 use the following fields to report that a checkpoint is being written.
   isSaving: z.boolean(),
   isRepaired: z.boolean(),
   hasNews: z.boolean(),

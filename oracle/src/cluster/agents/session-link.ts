@@ -7,8 +7,8 @@ const STREAM_WINDOW = 512 * 1024;
 const IDLE_MS = 60_000;
 
 /**
- * The connection for sessions with one worker, opened with the first session. It is separate, so that
- * keystrokes do not wait behind parts of the output, and slow clients do not delay the agent's events.
+ * The connection for shell and port-forwarding sessions with one worker, opened on first use. It is separate from the main
+ * connection, so that keystrokes do not queue behind output chunks, and slow clients do not delay the agent's events.
  */
 export class SessionLink {
   private readonly open: (signal: AbortSignal) => Promise<Duplex>;
@@ -21,10 +21,10 @@ export class SessionLink {
     this.open = open;
   }
 
-  /** Opens a session. Throws what `AgentLink.join` throws. */
+  /** Opens a session. Throws `AgentRefusal`, or the connection's error. */
   async join(path: string, signal: AbortSignal): Promise<Duplex> {
     clearTimeout(this.idle);
-    // A starved agent is slow to answer, and a new connection would only start that wait again.
+    // Tolerate a long silence: a CPU-starved agent answers slowly, and reconnecting would only restart the wait.
     this.link ??= new AgentLink(this.open, () => undefined, {
       streamWindow: STREAM_WINDOW,
       silenceMs: SESSION_CONNECT_MS,

@@ -26,8 +26,8 @@ export async function openSession(
 }
 
 /**
- * Returns the error for a shell that comes back to a worker whose pod was replaced: it has no pod with an agent, or
- * one in which no command ever ran. Once a command has started there, the agent says it itself.
+ * Returns the error for a shell that reconnects after its worker's pod was replaced, which shows as a missing pod or a pod
+ * that has never run a command. Once the new pod has started a command, its agent reports this error instead.
  */
 export function replacement(pod: WirePod | undefined, stateOf: StateOf): DekuperError | undefined {
   if (pod !== undefined && stateOf(pod.metadata?.uid ?? "")?.attempt !== 0) return undefined;

@@ -6,10 +6,10 @@ import { type FreezeAction, type Moment, momentSchema } from "./moment.ts";
 
 const NAME_BYTES = 32;
 const HEAD_BYTES = NAME_BYTES + 4;
-/** Parts that are checked and written while the next one arrives. */
+/** How many chunks may be verified and written while the next one arrives. */
 const STORED_AT_A_TIME = 3;
 
-/** Stores a folder of a worker. If the store cannot reach the pod, the parts pass this thread. */
+/** Copies a worker's folder into the chunk store. If the store cannot reach the pod directly, this thread relays the chunks. */
 export async function takeSnapshot(
   link: AgentLink,
   { have = [], ...wish }: SnapshotWish,
@@ -32,7 +32,7 @@ export async function takeSnapshot(
   }
 }
 
-/** Returns undefined for an agent of release 0.2.0 or older. */
+/** Asks the agent to freeze or describe its files. Returns undefined for agents of Dekuper 0.2.0 or older. */
 export async function freeze(
   link: AgentLink,
   signal: AbortSignal,
@@ -43,9 +43,9 @@ export async function freeze(
 }
 
 /**
- * Stores what the agent answers to `POST /snapshot`: each part of the tree as a frame of name (32 bytes), length (4 bytes, big
- * endian) and sealed part. Parts in `held` come without their bytes. The last frame has length 0 and the root's name, or zeros if there
- * is nothing to keep.
+ * Stores the agent's response to `POST /snapshot`. Each chunk arrives as a frame of digest (32 bytes), length (4 bytes,
+ * big endian) and encrypted data. The data is omitted for chunks in `held`. The last frame has length 0 and carries the
+ * root's digest, or zeros if there is nothing to store.
  */
 export async function receiveSnapshot(
   stream: AsyncIterable<Uint8Array>,
@@ -69,7 +69,7 @@ export async function receiveSnapshot(
       size += length;
       if (held.has(name)) continue;
       const stored = parts.put(name, await bytes.take(length));
-      stored.catch(() => undefined); // it is awaited in its turn
+      stored.catch(() => undefined); // the promise is awaited later
       if (storing.push(stored) === STORED_AT_A_TIME) await storing.shift();
     }
   } finally {

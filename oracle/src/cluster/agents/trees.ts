@@ -3,36 +3,36 @@ import type { Hex } from "viem";
 import type { KeyedTree, Parts, VolumeOrder } from "../driver.ts";
 import type { AgentLink } from "./agent-link.ts";
 
-/** Number of pods that receive data at the same time, and of parts of 8 MiB in transit to each over its link. Together they limit the memory. */
+/** How many pods receive data at once, and how many 8 MiB chunks are in flight to each. Together these bound memory use. */
 export const PODS_AT_A_TIME = 8;
 const PARTS_AT_A_TIME = 2;
-/** Inputs, checkpoint and output may share a part, and the agent deletes it after each. */
+/** Inputs, checkpoint and output may share a chunk. The agent deletes it after each use, so it may be requested three times. */
 const MOST_SENDS = 3;
 
-/** The data that a pod needs: before an attempt, everything; before the hire, only `trees`. */
+/** The file trees that an agent must unpack. Before the consumer has ordered, only `trees` is known. */
 export interface TreesOrder {
   readonly attempt?: number;
   readonly seed?: Hex;
   readonly salt?: Hex;
   readonly trees?: readonly KeyedTree[] | undefined;
-  /** Root of the tree in /input. */
+  /** The root digest of the file tree for /input. */
   readonly inputs?: Digest | undefined;
-  /** Roots of the trees in CHECKPOINT_DIR. */
+  /** The root digests of the file trees for CHECKPOINT_DIR. */
   readonly checkpoint?: readonly Digest[] | undefined;
-  /** The `place` that answers for each of them, and whether the others need its shards. */
+  /** The `NODE_RANK` responsible for each checkpoint tree. With `ownShards`, the other workers do not need its shards. */
   readonly owners?: readonly number[] | undefined;
   readonly ownShards?: boolean;
-  /** Root of the tree for /output, if there is one. Without `rollsBack`, the agent opens it only if the pod is new at this `place`. */
+  /** The root digest of the tree for /output, if any. Without `rollsBack`, only a pod that is new to its rank restores it. */
   readonly output?: readonly Digest[];
   readonly rollsBack?: boolean | undefined;
   readonly place?: number;
-  /** The worker's rank in the run, which chooses its share of the inputs. */
+  /** The worker's rank in the run, which determines its share of the inputs. */
   readonly rank?: number | undefined;
   readonly volumes?: readonly VolumeOrder[] | undefined;
   readonly round?: number | undefined;
 }
 
-/** Sends sealed parts to a pod. The agent refuses parts that it has already. */
+/** Sends encrypted chunks to a pod. The agent refuses chunks that it already has. */
 export async function sendParts(
   link: AgentLink,
   names: readonly Digest[],
@@ -45,7 +45,7 @@ export async function sendParts(
     await link.ask({ method: "PUT", path: `/parts/${name}`, body }, signal);
   };
   const rest = [...names];
-  // The faster way opens in a moment, and takes what is left then.
+  // Use the exec connection until the pod's address is known, then send the rest over the faster direct route.
   while (link.isEarly && rest.length > 0) await Promise.all(rest.splice(0, PARTS_AT_A_TIME).map(put));
   if (
     rest.length === 0 ||
@@ -55,7 +55,7 @@ export async function sendParts(
   await inParallel(rest, PARTS_AT_A_TIME, put);
 }
 
-/** Lets the agent decrypt the trees, and sends the parts that it lacks. */
+/** Has the agent decrypt and unpack the file trees, and sends any chunks that it is missing. */
 export async function openTrees(
   link: AgentLink,
   order: TreesOrder,
@@ -64,7 +64,7 @@ export async function openTrees(
 ): Promise<void> {
   const sent = new Map<Digest, number>();
   for (;;) {
-    // The agent first asks for the parts of an index, and then for those that the index lists.
+    // The agent first asks for the chunks of a tree's index, and then for the chunks that the index lists.
     const answer = await link.ask({ method: "POST", path: "/open", body: order }, signal);
     const { missing } = answer as { missing: Digest[] };
     if (missing.length === 0) return;

@@ -5,12 +5,12 @@ import { connect } from "node:tls";
 import { z } from "zod";
 import type { AgentCaller } from "./agent-request.ts";
 
-/** What opens an agent's tunnel. */
+/** The certificate and token needed to open a tunnel to an agent. */
 export const keysSchema = z.object({ certificate: z.base64(), token: z.string().min(1) });
 
 /**
- * Connects to an agent's socket with TLS at the pod's address, which spares the API server. The agent names its
- * certificate and a token over `link`. Throws if it cannot be reached, or is too old.
+ * Connects to an agent over TLS at the pod's IP address, bypassing the API server. The certificate and token are first
+ * fetched over the existing connection, `link`. Throws if the agent is unreachable or too old.
  */
 export async function openTunnel(
   link: AgentCaller,
@@ -22,7 +22,7 @@ export async function openTunnel(
   try {
     socket.write("POST /tunnel HTTP/1.1\r\nHost: agent\r\n\r\n");
     await once(socket, "data", { signal });
-    // No authority signs the certificate: it is compared instead.
+    // No CA signs the certificate, so it is pinned to the one that the agent reported.
     const secure = connect({ socket, rejectUnauthorized: false }).on("error", () => undefined);
     await once(secure, "secureConnect", { signal });
     if (secure.getPeerCertificate().raw.toString("base64") !== certificate)

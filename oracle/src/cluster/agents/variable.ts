@@ -5,15 +5,15 @@ import type { Hex } from "viem";
 export interface WorkerPlace {
   readonly taskId: Hex;
   readonly attempt: number;
-  /** In the whole run. */
+  /** The worker's rank in the whole run, across all providers. */
   readonly rank: number;
-  /** Default: 0. */
+  /** The index of the worker's provider in the run. Default: 0. */
   readonly site?: number;
-  /** IP addresses of all workers, by rank. Empty for a missing worker, `FAR` at another provider. */
+  /** The IP addresses of all workers, by rank. A missing worker has an empty string, and one at another provider has `FAR`. */
   readonly addresses: readonly string[];
 }
 
-/** A variable of a worker's command. */
+/** An environment variable of a worker's command. */
 export interface Variable {
   readonly name: string;
   /** Description in a few words of Markdown. */

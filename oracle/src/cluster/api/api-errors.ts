@@ -31,12 +31,12 @@ export function isConflict(error: unknown): boolean {
   return error instanceof ApiError && error.status === 409;
 }
 
-/** For `catch`: ignores that an object is gone, or that another one has taken its name. */
+/** A `catch` handler that ignores the error if the object is gone, or was replaced by another of the same name. */
 export function unlessGone(error: unknown): undefined {
   if (!isNotFound(error) && !isConflict(error)) throw error;
 }
 
-/** Turns a response's body into an error. It is Kubernetes' `Status` or a proxy's text. */
+/** Builds an error from a response body, which is either a Kubernetes `Status` or plain text from a proxy. */
 export function apiError(status: number, body: string): ApiError {
   const parsed = tryParseJson<ApiStatus>(body) ?? {};
   return new ApiError(status, parsed.reason ?? "", parsed.message ?? body.slice(0, 500));

@@ -86,7 +86,7 @@ export class ExecStream extends Duplex {
   override _writev(chunks: { chunk: Buffer }[], done: (error?: Error | null) => void): void {
     const pieces = chunks.map(({ chunk }) => chunk);
     const bytes = pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces);
-    // The command has ended: its status says why.
+    // Drop the write if the command has ended. Its status message will give the reason.
     if (this.socket.readyState !== WebSocket.OPEN || bytes.length === 0) {
       done();
       return;

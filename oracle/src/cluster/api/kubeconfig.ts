@@ -7,7 +7,10 @@ import { parse } from "yaml";
 /** Time after which credentials are read again, in milliseconds. */
 const FRESH_MS = 10_000;
 
-/** Reads a kubeconfig, and returns a function for its newest state, because tokens rotate. A file that has become unreadable changes nothing. */
+/**
+ * Returns a getter that reloads the kubeconfig periodically, because tokens rotate. If a reload fails, the last config is
+ * used.
+ */
 export function followKubeconfig(path: string | undefined): () => KubeConfig {
   let [config, readAt] = [loadKubeconfig(path), Date.now()];
   return () => {
@@ -15,16 +18,16 @@ export function followKubeconfig(path: string | undefined): () => KubeConfig {
     readAt = Date.now();
     try {
       const fresh = loadKubeconfig(path);
-      // The old one has the tokens that its plugins have made.
+      // Reuse the old config if nothing changed, because it caches the tokens from its auth plugins.
       if (fresh.exportConfig() !== config.exportConfig()) config = fresh;
     } catch {
-      // Somebody may be writing it.
+      // Another process may be writing the file.
     }
     return config;
   };
 }
 
-/** client-node ignores a user's `tokenFile`. As in kubectl, it wins over `token`. */
+/** Loads the user's `tokenFile`, which @kubernetes/client-node ignores. As in kubectl, it takes precedence over `token`. */
 function readTokenFile(config: KubeConfig, path: string): void {
   const { users } = parse(readFileSync(path, "utf8")) as {
     users?: { name: string; user?: { tokenFile?: string } }[];
@@ -34,7 +37,7 @@ function readTokenFile(config: KubeConfig, path: string): void {
   if (user && file) Object.assign(user, { token: readFileSync(resolve(dirname(path), file), "utf8").trim() });
 }
 
-/** Reads a kubeconfig; without a path, the pod's own service account. */
+/** Reads a kubeconfig file. Without a path, it uses the pod's own service account. */
 export function loadKubeconfig(path: string | undefined): KubeConfig {
   const config = new KubeConfig();
   const invalid = (problem: string, cause?: unknown) =>

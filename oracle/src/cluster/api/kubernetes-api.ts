@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { KubeConfig, V1Job, V1Namespace, V1Node, V1Pod } from "@kubernetes/client-node";
 import { ApiError, apiError } from "./api-errors.ts";
 
-/** A type of client-node in its JSON form, with dates as RFC 3339 strings. */
+/** The JSON form of a @kubernetes/client-node type, with dates as RFC 3339 strings. */
 export type Wire<T> = T extends Date
   ? string
   : T extends readonly (infer Item)[]
@@ -20,12 +20,12 @@ export type WirePod = Wire<V1Pod>;
 
 export interface Listing<T> {
   readonly items: T[];
-  /** The resource version of the snapshot. */
+  /** The `resourceVersion` of the list. */
   readonly version: number;
 }
 type ListMeta = { readonly continue?: string; readonly resourceVersion?: string };
 
-/** Name of the oracle's field manager. It owns only the fields that it applied. */
+/** The daemon's field manager name for server-side apply. It owns only the fields that it applied. */
 export const FIELD_MANAGER = "dekuper-oracle";
 
 type Query = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -48,8 +48,9 @@ const PAGE = 500;
 const MOST_LAG_MS = 2_000;
 
 /**
- * The Kubernetes API over Node's own HTTP client, with client-node's kubeconfig and credentials. Streams (logs, watches)
- * need back-pressure and an error that can be caught; client-node's `Log` and `Watch` give neither when a connection breaks.
+ * A Kubernetes API client on Node's own HTTP client, which uses @kubernetes/client-node only for kubeconfig and
+ * credentials. Log and watch streams need back-pressure, and a catchable error when a connection breaks. That library's
+ * `Log` and `Watch` provide neither.
  */
 export class KubernetesApi {
   private readonly config: () => KubeConfig;
@@ -58,7 +59,7 @@ export class KubernetesApi {
   /** Keeps idle connections for ten seconds. client-node's agent makes a TLS handshake for each request. */
   private readonly agent = new Agent({ keepAlive: true, timeout: 10_000, maxFreeSockets: 4 });
 
-  /** `callTimeoutMs` bounds each call that is not a stream; `onRequest` hears of every request. */
+  /** `callTimeoutMs` limits every call except streams. `onRequest` is called for every request. */
   constructor(
     config: KubeConfig | (() => KubeConfig),
     callTimeoutMs = 15_000,
@@ -92,7 +93,7 @@ export class KubernetesApi {
     return (await this.listing<T>(path, query, signal)).items;
   }
 
-  /** Does the same as `list`, and also tells which state of the cluster it saw. */
+  /** Like `list`, but also returns the list's `resourceVersion`. */
   async listing<T>(path: string, query: Query, signal: AbortSignal): Promise<Listing<T>> {
     const items: T[] = [];
     for (let next: string | undefined; ; ) {
@@ -106,7 +107,7 @@ export class KubernetesApi {
     }
   }
 
-  /** Applies an object on the server side. Not forced, so a field of another owner is a conflict. */
+  /** Applies an object with server-side apply. It does not force, so changing another manager's field is a conflict. */
   apply<T extends KubernetesObject>(object: T, signal: AbortSignal): Promise<Wire<T>> {
     return this.write<Wire<T>>("PATCH", objectPath(object), {
       query: { fieldManager: FIELD_MANAGER },
@@ -160,7 +161,7 @@ export class KubernetesApi {
     });
   }
 
-  /** Tries again if a new namespace is not found: admission policies of many versions of Kubernetes read it from a cache. */
+  /** Sends a write, and retries if a new namespace is not found: in many Kubernetes versions, admission reads it from a cache. */
   private async write<T>(method: string, path: string, options: CallOptions): Promise<T> {
     for (let waitMs = 100; ; waitMs *= 2) {
       try {
@@ -186,7 +187,7 @@ export class KubernetesApi {
     return JSON.parse(Buffer.concat(chunks).toString("utf8")) as T;
   }
 
-  /** The API server's time, in Unix milliseconds. Leases expire by this clock, not by ours. */
+  /** Returns the API server's time in Unix milliseconds. Kubernetes Lease objects expire by this clock, not the local one. */
   async clock(signal: AbortSignal): Promise<number> {
     const limited = AbortSignal.any([signal, AbortSignal.timeout(this.callTimeoutMs)]);
     const answer = await this.send("GET", "/version", { signal: limited });

@@ -8,15 +8,15 @@ import { type KubernetesApi, objectPath, type Wire } from "./kubernetes-api.ts";
 
 /** The namespace for objects that do not belong to a lease. */
 export const SYSTEM_NAMESPACE = "dekuper-system";
-/** A lock's name is this and the node's address. */
+/** A leader lock's name is this prefix followed by the node's address. */
 export const LOCK_PREFIX = "node-";
 const LEASE_SECONDS = 30;
 const RENEW_MS = 10_000;
 const MAX_WRITES = 4;
 
 /**
- * Acquires the leader lock: a `coordination.k8s.io` Lease named after the node. The same instance gets it
- * back at once. Another one gets it if it was not renewed for `LEASE_SECONDS`, by the API server's clock.
+ * Acquires the leader lock, a `coordination.k8s.io` Lease named after the node. The instance that held it can reacquire it
+ * immediately. Any other instance must wait until it has gone unrenewed for `LEASE_SECONDS`, by the API server's clock.
  */
 export async function acquireLeaderLock(
   api: KubernetesApi,
@@ -69,7 +69,7 @@ class HeldLock implements LeaderLock {
       if (lease?.spec?.holderIdentity !== this.instanceId) return;
       await this.api.replace({ ...lease, spec: { ...lease.spec, leaseDurationSeconds: 1 } }, signal);
     } catch {
-      return; // it expires by itself
+      return; // the lock will expire on its own
     }
   }
 

@@ -4,14 +4,14 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 
-/** IP addresses that lead to the provider from outside. From inside, a router shows its settings there too. */
+/** Returns the provider's announced IP addresses. From inside its network, these can lead to the router's admin page. */
 export function ownAddressesOf({ announce }: { readonly announce: readonly string[] }): readonly string[] {
   return announce.map((address) => address.split("/")[2] ?? "").filter((host) => isIP(host) > 0);
 }
 
 /**
- * Returns the addresses from which this daemon may connect to pods. As a pod in its machine's network, it reaches those of other
- * machines from the address of a tunnel.
+ * Returns the source IP addresses from which the daemon may connect to pods. Inside a cluster, this covers every
+ * interface, because a host-network pod reaches pods on other machines from a tunnel's address.
  */
 export async function ownAddresses(apiServer: string): Promise<readonly string[]> {
   if (!process.env.KUBERNETES_SERVICE_HOST)

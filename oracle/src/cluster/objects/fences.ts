@@ -45,9 +45,9 @@ export interface NetworkPolicy {
 }
 
 /**
- * Objects that must exist before the pods: a service account without a token, and a network policy that
- * allows the lease's pods to reach only each other. `daemon`: the addresses from which parts may be sent and
- * fetched.
+ * Renders the objects that must exist before the pods: a service account without a token, and a network policy that lets
+ * the lease's pods reach only each other. `daemon` lists the IP addresses that may connect to the agents to transfer
+ * chunks.
  */
 export function renderFences(
   node: Address,

@@ -6,23 +6,23 @@ import { quantity } from "./quantity.ts";
 
 /** How pods get InfiniBand or RoCE. */
 export interface Rdma {
-  /** Extended resource of the device plugin, and how many of it a worker gets. */
+  /** The device plugin's extended resource. Each worker requests `devices` units of it. */
   readonly resource: string;
   readonly devices: number;
-  /** Value of Multus' annotation for further networks. */
+  /** The value of the Multus annotation that attaches additional networks. */
   readonly network?: string | undefined;
   /** Label whose value is the same on the machines of one fabric. */
   readonly fabricLabel?: string | undefined;
 }
 
-/** What the owner sells of a cluster. */
+/** The settings that decide which of a cluster's machines the provider rents out. */
 export interface ForSale {
   /** Labels that a machine must have. */
   readonly nodeSelector?: Readonly<Record<string, string>>;
-  /** Keys of the taints that pods tolerate, beside that of GPU machines. */
+  /** The keys of the taints that pods tolerate, in addition to `nvidia.com/gpu`. */
   readonly tolerations?: readonly string[];
   readonly rdma?: Rdma | undefined;
-  /** With these, GPUs are for sale only once they have passed their test. */
+  /** GPU test results. If set, GPUs are for sale only once they have passed their test. */
   readonly gpuVerdicts?: GpuVerdicts | undefined;
 }
 
@@ -46,7 +46,7 @@ export function machinesForSale(nodes: readonly WireNode[], sale?: ForSale): Wir
   return nodes.filter((node) => whyNotForSale(node, sale) === undefined);
 }
 
-/** The fields that lead a pod to the machines for sale. Workers, gateways and probes all have them. */
+/** Returns the node selector and tolerations that put a pod on the machines for sale. Workers, gateways and probes use them. */
 export function onMachinesForSale({ nodeSelector = {}, tolerations = [] }: ForSale) {
   return {
     ...(Object.keys(nodeSelector).length > 0 && { nodeSelector }),
@@ -54,7 +54,7 @@ export function onMachinesForSale({ nodeSelector = {}, tolerations = [] }: ForSa
   } satisfies Partial<V1PodSpec>;
 }
 
-/** Returns the RDMA fabric of a machine with whole GPUs, or undefined if it is on none that is for sale. */
+/** Returns the name of a machine's RDMA fabric, or undefined if it has no RDMA for sale or does not offer whole GPUs. */
 export function fabricOf(node: WireNode, { rdma }: ForSale): string | undefined {
   if (
     rdma === undefined ||

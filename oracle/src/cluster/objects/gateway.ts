@@ -1,3 +1,9 @@
+/**
+ * The Kubernetes objects of a lease's gateway, the egress proxy for a task with a `network` allowlist. Workers have no
+ * route to the Internet, so their agents forward connections to this pod. The gateway enforces the allowlist, and a
+ * network policy separately limits it to public addresses, DNS, and the provider's private hosts and proxy.
+ */
+
 import { isIPv6 } from "node:net";
 import { namesOf } from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
@@ -22,7 +28,7 @@ export interface Way {
 
 /** The provider's proxy, through which a gateway reaches public addresses. */
 export interface GatewayProxy extends PrivateHost {
-  /** `USER:PASSWORD`, or empty. */
+  /** The proxy's credentials as `USER:PASSWORD`, or an empty string. */
   readonly login: string;
 }
 
@@ -31,8 +37,8 @@ const TOKEN = "GATEWAY_TOKEN";
 const LOST_SECONDS = 5;
 
 /**
- * The Job of the gateway, the only pod of a lease that may connect to the Internet. It connects the workers
- * to the hosts that the task may reach. `hosts`: the private ones among them.
+ * Renders the Job of the gateway, the only pod of a lease that may connect to the Internet. It proxies the workers'
+ * connections to the hosts that the task may reach. `hosts` lists those in the provider's private network.
  */
 export function renderGateway(
   node: Address,
@@ -135,7 +141,7 @@ export function renderGatewayPolicy(
         { to: publicBlocks().map((ipBlock) => ({ ipBlock })), ports: [tcp(1, 24), tcp(26, 65_535)] },
         // The machines' DNS server often has a private address.
         { ports: dns },
-        // One rule for each address, because a rule without any would allow all.
+        // Write one rule per address, because a rule with an empty address list would allow every destination.
         ...hosts.flatMap(({ port, addresses }) =>
           addresses.map((address) => ({
             to: [{ ipBlock: { cidr: `${address}/${isIPv6(address) ? 128 : 32}` } }],
@@ -156,10 +162,10 @@ export function wayOf(pods: readonly WirePod[]): Way | undefined {
   return address === undefined || token === undefined ? undefined : { address, token };
 }
 
-/** Tells a worker's agent where the task's proxy leads. */
+/** Builds the request that points an agent's proxy at the gateway. */
 export const leadTo = (way: Way | undefined) => ({ method: "PUT", path: "/gateway", body: way }) as const;
 
-/** The gateway among these pods of a lease. */
+/** Finds the live gateway pod among a lease's pods. */
 export function gatewayOf(pods: readonly WirePod[]): WirePod | undefined {
   return pods.find((pod) => pod.metadata?.labels?.[labels.gateway] !== undefined && isLive(pod));
 }

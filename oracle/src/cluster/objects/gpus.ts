@@ -9,7 +9,7 @@ const MIG = "nvidia.com/mig-";
 
 const GKE = "cloud.google.com/gke-accelerator";
 const GKE_SLICE = "cloud.google.com/gke-gpu-partition-size";
-/** Labels in which clouds name the model where NVIDIA's feature discovery does not run: GKE, Karpenter on AWS and Azure, EKS Auto Mode. */
+/** Labels that give the GPU model without NVIDIA's feature discovery: on GKE, Karpenter (AWS and Azure) and EKS Auto Mode. */
 const CLOUD_MODELS = [
   GKE,
   "karpenter.k8s.aws/instance-gpu-name",
@@ -19,7 +19,7 @@ const CLOUD_MODELS = [
 /** Every machine with one of these labels has GPUs. */
 export const MODEL_LABELS = [`${GPU}.product`, ...CLOUD_MODELS];
 
-/** Labels that say how several pods share one GPU, and their values for that. */
+/** The labels that give a machine's GPU sharing strategy, and the values that mean several pods share one GPU. */
 const SHARING = [`${GPU}.sharing-strategy`, "cloud.google.com/gke-gpu-sharing-strategy"];
 const SHARED = ["time-slicing", "time-sharing", "mps"];
 /** Keeps a pod off machines with shared GPUs. */
@@ -36,7 +36,7 @@ export interface OfferedGpus extends GpuKind {
   /** Name of the extended resource that pods request. */
   readonly resource: string;
   readonly count: number;
-  /** The labels that tell this kind from others. Undefined: a machine of this kind lacks the label. */
+  /** The machine labels that identify this kind of GPU. An undefined value means that the label must be absent. */
   readonly labels: Readonly<Record<string, string | undefined>>;
 }
 
@@ -60,7 +60,7 @@ export function sharesGpus({ metadata }: WireNode): boolean {
   );
 }
 
-/** Returns the newest CUDA that a machine's driver runs, such as `12.8`, and the labels that say so. */
+/** Returns the newest CUDA version that a machine's driver supports, such as `12.8`, and the labels it was read from. */
 export function cudaOf({ metadata }: WireNode): { version: string; labels: Labels } | undefined {
   for (const prefix of ["nvidia.com/cuda.runtime-version", "nvidia.com/cuda.runtime"]) {
     const [major = "", minor = ""] = ["major", "minor"].map(

@@ -6,9 +6,9 @@ import { jobNameOf, leaseLabels, names, namespaceOf } from "./names.ts";
 import type { Place } from "./place.ts";
 import { type PodOptions, renderPodTemplate } from "./pod.ts";
 
-/** Time for pulling the image and for the consumer's order, in seconds. */
+/** The time allowed for pulling the image and waiting for the consumer's order. */
 const PREPARE_SECONDS = 3_600;
-/** The maximum in Kubernetes. */
+/** The largest backoff limit that Kubernetes accepts, which in effect retries forever. */
 export const ENDLESS = 2 ** 31 - 1;
 
 /** Returns the maximum lifetime of a lease's pods, in seconds. */
@@ -22,8 +22,8 @@ export function lastsSeconds({
 export const POD_GROUP_API = "scheduling.k8s.io/v1beta1";
 
 /**
- * The Job with a pod for each worker, with hostnames such as `worker-0`: see `jobNameOf`. It always replaces
- * lost pods. If the oracle never comes back, Kubernetes ends the Job one day after the command's time limit.
+ * Renders the Job with one pod per worker, with hostnames such as `worker-0`: see `jobNameOf`. It always replaces lost
+ * pods. If the daemon dies for good, Kubernetes ends the Job one day after the command's time limit.
  */
 export function renderJob(
   node: Address,

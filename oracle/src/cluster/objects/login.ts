@@ -10,7 +10,7 @@ const DOCKER_HUB = "https://index.docker.io/v1/";
 export interface AgentImage {
   /** The image of the pod agent, by digest. */
   readonly agentImage: string;
-  /** Path of the provider's login for it, in the format of Docker's `config.json`. Default: the image is public. */
+  /** The path of a Docker `config.json` with credentials for the agent's image. Unset if the image is public. */
   readonly pullSecretFile?: string | undefined;
 }
 
@@ -23,14 +23,15 @@ export function renderLogin(node: Address, order: PodOrder, login: RegistryLogin
   return pullSecret(metadata, host === "docker.io" ? DOCKER_HUB : host, login);
 }
 
-/** The provider's login in a namespace of the node. It names the agent's repository, and not the whole registry. */
+/** Renders the provider's pull secret for the agent's image. It is scoped to that repository, not the whole registry. */
 export function renderAgentLogin(namespace: string, agentImage: string, login: RegistryLogin): Secret {
   return pullSecret({ name: names.agentLogin, namespace }, repositoryOf(agentImage), login);
 }
 
 /**
- * The pull secrets of a pod with the agent, and with a task's image if one is given. A kubelet uses a login for each image of the pod
- * whose name begins as the secret says, so the one for `…/agent` would also open `…/agent-secret`. Such a task's pod does not get it.
+ * Returns the pull secrets of a pod that runs the agent and, optionally, a task's image. The kubelet matches credentials
+ * by prefix, so the secret for `…/agent` would also unlock `…/agent-secret`. A task with such an image does not get that
+ * secret.
  */
 export function pullSecretsOf(
   { agentImage, pullSecretFile }: AgentImage,
@@ -44,7 +45,7 @@ export function pullSecretsOf(
   return wanted.length === 0 ? {} : { imagePullSecrets: wanted.map((name) => ({ name })) };
 }
 
-/** `host/name` without tag and digest, with the host as kubelets write it. */
+/** Returns an image's `host/name` without tag or digest, with the host normalised as the kubelet does. */
 export function repositoryOf(image: string): string {
   return image.replace(/(:[^/@]*)?@.*$/, "").replace(/^index\.(?=docker\.io\/)/, "");
 }

@@ -2,7 +2,7 @@ import type { LeaseRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { PodOrder } from "../driver.ts";
 
-/** Labels of all objects of an oracle. Values have at most 63 characters, so annotations contain the full ids. */
+/** The label keys on the daemon's objects. Label values are limited to 63 characters, so full ids go in annotations. */
 export const labels = {
   managedBy: "app.kubernetes.io/managed-by",
   node: "dekuper.io/node",
@@ -48,8 +48,8 @@ export function namespaceOf({ taskId, index }: LeaseRef): string {
 }
 
 /**
- * Name of the workers' Job. The pods' hostnames begin with it. If the run has several providers, it differs
- * for each, because some programs tell other workers their hostname.
+ * Returns the name of the workers' Job, which prefixes the pods' hostnames. In a run with several providers, each uses a
+ * different name, because some programs advertise their hostname to other workers.
  */
 export function jobNameOf({ taskId, index, envelope }: Pick<PodOrder, "taskId" | "index" | "envelope">) {
   return envelope.providers === undefined ? names.worker : siteJobOf({ taskId, index });
@@ -70,17 +70,17 @@ export function leaseLabels(node: Address, { taskId, index }: LeaseRef): Record<
   };
 }
 
-/** Selects all objects of this oracle's leases. */
+/** Returns a label selector for all objects of this daemon's leases. */
 export function ownSelector(node: Address): string {
   return `${labels.managedBy}=${MANAGED_BY},${labels.node}=${node.toLowerCase()},${labels.task}`;
 }
 
-/** Selects all other objects. */
+/** Returns a label selector for all objects that do not belong to this daemon. */
 export function othersSelector(node: Address): string {
   return `${labels.node}!=${node.toLowerCase()}`;
 }
 
-/** Reads a lease's id from its namespace's annotations. Returns undefined if an oracle did not write them. */
+/** Reads a lease's id from its namespace's annotations. Returns undefined if no Dekuper daemon wrote them. */
 export function leaseOf(found: Readonly<Record<string, string>> | undefined): LeaseRef | undefined {
   const taskId = found?.[annotations.taskId];
   const index = Number(found?.[annotations.index]);

@@ -10,15 +10,18 @@ import { absent, cudaOf, GPU, gpuKindsOf, MODEL_LABELS, type OfferedGpus, UNSHAR
 
 /** Where a lease's workers may run. */
 export interface Place {
-  /** The extended resource of their GPUs. */
+  /** The extended resource by which the workers request GPUs. */
   readonly resource: string;
-  /** A machine must match one of these. Undefined: any. */
+  /** Node affinity terms, of which a machine must match one. If unset, any machine will do. */
   readonly terms?: readonly V1NodeSelectorTerm[];
 }
 
 const NO_GPUS: OfferedGpus = { resource: GPU, count: 0, gpuModel: "", labels: absent(MODEL_LABELS) };
 
-/** Finds the kinds of machines that a task accepts and pays for. It names them by labels, so that a new machine can replace a lost one. */
+/**
+ * Builds the node affinity for the kinds of machines that a task accepts and pays for. It selects them by label, so that a
+ * new machine can replace a lost one.
+ */
 export function placeOf(
   { envelope, pools, host }: PodOrder,
   nodes: readonly WireNode[],
@@ -42,7 +45,8 @@ export function placeOf(
       .filter(({ count }) => interconnect === undefined || (fabric !== undefined && count === gpus))
       .map(({ resource, labels }) => ({ resource, barred, labels: { ...labels, ...more } }));
   });
-  // After a restart of the daemon nothing is tested yet, and a hired lease must still get its pods.
+  // Exclude machines only if some machine has passed the GPU test. After a daemon restart none has been tested yet, and an
+  // ordered lease must still get its pods.
   const cleared = found.find(({ barred }) => barred === undefined);
   const values = cleared ? found.flatMap(({ barred }) => barred ?? []) : [];
   const limits = [...UNSHARED, ...(values.length > 0 ? [{ key: HOSTNAME, operator: "NotIn", values }] : [])];
@@ -50,7 +54,7 @@ export function placeOf(
   const sets: OfferedGpus["labels"][] = found
     .filter((kind) => gpus === 0 || kind.resource === resource)
     .map(({ labels }) => labels);
-  // No machine has this kind. The pod then stays pending and reports the reason.
+  // No machine matches. Select the requested GPU model anyway, so that the pod stays pending and reports why.
   if (sets.length === 0)
     sets.push({ [`${GPU}.product`]: gpuModel.replace(/\W+/g, "").slice(0, 63) || "none" });
   const terms = sets.map((labels) => ({ matchExpressions: [...requirementsOf(labels), ...limits] }));

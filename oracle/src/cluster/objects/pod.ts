@@ -1,3 +1,10 @@
+/**
+ * Renders a worker's pod, which meets the `restricted` Pod Security Standard and has three containers. `prepare` copies
+ * the agent's binary into a shared volume, so the task's image need not contain it. `helper` runs the agent's server,
+ * which the daemon talks to, and `main` runs the task's command. They are separate so that output can still be read after
+ * the task's container is killed.
+ */
+
 import { MAX_GRACE_SECONDS, parseImage } from "@dekuper/protocol";
 import type {
   V1Container,
@@ -30,17 +37,17 @@ import {
 export interface PodOptions extends ForSale, AgentImage {
   /** Whether pods get a user namespace of their own (`hostUsers: false`). */
   readonly userNamespaces: boolean;
-  /** RuntimeClass of pods with GPUs. Empty: none. Default: `nvidia` if the cluster has it. */
+  /** The RuntimeClass of GPU pods, or an empty string for none. Default: `nvidia`, if the cluster has it. */
   readonly runtimeClass?: string | undefined;
-  /** Share of the ordered vCPUs that a pod requests [1]. Its limit stays as ordered. */
+  /** The fraction of the ordered vCPUs that a pod requests. Its CPU limit stays as ordered. Default: 1. */
   readonly cpuRequestShare?: number;
-  /** How far the kubelet's limits on files lie above the ordered storage [`STORAGE_HEADROOM_MIB`]. */
+  /** How far the pod's ephemeral storage limits exceed the ordered storage. Default: `STORAGE_HEADROOM_MIB`. */
   readonly storageHeadroomMiB?: number;
-  /** The provider's own sets of hosts. */
+  /** Named sets of hosts, defined by the provider, that a task's `network` allowlist can refer to. */
   readonly networkSets?: Readonly<Record<string, readonly string[]>>;
-  /** IP addresses that lead to the provider beside those of the machines, such as its router's. Tasks must not reach them. */
+  /** The provider's IP addresses other than those of its machines, such as its router's. Tasks must not reach them. */
   readonly ownAddresses?: readonly string[];
-  /** Kubernetes deletes the leases' namespaces with these objects. */
+  /** Owner references for the leases' namespaces, so that Kubernetes deletes them along with these owners. */
   readonly owners?: V1OwnerReference[];
 }
 
@@ -60,10 +67,10 @@ const folders: readonly V1VolumeMount[] = [
   { name: "checkpoint", mountPath: taskPaths.checkpoint },
 ];
 
-/** Has the caches that outlive a run. The agent links their usual places to it. */
+/** The mount for caches that outlive a run. The agent symlinks the usual cache folders to it. */
 const caches: V1VolumeMount = { name: "cache", mountPath: "/dekuper/cache" };
 
-/** The named volumes: at the task's paths, or for the helper by their numbers. */
+/** Returns the mounts of the task's named volumes: at the task's own paths, or at numbered paths in the agent's sidecar. */
 const namedVolumes = ({ mounts = [] }: PodOrder["envelope"], isHelper = false): V1VolumeMount[] =>
   mounts.map((path, at) => ({ name: `volume-${at}`, mountPath: isHelper ? `/dekuper/volume/${at}` : path }));
 
@@ -166,7 +173,7 @@ export const locked: V1SecurityContext = {
   seccompProfile: { type: "RuntimeDefault" },
 };
 
-/** The same with a read-only root file system, for our own programs. */
+/** The `restricted` container settings plus a read-only root file system, for Dekuper's own containers. */
 export const lockedAndReadOnly: V1SecurityContext = { ...locked, readOnlyRootFilesystem: true };
 
 function agentContainer(
@@ -193,11 +200,11 @@ function agentContainer(
 }
 
 /**
- * Copies the agent into the pod's volumes. It must be the first container: the kubelet starts the next one when the hook has
- * returned. Of an init container's end it would learn up to a second later.
+ * Renders the container that copies the agent into the pod's volumes. It must come first, because the kubelet starts the
+ * next container once the postStart hook returns. An init container would be up to a second slower.
  */
 function prepareContainer(agentImage: string): V1Container {
-  // Agents up to 0.2.0 ignore `nothing`, and wait for a helper. Under another root they never find it.
+  // Agents up to 0.2.0 ignore the argument `nothing` and wait for the sidecar. Under a different root they never find it.
   const root = "/pod";
   const shared = Object.values(mounts).map(({ name, mountPath }) => ({ name, mountPath: root + mountPath }));
   return {
@@ -206,7 +213,7 @@ function prepareContainer(agentImage: string): V1Container {
   };
 }
 
-/** Checks the login for a private image at its registry, even if the machine has the image already from another consumer. */
+/** Always pulls a private image, so that the registry checks the credentials even if another consumer's pull has cached it. */
 function pullPolicyOf({ image, isPrivate }: PodOrder["envelope"]): "Always" | "IfNotPresent" {
   return isPrivate && parseImage(image).host !== "localhost" ? "Always" : "IfNotPresent";
 }
@@ -223,7 +230,7 @@ function mainContainer({ envelope }: PodOrder, resources: Room, options: PodOpti
     image: envelope.image,
     imagePullPolicy: pullPolicyOf(envelope),
     command: [AGENT, "run"],
-    // Commands start in the folder with their files, so that `torchrun train.py` works as beside the task file.
+    // Start in the input folder, so that `torchrun train.py` works as it does in the task file's folder.
     ...(envelope.inputBytes > 0 || envelope.remoteInputs ? { workingDir: taskPaths.input } : {}),
     env: [
       ...(envelope.resources.gpus === 0 ? [NO_GPUS] : []),
@@ -235,7 +242,7 @@ function mainContainer({ envelope }: PodOrder, resources: Room, options: PodOpti
       { ...mounts.bin, readOnly: true },
       { ...mounts.link, readOnly: true },
       fromLink("hosts", "/etc/hosts"),
-      // Many programs look up their user's name, and images have no entry for ours.
+      // Many programs look up their user's name, and the image has no passwd entry for the pod's UID.
       ...(options.userNamespaces ? [] : [fromLink("passwd", "/etc/passwd")]),
       ...folders,
       caches,
@@ -256,7 +263,7 @@ function volumes({ envelope }: PodOrder, headroomMiB: number): V1Volume[] {
   return [
     disk("bin", 32),
     disk("link", 8),
-    // Sealed inputs are stored here until they are decrypted.
+    // Encrypted inputs are stored here until they are decrypted.
     disk("private", limitMiB + helperRoom.storageMiB),
     disk("input", limitMiB),
     disk("output", limitMiB),

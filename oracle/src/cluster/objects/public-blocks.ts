@@ -1,6 +1,6 @@
 import { closedAddresses } from "@dekuper/protocol/node";
 
-/** Blocks of a network policy that allow only public addresses. */
+/** Returns `ipBlock` entries for a network policy that match only public IP addresses. */
 export function publicBlocks(): { readonly cidr: string; readonly except: string[] }[] {
   const isSix = (block: string) => block.includes(":");
   const [four, six] = [closedAddresses.filter((block) => !isSix(block)), closedAddresses.filter(isSix)];

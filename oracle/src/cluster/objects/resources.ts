@@ -7,9 +7,9 @@ export interface Room {
 }
 
 /**
- * Resources of the agent's container, in addition to the order. It adds no CPU request, because it works mostly
- * when the task does not, and seals parts on idle cores. It keeps a log of 16 MiB and a few parts of 8 MiB in
- * memory. Its limits grow with the order: see `helperLimitsOf`.
+ * The resources of the agent's sidecar, on top of what was ordered. It requests no CPU, because it mostly works while the
+ * task does not, and encrypts chunks on idle cores. It holds a 16 MiB log and a few 8 MiB chunks in memory. Its limits
+ * grow with the order: see `helperLimitsOf`.
  */
 export const helperRoom = {
   cpuLimitMillis: 4_000,
@@ -24,11 +24,14 @@ export const prepareRoom: Room = {
   limits: { cpu: "1000m", memory: "128Mi", "ephemeral-storage": `${helperRoom.storageMiB}Mi` },
 };
 
-/** Memory for each thread of the agent, and the most for its lists of files, in MiB. A file takes about a kilobyte. */
+/** The agent's memory per thread, and the maximum for its file lists, which take about a kilobyte per file. */
 const THREAD_MIB = 32;
 const LISTS_MIB = 8 * 1024;
 
-/** The agent may use as many cores as the task. Its memory is no request, and counts only while it works on many files. */
+/**
+ * Returns the limits of the agent's sidecar, which may use as many cores as the task. The memory is a limit rather than a
+ * request, and is needed only while the agent handles many files.
+ */
 export function helperLimitsOf({ vCpus, memoryMiB }: Pick<Resources, "vCpus" | "memoryMiB">): {
   readonly millis: number;
   readonly memoryMiB: number;
@@ -38,7 +41,10 @@ export function helperLimitsOf({ vCpus, memoryMiB }: Pick<Resources, "vCpus" | "
   return { millis, memoryMiB: helperRoom.memoryLimitMiB + threadsMiB + Math.min(memoryMiB, LISTS_MIB) };
 }
 
-/** After a restart a worker has the checkpoint files of all. Those of the others do not count as its storage. */
+/**
+ * Returns the storage limit that the kubelet enforces, in MiB. It scales with the number of workers, because after a
+ * restart each holds the checkpoint files of all the others, which do not count against its ordered storage.
+ */
 export function kubeletStorageOf(
   { resources, workers }: Pick<Envelope, "resources" | "workers">,
   headroomMiB: number,
@@ -47,18 +53,19 @@ export function kubeletStorageOf(
 }
 
 /**
- * How far the kubelet's limits on a pod's files lie above the ordered storage. The kubelet deletes a pod with all its files
- * if one of its counts finds too many, even if they have been removed since. So the agent enforces the storage, and the
- * kubelet only backs it up. This covers `graceMiBOf`, `cacheBytesOf`, and what a fast disk takes in while the agent counts.
+ * How far a pod's ephemeral storage limits exceed the ordered storage. The kubelet evicts a pod, with all its files, if a
+ * single measurement is over the limit, even if the space has since been freed. So the agent enforces the ordered storage,
+ * and the kubelet is only a backstop. The headroom covers `graceMiBOf`, `cacheBytesOf`, and what a fast disk can write
+ * while the agent measures.
  */
 export const STORAGE_HEADROOM_MIB = 32 * 1024;
 
-/** How much a command that was stopped for its full disk may still write, to save its work. */
+/** Returns how much a command may still write to save its work after it is stopped for exceeding its storage. */
 export function graceMiBOf({ storageMiB }: Pick<Resources, "storageMiB">): number {
   return Math.min(Math.max(storageMiB, 256), STORAGE_HEADROOM_MIB / 4);
 }
 
-/** Size of /dev/shm, which counts as the task's memory: half of that, unless the order says otherwise. */
+/** Returns the size of /dev/shm, which counts against the task's memory and defaults to half of it. */
 export function shmMiBOf({ shmMiB, memoryMiB }: Pick<Resources, "shmMiB" | "memoryMiB">): number {
   // The default of container runtimes is only 64 MiB.
   const usual = Math.max(64, Math.floor(memoryMiB / 2));
@@ -79,13 +86,13 @@ export function processesOf({ vCpus }: Pick<Resources, "vCpus">, userNamespaces:
 }
 
 /**
- * The order in Kubernetes' terms, with `gpus` of an extended resource. Inputs, output, checkpoints and /tmp share the ordered
- * storage. The pod requests only that, so a machine whose disk runs low evicts pods that exceed it first.
- * With a `cpuRequestShare` below 1, the CPU requests are lower than the limits, so that test
+ * Converts the ordered resources to Kubernetes requests and limits, with GPUs requested as `gpuResource`. Inputs, output,
+ * checkpoints and /tmp share the ordered storage. The pod requests only that amount, so a machine that is low on disk
+ * first evicts the pods that exceed it. A `cpuRequestShare` below 1 makes CPU requests lower than the limits, so that test
  * clusters can share one small machine.
  *
- * In a run of several providers the agent encrypts the traffic that the task waits for. There it takes over half
- * of the task's CPU request, up to its own limit, so that busy commands do not starve it.
+ * In a run with several providers, the agent encrypts traffic that the task is waiting for. It then gets half of the
+ * task's CPU request, up to its own limit, so that busy commands do not starve it.
  */
 export function podRoom(
   { resources, providers, workers }: Pick<Envelope, "resources" | "providers" | "workers">,

@@ -16,19 +16,22 @@ const COUNTED = "batch.kubernetes.io/job-tracking";
 export interface Care {
   /** Workers whose commands must stop, because another worker has failed, is lost or is evicted. */
   readonly toStop: readonly Worker[];
-  /** Set at an eviction, where all can still save together. The default, `peer`, casts doubt on a save in progress. */
+  /**
+   * The stop reason during an eviction, when all workers can still checkpoint together. The default reason, `peer`, marks
+   * a checkpoint in progress as suspect.
+   */
   readonly stopReason?: "stopped";
   /** Unusable pods that must be replaced. */
   readonly toReplace: readonly WirePod[];
   /** Pods that could not start. The Job counts them as failures, so that it backs off. */
   readonly toRetry: readonly WirePod[];
-  /** Pods that have worked. If one of them is lost, it must be replaced without delay. */
+  /** Pods that started successfully. Their Job finalizer is removed, so that a lost one is replaced without backoff. */
   readonly toTrust: readonly WirePod[];
 }
 
 const nothing: Care = { toStop: [], toReplace: [], toRetry: [], toTrust: [] };
 
-/** Decides what to do for a lease. It depends only on the current state, so a restarted daemon decides the same. */
+/** Decides which workers to stop or replace. It depends only on the current state, so a restarted daemon decides the same. */
 export function careFor(lease: LeaseObjects, stateOf: StateOf): Care {
   const { namespace, job, pods } = lease;
   if (namespace.metadata?.deletionTimestamp !== undefined || reasonGone(job) !== undefined) return nothing;
@@ -42,7 +45,7 @@ export function careFor(lease: LeaseObjects, stateOf: StateOf): Care {
         ? workers.filter(({ state }) => state?.phase === "running")
         : [],
     toReplace: live.flatMap((worker) => (isLost(worker) && worker.pod ? [worker.pod] : [])),
-    // While the agent's image cannot be pulled, the pod says so, and another would fare no better.
+    // Leave a pod that cannot pull the agent's image: its status shows the error, and a new pod would fare no better.
     toRetry: live.flatMap(({ pod }) =>
       pod && hasFailedToStart(pod) && !containerOf(pod, names.prepare)?.state?.waiting ? [pod] : [],
     ),

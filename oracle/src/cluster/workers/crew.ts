@@ -1,21 +1,21 @@
 import type { AgentState } from "../agents/agent-state.ts";
 import type { WirePod } from "../api/kubernetes-api.ts";
 
-/** One worker with its newest pod, and what the agent in it says. */
+/** A worker with its newest pod, and the state that the pod's agent last reported. */
 export interface Worker {
   readonly rank: number;
   readonly pod: WirePod | undefined;
   readonly state: AgentState | undefined;
 }
 
-/** Returns the number of the newest attempt on any worker; 0: none. */
+/** Returns the number of the latest attempt on any worker, or 0 if none has started. */
 export function newestAttempt(workers: readonly Worker[]): number {
   return Math.max(0, ...workers.map(({ state }) => state?.attempt ?? 0));
 }
 
 /**
- * The workers that take part in the newest attempt, by rank: their places in this list are the commands' `NODE_RANK`. Those that
- * were missing when it began are not among them.
+ * Returns the workers in the latest attempt, in rank order. A worker's index in this list is its `NODE_RANK`. Workers that
+ * were missing when the attempt began are excluded.
  */
 export function crewOf(workers: readonly Worker[]): readonly Worker[] {
   const attempt = newestAttempt(workers);

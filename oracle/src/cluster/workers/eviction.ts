@@ -1,4 +1,4 @@
-/** A pod that Kubernetes deletes with notice remains its rank's worker until the daemon has copied its last save. */
+/** A pod that Kubernetes evicts with a grace period keeps its rank until the daemon has copied its last checkpoint. */
 import type { WirePod } from "../api/kubernetes-api.ts";
 import { names } from "../objects/names.ts";
 import type { Worker } from "./crew.ts";
@@ -10,11 +10,14 @@ export const DISMISSAL_SECONDS = 1;
 const hasNotice = ({ metadata }: WirePod): boolean =>
   (metadata?.deletionGracePeriodSeconds ?? 0) > DISMISSAL_SECONDS;
 
-/** The agent knows first if the kubelet ends a pod without deleting it, as when its machine shuts down. */
+/**
+ * Tells whether a worker is being evicted. The agent's report counts too, because the agent learns first when the kubelet
+ * ends a pod without deleting it, as in a machine shutdown.
+ */
 export const isEvicted = ({ pod, state }: Worker): boolean =>
   pod !== undefined && state !== undefined && (hasNotice(pod) || state.reason === "evicted");
 
-/** Presents the evicted pods whose files are still within reach as live, and hides their replacements. */
+/** Presents evicted pods as live while their files can still be read, and hides their replacements. */
 export function retainEvicted(pods: readonly WirePod[], holdsWork: (podUid: string) => boolean): WirePod[] {
   const retained = pods.filter(
     (pod) =>

@@ -1,3 +1,9 @@
+/**
+ * The control loop for the workers of all leases. After each list of leases and each change of an agent's state, it
+ * carries out the actions that `careFor` plans. Once a second it also probes silent workers, and replaces those that are
+ * lost. Each action runs once per pod, and is retried only if it fails.
+ */
+
 import type { Agents } from "../agents/agents.ts";
 import { isConflict, isNotFound } from "../api/api-errors.ts";
 import type { KubernetesApi, WirePod } from "../api/kubernetes-api.ts";
@@ -9,7 +15,7 @@ import { hasAgent } from "./pods.ts";
 import { Pulse } from "./pulse.ts";
 
 const BEAT_MS = 1_000;
-/** Maximum age of the last list for the cluster to count as reachable, in milliseconds. Callers list every five seconds. */
+/** The cluster counts as reachable if the last list of leases is at most this old. Callers list every five seconds. */
 const FRESH_MS = 8_000;
 const CALL_MS = 10_000;
 

@@ -1,3 +1,9 @@
+/**
+ * Derives a lease's state from two sources. Kubernetes knows whether pods exist and why they do not start, while only the
+ * agents know whether a command is running and how it ended. These functions are pure, so a restarted daemon reaches the
+ * same result.
+ */
+
 import { isAbsent } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { type AgentState, featuresWith } from "../agents/agent-state.ts";
@@ -30,7 +36,7 @@ export function workersOf({ job, pods }: LeaseObjects, stateOf: StateOf): Worker
   }));
 }
 
-/** Combines the reports of the API server and the agents. Returns undefined for a namespace that no oracle created. */
+/** Combines the reports of the API server and the agents. Returns undefined for a namespace that no Dekuper daemon created. */
 export function observationOf(lease: LeaseObjects, stateOf: StateOf): LeaseObservation | undefined {
   const { metadata } = lease.namespace;
   const key = leaseOf(metadata?.annotations);
@@ -100,7 +106,7 @@ export function isLost({ pod, state }: Worker): boolean {
   return !isLive(pod) || agentEnded || (state?.phase === "ended" && state.attempt === 0);
 }
 
-/** Tells whether the attempt is running. A run with a variable number of workers can run while some are missing. */
+/** Derives the lease's stage from its workers. An elastic run counts as running even while some workers are missing. */
 function stageOf(seen: readonly WorkerObservation[], crew: readonly Worker[], attempt: number): LeaseStage {
   const crewSeen = seen.filter(({ place }) => place !== undefined);
   const isWhole = crew.every(({ state }) => state?.attempt === attempt) && !crewSeen.some(isAbsent);
@@ -111,10 +117,10 @@ function stageOf(seen: readonly WorkerObservation[], crew: readonly Worker[], at
 
 const NO_GPU = /^no-gpu[a-z-]{0,32}$/;
 
-/** Returns how an attempt ended on all workers: like the first command that failed, if one did. */
+/** Returns the outcome of an attempt across all workers. The first command that failed, if any, determines it. */
 function endOf(workers: readonly Worker[]): LeaseEnd {
   const ends = workers.flatMap(({ rank, pod, state }) => (state === undefined ? [] : [{ rank, pod, state }]));
-  // Ignore commands that were stopped because another one failed.
+  // Sort commands last if they were only stopped because another one failed.
   const failed = ends
     .filter(({ state }) => state.exitCode !== 0)
     .sort(
@@ -130,14 +136,14 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
     late !== undefined &&
     !["time-limit", "peer"].includes(first.state.reason ?? "") &&
     endedAt(first) < endedAt(late);
-  // Its partners may notice its end before the daemon does.
+  // Check all workers, because the peers of a worker without a GPU may notice its exit before the daemon does.
   const noGpu = ends.map(({ state }) => state.reason ?? "").find((reason) => NO_GPU.test(reason));
   const hasSucceeded = first === undefined && ends.every(({ state }) => state.reason === "exited");
   return {
     ...(ends.some(isEvicted) && !hasSucceeded && late === undefined && { isEvicted: true }),
     exitCode: first === undefined ? 0 : (first.state.exitCode ?? 137),
     finishedAt: Math.floor(Math.max(...ends.map(endedAt)) / 1000),
-    // In most clusters the kernel then kills the whole container, and only the kubelet knows the reason.
+    // In most clusters an OOM kill takes down the whole container, and only the kubelet knows the reason.
     outOfMemory: first?.state.reason === "out-of-memory" || main?.state?.terminated?.reason === "OOMKilled",
     ...(noGpu !== undefined && { noGpu }),
     timeLimit: late !== undefined && !hasFailedBefore,
@@ -145,7 +151,7 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
   };
 }
 
-/** Returns the time that all running commands have got beyond their order, or undefined if that is none. */
+/** Returns the seconds by which every running command has been extended, or undefined if there is no such extension. */
 function extensionOf(crew: readonly Worker[]): number | undefined {
   const times = crew.flatMap(({ state }) => (state?.phase === "running" ? (state.extendedSeconds ?? 0) : []));
   return (times.length > 0 && Math.min(...times)) || undefined;
@@ -158,7 +164,7 @@ function newsOf(crew: readonly Worker[]): LeaseObservation["news"] {
 
 const endedAt = ({ state }: { readonly state: AgentState }): number => state.endedAt ?? 0;
 
-/** Returns why workers are missing. If one of them has a problem, returns that. */
+/** Returns why workers are missing, preferring an actual problem to normal start-up progress. */
 function missing(workers: readonly Worker[], seen: readonly WorkerObservation[]): Reason {
   const absent = workers.filter((_, rank) => isAbsent(seen[rank] ?? { state: "pending" }));
   const reasons = absent.map((worker) =>
@@ -176,7 +182,6 @@ function imageOf(pod: WirePod): Hex | undefined {
 
 type Defined<T> = { [Key in keyof T]: Exclude<T[Key], undefined> };
 
-/** Leaves out what is undefined. */
 function defined<T extends object>(fields: T): Defined<T> {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<T>;
 }

@@ -45,13 +45,13 @@ export function hasAgent(pod: WirePod): boolean {
   return isLive(pod) && containerOf(pod, names.helper)?.state?.running !== undefined;
 }
 
-/** Tells whether a pod is on a machine, whose kubelet has not reported the start of the agent's container yet. */
+/** Tells whether a pod is scheduled, but the kubelet has not yet reported the start of the agent's container. */
 export function isStarting(pod: WirePod): boolean {
   const { running, terminated } = containerOf(pod, names.helper)?.state ?? {};
   return isLive(pod) && pod.spec?.nodeName !== undefined && (running ?? terminated) === undefined;
 }
 
-/** Tells whether the agent's container will never run, as after a start before `prepare` had copied the agent. */
+/** Tells whether the agent's container will never run, for example because it started before the agent's binary was copied. */
 export function hasFailedToStart(pod: WirePod): boolean {
   const { running, terminated } = containerOf(pod, names.helper)?.state ?? {};
   if (terminated !== undefined) return ["StartError", "ContainerCannotRun"].includes(terminated.reason ?? "");

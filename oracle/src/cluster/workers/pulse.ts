@@ -1,3 +1,9 @@
+/**
+ * Detects lost workers. Silence on an agent's connection is weak evidence, because it runs through the API server and the
+ * kubelet. So the daemon also probes the pod's IP address, and asks other workers to do the same. A worker is given up
+ * quickly if those probes fail, and later if they are inconclusive.
+ */
+
 import type { Agents } from "../agents/agents.ts";
 import type { Reach } from "../agents/direct-way.ts";
 import type { WirePod } from "../api/kubernetes-api.ts";
@@ -5,19 +11,19 @@ import type { Worker } from "./crew.ts";
 
 /** A worker is lost if neither the daemon nor another worker has reached it for this long, in milliseconds. */
 export const LOST_MS = 10_000;
-/** The same if the only way to it leads through the machine's kubelet, which may just be restarting. */
+/** How long before a silent worker counts as lost if the only route to it is the kubelet, which may just be restarting. */
 export const LOST_UNSURE_MS = 40_000;
-/** The same if it is alive, but the daemon's link to it stays broken: then nobody sees its command end. */
+/** How long before a live worker counts as lost if its connection stays broken, since the daemon would never see it finish. */
 export const LOST_UNHEARD_MS = 5 * 60_000;
 const ASK_MS = 3_000;
-/** Maximum number of other workers to ask. */
+/** The maximum number of other workers that are asked to probe a silent one. */
 const MOST_ASKED = 3;
 
 /** Records when each worker was last reached. */
 export class Pulse {
   private readonly agents: Pick<Agents, "linkTo">;
   private readonly now: () => number;
-  /** For each pod: when it last answered a question, and from when its silence counts. */
+  /** For each pod UID, when the pod last answered a probe, and the time from which its silence is measured. */
   private readonly pods = new Map<string, { reachedAt: number; readonly since: number }>();
 
   /** `now` gives milliseconds, as `performance.now()` does. */

@@ -1,10 +1,10 @@
 import type { WireJob, WirePod } from "../api/kubernetes-api.ts";
 import { names } from "../objects/names.ts";
 
-/** Why pods do not start or are gone. `reason` is Kubernetes' own word. It is missing while there is no problem. */
+/** Why pods are pending or gone. `reason` is the Kubernetes reason code, and is unset while there is no problem. */
 export interface Reason {
   readonly reason?: string;
-  /** A sentence for people. */
+  /** A human-readable explanation, as one sentence. */
   readonly message: string;
   readonly diskFull?: boolean;
 }
@@ -31,7 +31,7 @@ const MOST_DETAIL = 300;
 /** Our own reason for a pod whose agent has not found the GPUs that were ordered. */
 export const GPUS_FAILED = "GpusFailed";
 
-/** Returns why no agent is waiting in a pod yet. `gpuProblem`: what its agent says. */
+/** Returns why a pod is not ready for a command yet. `gpuProblem` is the GPU error that its agent reported, if any. */
 export function reasonPending(pod: WirePod | undefined, gpuProblem?: string): Reason {
   if (gpuProblem !== undefined) return problem(GPUS_FAILED, "The pod's GPUs do not work", gpuProblem);
   if (pod === undefined) return { message: "The pod has not been created yet." };
@@ -41,7 +41,7 @@ export function reasonPending(pod: WirePod | undefined, gpuProblem?: string): Re
     return problem(scheduled.reason, "No machine has room for the pod", scheduled.message);
   if (scheduled?.status !== "True") return { message: "The pod is waiting for a machine." };
   const containers = [...(initContainerStatuses ?? []), ...(containerStatuses ?? [])];
-  // If `prepare` fails, the others fail too.
+  // Check the `prepare` container first, because its failure makes the other containers fail too.
   for (const { state } of [...containers.filter(({ name }) => name === names.prepare), ...containers]) {
     const { reason = "", message } = state?.waiting ?? state?.terminated ?? {};
     const words = PROBLEMS[reason];

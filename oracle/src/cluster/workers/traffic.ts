@@ -11,7 +11,7 @@ export function trafficOf(states: readonly (AgentState | undefined)[]): Traffic 
 export class TrafficMeter {
   private seen = new Map<string, Traffic>();
 
-  /** `now`: total bytes of each pod, by uid. Returns the total increase. */
+  /** Takes each pod's byte counters, keyed by UID, and returns their total increase since the last call. */
   read(now: ReadonlyMap<string, Traffic>): Traffic {
     const grown = { sent: 0, received: 0 };
     for (const [uid, { sent, received }] of now) {
