@@ -3,7 +3,7 @@ import { DekuperError, isDekuperError, parseAmount } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";
 
-/** Parses an amount of the payment token, above zero. `all` stands for `most`. */
+/** Parses a positive amount of the payment token. The word `all` returns `most`, the available balance. */
 export function readAmount(text: string, token: TokenInfo, most?: bigint): bigint {
   const amount = text === "all" && most !== undefined ? most : parseAmount(text, token);
   if (amount > 0n) return amount;
@@ -25,7 +25,7 @@ export function readAddress(text: string, what: string): Address {
   });
 }
 
-/** Runs a parser of quantities, and puts the flag's name before its error. */
+/** Calls `parse`. If it rejects a quantity with `UNIT_INVALID`, rethrows the error with the flag's name in the message. */
 export function withFlagName<Value>(flag: string, parse: () => Value): Value {
   try {
     return parse();
@@ -37,7 +37,7 @@ export function withFlagName<Value>(flag: string, parse: () => Value): Value {
   }
 }
 
-/** The flags `--from` and `--to`: a first and a last day. */
+/** The `--from` and `--to` flags: the first and last day of a report, both inclusive. */
 export interface Days {
   readonly from?: string | undefined;
   readonly to?: string | undefined;
@@ -45,7 +45,7 @@ export interface Days {
 
 const DAY = 86_400;
 
-/** Returns the Unix times at which these days begin and end. */
+/** Converts `--from` and `--to` to Unix times: the start of the first day and the end of the last. */
 export function readDays({ from, to }: Days): { from: number | undefined; until: number | undefined } {
   return {
     from: from === undefined ? undefined : readDay(from, "--from"),
@@ -53,10 +53,10 @@ export function readDays({ from, to }: Days): { from: number | undefined; until:
   };
 }
 
-/** The Unix time at which a day begins (UTC). */
+/** Parses a date such as `2026-01-31`, and returns the Unix time at which that day starts in UTC. */
 function readDay(text: string, flag: string): number {
   const ms = /^\d{4}-\d{2}-\d{2}$/.test(text) ? Date.parse(`${text}T00:00:00Z`) : Number.NaN;
-  // `Date` reads a day that the month lacks, such as 31 June, as one of the next month.
+  // `Date` rolls an impossible date such as 31 June over into the next month, so compare the result with the input.
   if (!Number.isNaN(ms) && new Date(ms).toISOString().startsWith(text)) return ms / 1000;
   throw new DekuperError(
     "USAGE",

@@ -1,3 +1,8 @@
+/**
+ * The usage, options and help text of the consumer, volume, account and local market commands. Each definition imports its
+ * handler lazily, so a command line loads only the code that it runs.
+ */
+
 import { fromLocalMarket } from "./local-market.ts";
 import { csv, days } from "./report-options.ts";
 import { resumeOptions } from "./resume-flag.ts";
@@ -7,7 +12,7 @@ import { env, machine, providers, taskOptions, to } from "./task-options.ts";
 export { copiesCommands } from "./consumer/copies-commands.ts";
 export { nodeCommands } from "./node/node-commands.ts";
 
-/** The consumer's commands. RUN is a name, or the first digits of an id. */
+/** The commands that launch and manage runs. A `run` argument is a run's name or a prefix of its id. */
 export const consumerCommands: readonly Entry[] = [
   {
     usage: "plan <file> [arguments...]",

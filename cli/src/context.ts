@@ -1,3 +1,9 @@
+/**
+ * Gives command handlers their terminal, network, key and SDK client. The network, key and client are opened on first use,
+ * so a command loads and contacts only what it needs. Streams and environment variables come from a `Runtime`, which lets
+ * the same handlers run in their own process, in a test, or in the standby process (see standby/standby.ts).
+ */
+
 import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client/internal";
 import type { NodeDekuper } from "@dekuper/client/node";
 import { DekuperError, type Hex } from "@dekuper/protocol";
@@ -13,33 +19,33 @@ import { Terminal } from "./output/terminal.ts";
 import type { Session } from "./session.ts";
 import type { Place } from "./standby/listener.ts";
 
-/** What commands run in: the process, or a test. */
+/** The streams, environment and abort signal that a command runs with, supplied by the process or by a test. */
 export interface Runtime {
   readonly streams: Streams;
-  /** Some flags of `formerCommands` add variables. */
+  /** The environment variables. Mutable, because some flags in `formerCommands` are translated into variables. */
   env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
-  /** The command line, once it is read. */
+  /** The command-line arguments, set once legacy commands have been translated. */
   args?: readonly string[];
-  /** Set by the command that ran. */
+  /** The exit code, set by the command when it finishes. */
   exitCode: number;
-  /** The help of a group that was named without one of its commands. */
+  /** The help text to print if the user names a command group without a subcommand. */
   help: string;
-  /** Makes a closed terminal or pipe fire `signal`, instead of ending the process at once. */
+  /** Makes a closed terminal or pipe abort `signal` instead of exiting, so that the command can hand over its runs. */
   readonly holdRuns?: () => void;
-  /** Where a standby can wait for the next command of this folder. */
+  /** The socket at which a standby process can wait for the next `dekuper run` in this folder. */
   readonly standby?: Place | undefined;
-  /** Set in a standby. */
+  /** The state that is reused between commands. Set only inside a standby process. */
   readonly held?: HeldAccount | undefined;
 }
 
-/** What a standby carries from one command to the next. */
+/** The state that a long-lived standby process reuses from one command to the next. */
 export interface HeldAccount {
-  /** Missing while a command uses it, and after one that has failed. */
+  /** The connected SDK client. Undefined while a command is using it, and after a command has failed. */
   dekuper?: NodeDekuper | undefined;
-  /** The record of the run whose machine is kept. */
+  /** The record id of the run whose machine is being kept for reuse. */
   kept: Hex;
-  /** The account's markets keep this object, so each command fills it anew. */
+  /** Options for event log scans. The SDK client keeps a reference to this object, so each command updates it in place. */
   readonly scan: ScanOptions;
 }
 
@@ -53,7 +59,7 @@ export interface GlobalOptions {
   readonly verbose?: boolean | undefined;
 }
 
-/** Number of requests for logs that show no progress. */
+/** How many RPC requests an event log scan may make before its progress is shown. */
 const QUIET_REQUESTS = 3;
 
 /** Services for a command. Each is created when it is first needed, and closed at the end. */
@@ -68,7 +74,7 @@ export class CommandContext {
   readonly held: Runtime["held"];
   /** The market's currency, once the session is open. */
   token: TokenInfo | undefined;
-  /** Is called with the runs that this command has taken over from a lost controller. */
+  /** Called with the ids of managed runs that this machine takes over because their controller was lost. */
   onTakeover: ((ids: readonly Hex[]) => void) | undefined;
   private found: Promise<FoundNetwork> | undefined;
   private connected: Promise<NodeDekuper> | undefined;
@@ -96,19 +102,19 @@ export class CommandContext {
     return this.found;
   }
 
-  /** The consumer's account. It needs no answer from the chain. */
+  /** Returns the SDK client for the consumer's account. Works even while the chain is unreachable. */
   dekuper(): Promise<NodeDekuper> {
     this.connected ??= this.connect();
     return this.connected;
   }
 
-  /** The consumer's session. */
+  /** Returns the consumer's session. The first call checks the network file against the chain. */
   session(): Promise<Session> {
     this.opened ??= this.openSession();
     return this.opened;
   }
 
-  /** The read-only market, without a key. */
+  /** Returns a read-only market client, which needs no key. */
   async readMarket(): Promise<Market> {
     const { createMarket } = await import("@dekuper/client/internal");
     const { logStoreOf } = await import("./session.ts");
@@ -118,7 +124,7 @@ export class CommandContext {
     return market;
   }
 
-  /** Shows the progress of a search for logs once it takes long, and lets Ctrl-C end it. */
+  /** Options for scanning the chain's event logs: a long scan shows its progress, and Ctrl-C cancels it. */
   get scan(): ScanOptions {
     let requests = 0;
     const onProgress = (done: number, total: number) => {
@@ -134,13 +140,16 @@ export class CommandContext {
     return { onProgress, signal: this.signal };
   }
 
-  /** Tells whether the session pays with this user's spending key, and not with a given or a local market's one. */
+  /** Returns true if the user's stored spending key pays, and not a key from `--key`, `DEKUPER_KEY` or a local market. */
   async usesOwnKey(): Promise<boolean> {
     const isGiven = (this.options.key ?? (this.env.DEKUPER_KEY || undefined)) !== undefined;
     return !isGiven && (await this.findNetwork()).burnerKey === undefined;
   }
 
-  /** The market with the key of a node's owner, or of another `role`. Throws if the user gave none. */
+  /**
+   * Returns a market client that signs with the key from `--key` or `DEKUPER_KEY`. Throws if neither is set; `role` tells
+   * the user whose key is needed.
+   */
   async ownersMarket(role = "the node's owner"): Promise<{ market: Market; owner: SpendingKey }> {
     const owner = await givenKey(this.keySources);
     if (owner === undefined) {
@@ -155,13 +164,13 @@ export class CommandContext {
     return { market, owner };
   }
 
-  /** Asks on a terminal. Elsewhere only `--yes` counts. */
+  /** Asks the user a yes-or-no question, and throws unless they agree. Without a terminal, `--yes` is required. */
   async confirm(question: string): Promise<void> {
     this.progress.clear();
     await confirm(this.out, question, this.options.yes === true, this.signal);
   }
 
-  /** `hasAnswered`: the command has done all its work, so a standby can keep the connections. */
+  /** Closes the SDK client. A standby process keeps it open for reuse if the command ran to completion (`hasAnswered`). */
   async close(hasAnswered = false): Promise<void> {
     this.progress.clear();
     const dekuper = await this.connected?.catch(() => undefined);

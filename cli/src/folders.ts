@@ -5,7 +5,7 @@ export { runsFolder, stateFolder } from "@dekuper/client/machine";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Where the user's own key lies. It moves with the user's profile from one machine to another. */
+/** Returns the configuration folder, which holds the spending key. It is part of the user's roaming profile. */
 export function configFolder(env: Environment, platform = process.platform, home = homedir()): string {
   if (env.XDG_CONFIG_HOME || platform !== "win32")
     return posix.join(env.XDG_CONFIG_HOME || posix.join(home, ".config"), "dekuper");

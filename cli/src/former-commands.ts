@@ -1,30 +1,39 @@
+/**
+ * Compatibility with the commands and flags of the preview before Dekuper 0.1.0. Each either maps to its current
+ * equivalent, or fails with the reason for its removal and what to use instead. translate-former.ts applies these tables
+ * before the command line is parsed.
+ */
+
 import { fromLocalMarket } from "./local-market.ts";
 import type { Entry } from "./run.ts";
 
-/** A mechanism that does not exist any more: the reason, and what to use. */
+/** A feature that has been removed: why, and what to use instead. */
 export interface Gone {
   readonly because: string;
   readonly hint: string;
 }
 
-/** What becomes of a flag: another flag, a variable of the environment, nothing (it asks for what always happens), or an error. */
+/**
+ * How a legacy flag is translated: into another flag, into an environment variable, into nothing because it requests the
+ * default behaviour, or into an error.
+ */
 export type FormerFlag = { readonly hasValue?: true } & (
   | { readonly flag: string }
   | { readonly variable: string }
   | { readonly isDefault: true }
-  | (Gone & { /** The value that asks for what always happens. */ readonly except?: string })
+  | (Gone & { /** The one value that is still accepted, because it is the default. */ readonly except?: string })
 );
 
 type Flags = Readonly<Record<string, FormerFlag>>;
 
-/** A command with an equal. Flags that are not listed keep their names. */
+/** A legacy command that has a current equivalent. Flags that are not listed in `flags` pass through unchanged. */
 export interface Alias {
-  /** The words that replace the command's name. If missing, the name stays. */
+  /** The current command to run, such as `run --detach`. Defaults to the legacy command's own name. */
   readonly runs?: string;
   readonly flags?: Flags;
-  /** Translates the arguments. `given`: the long flags of the command line. */
+  /** Translates the positional arguments. `given` holds the names of the long flags on the command line. */
   readonly operands?: (operands: readonly string[], given: ReadonlySet<string>) => readonly string[];
-  /** The implementation, if no other command has it. */
+  /** The definition of a hidden command, for a legacy command that no current command replaces. */
   readonly entry?: Entry;
 }
 
@@ -67,7 +76,7 @@ const helperImage: Flags = {
 };
 const ordering: Flags = { "--open": openOrders, "--fallback-open": openOrders };
 
-/** Flags that all of `formerCommands` took. */
+/** Legacy flags that every command in `formerCommands` accepts. */
 export const formerGlobalFlags: Flags = {
   "--key-file": { hasValue: true, flag: "--key" },
   "--keystore": { hasValue: true, flag: "--key" },
@@ -83,7 +92,7 @@ export const formerGlobalFlags: Flags = {
   "--max-relay-fee": valued(relays),
 };
 
-/** Variables that stand for `DEKUPER_KEY` in a command that has another name today. The first one wins. */
+/** Legacy names for the `DEKUPER_KEY` variable, read only by legacy commands that map to another name. The first one set wins. */
 export const formerKeyVariables: readonly string[] = ["DEKUPER_PRIVATE_KEY", "DEKUPER_KEYSTORE"];
 
 /** Every command of the preview before release 0.1.0 (commit a6651d0). Neither the help nor the manual shows them. */
@@ -145,7 +154,8 @@ export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
   "node doctor": { flags: helperImage },
   "node init": { flags: helperImage },
   "node withdraw": {
-    // It took a node or nothing, and paid all earnings to the owner. With --to, the user has forgotten the amount.
+    // The legacy form takes an optional node address and withdraws everything. With `--to`, the user means the current form
+    // and has forgotten the amount.
     operands: (operands, given) =>
       !given.has("--to") && /^(0x[0-9a-f]{40})?$/i.test(operands.join(" ")) ? ["all"] : operands,
   },

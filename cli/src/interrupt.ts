@@ -1,12 +1,12 @@
-/** Why a command's signal has fired, if the user or the system has ended it: Ctrl-C, SIGTERM, or a closed terminal or pipe. */
+/** The abort reason of a command that was interrupted by Ctrl-C, SIGTERM, or a closed terminal or pipe. */
 export class Interrupt extends DOMException {
   constructor() {
     super("interrupted", "AbortError");
   }
 }
 
-/** Set for a background supervisor. It names the file into which that prints. */
+/** The environment variable that marks a process as a background supervisor. Its value is the path of the log file. */
 export const BACKGROUND_LOG = "DEKUPER_SUPERVISOR_LOG";
 
-/** Set for a background supervisor and a standby. It has the standby's place, as the user's command has found it. */
+/** The environment variable that passes the standby's socket address and identity to a background supervisor or standby. */
 export const STANDBY = "DEKUPER_STANDBY";

@@ -1,12 +1,12 @@
 /** How the user started this command, so that suggested commands work as printed. */
 export interface Invocation {
-  /** The words that start `dekuper` here. */
+  /** What the user types to start the CLI, such as `dekuper` or `npx dekuper`. */
   readonly program: string;
-  /** Options to repeat, with a space before each. */
+  /** The `--network` and `--key` options to append to suggested commands, each with a leading space. */
   readonly options: string;
 }
 
-/** Options that decide which network and whose account a command is about. */
+/** The options that select the network and the account, which suggested commands must repeat. */
 export type RepeatedOptions = { readonly [Name in "network" | "key"]?: string | undefined };
 
 export function invocationOf(env: NodeJS.ProcessEnv, options: RepeatedOptions): Invocation {
@@ -17,13 +17,13 @@ export function invocationOf(env: NodeJS.ProcessEnv, options: RepeatedOptions): 
   return { program: programOf(env), options: repeated.join("") };
 }
 
-/** npm tells in the environment which script it runs. */
+/** Detects from npm's environment variables whether the CLI was started by npx, by an npm script, or directly. */
 function programOf({ npm_command: command, npm_lifecycle_event: script }: NodeJS.ProcessEnv): string {
   if (command === "exec") return "npx dekuper";
   return script === undefined ? "dekuper" : "npm run -s dekuper --";
 }
 
-/** The text as a shell reads it. */
+/** Quotes text as one shell argument, unless it is safe without quotes. */
 export function quoted(text: string): string {
   return /^[\w@%+=:,./~-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,3 +1,9 @@
+/**
+ * Finds and reads the key that a command signs with. `--key` takes precedence over `DEKUPER_KEY`, followed by a local
+ * market's key, and finally the user's stored spending key, which is created on first use. Rotated keys stay on disk,
+ * because nodes accept requests about a run only from the key that ordered it.
+ */
+
 import { existsSync, globSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,21 +16,21 @@ import { askPassword } from "./output/prompt.ts";
 import type { Terminal } from "./output/terminal.ts";
 import { writeWhole } from "./write-whole.ts";
 
-/** Where a key may come from, and who can be asked for a password. */
+/** The places to look for a key, and the terminal on which to prompt for its password. */
 export interface KeySources {
-  /** `--key`. */
+  /** The path given with `--key`. */
   readonly file: string | undefined;
   readonly env: NodeJS.ProcessEnv;
   readonly out: Terminal;
   readonly signal: AbortSignal;
 }
 
-/** Where this user's spending key lies. */
+/** Returns the path of the user's spending key. */
 export function spendingKeyFile(env: NodeJS.ProcessEnv): string {
   return join(configFolder(env), "spending-key");
 }
 
-/** Where a key lies after it was replaced. Its runs and volumes still count as the account's. */
+/** Returns the path at which a rotated key is stored. Its runs and volumes still belong to the account. */
 export function formerKeyFile(env: NodeJS.ProcessEnv, account: Address): string {
   return join(configFolder(env), "former-keys", account);
 }
@@ -43,19 +49,19 @@ export function formerKeys(env: NodeJS.ProcessEnv): Promise<SpendingKey[]> {
   );
 }
 
-/** The key that `--key` or `DEKUPER_KEY` gives; undefined if neither does. */
+/** Returns the key from `--key` or `DEKUPER_KEY`, or undefined if neither is set. */
 export async function givenKey({ file, env, out, signal }: KeySources): Promise<SpendingKey | undefined> {
   const named = file ?? (env.DEKUPER_KEY || undefined);
   if (named === undefined) return undefined;
-  // A CI service gives a secret as a variable, so that may hold the text of a key's file.
+  // CI services provide secrets as variables, so `DEKUPER_KEY` may hold the contents of a key file instead of a path.
   if (file === undefined && /\bkey:\s*0x/i.test(named))
     return (await import("@dekuper/client/internal")).readKeyFile(named);
   return (file === undefined ? await rawKey(named) : undefined) ?? readKey(named, { env, out, signal });
 }
 
 /**
- * The key that pays for runs: a given one, the consumer's of a local network, or this user's own, which is made at its first
- * use. Warns if anybody can compute it.
+ * Returns the key that pays for runs: an explicitly given key, else the local market's consumer key, else the user's own
+ * key, which is created on first use. Warns if anybody could derive the key.
  */
 export async function openSpendingKey(sources: KeySources, found: FoundNetwork): Promise<SpendingKey> {
   const key = await findSpendingKey(sources, found);
@@ -82,7 +88,7 @@ async function findSpendingKey(sources: KeySources, found: FoundNetwork): Promis
   return key;
 }
 
-/** A private key as wallets export it: 64 hex digits. Undefined: the text is something else. */
+/** Parses a private key of 64 hex digits, as wallets export it. Returns undefined for any other text. */
 async function rawKey(text: string): Promise<SpendingKey | undefined> {
   const [, digits] = /^(?:0x)?([0-9a-f]{64})$/i.exec(text.trim()) ?? [];
   return digits === undefined
@@ -91,8 +97,8 @@ async function rawKey(text: string): Promise<SpendingKey | undefined> {
 }
 
 /**
- * Reads a key from a file: a spending key's, a bare private key, or an encrypted keystore (its password is in the file
- * `DEKUPER_PASSWORD_FILE`, or it is asked).
+ * Reads a spending key file, a bare private key or an encrypted keystore. A keystore's password comes from the file named
+ * by `DEKUPER_PASSWORD_FILE`, or from a prompt.
  */
 export async function readKey(
   path: string,
@@ -121,7 +127,7 @@ async function readText(path: string): Promise<string> {
   return decodeText(await readBytes(path));
 }
 
-/** A password is taken byte for byte, because a keystore may have been encrypted with the file's byte order mark. */
+/** Reads a key or password file without decoding it, because a byte order mark may be part of a keystore's password. */
 async function readBytes(path: string): Promise<Buffer> {
   try {
     return await readFile(path);

@@ -1,6 +1,9 @@
 import type { Entry } from "./run.ts";
 
-/** The local market builds on the command, and exists only in the repository. So the command finds it by name, like a plug-in. */
+/**
+ * The package that implements the local market. It depends on the CLI and exists only in the repository, so the CLI
+ * imports it by name at run time, like a plug-in.
+ */
 export const LOCAL_MARKET = "@dekuper/devnet";
 
 /** Loads one of the commands that the local market implements. */

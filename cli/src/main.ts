@@ -1,3 +1,9 @@
+/**
+ * The entry point of the `dekuper` command. It turns SIGINT and SIGTERM into an `AbortSignal`, so that a command can hand
+ * over or stop its runs before it exits; a second Ctrl-C exits immediately. Errors that a command throws are printed here,
+ * as text or JSON, and mapped to an exit code.
+ */
+
 import { DekuperError } from "@dekuper/protocol";
 import { CommanderError } from "commander";
 import type { Runtime } from "./context.ts";
@@ -20,7 +26,7 @@ export async function main(argv: readonly string[], standby?: Runtime["standby"]
   return typeof process.exitCode === "number" ? process.exitCode : code;
 }
 
-/** This process, or the one that has handed its command line to this one. */
+/** The parts of `process` that a command uses. In a standby process, a proxy for the calling process provides them. */
 interface Process extends Streams, Pick<NodeJS.EventEmitter, "on" | "off"> {
   exit(code: number): never;
 }
@@ -41,11 +47,11 @@ export async function runAs(argv: readonly string[], own: Process, more: Partial
   const holdRuns = () => {
     holdsRuns = true;
     own.on("SIGHUP", onHangUp);
-    own.stderr.on("error", () => undefined); // a closed terminal takes no more
+    own.stderr.on("error", () => undefined); // writes fail once the terminal is closed
   };
   own.on("SIGINT", onSignal);
   own.on("SIGTERM", onSignal);
-  // A reader that has seen enough (`| head`) is no error, unless it leaves a run behind.
+  // A closed pipe, as with `| head`, is a normal exit. But a command that supervises runs must hand them over first.
   own.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "EPIPE" && holdsRuns) onHangUp();
     else if (error.code === "EPIPE") own.exit(0);

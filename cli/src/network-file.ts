@@ -1,3 +1,9 @@
+/**
+ * Finds and parses the network file, which holds a market's contract addresses, RPC URLs and images. Unknown fields are
+ * tolerated, so that files from newer Dekuper versions keep working. An embedded key is accepted only for a development
+ * chain or this machine's own local market, because everybody who has the file could spend that key's money.
+ */
+
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { parseNetwork } from "@dekuper/client/internal";
@@ -7,24 +13,24 @@ import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "./folders.ts";
 import { LOCAL, networkFileOf, usedMarket } from "./market/known-markets.ts";
 
-/** Where a network was found. */
+/** The network that a command uses, and the folder that holds its local state. */
 export interface FoundNetwork {
   readonly network: Network;
   /** Folder for this machine's data about the network. A local network uses its own folder, so that `down` removes everything. */
   readonly stateDir: string;
-  /** Pays for runs on a local network, which made it. */
+  /** The throwaway key that a local network generates to pay for runs. */
   readonly burnerKey?: Hex | undefined;
 }
 
-/** A network file, with the fields that this release does not know. */
+/** A parsed network file. `content` is the raw JSON, including fields that this Dekuper version does not know. */
 export interface NetworkFile {
   readonly network: Network;
   readonly content: Readonly<Record<string, unknown>>;
 }
 
 /**
- * The network of a command: `--network` or `DEKUPER_NETWORK` as a file, or as the name of a joined market; else the one that
- * `dekuper market use` chose; else the local network that runs from the state folder.
+ * Finds the network that a command should use. `--network` or `DEKUPER_NETWORK` may give a file or the name of a joined
+ * market. The default is the market chosen with `dekuper market use`, or else the local network in the state folder.
  */
 export async function findNetwork(named: string | undefined, env: NodeJS.ProcessEnv): Promise<FoundNetwork> {
   const stateDir = stateFolder(env);
@@ -56,7 +62,10 @@ export async function readNetworkFile(path: string, isOwn = false): Promise<Netw
   return parseNetworkFile(await readFile(path).then(decodeText), path, isOwn);
 }
 
-/** `path` is for errors. `isOwn`: `dekuper up` writes the file at this path, with a chain and a key of its own. */
+/**
+ * Parses a network file. `path` appears in error messages. `isOwn` marks the file that `dekuper up` writes on this
+ * machine, which may embed a key whatever its chain.
+ */
 export function parseNetworkFile(text: string, path: string, isOwn = false): NetworkFile {
   let content: NetworkFile["content"];
   try {
@@ -77,7 +86,7 @@ export function parseNetworkFile(text: string, path: string, isOwn = false): Net
   throw new DekuperError("CONFIG_INVALID", message, { details: { path, key: "burnerKey" }, hint });
 }
 
-/** A file with the fields of this release counts, whatever else it holds. */
+/** Validates a network file's fields, ignoring unknown ones. A newer format version is reported only if validation fails. */
 function networkOf(content: unknown, path: string): Network {
   try {
     return parseNetwork(content, path);

@@ -12,7 +12,7 @@ import type { Runtime } from "./context.ts";
 import { marketCommands } from "./market/commands.ts";
 import { type Entry, handle, REPEATED } from "./run.ts";
 
-/** The whole command line. Nothing runs until it is parsed, and each command's module is loaded only when it runs. */
+/** Builds the Commander program with all its commands. A command's module is imported only when that command runs. */
 export function buildProgram(runtime: Runtime): Command {
   const program = new Command("dekuper")
     .description("An open market of GPU clusters: run training tasks on it, or rent out your own cluster.")
@@ -31,7 +31,7 @@ export function buildProgram(runtime: Runtime): Command {
     .exitOverride()
     .configureOutput({
       writeOut: (text) => runtime.streams.stdout.write(text),
-      // Usage errors are printed like all others. A group without a command shows its help.
+      // Capture Commander's error output: main.ts prints usage errors itself, and shows this help if a subcommand is missing.
       writeErr: (text) => {
         runtime.help = text;
       },
@@ -62,7 +62,7 @@ export function buildProgram(runtime: Runtime): Command {
   return program;
 }
 
-/** Width of help where there is no terminal; Commander's own. */
+/** The width of help text when stdout is not a terminal. Matches Commander's default. */
 const HELP_COLUMNS = 80;
 
 const collect = (value: string, before: readonly string[] = []) => [...before, value];

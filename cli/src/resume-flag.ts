@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
 
 /**
- * `--resume` may name a run, but a task file or a script's argument may follow it too. This moves the flag away from those.
- * Beside a script, only an id counts as a run, and a name needs `--resume=NAME`.
+ * `--resume` takes an optional run, so the parser would mistake a task file or script argument after it for its value.
+ * Unless the next word looks like a run, this moves the flag to the end of the options. After a script, only an id counts
+ * as a run, and a name must be written as `--resume=NAME`.
  */
 export function withResumeApart(args: readonly string[]): string[] {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
@@ -28,7 +29,7 @@ export interface ResumeFlags {
   readonly earlier?: boolean | undefined;
 }
 
-/** `--earlier` alone resumes too. */
+/** Normalizes the resume flags: `--earlier` implies `--resume`. */
 export const resumeOf = ({ resume, earlier }: ResumeFlags): ResumeFlags => ({
   resume: resume ?? earlier,
   earlier,

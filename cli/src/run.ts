@@ -1,14 +1,20 @@
+/**
+ * The contract between the CLI and its commands. A handler returns its result both as a JSON value and as a function that
+ * prints it for people. This module chooses between them, so `--json` and `--events` work the same way for every command,
+ * and it closes the command's context even if the handler throws.
+ */
+
 import { toJson } from "@dekuper/protocol";
 import type { Command } from "commander";
 import { CommandContext, type GlobalOptions, type Runtime } from "./context.ts";
 import { renderErrorForCaller } from "./output/callers-words.ts";
 import type { Streams, Terminal } from "./output/terminal.ts";
 
-/** A command's result: one JSON value, and the same for people. */
+/** A command's result: the value to print with `--json`, and a function that prints the human-readable form. */
 export interface Answer {
   readonly json: unknown;
   print(out: Terminal): void;
-  /** Default: 0. */
+  /** The process's exit code. Defaults to 0. */
   readonly exitCode?: number;
 }
 
@@ -24,7 +30,7 @@ export type Handler<Options = Record<never, never>> = (
   options: Options,
 ) => Promise<Answer>;
 
-/** In place of a default: the option can be given several times, and its value is a list. */
+/** Put this in place of an option's default value to make the option repeatable. Its value is then a list. */
 export const REPEATED = Symbol("repeated");
 
 /** The definition of one command: its help and its implementation. */
@@ -32,20 +38,20 @@ export interface Entry {
   /** Name and arguments, such as `fetch [run]`. */
   readonly usage: string;
   readonly about: string;
-  /** Flags, description and default. */
+  /** The command's options, each as `[flags, description, default]`. */
   readonly options?: readonly (readonly [string, string, (string | typeof REPEATED)?])[];
   /** Text to print below the help. */
   readonly more?: string;
   /** True if this command runs when the user names only its group. */
   readonly isDefault?: boolean;
-  // Each command knows the type of its own options.
+  // Imports the handler. Its options are typed `never` here, because each handler declares its own.
   readonly load: () => Promise<Handler<never>>;
 }
 
-/** Connects a command with its work: makes the context, prints the answer, closes what was opened. */
+/** Registers a command's action, which loads the handler, runs it in a new context, prints the result and cleans up. */
 export function handle(command: Command, runtime: Runtime, load: Entry["load"]): void {
   command.action(async (...called: unknown[]) => {
-    // An argument may hold many values.
+    // Commander passes a variadic argument as an array, so flatten the arguments into one list.
     const args = called.slice(0, -2).flatMap((arg) => [arg ?? ""].flat().map(String));
     const { args: typed = [] } = runtime;
     const dashes = typed.indexOf("--");

@@ -6,30 +6,30 @@ import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { runsFolder } from "./folders.ts";
 
-/** An account on a market that has answered, and one of its keys. */
+/** A verified connection to a market, acting as one of the account's keys. */
 export interface Session {
   readonly dekuper: NodeDekuper;
   readonly key: SpendingKey;
-  /** Its wallet is that key's. */
+  /** The market client, which signs transactions with `key`. */
   readonly market: Market;
   readonly links: PeerConnections;
   readonly token: TokenInfo;
 }
 
-/** Checks that the network is the one of its file. The session has the account's current key. */
+/** Checks that the chain matches the network file, and opens a session with the account's current key. */
 export async function openSession(dekuper: NodeDekuper): Promise<Session> {
   const [{ key, market, links }] = dekuper.account.signers;
   await dekuper.account.check();
   return { dekuper, key, market, links, token: await market.token() };
 }
 
-/** Returns the session with the key that has ordered a run, because nodes answer only that one. */
+/** Returns a session for the key that ordered a run, because nodes accept requests about the run only from that key. */
 export function sessionFor(session: Session, consumer: Address): Session {
   const { key, market, links } = session.dekuper.account.access(consumer);
   return { ...session, key, market, links };
 }
 
-/** Returns the place for the logs that this machine has read of a network. */
+/** Returns this machine's on-disk cache of a network's chain event logs. */
 export function logStoreOf(stateDir: string, network: Network): LogStore {
   return logFolder(join(runsFolder(stateDir, network), "chain-logs"));
 }

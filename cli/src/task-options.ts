@@ -40,7 +40,7 @@ export const providers = [
 ] as const;
 export const to = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;
 
-/** What `plan` and `run` take to describe a task. */
+/** The options with which `dekuper plan` and `dekuper run` describe a task. */
 export const taskOptions = [
   ...[gpu, workers, ...machine, env, duration, keep, ...providers],
   ["--managed", "launch a controller that supervises the run while this machine is off; needs a budget"],

@@ -9,15 +9,15 @@ import {
 } from "./former-commands.ts";
 import type { Entry } from "./run.ts";
 
-/** A command line in today's words. */
+/** A command line whose legacy commands and flags have been translated to their current equivalents. */
 export interface Translated {
   readonly args: readonly string[];
   readonly env: NodeJS.ProcessEnv;
-  /** A hidden command that the line names. */
+  /** The definition of a hidden legacy command, if the command line invokes one. */
   readonly entry?: Entry | undefined;
 }
 
-/** A flag as it was typed. */
+/** A flag from the command line, with its value and its original arguments in `words`. */
 interface Flag {
   readonly name: string;
   readonly value: string | undefined;
@@ -25,8 +25,8 @@ interface Flag {
 }
 
 /**
- * Translates a command line that uses `formerCommands`, and leaves all others as they are. Throws `USAGE` if it names a
- * mechanism that is gone.
+ * Translates a command line that uses `formerCommands`, and leaves any other unchanged. Throws `USAGE` if it uses a
+ * removed feature.
  */
 export function translateFormer(
   args: readonly string[],
@@ -57,7 +57,7 @@ export function translateFormer(
 
 const isFormer = (name: string): boolean => Object.hasOwn(formerCommands, name);
 
-/** Returns today's words for a flag. One that has become a variable is written into `variables`. */
+/** Returns the current arguments for a legacy flag. A flag that maps to an environment variable is set in `variables` instead. */
 function translateFlag(
   flag: Flag,
   rule: FormerFlag | undefined,
@@ -76,7 +76,7 @@ function translateFlag(
   return [];
 }
 
-/** Throws if the word is a group such as `task`, which the program lacks. */
+/** Throws `USAGE` with the replacement commands if `word` is a removed command group, such as `task`. */
 function refuseFormerGroup(word: string | undefined, program: Command): void {
   if (program.commands.some((command) => command.name() === word)) return;
   const members = Object.entries(formerCommands).filter(([name]) => name.startsWith(`${word} `));
@@ -91,7 +91,7 @@ function goneError(what: string, { because, hint }: Gone): DekuperError {
   return new DekuperError("USAGE", `${what} is gone: ${because}.`, { hint });
 }
 
-/** The flags, present and former, after which the next word is a value. */
+/** Returns the names of all current and legacy flags that take a value. */
 function flagsWithValue(program: Command): ReadonlySet<string> {
   const present = (command: Command): string[] => [
     ...command.options.flatMap(({ required, long }) => (required && long !== undefined ? [long] : [])),
@@ -106,7 +106,7 @@ function flagsWithValue(program: Command): ReadonlySet<string> {
   ]);
 }
 
-/** Separates operands from flags. `rest`: the words after `--`. */
+/** Separates positional arguments from flags. `rest` holds the arguments after `--`. */
 function splitWords(
   args: readonly string[],
   withValue: ReadonlySet<string>,
@@ -121,7 +121,7 @@ function splitWords(
       continue;
     }
     const values = rest.splice(0, attached === undefined && withValue.has(name) ? 1 : 0);
-    // The only flag with several values.
+    // `--kubeconfig` is the only legacy flag that takes several values.
     while (name === "--kubeconfig" && rest[0]?.startsWith("-") === false) values.push(...rest.splice(0, 1));
     flags.push({ name, value: attached ?? values[0], words: [word, ...values] });
   }

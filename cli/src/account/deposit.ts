@@ -5,7 +5,10 @@ import { readKey } from "../keys.ts";
 import { formatAmount, formatCoin } from "../output/format.ts";
 import type { Handler } from "../run.ts";
 
-/** `dekuper account deposit AMOUNT`: from the spending key's own tokens, or from another wallet with coin for gas. */
+/**
+ * `dekuper account deposit AMOUNT`: moves the spending key's tokens into escrow. With `--from`, another wallet pays, and
+ * also tops up the spending key's gas.
+ */
 export const deposit: Handler<{ from?: string }> = async (context, [text = ""], { from }) => {
   const { market: own, key, token } = await context.session();
   const { network } = own;

@@ -15,7 +15,7 @@ interface Options {
   readonly collect?: boolean;
 }
 
-/** `dekuper account key`: shows whose key it is, writes it to a file, takes another one, or replaces it. */
+/** `dekuper account key`: shows the spending key's address, or exports, imports or rotates the key. */
 export const key: Handler<Options> = async (context, _, options) => {
   if (
     [options.export, options.import, options.rotate, options.collect].filter(Boolean).length > 1 &&

@@ -2,7 +2,7 @@ import type { Market, Statement } from "@dekuper/client/internal";
 import type { Address } from "viem";
 import { shortAddress } from "../output/format.ts";
 
-/** Names the providers that got these payments. Each has its address too, because providers choose their names freely. */
+/** Returns a label for each provider that a statement pays. Labels include the address, because anybody can take any name. */
 export async function providerNames(
   market: Pick<Market, "node">,
   lines: Statement["lines"],

@@ -2,7 +2,10 @@ import { isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatAmount } from "../output/format.ts";
 
-/** Takes back what is locked for vanished providers, and says so. If that fails, the command goes on and a later one tries again. */
+/**
+ * Reclaims money that is still locked for providers that have disappeared, and reports the amount. A failure only prints a
+ * warning, and a later command tries again.
+ */
 export async function reclaim(context: CommandContext): Promise<void> {
   const { market, token } = await context.session();
   const found = await market.reclaim().catch((error: unknown) => {

@@ -15,7 +15,10 @@ import type { Answer } from "../run.ts";
 import { logStoreOf } from "../session.ts";
 import { writeWhole } from "../write-whole.ts";
 
-/** `dekuper account key --rotate`, and with `isNew` false `--collect`. */
+/**
+ * Moves the money of all former spending keys to the current key (`dekuper account key --collect`). With `isNew`, replaces
+ * the current key first (`--rotate`).
+ */
 export async function rotate(context: CommandContext, isNew: boolean): Promise<Answer> {
   const { env, progress } = context;
   const { key: before, market, token, dekuper } = await context.session();
@@ -49,7 +52,7 @@ export async function rotate(context: CommandContext, isNew: boolean): Promise<A
     const from = createMarket({ network, logStore, wallet: walletClientOf(network, old.account) });
     moves.push(await moveBalance(from, address).catch(notMoved));
   }
-  // The money goes first, because a thief may be at work.
+  // Hand over the allowances only after moving the money, which is urgent if the old key was stolen.
   await dekuper.allowances.handOver(key).catch(notMoved);
   const exposed = (await dekuper.allowances.list()).filter(
     ({ isClosed, isOfFormerKey }) => !isClosed && (isNew || isOfFormerKey),

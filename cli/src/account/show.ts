@@ -13,7 +13,7 @@ import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 import { reclaim } from "./reclaim.ts";
 
-/** `dekuper account [show] [ADDRESS]` */
+/** `dekuper account [show] [ADDRESS]`: shows an account's balance and gas, and how long the balance will last. */
 export const show: Handler = async (context, [text = ""]) => {
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
@@ -31,7 +31,7 @@ export const show: Handler = async (context, [text = ""]) => {
   const inAllowances = allowances.reduce((sum, { left }) => sum + left, 0n);
   const atFormerKeys = former.reduce((sum, { free, tokens }) => sum + free + tokens, 0n);
   const { network } = market;
-  // An account without coin for its next order is told how much to send.
+  // If the account has too little gas for its next order, tell the user how much to send.
   const advised = own === undefined ? 0n : await market.coinFor(ADVISED_ORDERS);
   const isShort = account.coin * BigInt(ADVISED_ORDERS) < 3n * advised;
   const lastsSeconds = ratePerHour === 0n ? null : lasts(account, ratePerHour);
@@ -85,7 +85,7 @@ async function runningRate(market: Market, consumer: Address): Promise<bigint> {
   return running.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
 }
 
-/** Returns the seconds until free and prepaid money are used up. */
+/** Returns how many seconds the free and prepaid balance lasts at the given hourly rate. */
 function lasts({ free, prepaid }: AccountInfo, ratePerHour: bigint): number {
   return Number(((free + prepaid) * 3600n) / ratePerHour);
 }

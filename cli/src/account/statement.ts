@@ -26,7 +26,7 @@ interface Options extends Days {
   readonly byRun?: boolean;
 }
 
-/** `dekuper account statement [ADDRESS]` */
+/** `dekuper account statement [ADDRESS]`: lists an account's payments over a period. */
 export const statement: Handler<Options> = async (context, [text = ""], { csv = false, byRun, ...days }) => {
   const period = readDays(days);
   if (byRun && text !== "")
@@ -46,7 +46,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
   const spending = spendingOf(listed, period);
   const ids = new Set(spending.flatMap(({ runs }) => runs.map(({ id }) => id)));
   const runs = listed.filter(({ id }) => ids.has(id));
-  // The payments of a kept machine are for all its runs, and go by the newest.
+  // Runs that reuse a kept machine share one order, so its payments are listed under the newest of those runs.
   const byTask = new Map(
     listed.toReversed().flatMap((run) => run.tasks.map(({ taskId }) => [taskId, run] as const)),
   );
@@ -65,7 +65,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
   };
 };
 
-/** It reads no logs. */
+/** Implements `--by-run`: totals the cost per run and allowance, without reading the chain's event logs. */
 async function sums(context: CommandContext, period: Period, csv: boolean): Promise<Answer> {
   const { dekuper, token } = await context.session();
   const listed = await dekuper.list();
@@ -128,7 +128,10 @@ function print(
   out.next("dekuper account statement --csv");
 }
 
-/** Providers claim their pay about once an hour, so a run may have cost more than its payments say. */
+/**
+ * Prints the cost of each run and allowance. A run's cost can exceed its listed payments, because providers only claim
+ * payment about once an hour.
+ */
 function printSpending(
   out: Terminal,
   spending: readonly Spending[],

@@ -6,15 +6,15 @@ import { formatAmount } from "../output/format.ts";
 import type { Answer, Handler } from "../run.ts";
 import { reclaim } from "./reclaim.ts";
 
-/** `dekuper account withdraw AMOUNT` */
+/** `dekuper account withdraw AMOUNT`: sends tokens from the escrow balance to a wallet. */
 export const withdraw: Handler<{ to?: string }> = async (context, [text = ""], { to }) => {
   const { market, key } = await context.session();
-  // With the contracts of 0.1.0 that needs all logs, for which a withdrawal of a given amount need not wait.
+  // With the 0.1.0 contracts, reclaiming locked money scans all event logs, so only `withdraw all` waits for it.
   if (text === "all" || (await market.revision()) > 1) await reclaim(context);
   return withdrawFrom(context, market, key, text, to);
 };
 
-/** `dekuper node withdraw AMOUNT`, with the owner's key. */
+/** `dekuper node withdraw AMOUNT`: withdraws a provider's earnings. Requires the node owner's key. */
 export const withdrawEarnings: Handler<{ to?: string }> = async (context, [text = ""], { to }) => {
   const { market, owner } = await context.ownersMarket();
   return withdrawFrom(context, market, owner, text, to);

@@ -1,7 +1,7 @@
 import { formatAmount, formatCost, plural } from "../output/format.ts";
 import type { Handler } from "../run.ts";
 
-/** `dekuper allowance close NAME` */
+/** `dekuper allowance close NAME`: stops the allowance's runs and takes its money back. */
 export const close: Handler<{ now?: boolean }> = async (context, [name = ""], { now }) => {
   const { dekuper, token } = await context.session();
   context.progress.step(`closing ${name}`);

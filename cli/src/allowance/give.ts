@@ -9,7 +9,7 @@ import type { Handler } from "../run.ts";
 import { refuseToOverwrite, writeWhole } from "../write-whole.ts";
 import { allowanceJson } from "./list.ts";
 
-/** `dekuper allowance give NAME [AMOUNT]` */
+/** `dekuper allowance give NAME [AMOUNT]`: creates an allowance or adds to its balance. */
 export const give: Handler<{ export?: string }> = async (context, [name = "", text = ""], options) => {
   const { dekuper, token } = await context.session();
   const amount = text === "" ? 0n : readAmount(text, token);
@@ -52,6 +52,6 @@ function holds(file: string, { key }: Allowance): boolean {
   try {
     return readFileSync(file, "utf8") === writeKeyFile(key);
   } catch {
-    return false; // it is missing, or a folder
+    return false; // the file does not exist, or the path is a folder
   }
 }

@@ -5,12 +5,12 @@ import type { Handler } from "../run.ts";
 
 type AllowanceJson = Omit<Allowance, "key" | "runs" | "isSettled"> & ReturnType<typeof activeOrdersOf>;
 
-/** The keys are documented in docs/guides/allowances.md. */
+/** Returns an allowance's `--json` output, without its private key. See docs/guides/allowances.md for the fields. */
 export function allowanceJson({ key: _, runs, isSettled: __, ...allowance }: Allowance): AllowanceJson {
   return { ...allowance, ...activeOrdersOf({ runs }) };
 }
 
-/** `dekuper allowance list` */
+/** `dekuper allowance list`: shows each allowance's balance, spending and active runs. */
 export const list: Handler<{ all?: boolean }> = async (context, _, { all = false }) => {
   const { dekuper, token } = await context.session();
   const found = await dekuper.allowances.list();
@@ -55,7 +55,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
           ? `Whoever has your former key can spend what ${due.name} has. Close it, and give it again.`
           : `Money has come back to ${due.name} since it was closed.`,
       );
-      // The name may mean an open allowance by now.
+      // If another allowance has reused the name, the suggested command must identify this one by address.
       const isGivenAgain = shown.some(({ name, address }) => name === due.name && address !== due.address);
       out.next(`dekuper allowance close ${isGivenAgain ? due.address : due.name}`);
     },

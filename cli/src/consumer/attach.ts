@@ -11,7 +11,7 @@ import { Reporter } from "../running/reporter.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
 import { detachedTrials, followTrials } from "./sweep.ts";
 
-/** `dekuper attach [RUN...]` */
+/** `dekuper attach [RUN...]`: follows existing runs to their end, and supervises those that have no supervisor. */
 export const attach: Handler<{ detach?: boolean; metric?: string }> = async (context, texts, flags) => {
   if (flags.metric !== undefined) goalOf(flags.metric);
   const dekuper = await context.dekuper();
@@ -21,7 +21,7 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   const logFile = context.env[BACKGROUND_LOG];
   const show = logFile === undefined ? reporter.show : withBoundedLog(reporter.show, logFile);
   const onEvent: Reporter["show"] = async (event) => (isOne ? show(event) : undefined);
-  // The background gets the ids of records, so that it can begin while the chain does not answer.
+  // A background supervisor is given the ids of local run records, so it can start even while the chain is unreachable.
   const runs: RunHandle[] =
     logFile === undefined
       ? await Promise.all(

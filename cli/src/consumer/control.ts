@@ -1,7 +1,10 @@
 import { runController } from "@dekuper/client/node/internal";
 import type { Handler } from "../run.ts";
 
-/** `dekuper control`: the command of a managed run's controller. Its log has what a supervisor says, and none of the runs' own. */
+/**
+ * `dekuper control`: supervises managed runs from inside a controller's pod. It logs the supervisor's events, but not the
+ * output of the runs.
+ */
 export const control: Handler = async (context) => {
   const { out, env, signal } = context;
   const { network } = await context.findNetwork();

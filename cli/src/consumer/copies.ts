@@ -15,10 +15,10 @@ const namesOf = (copies: readonly LocalCopy[]): string =>
 const checkpointsOf = (copies: readonly LocalCopy[]): string =>
   `the ${copies.length === 1 ? "checkpoint" : "checkpoints"} of ${namesOf(copies)}`;
 
-/** `dekuper copies` */
+/** `dekuper copies`: lists the checkpoints, inputs and logs stored on this machine, and when they expire. */
 export const list: Handler = async (context) => {
   const { copies: kept, folder } = await context.dekuper();
-  await kept.expire(() => undefined); // the table tells of it
+  await kept.expire(() => undefined); // no expiry warning is needed, because the table shows the dates
   const copies = await kept.list();
   const [saved, others] = [true, false].map((has) =>
     copies.filter(({ hasCheckpoint }) => hasCheckpoint === has),
@@ -55,7 +55,7 @@ export const list: Handler = async (context) => {
   };
 };
 
-/** `dekuper copies clear [RUN...]` */
+/** `dekuper copies clear [RUN...]`: deletes this machine's copies of ended runs. */
 export const clear: Handler = async (context, texts) => {
   const { copies: kept } = await context.dekuper();
   const copies = await kept.list();
@@ -71,7 +71,7 @@ export const clear: Handler = async (context, texts) => {
     meant.filter(({ state }) => state !== "in-use"),
     meant.filter(({ state }) => state === "in-use"),
   ];
-  if (texts.length > 0 && cleared.length === 0) await kept.clear(inUse); // it says why not
+  if (texts.length > 0 && cleared.length === 0) await kept.clear(inUse); // throws, because the copies are in use
   const saved = cleared.filter(({ hasCheckpoint }) => hasCheckpoint);
   if (saved.length > 0)
     await context.confirm(
@@ -88,7 +88,7 @@ export const clear: Handler = async (context, texts) => {
   };
 };
 
-/** Lets old copies expire after a run, and tells of the checkpoints that are next. */
+/** Deletes expired local copies after a run. Warns about checkpoints that expire soon, on stderr and in the JSON result. */
 export async function withExpiry(context: CommandContext, answer: Answer): Promise<Answer> {
   let expiring: string | undefined;
   const tell = (copies: readonly LocalCopy[]): void => {

@@ -6,7 +6,7 @@ import type { Handler } from "../run.ts";
 import { PATIENCE_MS, withRequests } from "../running/background.ts";
 import { findRun, handleOf, nameOf } from "../running/find-run.ts";
 
-/** `dekuper extend RUN TIME` */
+/** `dekuper extend RUN TIME`: raises a run's time limit at the same hourly price. */
 export const extend: Handler = async (context, [text = "", time = ""]) => {
   const seconds = parseSeconds(time);
   if (seconds < 1 || seconds > MAX_RUN_SECONDS)
@@ -57,7 +57,10 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
   };
 };
 
-/** Asks on a terminal, as before an order. Elsewhere it needs --yes only to pass a budget, or one that this machine does not know. */
+/**
+ * Asks the user to confirm the cost of an extension. Without a terminal, `--yes` is required only if the run could exceed
+ * its budget, or if this machine does not know the budget.
+ */
 async function agree(
   context: CommandContext,
   what: string,

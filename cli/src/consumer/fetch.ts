@@ -25,7 +25,7 @@ import {
   skippedJson,
 } from "./result.ts";
 
-/** `dekuper fetch [RUN]` */
+/** `dekuper fetch [RUN]`: downloads a run's result, or one of its checkpoints or snapshots. */
 export const fetch: Handler<{
   to?: string;
   checkpoint?: boolean;
@@ -48,7 +48,7 @@ export const fetch: Handler<{
   if (checkpoint === true || previous)
     return saveCheckpoint(context, session, run, to, previous).catch((error: unknown) => {
       if (!previous || !isDekuperError(error, "NOT_FOUND")) throw error;
-      // A script that saves into its working folder has no other previous save.
+      // A script that saves into its working folder has no previous checkpoint, so try the snapshot from before a restart.
       return saveSnapshot(context, session, run, to, "earlier").catch((other: unknown) =>
         Promise.reject(isDekuperError(other, "NOT_FOUND") ? error : other),
       );
@@ -85,7 +85,7 @@ export const fetch: Handler<{
   }
 };
 
-/** Errors of a node that is gone, or has forgotten the run. */
+/** Error codes that mean the node is unreachable or no longer knows the run. */
 const NO_ANSWER: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);
 
 const namesOf = ({ taskId, id, name, leases }: RunOverview) => ({ taskId, id, name, node: leases[0]?.node });
@@ -174,7 +174,10 @@ async function saveSnapshot(
   };
 }
 
-/** Saves the last copy of the output of a run that has no result. `ended` says why. Returns undefined if there is no copy. */
+/**
+ * Downloads the last copy of the output of a run that ended without a result. `ended` is the message that explains how the
+ * run ended. Returns undefined if no copy exists.
+ */
 async function saveLastOutput(
   context: CommandContext,
   run: RunOverview,

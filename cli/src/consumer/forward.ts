@@ -11,10 +11,10 @@ interface Options {
   readonly worker?: string;
 }
 
-/** Interval between checks whether the run has ended, in milliseconds. */
+/** How often to check whether the run has ended, in milliseconds. */
 const POLL_INTERVAL_MS = 15_000;
 
-/** `dekuper forward RUN [LOCAL:]PORT` */
+/** `dekuper forward RUN [LOCAL:]PORT`: forwards a local port to a worker until Ctrl-C or the end of the run. */
 export const forward: Handler<Options> = async (context, [text = "", ports = ""], { worker = "0" }) => {
   const { localPort, port } = readPorts(ports);
   const { out, progress } = context;
@@ -44,7 +44,7 @@ export const forward: Handler<Options> = async (context, [text = "", ports = ""]
   out.note(`It leads to port ${port} of worker-${rank} of ${name} until you press Ctrl-C.`);
   const watched = untilOver(session, { node, ...lease }, signal).finally(() => ended.abort());
   await forwarded.ended.catch((error: unknown) => {
-    if (!isDekuperError(error, "WRONG_STATE")) throw error; // it has ended
+    if (!isDekuperError(error, "WRONG_STATE")) throw error; // `WRONG_STATE` only means that the run has ended
   });
   ended.abort();
   await watched;
@@ -57,7 +57,7 @@ export const forward: Handler<Options> = async (context, [text = "", ports = ""]
   };
 };
 
-/** Reads `8888`, or `9999:8888` for another port on this machine. */
+/** Parses `8888`, or `9999:8888` to forward local port 9999 to the worker's port 8888. */
 function readPorts(text: string): { readonly localPort: number; readonly port: number } {
   const [, local, remote = ""] = /^(?:(\d{1,5}):)?(\d{1,5})$/.exec(text) ?? [];
   const port = Number(remote);
@@ -69,7 +69,7 @@ function readPorts(text: string): { readonly localPort: number; readonly port: n
   );
 }
 
-/** Returns once the run has ended, or the signal has fired. */
+/** Waits until the run has ended and its machine is no longer kept, or until the signal aborts. */
 export async function untilOver(
   { links }: Session,
   { node, ...lease }: NodeLeaseRef,

@@ -4,15 +4,15 @@ import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes, formatTime } from "../output/format.ts";
 
 export interface Moment {
-  /** Unix time. */
+  /** When the event happened, in Unix seconds. */
   readonly time: number;
   readonly words: string;
 }
 
-/** What `dekuper show` says about a run over all its providers. */
+/** The part of `dekuper show` that covers a run's whole life, across all of its providers. */
 export interface History {
   readonly goodput: Goodput | undefined;
-  /** The changes of provider. */
+  /** One timeline entry for each time the run changed providers. */
   readonly moments: readonly Moment[];
   readonly fields: readonly (readonly [string, string | undefined])[];
 }

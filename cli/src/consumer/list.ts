@@ -4,7 +4,7 @@ import type { Handler } from "../run.ts";
 import { idOf, ofAllowance } from "../running/find-run.ts";
 import { runJson, stateOf } from "../running/run-view.ts";
 
-/** `dekuper list` */
+/** `dekuper list`: lists the account's runs, newest first. */
 export const list: Handler = async (context) => {
   const { dekuper, token } = await context.session();
   const runs = await dekuper.list();
@@ -14,7 +14,7 @@ export const list: Handler = async (context) => {
     ({ taskId }) => taskId,
   );
   return {
-    // One entry for each order, so that `paid` adds up. The runs before on a kept machine are in `earlier`.
+    // Emit one entry per order, so that summing `paid` is correct. Previous runs on the same kept machine go in `earlier`.
     json: runs.flatMap((run) =>
       run.isSuperseded ? [] : { ...runJson(run), earlier: earlier.get(run.taskId)?.map(runJson) ?? [] },
     ),

@@ -11,7 +11,7 @@ import { hiringQuestions } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
 
-/** `dekuper move RUN` */
+/** `dekuper move RUN`: moves a running task to another provider, with everything that it has saved. */
 export const move: Handler<{ from?: string; to?: string }> = async (context, [text = ""], options) => {
   const session = await context.session();
   const { token } = session;
@@ -34,7 +34,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
   const site = siteOf(run, options.from);
   const old = leaseAt(run, site);
   const reporter = new Reporter(context);
-  // The commands rest from the first activity of a move to the second.
+  // The times of the move's `activity` events. The task is paused between the two, which gives the reported downtime.
   const stages: number[] = [];
   const handle = await session.dekuper.attach(found, {
     signal: context.signal,
@@ -128,7 +128,7 @@ function siteOf(run: Run, from: string | undefined): number {
   });
 }
 
-/** Anybody can take any name, so a name counts only if one node has it. */
+/** Resolves `--to` to a node's address. Anybody can take any name, so a name is accepted only if exactly one node has it. */
 async function nodeCalled({ market }: Session, text: string): Promise<Address> {
   if (isAddress(text, { strict: false })) return checksummed(text, "--to");
   const [node, other] = (await market.allNodes()).filter(

@@ -1,4 +1,4 @@
-/** `dekuper shell --gpu H100`: a machine with the project, for as long as the shell is open. */
+/** `dekuper shell --gpu H100`: rents a machine, uploads the project and opens a shell. Leaving the shell ends the run. */
 import { posix } from "node:path";
 import { SHELL_TASK } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
@@ -32,7 +32,7 @@ export async function newShell(
   const started = await session.dekuper
     .run(found.path, {
       ...questions,
-      confirm: async (proposal) => questions.confirm?.({ ...proposal, unused: undefined }), // a shell never resumes
+      confirm: async (proposal) => questions.confirm?.({ ...proposal, unused: undefined }), // omit the hint about --resume
       ...task,
       file: task.file && { ...task.file, inferred },
       to: flags.to,

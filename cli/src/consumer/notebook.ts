@@ -22,7 +22,7 @@ interface Options extends TaskFlags {
 const FILE = "notebook.task.yaml";
 const { port: PORT } = NOTEBOOK_TASK;
 
-/** `dekuper notebook` */
+/** `dekuper notebook`: launches JupyterLab or reconnects to it, and forwards its port to this machine. */
 export const notebook: Handler<Options> = async (context, _args, options) => {
   const { out, progress } = context;
   const localPort = Number(options.port ?? PORT);
@@ -91,7 +91,10 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
   };
 };
 
-/** Returns true once JupyterLab answers, and false at the signal. The port lets a request wait until then. */
+/**
+ * Returns true once JupyterLab responds, or false if the signal aborts. The forwarded port holds each request until the
+ * server is listening.
+ */
 async function answers(port: number, signal: AbortSignal): Promise<boolean> {
   const look = async (): Promise<boolean> => {
     const answer = await fetch(`http://127.0.0.1:${port}/api`, { signal }).catch(() => undefined);
@@ -116,7 +119,7 @@ async function start(context: CommandContext, wanted: NamedTask, flags: Options)
   return run.overview();
 }
 
-/** Returns the folder's task file for notebooks, or a new one. */
+/** Returns the task in `notebook.task.yaml` if the user has edited that file. Otherwise generates a task for the project. */
 async function taskFor(gpu: string | undefined): Promise<NamedTask & Required<Pick<NamedTask, "file">>> {
   const saved = await readOwnTaskFile(FILE);
   if (saved?.isEdited) return { path: FILE, file: saved.file };

@@ -2,14 +2,14 @@ import type { RunOverview } from "@dekuper/client";
 import type { PaymentLine } from "@dekuper/client/internal";
 import type { CommandContext } from "../context.ts";
 
-/** The single payments of a run. */
+/** The individual payments made for a run. */
 export interface Payments {
   readonly lines: readonly PaymentLine[];
-  /** False if they add up to less than the run has paid, because the RPC serves few logs at once. */
+  /** False if some of the run's payments are missing from `lines`, because the RPC limits the event logs per request. */
   readonly isComplete: boolean;
 }
 
-/** Reads a run's payments: those that cost only a few requests, or with `isThorough` all. */
+/** Reads a run's payments from the chain: all of them with `isThorough`, otherwise those that a few RPC requests find. */
 export async function paymentsOf(
   context: CommandContext,
   run: RunOverview,

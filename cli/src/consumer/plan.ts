@@ -18,7 +18,7 @@ interface Flags extends TypedFlags, ResumeFlags {
   readonly metric?: string | undefined;
 }
 
-/** `dekuper plan FILE`, and `dekuper run FILE --dry-run`. It hires no provider. */
+/** `dekuper plan FILE` and `dekuper run FILE --dry-run`: shows the offers and the cost without ordering anything. */
 export const plan: Handler<Flags> = async (context, args, flags) => {
   const wanted = await typedTask(context, args, flags);
   const session = await context.session();
@@ -26,7 +26,7 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   const { resume, earlier, wait } = { ...flags, ...resumeOf(flags) };
   context.progress.step("reading the task and its inputs");
   const options = await taskOptionsOf(context, wanted);
-  // A plan refuses what the sweep would refuse.
+  // Validate `--metric` here too, so that the plan fails if the real sweep would.
   if (trials && flags.metric !== undefined) goalOf(flags.metric);
   const file = trials && (options.file ?? (await readTaskFile(wanted.path)));
   const swept = file && { file: { ...file, swept: taskOfTrial(file, 1, trials[0] ?? {}).swept ?? [] } };

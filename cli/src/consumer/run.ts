@@ -25,7 +25,7 @@ export interface RunFlags extends TypedFlags, ChoiceFlags, ResumeFlags {
   readonly keep?: string;
 }
 
-/** `dekuper run FILE` */
+/** `dekuper run FILE`: launches a task, follows its log and downloads the result. */
 export const run: Handler<RunFlags> = async (context, args, flags) =>
   flags.dryRun === true
     ? plan(context, args, flags)

@@ -5,7 +5,7 @@ import type { Streams } from "../output/terminal.ts";
 import type { Answer } from "../run.ts";
 import type { Worker } from "./worker.ts";
 
-/** Runs a command in a worker, with this command's streams. */
+/** Runs a command inside a worker, connected to the CLI's stdin, stdout and stderr. */
 export async function runIn(
   context: CommandContext,
   { run, session, rank, node, place }: Worker,
@@ -48,19 +48,19 @@ export async function runIn(
   };
 }
 
-/** Connects this command's streams to a session until the worker's command has ended. Returns its exit code. */
+/** Pipes the local streams to and from a worker session until the remote command exits. Returns its exit code. */
 async function converse(
   session: WorkerSession,
   { stdin, stdout }: Streams,
   options: {
-    /** True to send keys to the worker unchanged, so that Ctrl-C ends a program there. */
+    /** True to pass keystrokes to the worker in raw mode, so that Ctrl-C interrupts the remote program. */
     readonly hasTerminal: boolean;
     readonly signal: AbortSignal;
     readonly write: (stream: "stdout" | "stderr", bytes: Uint8Array) => Promise<void>;
   },
 ): Promise<number> {
   const { hasTerminal, signal, write } = options;
-  const ignore = () => undefined; // `pieces` throws it too
+  const ignore = () => undefined; // `session.pieces()` below throws the same error
   const onInput = (bytes: Uint8Array) => {
     stdin.pause();
     session.write(bytes).then(() => stdin.resume(), ignore);
@@ -87,7 +87,7 @@ async function converse(
       stdout.off("resize", onResize);
       stdin.setRawMode(false);
     }
-    stdin.destroy(); // or the process would wait for more keys
+    stdin.destroy(); // an open stdin would keep the process alive
     session.close();
   }
 }

@@ -9,7 +9,10 @@ interface Options extends TaskFlags {
   readonly afterDashes?: number;
 }
 
-/** `dekuper shell RUN [-- COMMAND...]`, and `dekuper shell --gpu H100 [-- COMMAND...]` */
+/**
+ * `dekuper shell RUN [-- COMMAND...]` opens a shell in a running worker. With a task flag such as `--gpu H100` in place of
+ * the run, it rents a new machine.
+ */
 export const shell: Handler<Options> = async (context, args, options) => {
   const [text = "", ...command] = args;
   const [flag] = taskFlagWords(options);

@@ -1,3 +1,9 @@
+/**
+ * Lets ssh, scp and rsync reach a worker as `NAME.dekuper`. `dekuper ssh-config` installs `dekuper ssh-proxy` as ssh's
+ * ProxyCommand, which connects ssh to the SSH server in the pod's agent. The proxy tries a direct connection first, and
+ * falls back to an exec session.
+ */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fstatSync } from "node:fs";
@@ -19,17 +25,20 @@ import { reachWorker, type Worker } from "./worker.ts";
 
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 const SERVER = ["/dekuper/bin/agent", "sshd"];
-/** Variables that choose the account and the market. An editor starts ssh without those of the user's shell. */
+/**
+ * Environment variables that select the account and market. They are written into the ProxyCommand, because editors start
+ * ssh without the environment of the user's shell.
+ */
 const KEPT_VARIABLES = ["DEKUPER_STATE", "XDG_CONFIG_HOME"];
 
-/** `dekuper ssh-proxy [WORKER.]RUN.dekuper` */
+/** `dekuper ssh-proxy [WORKER.]RUN.dekuper`: the ProxyCommand that connects ssh to a worker. */
 export const proxy: Handler = async (context, [host = ""]) => {
   const [run = "", worker = "0"] = host
     .replace(/\.dekuper$/, "")
     .split(".")
     .reverse();
-  await context.session(); // one that the copy below opened would never be closed
-  // The terminal belongs to ssh.
+  await context.session(); // open it here, because a session opened by the `silent` copy would never be closed
+  // Suppress progress output, because ssh is using the terminal.
   const silent: CommandContext = Object.assign(Object.create(context), {
     progress: createProgress(new Terminal(context.out.streams, true)),
   });
@@ -40,14 +49,14 @@ export const proxy: Handler = async (context, [host = ""]) => {
     return { json: {}, print: () => undefined };
   }
   context.signal.throwIfAborted();
-  // This way exists at every node, and says why if the worker cannot be reached at all.
+  // Fall back to an exec session. Every node supports that, and its error explains why a worker is unreachable.
   const answer = await runIn(silent, reached, SERVER);
-  // The server itself never fails, but an older agent does not know the word.
+  // The SSH server itself never fails, so exit code 1 means an older agent without the `sshd` subcommand.
   if (answer.exitCode === 1) throw nodeTooOld("serve ssh");
   return answer;
 };
 
-/** Returns undefined if the direct way does not work. */
+/** Connects ssh to the worker without an exec session. Returns undefined if no direct connection can be made. */
 async function joinDirectly({ out, signal }: CommandContext, { session, node, place }: Worker) {
   const stdin = fstatSync(0);
   const isCalledBySsh = out.streams === process && !out.json && (stdin.isFIFO() || stdin.isSocket());
@@ -60,7 +69,7 @@ async function joinDirectly({ out, signal }: CommandContext, { session, node, pl
   return way && connectSsh(way.host, way.access, streams, signal).catch(() => undefined);
 }
 
-/** `dekuper ssh-config` */
+/** `dekuper ssh-config`: writes `~/.ssh/dekuper.conf` and includes it from the user's ssh configuration. */
 export const configure: Handler = async (context) => {
   const folder = join(context.env.HOME ?? homedir(), ".ssh");
   const [own, theirs] = [join(folder, "dekuper.conf"), join(folder, "config")];
@@ -73,7 +82,7 @@ export const configure: Handler = async (context) => {
     if (error.code !== "ENOENT") throw error;
     return "";
   });
-  // Below a `Host` line, it would hold for that host only.
+  // Put the `Include` first: below a `Host` line, it would apply to that host only.
   const include = `Include "${own}"`;
   if (!before.split(/\r?\n/).includes(include))
     await writeFile(theirs, `${include}\n${before}`, { mode: 0o600 });
@@ -88,7 +97,7 @@ export const configure: Handler = async (context) => {
   };
 };
 
-/** `dekuper cp FROM TO` */
+/** `dekuper cp FROM TO`: copies files into or out of a worker with scp. */
 export const copy: Handler<{ worker?: string }> = async (context, [from = "", to = ""], { worker = "0" }) => {
   const [source, target] = [from, to].map((place) => /^([\w-]{2,}):(.*)$/s.exec(place));
   const [, name, path] = source ?? target ?? [];
@@ -116,7 +125,10 @@ export const copy: Handler<{ worker?: string }> = async (context, [from = "", to
   return { json: { from, to, isCopied: code === 0 }, exitCode: code === 0 ? 0 : 1, print: () => undefined };
 };
 
-/** On both ways, the proxy has checked the other end and encrypts before ssh begins. So the server's own key is a new one each time. */
+/**
+ * Returns the ssh options for `*.dekuper` hosts. Host key checking is off, because the server makes a new key each time:
+ * on either route, the proxy has authenticated the peer and encrypted the connection before ssh starts.
+ */
 function settingsOf({ env, options }: CommandContext): string[] {
   const variables = KEPT_VARIABLES.flatMap((name) => (env[name] ? `${name}=${resolve(env[name])}` : []));
   const given = (["network", "key"] as const).flatMap((name) => {
@@ -129,9 +141,9 @@ function settingsOf({ env, options }: CommandContext): string[] {
     "StrictHostKeyChecking no",
     "UserKnownHostsFile /dev/null",
     "LogLevel ERROR",
-    // With AES in the processor, the default takes several times as long.
+    // On a CPU with AES instructions, ssh's default cipher is several times slower than these.
     "Ciphers aes128-gcm@openssh.com,aes256-gcm@openssh.com,aes128-ctr",
-    // A provider can read all in its pods, and must not use the consumer's keys or screen.
+    // A provider can read everything in its pods, so it must not get access to the user's ssh agent or X display.
     "ForwardAgent no",
     "ForwardX11 no",
   ];

@@ -24,7 +24,7 @@ const POLL_INTERVAL_MS = 2_000;
 /** Sustained number of requests per second that a node accepts from one consumer. */
 const REQUESTS_PER_SECOND = 32;
 
-/** `dekuper stats [RUN]`: live on a terminal, once elsewhere. */
+/** `dekuper stats [RUN]`: shows each worker's resource usage. The table refreshes on a terminal, and otherwise prints once. */
 export const stats: Handler<Options> = async (context, [text = ""], { worker }) => {
   const { out, progress, signal } = context;
   const { run, session } = await openRun(context, text, { waits: true });
@@ -67,7 +67,7 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
   };
 };
 
-/** Asks all workers. One that does not answer, such as one whose pod is replaced, has no figures. */
+/** Requests each worker's resource usage. A worker that does not respond, such as during a pod replacement, gets an empty row. */
 async function look(
   { links }: Session,
   places: readonly (ReturnType<typeof locateWorker> & { readonly worker: number })[],
@@ -95,7 +95,7 @@ const columns: readonly Column[] = [
   { title: "GPU MEMORY", right: true },
 ];
 
-/** `ordered`: the run's resources, if this machine has a record of it. */
+/** Prints the usage table. `ordered` holds the resources that the run requested, if this machine has the run's record. */
 function printRows(out: Terminal, rows: readonly Row[], ordered: Resources | undefined): void {
   const of = (value: string | undefined, most: string | undefined) =>
     value === undefined ? "-" : most === undefined ? value : `${value} of ${most}`;

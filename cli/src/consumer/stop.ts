@@ -15,12 +15,12 @@ interface Flags {
   readonly all?: boolean;
 }
 
-/** `dekuper stop [RUN...]`: without a name, the only one that runs. */
+/** `dekuper stop [RUN...]`: stops runs. The name may be omitted if exactly one run is active. */
 export const stop: Handler<Flags> = async (context, texts, flags) => {
   const { now = false, all = false } = flags;
   if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
   const { session, runs, early } = await findAll(context, texts, flags).catch(async (error: unknown) => {
-    // The chain does not say which runs there are, but this machine's records may.
+    // If the chain is unreachable, still try to stop the runs that this machine's records identify.
     const known = isDekuperError(error, "RPC_UNAVAILABLE") ? await recordsMeant(context, texts, all) : [];
     await stopAll(context, await handlesOf(context, known), { now, patienceMs: 0 });
     throw error;
@@ -92,10 +92,13 @@ async function answerForOne(
   };
 }
 
-/** `early`: the id of a run whose clock was stopped before the search. */
+/**
+ * Finds the runs to stop. If the search would be slow, `--now` first stops the billing of a locally known run, whose id is
+ * returned as `early`.
+ */
 async function findAll(context: CommandContext, texts: readonly string[], { now, all }: Flags) {
   const session = await context.session();
-  // With the contracts of release 0.1.0, the search reads logs, which may take long.
+  // With the 0.1.0 contracts, finding a run means scanning event logs, which can take a long time.
   const isSlow = now && texts.length === 1 && (await session.market.revision()) === 1;
   const [known, other] = isSlow ? await paidAmong(session, await recordsMeant(context, texts, false)) : [];
   if (known !== undefined && other === undefined) {
@@ -115,7 +118,7 @@ async function findAll(context: CommandContext, texts: readonly string[], { now,
   throw new DekuperError("USAGE", lines.join("\n"), { hint: "Name those to stop, or give --all." });
 }
 
-/** Returns the open records that these arguments surely mean. */
+/** Returns the local records of the unfinished runs that the arguments identify unambiguously. */
 async function recordsMeant(
   context: CommandContext,
   texts: readonly string[],
@@ -152,7 +155,10 @@ async function handlesOf(context: CommandContext, records: readonly RunRecord[])
   return records.map(({ id }) => dekuper.handle(id, optionsOf(context)));
 }
 
-/** A run whose record cannot be written, as after a newer release or on a full disk, is stopped without it. */
+/**
+ * Returns a handle for stopping a run. If the run's record cannot be written, because a newer Dekuper version wrote it or
+ * the disk is full, stops the run directly and returns no handle.
+ */
 async function handleOrStop(
   context: CommandContext,
   session: Session,
@@ -170,7 +176,7 @@ async function handleOrStop(
   }
 }
 
-/** One that fails does not hold up the others. */
+/** Stops runs in parallel. A failure is thrown only after all the other stops have finished. */
 function stopAll(
   context: CommandContext,
   runs: readonly RunHandle[],

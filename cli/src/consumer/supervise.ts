@@ -7,19 +7,19 @@ import type { Handler } from "../run.ts";
 import { needsSupervisor } from "../running/background.ts";
 import { idOf } from "../running/find-run.ts";
 
-/** Time between two looks at the records, in milliseconds. */
+/** How often to scan the local run records, in milliseconds. */
 const POLL_INTERVAL_MS = 2_000;
-/** Time before a run is taken up once more, in milliseconds. */
+/** How long to wait before supervising the same run again, in milliseconds. */
 const RETRY_DELAY_MS = 60_000;
 
-/** `dekuper supervise`: takes up each run of this machine that has no supervisor, until it is ended. It submits none. */
+/** `dekuper supervise`: until interrupted, adopts each run on this machine that has no supervisor. It submits no new runs. */
 export const supervise: Handler = async (context) => {
   const { out, signal } = context;
   const { account, folder } = await context.dekuper();
   const taken = new Map<Hex, Promise<unknown>>();
   const rest = (ms: number) => sleep(ms, undefined, { signal }).catch(() => undefined);
   out.tell(`Supervising the runs in ${folder}.`);
-  // A run counts at the second look, because the command that has just recorded it is about to claim it.
+  // Adopt a run only if two scans in a row find it unsupervised: the command that just created it may be about to lock it.
   for (let seen = new Set<Hex>(); !signal.aborted; await rest(POLL_INTERVAL_MS)) {
     const orphans: RunRecord[] = [];
     for (const record of await account.recent())
@@ -42,7 +42,7 @@ export const supervise: Handler = async (context) => {
   return { json: {}, print: () => out.tell("Stopped. The runs continue.") };
 };
 
-/** Supervises a run to its end. The task's log stays out of this one, which many runs share. */
+/** Supervises a run until it ends. The task's output is not printed, because many runs share this process's log. */
 async function takeUp(context: CommandContext, record: RunRecord): Promise<void> {
   const { out, signal } = context;
   const say = (words: string) => out.tell(`${record.name} ${idOf(record)}: ${words}`);

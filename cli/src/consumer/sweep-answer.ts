@@ -12,13 +12,16 @@ export interface Trial {
   readonly folder: string;
   readonly figures: Figures;
   readonly endKind: string;
-  /** Undefined if the command succeeded. */
+  /** Why the trial failed, or undefined if it succeeded. */
   readonly problem?: string;
   /** True if the log was kept out of a public copy of the result. */
   readonly isLogWithheld?: boolean;
 }
 
-/** Compares the trials of a sweep by a metric. `sweep` is what the user can type for them, and `more` adds keys to the JSON. */
+/**
+ * Ranks a sweep's trials by a metric and builds the command's result. `sweep` is the name to use in suggested commands,
+ * and `more` holds extra JSON fields.
+ */
 export function answerOf(
   sweep: string,
   trials: readonly Trial[],
@@ -98,7 +101,7 @@ export function answerOf(
 const describeValue = (value: number): string =>
   Number.isFinite(value) ? String(Number(value.toPrecision(6))) : formatFigure(value);
 
-/** `1 trial diverged, and 2 trials failed` */
+/** Summarizes the unsuccessful trials, as in `1 trial diverged, and 2 trials failed`. */
 function describeFailure(
   trials: readonly { readonly isDiverged: boolean; readonly isFailed: boolean }[],
 ): string {

@@ -1,7 +1,7 @@
 import type { Proposal } from "@dekuper/client";
 import { formatCost } from "../output/format.ts";
 
-/** Says what all trials cost, and how to pass a value that no file reads. */
+/** Returns a sweep's extra plan lines: the maximum total cost, and a hint if no file of the task reads a swept variable. */
 export function describeSweep({ task, token, trials, price }: Proposal): string[] {
   const isUnread = task.warnings?.some(({ kind }) => kind === "sweep-not-read");
   return [

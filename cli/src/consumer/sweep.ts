@@ -33,8 +33,8 @@ interface SweepFlags
 }
 
 /**
- * Runs a task once for each combination of values, as many at a time as find a provider, and compares what they measured.
- * Calls `save` when the trials are submitted.
+ * Runs a task once for each combination of values, with as many trials in parallel as providers have capacity for, and
+ * compares their metrics. Calls `save` once the trials are submitted.
  */
 export async function sweep(
   context: CommandContext,
@@ -80,7 +80,7 @@ export async function sweep(
   );
 }
 
-/** Hands several runs to one background supervisor. `name` is what the user can type for them. */
+/** Hands several runs to one background supervisor. `name` identifies them in the suggested commands. */
 export async function detachedTrials(
   context: CommandContext,
   runs: readonly RunHandle[],
@@ -115,7 +115,10 @@ export async function detachedTrials(
   };
 }
 
-/** Follows several runs without their logs, and compares them. `values`: of each, where an earlier release has stored none. */
+/**
+ * Follows several runs to their end without printing their logs, then ranks them. `values` supplies each trial's swept
+ * values, which the records of older Dekuper versions lack.
+ */
 export async function followTrials(
   context: CommandContext,
   runs: readonly RunHandle[],

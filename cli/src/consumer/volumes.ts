@@ -8,7 +8,7 @@ import type { Handler } from "../run.ts";
 
 type Shown = Volume & { readonly provider: string };
 
-/** How users name a volume. Named ones have no colon. */
+/** Returns a volume's name as users type it. Caches get the prefix `cache:`; named volumes never contain a colon. */
 const nameOf = ({ kind, name }: Volume): string => (kind === "named" ? name : `cache:${name}`);
 
 const markOf = ({ isOutdated, conflicts, merge }: Volume): string =>
@@ -36,7 +36,7 @@ function printSilent(out: Terminal, silent: readonly string[]): void {
   if (silent.length > 0) out.paragraph(`No answer from ${silent.join(", ")}, which may have more.`, "yellow");
 }
 
-/** `dekuper volume list` */
+/** `dekuper volume list`: lists the volumes, inputs and caches that providers store for the account. */
 export const list: Handler = async (context) => {
   const { volumes, silent } = await find(context);
   return {
@@ -66,7 +66,7 @@ export const list: Handler = async (context) => {
               formatTime(volume.keptUntil),
             ]),
         );
-      // Each provider that has a side lists the conflicts of the whole volume.
+      // Every provider that holds a version of a volume reports all of that volume's conflicts, so print each only once.
       const conflicts = volumes.flatMap(({ project, name, conflicts }) =>
         conflicts ? describeConflict(`${name} of ${project}`, conflicts) : [],
       );
@@ -76,7 +76,7 @@ export const list: Handler = async (context) => {
   };
 };
 
-/** `dekuper volume remove NAME...` */
+/** `dekuper volume remove NAME...`: deletes volumes from every provider that stores them. */
 export const remove: Handler<{ project?: string }> = async (context, names, options) => {
   const { volumes, silent } = await find(context);
   const dekuper = await context.dekuper();
@@ -94,7 +94,7 @@ export const remove: Handler<{ project?: string }> = async (context, names, opti
   const bytes = formatBytes(removed.reduce((sum, volume) => sum + volume.bytes, 0));
   if (removed.some(({ kind }) => kind === "named"))
     await context.confirm(`Delete ${names.join(", ")} of ${project} for ever, with ${bytes}?`);
-  // The oldest first, so that a failure never leaves an outdated copy as the newest.
+  // Delete the oldest copy first, so that a failure halfway never leaves an outdated copy as the newest.
   for (const volume of removed.toReversed())
     await removeVolumes(dekuper.account.access(volume.owner).links, [volume], context.signal);
   return {

@@ -5,10 +5,10 @@ import type { CommandContext } from "../context.ts";
 import { openRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
 
-/** Interval between questions to a node whose workers are starting, in milliseconds. */
+/** How often to poll a node while its workers are starting, in milliseconds. */
 const POLL_INTERVAL_MS = 500;
 
-/** A worker of a run. `rank` counts over all providers, that of `place` at this one. */
+/** Identifies one worker of a run. `rank` is its index in the whole run, and `place.rank` its index at its own provider. */
 export interface Worker {
   readonly run: RunOverview;
   readonly session: Session;
@@ -28,14 +28,17 @@ export async function reachWorker(context: CommandContext, text: string, worker:
   return { run, session, rank, node, place };
 }
 
-/** Reads `--worker`: a worker's number, from 0. */
+/** Parses `--worker`, a zero-based worker rank. */
 export function readRank(text: string, workers: number = MAX_WORKERS): number {
   const rank = /^\d{1,3}$/.test(text) ? Number(text) : Number.NaN;
   if (rank < workers) return rank;
   throw new DekuperError("USAGE", `--worker: got ${text}, expected a number from 0 to ${workers - 1}.`);
 }
 
-/** Waits while the commands of a lease are about to start. If the node does not say so, the caller's own request finds out why. */
+/**
+ * Waits while the node reports that a lease's workers are still starting. If the node cannot be asked, returns so that the
+ * caller's next request reports the error.
+ */
 export async function untilStarted(
   context: CommandContext,
   { links }: Session,

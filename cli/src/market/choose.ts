@@ -5,7 +5,7 @@ import { printTable } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 import { knownMarkets, LOCAL, networkFileOf, usedMarket, useMarket } from "./known-markets.ts";
 
-/** `dekuper market list` */
+/** `dekuper market list`: lists the markets that this machine has joined. */
 export const list: Handler = async ({ env }) => {
   const stateDir = stateFolder(env);
   const used = env.DEKUPER_NETWORK || (usedMarket(stateDir) ?? LOCAL);
@@ -45,7 +45,7 @@ export const list: Handler = async ({ env }) => {
   };
 };
 
-/** `dekuper market use NAME` */
+/** `dekuper market use NAME`: sets the default market for all commands. */
 export const use: Handler = async ({ env }, [name = ""]) => {
   const stateDir = stateFolder(env);
   const known = knownMarkets(stateDir);

@@ -6,7 +6,7 @@ import { readAddress } from "../arguments.ts";
 import { formatAmount, formatCoin } from "../output/format.ts";
 import type { Handler } from "../run.ts";
 
-/** `dekuper market issue AMOUNT ADDRESS`, with the founder's key. The credits go straight into the account's balance. */
+/** `dekuper market issue AMOUNT ADDRESS`: issues credits straight into an account's balance. Requires the founder's key. */
 export const issue: Handler<{ coin: string }> = async (context, [text = "", address = ""], options) => {
   const to = readAddress(address, "address");
   if (!/^\d+(\.\d{1,18})?$/.test(options.coin))
@@ -42,7 +42,7 @@ export const issue: Handler<{ coin: string }> = async (context, [text = "", addr
     context.out.warn(`${to} is a node, which orders nothing. Credits belong to its group's account.`);
   await context.confirm(`Give ${words} to ${to}?`);
   context.progress.step(`giving ${words}`);
-  // Credits of an interrupted command are still in the founder's wallet.
+  // An interrupted attempt may have left credits in the founder's wallet, so issue only the difference.
   if (amount > funds.tokens) await market.issue(amount - funds.tokens, account);
   const sent = await market.deposit(amount, { to, coin });
   const { free } = await market.funds(to);

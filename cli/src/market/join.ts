@@ -16,7 +16,7 @@ import { knownMarkets, LOCAL, networkFileOf, usedMarket, useMarket } from "./kno
 const MAX_BYTES = 2 ** 20;
 const FETCH_MS = 30_000;
 
-/** `dekuper market join URL|FILE` */
+/** `dekuper market join URL|FILE`: checks a market's network file against the chain, and saves it on this machine. */
 export const join: Handler<{ name?: string }> = async (context, [source = ""], options) => {
   const stateDir = stateFolder(context.env);
   context.progress.step("reading the network file");
@@ -53,7 +53,7 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
   };
 };
 
-/** Prints what a member should know before a deposit. */
+/** Prints what a user should know about a market before depositing: its token, fee, providers and any warnings. */
 export function printMarket(out: Terminal, network: Network, facts: MarketFacts): void {
   const { token, issuer, feeBps, feeRecipient, revision, isCreationChecked } = facts;
   const { providers, deployment } = network;
@@ -75,7 +75,10 @@ export function printMarket(out: Terminal, network: Network, facts: MarketFacts)
   for (const warning of warnings) if (warning) out.paragraph(warning, "yellow");
 }
 
-/** Throws `USAGE` for a name that cannot be that of a file, or that `--network` would take for something else. */
+/**
+ * Returns a valid market name. Throws `USAGE` if it is unfit as a file name, or `--network` would read it as a path or
+ * `local`.
+ */
 export function checkedName(name: string): string {
   if (/^[a-z0-9][\w.-]{0,62}$/i.test(name) && name !== LOCAL && !name.endsWith(".json")) return name;
   throw new DekuperError("USAGE", `A market cannot be called ${JSON.stringify(name)} here.`, {
@@ -83,7 +86,7 @@ export function checkedName(name: string): string {
   });
 }
 
-/** A file may bring news of a known market, but must not send its members' deposits elsewhere. */
+/** Throws if a network file changes the chain or contract of an already joined market, which would redirect deposits. */
 function requireSameMarket(known: Network, { deployment }: Network, file: string, name: string): void {
   const { chainId, taskRegistry } = known.deployment;
   if (chainId === deployment.chainId && taskRegistry === deployment.taskRegistry) return;

@@ -19,13 +19,13 @@ export function networkFileOf(stateDir: string, name: string): string {
   return name === LOCAL ? join(stateDir, "network.json") : join(stateDir, "networks", `${name}.json`);
 }
 
-/** Returns the names of the markets that this machine has joined, and `local` while that one exists. */
+/** Returns the names of the markets that this machine has joined, including `local` if a local market exists. */
 export function knownMarkets(stateDir: string): string[] {
   const joined = globSync("networks/*.json", { cwd: stateDir }).map((file) => basename(file, ".json"));
   return [...(existsSync(networkFileOf(stateDir, LOCAL)) ? [LOCAL] : []), ...joined.sort()];
 }
 
-/** Returns the market of commands that name none, or undefined if the user has never chosen one. */
+/** Returns the name of the default market, or undefined if the user has never chosen one. */
 export function usedMarket(stateDir: string): string | undefined {
   return readRecord(CHOICE, choiceFile(stateDir))?.name;
 }

@@ -1,14 +1,19 @@
+/**
+ * Transfers the ownership of a node, or the right to receive the market's fee, in two steps. The current holder names a
+ * successor, and nothing changes until the successor accepts with its own key.
+ */
+
 import { type Address, zeroAddress } from "viem";
 import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import type { Answer, Handler } from "../run.ts";
 
-/** A node, or the market's fee. */
+/** A role that can pass to another address: the owner of a node, or the recipient of the market's fee. */
 interface Office {
   readonly of: Address | "fee";
   readonly words: string;
   readonly holder: string;
-  /** The command with which a successor takes it. */
+  /** The command that the successor runs to accept the role. */
   readonly command: string;
 }
 
@@ -24,14 +29,14 @@ function nodeOf(text: string): Office {
   return { of, words: `the node ${of}`, holder: "the node's owner", command: `dekuper node take-over ${of}` };
 }
 
-/** `dekuper node successor NODE ADDRESS` */
+/** `dekuper node successor NODE ADDRESS`: names the address that may take ownership of a node. */
 export const nameNodeSuccessor: Handler = (context, [node = "", text = ""]) =>
   name(context, nodeOf(node), text);
-/** `dekuper market successor ADDRESS` */
+/** `dekuper market successor ADDRESS`: names the address that may become the recipient of the market's fee. */
 export const nameFeeSuccessor: Handler = (context, [text = ""]) => name(context, FEE, text);
-/** `dekuper node take-over NODE` */
+/** `dekuper node take-over NODE`: accepts ownership of a node, as its named successor. */
 export const takeOverNode: Handler = (context, [node = ""]) => takeOver(context, nodeOf(node));
-/** `dekuper market take-over` */
+/** `dekuper market take-over`: makes the named successor the recipient of the market's fee. */
 export const takeOverFee: Handler = (context) => takeOver(context, FEE);
 
 async function name(

@@ -9,7 +9,7 @@ import type { Answer, Handler } from "../run.ts";
 import { isRunning } from "./leases.ts";
 import { ownNode, releaseOf } from "./own-node.ts";
 
-/** `dekuper node backup FILE` */
+/** `dekuper node backup FILE`: saves the node's key and state to a file, or to stdout for `-`. */
 export const backup: Handler<{ config: string }> = async (context, [file = ""], options) => {
   const { writeBackup } = await import("@dekuper/node");
   const { config, address } = await ownNode(context, options.config);
@@ -27,7 +27,7 @@ export const backup: Handler<{ config: string }> = async (context, [file = ""], 
   };
 };
 
-/** An earlier backup of this name stays until the new one is whole. */
+/** Writes to a temporary file and renames it, so that an existing backup survives until the new one is complete. */
 async function intoFile(file: string, write: (to: Writable) => Promise<number>): Promise<number> {
   const draft = `${file}.${process.pid}.draft`;
   const to = createWriteStream(draft, { mode: 0o600, flush: true });
@@ -40,7 +40,7 @@ async function intoFile(file: string, write: (to: Writable) => Promise<number>):
   }
 }
 
-/** `dekuper node restore FILE` */
+/** `dekuper node restore FILE`: stages a backup, which the daemon loads the next time it starts. */
 export const restore: Handler<{ config: string }> = async (context, [file = ""], options) => {
   if (file !== "-") {
     if (!existsSync(file)) throw new DekuperError("PATH_INVALID", `There is no file ${file}.`);

@@ -4,18 +4,18 @@ import { DekuperError } from "@dekuper/protocol";
 import { zeroAddress } from "viem";
 import type { CommandContext } from "../context.ts";
 
-/** A cluster to inspect. Without a kubeconfig, the one in which this process runs as a pod. */
+/** A cluster to inspect. Without a kubeconfig, the in-cluster configuration of this process's pod is used. */
 export interface NamedCluster {
   readonly kubeconfig?: string | undefined;
   readonly agentImage: string;
 }
 
-/** Returns the named kubeconfig. Outside a pod, the default is the first file in `KUBECONFIG`. */
+/** Returns the kubeconfig path that the user gave. Outside a pod, the default is the first file in `KUBECONFIG`. */
 export function kubeconfigOf({ env }: CommandContext, named: string | undefined): string | undefined {
   return named ?? (env.KUBERNETES_SERVICE_HOST ? undefined : env.KUBECONFIG?.split(delimiter).find(Boolean));
 }
 
-/** Returns the pod agent's image: the named one, or that of the network. */
+/** Returns the pod agent's image: the value of `--agent-image`, or else the image in the network file. */
 export async function agentImageOf(context: CommandContext, named: string | undefined): Promise<string> {
   const found = named ?? (await context.findNetwork()).network.images.agent;
   if (found !== undefined) return found;
@@ -24,7 +24,7 @@ export async function agentImageOf(context: CommandContext, named: string | unde
   });
 }
 
-/** Reads the resources of the cluster's machines. It creates nothing there. */
+/** Reads the capacity of the cluster's machines, without creating anything in the cluster. */
 export async function measureCluster(
   { progress, signal }: CommandContext,
   { kubeconfig, agentImage }: NamedCluster,

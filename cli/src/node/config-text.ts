@@ -2,7 +2,7 @@ import { type OracleConfigInput, oracleConfigSchema } from "@dekuper/node";
 import { stringify } from "yaml";
 import { z } from "zod";
 
-/** Renders a configuration with a description of each setting. Unset ones appear as comments with their defaults. */
+/** Renders a node's configuration as YAML, with each setting's description. Unset settings show their defaults, commented out. */
 export function configText(config: OracleConfigInput): string {
   const { properties = {} } = z.toJSONSchema(oracleConfigSchema, { io: "input", unrepresentable: "any" });
   const blocks = Object.entries(properties).map(([key, about]) => {
@@ -20,7 +20,7 @@ export function configText(config: OracleConfigInput): string {
 interface Described {
   readonly description?: string;
   readonly default?: unknown;
-  /** The settings of a group. */
+  /** The schemas of the nested settings, if this setting is an object. */
   readonly properties?: Readonly<Record<string, Described>>;
 }
 

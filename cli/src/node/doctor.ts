@@ -15,7 +15,7 @@ interface Options {
   readonly agentImage?: string;
 }
 
-/** `dekuper node doctor`: of the configuration's cluster, or of one that is named. */
+/** `dekuper node doctor`: checks that the node's cluster, or the cluster in `--kubeconfig`, can run tasks safely. */
 export const doctor: Handler<Options> = async (context, _, options) => {
   const { checkNode, loadConfig, networkOf, runDoctor, USUAL_TARGETS } = await import("@dekuper/node");
   const isNew = options.config === USUAL_CONFIG && !existsSync(options.config);
@@ -47,7 +47,7 @@ export const doctor: Handler<Options> = async (context, _, options) => {
   };
 };
 
-/** One line for each check, what to do where one failed, and the isolation that was proved. */
+/** Prints one row per check, with advice for each failure, and the isolation level that the checks verified. */
 export function printReport(out: Terminal, { checks, isolation }: DoctorReport): void {
   printTable(
     out,

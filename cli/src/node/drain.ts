@@ -4,7 +4,7 @@ import type { Handler } from "../run.ts";
 import { isRunning } from "./leases.ts";
 import { ownNode } from "./own-node.ts";
 
-/** `dekuper node drain`: sells nothing more, and with `--by` ends the runs at that time. */
+/** `dekuper node drain`: stops accepting orders. With `--by`, current runs also end at that deadline. */
 export const drain: Handler<{ config: string; by?: string }> = async (context, _, options) => {
   const { readDrain, writeDrain } = await import("@dekuper/node");
   const node = await ownNode(context, options.config);
@@ -29,7 +29,7 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
   };
 };
 
-/** `dekuper node resume` */
+/** `dekuper node resume`: accepts orders again after a drain. */
 export const resume: Handler<{ config: string }> = async (context, _, options) => {
   const { readDrain, writeDrain } = await import("@dekuper/node");
   const node = await ownNode(context, options.config);
@@ -46,7 +46,10 @@ export const resume: Handler<{ config: string }> = async (context, _, options) =
 
 const runs = (count: number | undefined): string => (count === undefined ? "Its runs" : plural(count, "run"));
 
-/** Reads `2h` or `2026-01-31T18:00Z` as Unix time. A time of day alone would read as a duration, and one without a zone differs by machine. */
+/**
+ * Parses `now`, `2h` or `2026-01-31T18:00Z` into a Unix time. Rejects a bare time of day, which looks like a duration, and
+ * a timestamp without a zone, whose meaning depends on the machine.
+ */
 function readDeadline(text: string): number {
   const now = Math.floor(Date.now() / 1000);
   const refused = (expected: string) =>
@@ -64,7 +67,7 @@ function readDeadline(text: string): number {
   try {
     if (!text.includes(":")) return now + parseSeconds(text);
   } catch {
-    // The error below names all forms.
+    // Fall through to the error below, which lists all accepted formats.
   }
   throw refused("`now`, a duration such as 2h, or a time with its zone, such as 2026-01-31T18:00Z");
 }

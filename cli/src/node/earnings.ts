@@ -18,7 +18,7 @@ interface Options extends Days {
   readonly csv?: boolean;
 }
 
-/** `dekuper node earnings`: from the daemon's own records, so that it reads no logs of the chain. */
+/** `dekuper node earnings`: reports earnings from the daemon's own records, without scanning the chain's event logs. */
 export const earnings: Handler<Options> = async (context, _, options) => {
   const { readEarnings } = await import("@dekuper/node");
   const group = GROUPS.find((name) => name === options.by);

@@ -26,7 +26,7 @@ interface Options {
   readonly address?: string;
 }
 
-/** `dekuper node init` */
+/** `dekuper node init`: inspects the cluster, then creates the node's key and configuration file. */
 export const init: Handler<Options> = async (context, _, options) => {
   const { configText } = await import("./config-text.ts");
   const dir = resolve(options.dir);
@@ -48,7 +48,7 @@ export const init: Handler<Options> = async (context, _, options) => {
     ...answers,
     rates: writtenRates(answers.rates),
     network,
-    // Relative to the configuration, so that the folder can be moved.
+    // These paths are relative to the configuration file, so that the folder can be moved.
     stateDir: "state",
     keystore: relative(dir, files.keystore),
     passwordFile: relative(dir, files.password),
@@ -80,7 +80,7 @@ export const init: Handler<Options> = async (context, _, options) => {
   };
 };
 
-/** Asks the user for missing options. Without a terminal, it throws and names them. */
+/** Prompts for missing options. Without a terminal, throws an error that lists them. */
 async function complete(context: CommandContext, options: Options, { machines }: ClusterCapacity) {
   const gpus = Math.max(0, ...machines.map((machine) => machine.gpus));
   const missing: string[] = [];
@@ -118,7 +118,7 @@ async function complete(context: CommandContext, options: Options, { machines }:
   };
 }
 
-/** The libp2p addresses of the default ports. */
+/** Returns the libp2p addresses that a node announces for a host, using the default ports. */
 function addressesOf(host: string): string[] {
   if (host === "none") return [];
   const kind = /^[\d.]+$/.test(host) ? "ip4" : host.includes(":") ? "ip6" : "dns4";

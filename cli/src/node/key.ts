@@ -7,7 +7,7 @@ import type { Address } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { writeWhole } from "../write-whole.ts";
 
-/** Makes a node's key and its password. The keystore comes last, so that an interrupted call leaves no key. */
+/** Generates a node's key and password. The keystore is written last, so an interruption never leaves it without a password. */
 export async function createKey(files: {
   readonly keystore: string;
   readonly password: string;
@@ -19,7 +19,10 @@ export async function createKey(files: {
   return privateKeyToAccount(key).address;
 }
 
-/** Makes the key of a node that has never run. Throws `KEYSTORE_INVALID` if a node has lost its key. */
+/**
+ * Generates the key of a node that has never run. Throws `KEYSTORE_INVALID` if the node has state but its keystore is
+ * missing.
+ */
 export async function createMissingKey({
   keystore,
   passwordFile,

@@ -4,7 +4,7 @@ import { formatMoney, formatTime, shortAddress } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 
-/** Tells whether a lease is hired and still needs its machines. */
+/** Returns true if a lease has been ordered and still needs its machines. */
 export const isRunning = ({ phase, hiredAt }: LeaseStatus): boolean =>
   phase !== "over" && (phase !== "waiting" || hiredAt !== undefined);
 

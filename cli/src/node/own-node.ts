@@ -1,3 +1,8 @@
+/**
+ * Gives the `dekuper node` commands access to the provider's own node: its configuration file, its daemon's status
+ * endpoint and its market. If Helm installed the node, suggested commands are wrapped in `kubectl exec`.
+ */
+
 import { readFileSync } from "node:fs";
 import type { Market } from "@dekuper/client/internal";
 import type { NodeStatus, OracleConfig } from "@dekuper/node";
@@ -9,24 +14,24 @@ import type { CommandContext } from "../context.ts";
 import { quoted } from "../invocation.ts";
 
 export const USUAL_CONFIG = "dekuper-node/node.yaml";
-/** Settings that say which node a command is about. */
+/** The settings that locate the node's state, key, daemon and RPCs. An error in one of them cannot be ignored. */
 const PLACES = ["stateDir", "keystore", "httpHost", "httpPort", "rpcUrls"];
 const REQUEST_TIMEOUT_MS = 5_000;
 
-/** The node of a configuration, as commands on its machine see it. */
+/** The provider's own node, as described by a configuration file on this machine. */
 export interface OwnNode {
   readonly config: OracleConfig;
   readonly address: Address;
-  /** Returns a command line about this node, such as `dekuper node status --config FILE`. */
+  /** Builds a command line for this node to suggest to the user, such as `dekuper node status --config FILE`. */
   command(words: string): string;
-  /** Returns what to type if its daemon does not answer. */
+  /** Returns the command to suggest when the daemon does not respond: `dekuper node start`, or `kubectl logs` under Helm. */
   revive(): string;
-  /** Returns undefined if its daemon does not answer. */
+  /** Fetches the daemon's status. Returns undefined if the daemon does not respond. */
   status(): Promise<NodeStatus | undefined>;
   market(): Promise<Market>;
 }
 
-/** Returns how Helm and kubectl name the node, if the chart has installed it. */
+/** Returns the node's Helm release, namespace and kubectl arguments, or undefined if the Helm chart did not install it. */
 export function releaseOf({
   settingsSecret,
 }: OracleConfig):
@@ -51,7 +56,7 @@ export async function ownNode(context: CommandContext, path: string): Promise<Ow
     revive: () => (release === undefined ? command("start") : `kubectl logs ${release.deployment}`),
     status: async () => {
       const status = (await readJson(statusUrlOf(config))) as Partial<NodeStatus> | undefined;
-      // Another node may have the port, and a daemon of release 0.1.0 names no problems.
+      // Check the address, because another node may be listening on this port. A 0.1.0 daemon omits `problems`.
       return status?.node === address ? ({ problems: [], ...status } as NodeStatus) : undefined;
     },
     market: async () => {
@@ -65,7 +70,10 @@ export async function ownNode(context: CommandContext, path: string): Promise<Ow
   };
 }
 
-/** A running daemon ignores a file with a mistake, so its owner must still be able to look at it and to drain it. */
+/**
+ * Loads the configuration, skipping an invalid setting with a warning. A running daemon ignores an invalid file, so its
+ * owner must still be able to inspect and drain the node.
+ */
 async function readTolerantly({ env, out }: CommandContext, path: string): Promise<OracleConfig> {
   const { loadConfig } = await import("@dekuper/node");
   try {
@@ -89,7 +97,7 @@ async function readTolerantly({ env, out }: CommandContext, path: string): Promi
   }
 }
 
-/** Undefined: nothing answers there. */
+/** Fetches JSON from a URL. Returns undefined if the request fails or the response is not JSON. */
 export async function readJson(url: string): Promise<Record<string, unknown> | undefined> {
   try {
     const answer = await fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });

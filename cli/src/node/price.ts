@@ -16,7 +16,7 @@ interface Options {
   readonly cpuRate?: string;
 }
 
-/** `dekuper node price`: writes new rates into the configuration, which a running daemon follows. */
+/** `dekuper node price`: shows the node's rates, or changes them in the configuration file, which a running daemon reloads. */
 export const price: Handler<Options> = async (context, _, { config: path, model, gpuRate, cpuRate }) => {
   const { loadConfig, parseConfig } = await import("@dekuper/node");
   const config = loadConfig(path, {});
@@ -28,7 +28,7 @@ export const price: Handler<Options> = async (context, _, { config: path, model,
   const isChanged = !isDeepStrictEqual(rates, before);
   if (isChanged) {
     await context.confirm(`Ask ${describeRates(rates)} from now on?`);
-    const document = parseDocument(decodeText(readFileSync(path))); // keeps the comments
+    const document = parseDocument(decodeText(readFileSync(path))); // preserves the file's YAML comments
     document.set("rates", document.createNode(writtenRates(rates)));
     parseConfig(document.toJS(), path);
     write(path, document.toString({ lineWidth: 0 }));

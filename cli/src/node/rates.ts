@@ -2,7 +2,7 @@ import type { OracleConfig } from "@dekuper/node";
 import { DekuperError, parseAmount, TOKEN_DECIMALS } from "@dekuper/protocol";
 import { formatUnits } from "viem";
 
-/** A price per hour in whole tokens, such as `2.00`, in base units. `flag` names it in errors. */
+/** Parses an hourly price in tokens, such as `2.00`, into base units. `flag` is the option to name in errors. */
 export function readRate(text: string, flag: string): bigint {
   try {
     return parseAmount(text, { symbol: "", decimals: TOKEN_DECIMALS });
@@ -19,7 +19,7 @@ type PriceList = OracleConfig["rates"];
 
 const written = (rate: bigint): string => formatUnits(rate, TOKEN_DECIMALS);
 
-/** Rates as the configuration has them. */
+/** Converts rates from base units to the decimal strings that the configuration file uses. */
 export function writtenRates({ gpuHour, vCpuHour, gpus }: PriceList) {
   const models = Object.entries(gpus ?? {}).map(([model, rate]) => [model, written(rate)] as const);
   return {

@@ -1,7 +1,7 @@
 import { readAddress } from "../arguments.ts";
 import type { Handler } from "../run.ts";
 
-/** `dekuper node retire NODE`, with the owner's key. */
+/** `dekuper node retire NODE`: removes a node from the market permanently. Requires the owner's key. */
 export const retire: Handler = async (context, [text = ""]) => {
   const { market } = await context.ownersMarket();
   const node = readAddress(text, "node");

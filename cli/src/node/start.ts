@@ -11,7 +11,7 @@ interface Options {
   readonly check?: boolean;
 }
 
-/** `dekuper node start`: runs the daemon until it is told to end. A restart loses nothing. */
+/** `dekuper node start`: runs the daemon until it is stopped. The daemon loses no state across a restart. */
 export const start: Handler<Options> = async (context, _, options) => {
   const { checkSettings, loadConfig, runOracle } = await import("@dekuper/node");
   const config = loadConfig(options.config, context.env);
@@ -37,8 +37,8 @@ export const start: Handler<Options> = async (context, _, options) => {
 };
 
 /**
- * The V8 of Node 24 marks its whole heap for every 16 MB of a checkpoint that passes, which doubles the cost. This flag is the
- * default of later versions. Set before the start, it would make the cache of compiled code useless.
+ * Works around V8 in Node 24, which marks the whole heap for every 16 MB of checkpoint data transferred and so doubles the
+ * cost. Later versions enable this flag by default. Setting it before startup would invalidate the compile cache.
  */
 function collectBuffersYoung(): void {
   if (process.versions.v8.startsWith("13.6."))

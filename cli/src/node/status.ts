@@ -33,7 +33,7 @@ import { type OwnNode, ownNode, releaseOf } from "./own-node.ts";
 
 type Fields = Parameters<typeof printFields>[1];
 
-/** `dekuper node status [NODE|all]`: by default the node of the configuration. */
+/** `dekuper node status [NODE|all]`: shows a node's offer, runs and earnings. Defaults to the node in the configuration file. */
 export const status: Handler<{ config: string }> = async (context, [text = ""], { config }) => {
   const own = text === "" ? await ownNode(context, config) : undefined;
   const market = await (own?.market() ?? context.readMarket());
@@ -85,7 +85,7 @@ async function showNode(
       if (daemon !== undefined) out.line();
       if (running.length > 0) printLeases(out, running, token);
       else if (daemon !== undefined) out.line("No run is going on.");
-      // The owner's key must not come into the pod.
+      // Do not suggest `withdraw` inside the daemon's pod, because the owner's key must never be copied there.
       const isInPod = own !== undefined && releaseOf(own.config) !== undefined;
       const withdraw = owner.free > 0n && !isInPod ? ["dekuper node withdraw all --key OWNER_KEY_FILE"] : [];
       out.next(...(own === undefined ? [] : [own.command(node.paid > 0n ? "earnings" : "why")]), ...withdraw);
@@ -93,7 +93,7 @@ async function showNode(
   };
 }
 
-/** Shows a node that is not on the chain yet, with the address that needs gas. */
+/** Shows a node that is not registered on the chain yet, including the address to fund with gas. */
 async function showNewNode(market: Market, own: OwnNode): Promise<Answer> {
   const { address, config } = own;
   const { network, publicClient } = market;
@@ -104,7 +104,7 @@ async function showNewNode(market: Market, own: OwnNode): Promise<Answer> {
       throw chainError(cause, "read the price of gas", network);
     }),
   ]);
-  // A daemon knows its offer, and names the amount itself.
+  // Estimate the gas only if the daemon is down. A running daemon knows its offer and reports the amount itself.
   const isShort = daemon === undefined && coin < coinToSend(gasOf("register", prices), prices);
   return {
     json: { address, owner: config.owner, isRegistered: false, coin, daemon: daemon ?? null },
@@ -121,7 +121,7 @@ async function showNewNode(market: Market, own: OwnNode): Promise<Answer> {
   };
 }
 
-/** Prints fields, and below them whether the daemon sells, or why not and what to do. */
+/** Prints `fields`, followed by whether the daemon accepts orders and, if it does not, why and how to fix that. */
 export function printProblems(
   out: Terminal,
   { config }: OwnNode,
@@ -161,13 +161,13 @@ export function printProblems(
   ]);
 }
 
-/** Says how consumers reach a node with this setting `relay.use`. */
+/** Describes how consumers can connect to a node: directly, through relays, or not yet. `use` is the `relay.use` setting. */
 export function describeReach(
   { announce, isPublic, relays }: NonNullable<NodeStatus["reachability"]>,
   use: OwnNode["config"]["relay"]["use"],
 ): string {
   if (relays.length > 0) return `through the relays at ${relays.map(shortAddress).join(" and ")}`;
-  // Such a node may have a public address behind a firewall.
+  // A node set to always use relays may be behind a firewall, even if it has a public address.
   if (use === "always") return "not yet: it has found no relay. Another node needs an open TCP port 4001";
   if (!isPublic) return "only from its own network: it has no public address, and has found no relay";
   return `at ${announce[0]?.split("/")[2] ?? "its machine's public address"}`;

@@ -6,7 +6,7 @@ import { printProblems } from "./status.ts";
 
 const WEEK = 7 * 86_400;
 
-/** What became of requests, to follow their number. */
+/** The text for each outcome of a price request. It follows a count, as in `6 needed more memory`. */
 const WORDS: Readonly<Record<string, string>> = {
   offered: "did not order at your price",
   busy: "came while the machines were in use",
@@ -38,7 +38,7 @@ const WORDS: Readonly<Record<string, string>> = {
   "test-failed": "came while the cluster failed its test",
 };
 
-/** Says in one sentence what became of requests, such as `Took 31 of 40 requests; 6 did not order at your price.` */
+/** Summarizes the outcomes of price requests, as in `Took 31 of 40 requests; 6 did not order at your price.` */
 export function describeRequest(
   requests: readonly { readonly outcome: string; readonly count: number }[],
 ): string {
@@ -51,7 +51,7 @@ export function describeRequest(
   return `Took ${taken} of ${plural(total, "request")}${lost.length > 0 ? `; ${lost.join(", ")}` : ""}.`;
 }
 
-/** `dekuper node why`: why the node has not sold more. */
+/** `dekuper node why`: shows how many price requests became orders, and why the others did not. */
 export const why: Handler<Days & { config: string }> = async (context, _, options) => {
   const { readRequests } = await import("@dekuper/node");
   const days = readDays(options);

@@ -4,7 +4,7 @@ export interface ChartOptions {
   readonly title: string;
   /** Width in characters, including the axis. */
   readonly width: number;
-  /** Lines of the plot itself. */
+  /** Height of the plot in lines, excluding the title and the step labels. */
   readonly height: number;
 }
 
@@ -35,7 +35,7 @@ export function drawChart(
   }
 }
 
-/** `0.25`, or `nan since step 40` for a curve that has diverged. */
+/** Formats a metric's latest value: `0.25`, or `nan since step 40` if it has diverged. */
 export function describeNewest(points: readonly MetricPoint[]): string {
   const broken = points[points.findLastIndex(({ value }) => Number.isFinite(value)) + 1];
   return `${formatFigure(points.at(-1)?.value ?? 0)}${broken ? ` since step ${broken.step}` : ""}`;
@@ -55,7 +55,7 @@ export function sideBySide(
   );
 }
 
-/** Returns the mean value for each column, or undefined for columns without a step. */
+/** Buckets points by step into `room` chart columns. Returns each column's mean value, or undefined for an empty column. */
 function columnsOf(points: readonly MetricPoint[], room: number): (number | undefined)[] {
   const first = points[0]?.step ?? 0;
   const range = (points.at(-1)?.step ?? 0) - first;

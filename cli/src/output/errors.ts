@@ -42,14 +42,14 @@ function missingPart({ code, message }: NodeJS.ErrnoException): DekuperError | u
   });
 }
 
-/** An error of the embedded cluster. */
+/** An error from the embedded Kubernetes cluster that the local market runs. */
 interface KubernetesError extends Error {
   readonly code: string;
   readonly details: Readonly<Record<string, unknown>>;
   readonly hint?: string;
 }
 
-/** Compares the name instead of the class, because the installed command lacks the embedded cluster's package. */
+/** Checks the error's name instead of its class, because the installed CLI does not include the embedded Kubernetes package. */
 function isKubernetesError(error: Error): error is KubernetesError {
   return error.name === "KubernetesError";
 }
@@ -63,10 +63,10 @@ function plainDetails(details: Readonly<Record<string, unknown>>): ErrorDetails 
   );
 }
 
-/** Under `error: ` and `hint:  `. */
+/** Aligns continuation lines with the text after the `error:` and `hint:` labels. */
 const INDENT = " ".repeat(7);
 
-/** Prints an error: as JSON on stdout with --json, else a sentence, the values, a hint and the code on stderr. */
+/** Prints an error's message, details, hint and code on stderr. With `--json`, prints it as JSON on stdout instead. */
 export function printError(out: Terminal, error: DekuperError, debug: boolean): void {
   if (out.hasEvents) out.event("error", { error: error.toJSON() });
   else if (out.json) {
@@ -92,7 +92,7 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
   if (debug) out.streams.stderr.write(`${error.stack}\n${describeCause(error.cause)}`);
 }
 
-/** Tells whether to print a value. Amounts in base units are hidden, because the sentence shows them in tokens. */
+/** Returns true if an error detail is worth printing. Amounts in base units are not, because the message gives them in tokens. */
 function isShown(value: ErrorDetails[string]): boolean {
   return value !== undefined && value !== null && value !== "" && typeof value !== "bigint";
 }

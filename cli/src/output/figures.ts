@@ -8,10 +8,10 @@ export type Figures = ReturnType<typeof readMetrics>;
 const CHART = { width: 38, height: 6 };
 const GAP = 4;
 
-/** Maximum number of names of metrics in a message. */
+/** The maximum number of metric names to list in a message. */
 const MAX_NAMED = 40;
 
-/** `There are loss, acc, and lr.` */
+/** Lists the available metrics in a sentence, such as `There are loss, acc, and lr.` */
 export function describeMetrics(names: readonly string[]): string {
   const more = names.length > MAX_NAMED ? [`${names.length - MAX_NAMED} more`] : [];
   const list = new Intl.ListFormat("en").format([...names.slice(0, MAX_NAMED), ...more]);
@@ -20,7 +20,7 @@ export function describeMetrics(names: readonly string[]): string {
     : `There ${names.length > 1 ? "are" : "is"} ${list}.`;
 }
 
-/** Returns the curves that the user has named. Throws `NOT_FOUND`. */
+/** Returns the metrics selected with `--metric`. Throws `NOT_FOUND` if the run lacks one of them. */
 export function chosenFigures(figures: Figures, wanted: readonly string[]): Figures {
   const metrics = [...figures.keys()];
   return new Map(
@@ -35,7 +35,10 @@ export function chosenFigures(figures: Figures, wanted: readonly string[]): Figu
   );
 }
 
-/** JSON has no NaN and no infinity. So `figures` has the numbers, and `nonFiniteFigures` the other points, with texts. */
+/**
+ * Converts metrics for JSON, which cannot represent NaN or infinity. Finite points go in `figures`, and the others go in
+ * `nonFiniteFigures` with their values as strings.
+ */
 export function figuresJson(all: Figures): object {
   const pointsOf = (areFinite: boolean) =>
     [...all].flatMap(([name, curve]) => {
@@ -53,7 +56,7 @@ export function printFigures(out: Terminal, figures: Figures, drawn = 2): void {
     .slice(0, drawn)
     .map(([title, points]) => drawChart(points, { title, ...CHART }));
   while (charts.length > 0) {
-    // A long title takes the whole line.
+    // Charts are printed side by side unless a title is too long to fit.
     const isPair = charts.slice(0, 2).every(([title = ""]) => title.length <= CHART.width);
     out.line();
     for (const line of sideBySide(charts.splice(0, isPair ? 2 : 1), { width: CHART.width, gap: GAP }))

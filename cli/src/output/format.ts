@@ -16,12 +16,12 @@ export function shortId(id: string): string {
   return `${id.slice(0, 10)}…`;
 }
 
-/** `0x1234…abcd`. */
+/** Shortens an address to `0x1234…abcd`. */
 export function shortAddress(address: string): string {
   return `${address.slice(0, 6)}…${address.slice(-4)}`;
 }
 
-/** Unix seconds -> `2026-01-31 12:00:00Z`; `-` for never. */
+/** Formats Unix seconds as `2026-01-31 12:00:00Z`. Zero means never, and is shown as `-`. */
 export function formatTime(seconds: bigint | number): string {
   const value = Number(seconds);
   if (value === 0) return "-";
@@ -31,17 +31,17 @@ export function formatTime(seconds: bigint | number): string {
     .replace(/\.\d+Z$/, "Z");
 }
 
-/** `123,456`. */
+/** Formats a count with thousands separators, as in `123,456`. */
 export function formatCount(count: bigint | number): string {
   return count.toLocaleString("en-US");
 }
 
-/** `1 lease`, `2 leases`. */
+/** Formats a count with its noun, as in `1 lease` or `2 leases`. */
 export function plural(count: number, word: string): string {
   return `${count} ${word}${count === 1 ? "" : "s"}`;
 }
 
-/** `1x NVIDIA-H100, 8 vCPUs, 64Gi`. */
+/** Formats a machine's resources, as in `1x NVIDIA-H100, 8 vCPUs, 64Gi`. */
 export function formatResources(need: Pick<Resources, "gpus" | "gpuModel" | "vCpus" | "memoryMiB">): string {
   const gpus =
     need.gpus === 0 ? [] : [need.gpuModel ? `${need.gpus}x ${need.gpuModel}` : plural(need.gpus, "GPU")];

@@ -3,11 +3,11 @@ import type { Terminal } from "./terminal.ts";
 /** Minimum time between updates, in milliseconds, because progress bars change faster than people can read. */
 const PAINT_MS = 100;
 
-/** Shows lines at the bottom of a terminal that are overwritten, such as the progress bars of several workers. */
+/** Lines at the bottom of a terminal that are redrawn in place, such as the progress bars of several workers. */
 export class LiveLines {
   readonly #out: Terminal;
   #lines: readonly string[] = [];
-  /** Lines that the terminal shows now. */
+  /** The number of lines currently drawn on the terminal. */
   #height = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -21,7 +21,7 @@ export class LiveLines {
     this.#timer ??= setTimeout(() => this.#paint(), PAINT_MS).unref();
   }
 
-  /** Prints a permanent line above the others. */
+  /** Prints a permanent line above the lines that are being redrawn. */
   above(line: string): void {
     this.clear();
     this.#out.line(line);

@@ -1,6 +1,6 @@
 import type { Terminal } from "./terminal.ts";
 
-/** Returns a function that prints workers' logs as events. A character may be split between two pieces. */
+/** Returns a function that prints workers' logs as JSON events. It handles UTF-8 characters that are split across chunks. */
 export function logEvents(out: Terminal): (worker: number, bytes: Uint8Array) => void {
   const decoders = new Map<number, InstanceType<typeof TextDecoder>>();
   return (worker, bytes) => {

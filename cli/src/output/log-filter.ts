@@ -2,13 +2,13 @@ import { StringDecoder } from "node:string_decoder";
 import type { Terminal } from "./terminal.ts";
 
 const ESCAPE = "\u001b";
-/** Colours, and moves of the cursor, as progress bars use them. */
+/** Matches the escape sequences for colours and cursor movement, which progress bars need. */
 const HARMLESS = String.raw`${ESCAPE}\[[\d;]*[A-HJKm]`;
-/** All other sequences: they could fill the clipboard, or have the terminal type an answer into the user's shell. */
+/** Matches all other escape sequences, which could write to the clipboard or make the terminal type into the user's shell. */
 const OTHERS = String.raw`${ESCAPE}\[[0-?]*[ -/]*[@-~]|${ESCAPE}[\]PX^_][^\x07${ESCAPE}]*(?:\x07|${ESCAPE}\\)?`;
 const CONTROLS = String.raw`(?![\b\t\n\r])\p{Cc}`;
 const SEQUENCES = new RegExp(`(${HARMLESS})|${OTHERS}|${CONTROLS}`, "gu");
-/** A sequence whose end may follow. */
+/** Matches an incomplete escape sequence at the end of a chunk, which the next chunk may finish. */
 const BEGUN = new RegExp(
   String.raw`${ESCAPE}(?:\[[0-?]{0,64}[ -/]{0,8}|[\]PX^_][^\x07${ESCAPE}]{0,4096}${ESCAPE}?)?$`,
   "u",

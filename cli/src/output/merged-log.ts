@@ -2,7 +2,7 @@ import { StringDecoder } from "node:string_decoder";
 import { LiveLines } from "./live-lines.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Interval for showing an unfinished line, such as a progress bar, if lines cannot be overwritten. In milliseconds. */
+/** How often to print an unfinished line, such as a progress bar, when it cannot be redrawn in place. In milliseconds. */
 const UNFINISHED_MS = 5_000;
 /** Maximum length of an unfinished line, in characters. */
 const MAX_LINE = 16_384;
@@ -21,8 +21,8 @@ export function printMerged(out: Terminal, workers: number): MergedLog {
 }
 
 /**
- * Merges the logs of workers line by line. If there are several workers, each line begins with the worker's
- * name. Progress bars overwrite one line: it shows their newest state live, or else every few seconds.
+ * Merges the logs of workers line by line. If there are several workers, each line begins with the worker's name. A
+ * progress bar is redrawn in place on a terminal, and otherwise printed every few seconds.
  */
 export class MergedLog {
   readonly #print: (line: string) => void;
@@ -42,7 +42,7 @@ export class MergedLog {
     this.#live = options.live;
   }
 
-  /** Takes bytes of a worker's log, in order. */
+  /** Adds the next chunk of a worker's log. Chunks must arrive in order. */
   write(rank: number, bytes: Uint8Array): void {
     const writer = this.#writerOf(rank);
     const lines = (writer.line + writer.decoder.write(bytes)).split("\n");
@@ -59,12 +59,12 @@ export class MergedLog {
     this.#live?.show(this.#unfinished());
   }
 
-  /** Makes room for other output. */
+  /** Erases the progress bars from the terminal, so that something else can be printed. */
   clear(): void {
     this.#live?.clear();
   }
 
-  /** Shows unfinished lines. */
+  /** Ends the log, printing any lines that still lack a newline. */
   end(): void {
     this.#live?.end();
     for (const [rank, writer] of this.#writers) {

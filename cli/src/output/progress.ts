@@ -3,7 +3,7 @@ import type { Terminal } from "./terminal.ts";
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
 const FRAME_MS = 80;
 
-/** Shows progress on stderr: a spinner on a terminal, one line for each step elsewhere, nothing with --json. */
+/** Shows progress on stderr: a spinner on a terminal, one line per step in a pipe or file, and nothing with `--json`. */
 export type Progress = ReturnType<typeof createProgress>;
 
 export function createProgress(out: Terminal) {
@@ -38,7 +38,7 @@ export function createProgress(out: Terminal) {
     current = undefined;
   };
   return {
-    /** Begins a step, and marks the previous one as done. With the same text, it only updates the detail, which terminals show. */
+    /** Begins a step and marks the previous one as done. Repeating the same text only updates the detail beside the spinner. */
     step: (text: string, more = "") => {
       detail = more;
       if (text === current) return;

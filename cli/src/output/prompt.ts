@@ -3,7 +3,7 @@ import { Writable } from "node:stream";
 import { DekuperError } from "@dekuper/protocol";
 import type { Terminal } from "./terminal.ts";
 
-/** Asks a yes-or-no question on a terminal. Elsewhere the user must give `--yes`. */
+/** Asks a yes-or-no question, and throws unless the user agrees. Without a terminal, `--yes` is required. */
 export async function confirm(
   out: Terminal,
   question: string,
@@ -27,7 +27,7 @@ export async function confirm(
   });
 }
 
-/** Asks for a text on a terminal; empty after Ctrl-D. */
+/** Prompts for a line of text. Returns an empty string if the user presses Ctrl-D. */
 export async function askText(out: Terminal, question: string, signal: AbortSignal): Promise<string> {
   const prompt = createInterface({ input: out.streams.stdin, output: out.streams.stderr });
   return (await ask(out, prompt, `${question} `, signal)).trim();
@@ -58,7 +58,7 @@ async function ask(out: Terminal, prompt: Interface, question: string, signal: A
   try {
     return await prompt.question(question, { signal });
   } catch (error) {
-    out.streams.stderr.write("\n"); // the user did not press Enter
+    out.streams.stderr.write("\n"); // end the prompt's line, since the user did not press Enter
     if (signal.aborted) throw error;
     return "";
   } finally {

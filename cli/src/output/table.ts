@@ -3,15 +3,15 @@ import { brokenInto, padEnd, padStart, widthOf, wrapped } from "./width.ts";
 
 export interface Column {
   readonly title: string;
-  /** Numbers stand at the right. */
+  /** True to right-align the column, as for numbers. */
   readonly right?: boolean;
-  /** If the terminal is too narrow for all columns, those with the highest number are hidden first. */
+  /** Makes the column optional. If the terminal is too narrow, the columns with the highest number are hidden first. */
   readonly spare?: number;
-  /** Of the last column: broken into lines where the terminal is too narrow. */
+  /** True to word-wrap the column when the terminal is too narrow. Applies only to the last column. */
   readonly wraps?: boolean;
 }
 
-/** Minimum width for wrapping a column. Below it, the terminal breaks the lines. */
+/** The narrowest width to which text is word-wrapped. With less space, the terminal breaks the lines itself. */
 export const MIN_ROOM = 24;
 
 /** Prints rows under titles, each column as wide as its widest cell. */
@@ -45,7 +45,7 @@ export function printTable(
   }
 }
 
-/** The columns that the terminal has room for. */
+/** Returns the indexes of the columns to show, dropping optional columns until the table fits the terminal. */
 function fitting(
   columns: readonly Column[],
   widths: readonly number[],

@@ -6,20 +6,23 @@ import { wrapped } from "./width.ts";
 
 type Style = Parameters<typeof styleText>[0];
 
-/** The streams of a command: those of the process, or of a test. */
+/** A command's standard streams, supplied by the process or by a test. */
 export interface Streams {
   readonly stdout: NodeJS.WriteStream;
   readonly stderr: NodeJS.WriteStream;
   readonly stdin: NodeJS.ReadStream;
 }
 
-/** Results go to stdout, everything else to stderr; colours only where a terminal shows them (NO_COLOR is respected). */
+/**
+ * Prints a command's output. Results go to stdout and everything else to stderr, so that results can be piped. Colours are
+ * used only on a terminal, and `NO_COLOR` is respected.
+ */
 export class Terminal {
   readonly streams: Streams;
   readonly json: boolean;
-  /** True if stdout is a stream of events. */
+  /** True with `--events`, which makes stdout a stream of JSON lines. */
   readonly hasEvents: boolean;
-  /** Who reads the advice. A command says here if its task has no file. */
+  /** How Dekuper was invoked and whether the task has a file, which decides how hints refer to settings. */
   caller: Caller = callerOf({}, {});
   isVerbose = false;
   private readonly invocation: Invocation;
@@ -35,45 +38,45 @@ export class Terminal {
     this.invocation = invocation;
   }
 
-  /** A line of the result. */
+  /** Prints a line of the command's result on stdout. */
   line(text = ""): void {
     this.streams.stdout.write(`${text}\n`);
   }
 
-  /** Prints one line of JSON, if stdout is a stream of events. */
+  /** Prints an event as one line of JSON. Does nothing without `--events`. */
   event(event: string, fields: object): void {
     if (this.hasEvents) this.line(JSON.stringify(JSON.parse(toJson({ event, ...fields }))));
   }
 
-  /** Prints a line that is not part of the result, except with --json. */
+  /** Prints a status line on stderr. Does nothing with `--json`. */
   note(text: string): void {
     if (!this.json) this.streams.stderr.write(`${text}\n`);
   }
 
-  /** Prints text that is not part of the result, broken between words on a terminal. Also with --json. */
+  /** Prints a message on stderr, even with `--json`. The text is word-wrapped on a terminal. */
   tell(text: string, style?: Style): void {
     const { stderr } = this.streams;
     for (const line of wrapped(this.typed(text), stderr.isTTY === true ? stderr.columns : undefined))
       stderr.write(`${style === undefined ? line : this.paintNote(style, line)}\n`);
   }
 
-  /** Prints a warning on stderr, also with --json. */
+  /** Prints a warning on stderr, even with `--json`. */
   warn(text: string): void {
     this.tell(text, "yellow");
   }
 
-  /** Text of the result, broken between words on a terminal. */
+  /** Prints a paragraph of the result on stdout, word-wrapped on a terminal. */
   paragraph(text: string, style?: Style): void {
     for (const line of wrapped(this.typed(text), this.columns))
       this.line(style === undefined ? line : this.paint(style, line));
   }
 
-  /** Paints for stdout. */
+  /** Styles text if stdout supports colours. */
   paint(style: Style, text: string): string {
     return styleText(style, text, { stream: this.streams.stdout });
   }
 
-  /** Paints for stderr. */
+  /** Styles text if stderr supports colours. */
   paintNote(style: Style, text: string): string {
     return styleText(style, text, { stream: this.streams.stderr });
   }
@@ -86,12 +89,12 @@ export class Terminal {
     return this.paint("bold", text);
   }
 
-  /** Suggests the next `dekuper` commands, as the user can type them here. */
+  /** Suggests the `dekuper` commands to run next, in a form that the user can paste. */
   next(...commands: readonly string[]): void {
     if (commands.length > 0) this.nextAfter("", ...commands);
   }
 
-  /** The same, after something that the user must do first. */
+  /** Suggests commands like `next`, preceded by a manual step that the user must take first. */
   nextAfter(step: string, ...commands: readonly string[]): void {
     const steps =
       step === "" ? [] : wrapped(this.typed(step), this.columns && this.columns - "next: ".length);
@@ -104,17 +107,17 @@ export class Terminal {
     }
   }
 
-  /** Rewrites the commands in a text as the user can type them here. */
+  /** Rewrites the `dekuper` commands in a text to match how the user starts the CLI, such as `npx dekuper`. */
   typed(text: string): string {
     return text.replace(/(^|`)dekuper /g, `$1${this.invocation.program} `);
   }
 
-  /** Width of the terminal. Undefined if stdout is not a terminal: nothing is cut then. */
+  /** The terminal's width. Undefined if stdout is not a terminal, in which case output is not fitted to a width. */
   get columns(): number | undefined {
     return this.streams.stdout.isTTY === true ? this.streams.stdout.columns : undefined;
   }
 
-  /** Whether a person can be asked. */
+  /** True if the user can be prompted: stdin and stderr are terminals, and the output is not JSON. */
   get isInteractive(): boolean {
     return !this.json && this.streams.stdin.isTTY === true && this.streams.stderr.isTTY === true;
   }

@@ -20,7 +20,7 @@ export function padStart(text: string, width: number): string {
   return " ".repeat(Math.max(0, width - widthOf(text))) + text;
 }
 
-/** A text in lines of at most this width, broken between words. */
+/** Word-wraps a single line to a width of `room` columns. */
 export function brokenInto(text: string, room: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(" ")) {
@@ -32,7 +32,7 @@ export function brokenInto(text: string, room: number): string[] {
   return lines;
 }
 
-/** The lines of a text, each broken to a width. Without a width, only the text's own line ends count. */
+/** Splits text at its newlines, and word-wraps each line to `room` columns if a width is given. */
 export function wrapped(text: string, room: number | undefined): string[] {
   return text.split("\n").flatMap((line) => brokenInto(line, room || Number.POSITIVE_INFINITY));
 }

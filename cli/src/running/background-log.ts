@@ -1,18 +1,18 @@
 import { statSync } from "node:fs";
 import type { Reporter } from "./reporter.ts";
 
-/** Beyond this size, a background supervisor's log gets only the supervisor's own messages. */
+/** Once a background supervisor's log file has this many bytes, it gets only the supervisor's messages and no task output. */
 const TASK_OUTPUT_LIMIT = 2 ** 20;
 
 const NOTICE = "\nThis file omits the rest of the task's output. `dekuper logs` shows it.";
 
-/** Wraps `show`, so that a talkative task cannot fill the disk through the file into which this process prints. */
+/** Wraps an event printer to drop the task's output once `logFile` is full, so that a verbose task cannot fill the disk. */
 export function withBoundedLog(show: Reporter["show"], logFile: string): Reporter["show"] {
   let isFull = false;
   return async (event) => {
     if (event.kind !== "log" && event.kind !== "gap") return show(event);
     if (isFull) return;
-    // A deleted file would grow unseen.
+    // Treat a deleted log file as full: it is still open, so it would keep growing unnoticed.
     isFull = (statSync(logFile, { throwIfNoEntry: false })?.size ?? TASK_OUTPUT_LIMIT) >= TASK_OUTPUT_LIMIT;
     return show(isFull ? { kind: "message", words: NOTICE, isWarning: false } : event);
   };

@@ -1,4 +1,8 @@
-/** The background supervisor is `dekuper attach` in a process of its own. All that it needs is in the runs' records. */
+/**
+ * Keeps runs supervised after the foreground command exits, whether through `--detach`, Ctrl-C or a closed terminal. The
+ * background supervisor is `dekuper attach` in a detached process, and reads everything it needs from the runs' records.
+ * Requests to stop, extend or move a run are recorded there too, so it can finish those that a command leaves pending.
+ */
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,16 +19,16 @@ import { TASK_FLAGS } from "./task-flags.ts";
 const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 
 const POLL_INTERVAL_MS = 50;
-/** For how long a command repeats a wish that gets no answer, before it leaves that to the background. In milliseconds. */
+/** How long a command retries an unanswered stop, extend or move before a background supervisor takes over, in milliseconds. */
 export const PATIENCE_MS = 15_000;
 
-/** The process that supervises runs now. Missing values: they have ended. */
+/** The process that supervises detached runs. Both fields are undefined if the runs have already ended. */
 export interface Background {
   readonly pid: number | undefined;
   readonly logFile: string | undefined;
 }
 
-/** Starts a command line with this command's market and key, in a process that outlives this one. `log` names its log. */
+/** Starts `dekuper` in a detached process with this command's market and key. `log` is the base name of its log file. */
 async function startInBackground(
   context: CommandContext,
   args: readonly string[],
@@ -33,7 +37,7 @@ async function startInBackground(
   const { folder, account } = await context.dekuper();
   const { network, key } = context.options;
   const logFile = join(folder, "supervisors", `${log}.log`);
-  // It cannot ask for the password of a keystore. Only this user can read its environment.
+  // The child cannot prompt for a keystore password, so pass the key in its environment, which only this user can read.
   const own = (key ?? context.env.DEKUPER_KEY) && {
     DEKUPER_KEY: bytesToHex(account.signers[0].key.reveal()),
   };
@@ -56,29 +60,29 @@ async function startInBackground(
 const startSupervisor = (context: CommandContext, runs: readonly RunHandle[]): Promise<LocalProcess> =>
   startInBackground(context, ["attach", ...runs.map(({ id }) => id), "--yes"], `${runs[0]?.id}`);
 
-/** Leaves a standby for the next run on the machine that a run keeps. Without one, that run only starts more slowly. */
+/** Leaves a standby process running to speed up the next run on a kept machine. Errors are ignored, as it is optional. */
 export async function leaveStandby(context: CommandContext, { id, admission }: RunHandle): Promise<void> {
-  // ssh may ask for a passphrase, and would find no terminal there.
+  // Skip tasks with `git+ssh:` dependencies: ssh may prompt for a passphrase, and a standby process has no terminal.
   if (admission.task?.inputFacts?.commits.some((address) => address.startsWith("git+ssh:"))) return;
   if (context.held !== undefined) context.held.kept = id;
   else if (context.standby !== undefined)
     await startInBackground(context, ["standby", id], "standby").catch(() => undefined);
 }
 
-/** Tells whether a run is open, or has a wish that is. */
+/** Returns true if a run is unfinished, or still has a pending request such as a stop. */
 export const needsSupervisor = (record: RunRecord): boolean => !record.isClosed || hasOpenRequest(record);
 
 const hasOpenRequest = ({ wishes }: RunRecord): boolean =>
   wishes.some(({ settledAt }) => settledAt === undefined);
 
-/** Hands runs to a background supervisor, unless they have one, and returns once it has them all. Throws if it ends before. */
+/** Hands unsupervised runs to a background supervisor, and waits until it has taken them all. Throws if it exits first. */
 export async function detach(
   context: CommandContext,
   runs: readonly RunHandle[],
   started?: LocalProcess,
 ): Promise<Background> {
   const { account } = await context.dekuper();
-  /** Undefined for a run that needs a supervisor, and has none. */
+  /** Returns a run's supervisor, `{}` if the run needs none, or undefined if it needs one and has none. */
   const holderOf = async ({ id }: RunHandle) => {
     const record = await account.load(id);
     return (await account.host.locks.supervisorOf(record)) ?? (needsSupervisor(record) ? undefined : {});
@@ -86,7 +90,7 @@ export async function detach(
   await Promise.all(runs.map((run) => run.release()));
   const before = await Promise.all(runs.map(holderOf));
   const records = await Promise.all(runs.map(({ id }) => account.load(id)));
-  // Somebody must bring a wish to a controller.
+  // A managed run also needs a local process while a pending request has to be delivered to its controller.
   const orphans = runs.filter(
     (_, at) =>
       before[at] === undefined || (before[at].isController && hasOpenRequest(records[at] as RunRecord)),
@@ -97,7 +101,7 @@ export async function detach(
     const holders = await Promise.all(runs.map(holderOf));
     if (holders.every(Boolean)) return holders.find((holder) => holder?.pid !== undefined) ?? {};
     if (isRunning) return undefined;
-    (await account.host.locks.take("room"))(); // on a full disk, this says what its log could not
+    (await account.host.locks.take("room"))(); // reports a full disk, which the child could not log
     throw new DekuperError(
       "COMPONENT_FAILED",
       "The background supervisor has ended, but the run continues.",
@@ -112,7 +116,7 @@ export async function detach(
   return { pid, logFile };
 }
 
-/** Gives the runs of a lost controller a background supervisor, whatever this command is about. */
+/** Starts a background supervisor for runs whose controller was lost. Any command that notices the loss does this. */
 export async function takeOver(context: CommandContext, ids: readonly Hex[]): Promise<void> {
   const dekuper = await context.dekuper();
   const runs = ids.map((id) => dekuper.handle(id));
@@ -121,7 +125,7 @@ export async function takeOver(context: CommandContext, ids: readonly Hex[]): Pr
   );
 }
 
-/** Stops runs although the command has been interrupted. What gets no answer is left to the background. */
+/** Stops runs even though the command's signal has aborted. A background supervisor retries any stop that gets no response. */
 async function stopAll(context: CommandContext, runs: readonly RunHandle[]): Promise<void> {
   const dekuper = await context.dekuper();
   context.progress.step("stopping");
@@ -134,8 +138,9 @@ async function stopAll(context: CommandContext, runs: readonly RunHandle[]): Pro
 }
 
 /**
- * Does work that supervises runs in the foreground. After Ctrl-C, SIGTERM or a closed terminal, the background takes them over,
- * or with `stopsOnExit` they are stopped. `runs` grows while the work submits them. `name` is what the user can type for them.
+ * Runs `work`, which supervises runs in the foreground. On Ctrl-C, SIGTERM or a closed terminal, hands the runs to a
+ * background supervisor, or stops them if `stopsOnExit` is set. `work` may add to `runs` as it submits them. `name`
+ * returns the name to use in suggested commands.
  */
 export async function inForeground<Result>(
   context: CommandContext,
@@ -153,7 +158,7 @@ export async function inForeground<Result>(
   const { out, progress, signal, env } = context;
   const isInterrupted = () => signal.reason instanceof Interrupt && env[BACKGROUND_LOG] === undefined;
   let started: Promise<LocalProcess | undefined> | undefined;
-  // A second Ctrl-C ends this process at once, so the next supervisor starts first.
+  // Start the background supervisor on the first Ctrl-C, because a second one exits this process immediately.
   const handOver = (): void => {
     const isManaged = runs.every(({ admission }) => admission.proposal?.controller);
     if (isInterrupted() && !stopsOnExit && !isManaged)
@@ -197,7 +202,10 @@ export async function inForeground<Result>(
   }
 }
 
-/** Does work that records wishes. If one gets no answer, or the user interrupts, a background supervisor goes on with it. */
+/**
+ * Runs `work`, which records requests to stop, extend or move runs. If a request gets no response, or the user interrupts,
+ * a background supervisor finishes it.
+ */
 export async function withRequests<Result>(
   context: CommandContext,
   runs: readonly RunHandle[],

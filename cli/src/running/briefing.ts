@@ -7,7 +7,7 @@ import { chosenOffersOf, shortfallWith } from "./offers.ts";
 import { proposalWarnings, taskFields } from "./print-plan.ts";
 import { shortFields, titleOf } from "./short-plan.ts";
 
-/** What the user must know before a hire, as JSON. The keys are documented in docs/json.md. */
+/** Returns the command, setup and warnings that the user should see before a launch. See docs/json.md for the fields. */
 export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>[0], found?: Proposal) {
   const warnings = warningsOf(task, (found && chosenOffersOf(found)?.chosen) ?? []);
   return {
@@ -23,7 +23,7 @@ export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>
   };
 }
 
-/** Prints the plan on stderr, also with --json. The line of the hire, which follows, has the provider and the price. */
+/** Prints the plan on stderr, even with `--json`. It omits the provider and the price, which the launch message gives next. */
 export function printBriefing(out: Terminal, found: Proposal): void {
   out.tell(`${found.task.spec.name}: ${titleOf(found)}`);
   for (const [label, text] of out.isVerbose ? taskFields(found) : shortFields(found, [])) {

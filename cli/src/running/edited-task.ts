@@ -1,4 +1,4 @@
-/** What a script's command line changes in a task file that the user has edited, for one run. */
+/** Applies a script's command-line arguments to a task file that the user has edited. The file on disk is not changed. */
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import {
   gitIgnoredInputWarnings,
@@ -11,12 +11,12 @@ import { projectFiles } from "@dekuper/client/node";
 import { DekuperError, isListOfLines, type TaskFile } from "@dekuper/protocol";
 import { quoted } from "../invocation.ts";
 
-/** What `interpreterPrefixFor` returns, at the beginning of a saved command. */
+/** Matches the interpreter that `interpreterPrefixFor` puts at the start of a task file's command. */
 const STARTER = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*)(?= \S+$| '[^']*'$)/;
-/** Bytes of a shell script that decide which program starts it. */
+/** How many bytes of a shell script are read to choose its interpreter. */
 const SEARCHED_BYTES = 256 * 1024;
 
-/** A path as the SDK takes it: from the root, with `/` between names. */
+/** Returns a path relative to `root` with `/` separators, as the SDK expects. */
 export const within = (root: string, path: string): string => relative(root, path).split(sep).join("/");
 export const isBelow = (root: string, path: string): boolean => within(root, path).split("/")[0] !== "..";
 
@@ -28,17 +28,17 @@ export const textOf = ({ command = "" }: TaskFile): string =>
       : command.map(quoted).join(" ");
 
 interface Typed {
-  /** Absolute paths: of the task file, the script, and the folder in which the user is. */
+  /** The absolute paths of the task file (`path`), the script (`script`) and the working directory (`here`). */
   readonly path: string;
   readonly script: string;
   readonly here: string;
-  /** Undefined: the file's own arguments hold. */
+  /** The script's arguments from the command line, or undefined to keep those in the task file. */
   readonly args: readonly string[] | undefined;
-  /** Variables that the arguments may name. */
+  /** The names of the sweep variables that the arguments may refer to. */
   readonly variables: readonly string[];
 }
 
-/** Replaces what follows the script in the command. Paths among the new arguments mean what they mean where they were typed. */
+/** Replaces the script's arguments in the task's command. Paths among them are resolved from the user's working directory. */
 export async function editedTask(file: TaskFile, typed: Typed): Promise<TaskFile> {
   const { path, script, here, args, variables } = typed;
   const source = script.endsWith(".sh")
@@ -64,7 +64,10 @@ export async function editedTask(file: TaskFile, typed: Typed): Promise<TaskFile
   };
 }
 
-/** A shell script's `starter` follows its `#!` line. */
+/**
+ * Rewrites the task's command with new script arguments. `starter` is the interpreter that a shell script's `#!` line
+ * selects.
+ */
 function withArguments(
   file: TaskFile,
   { path, script }: Typed,

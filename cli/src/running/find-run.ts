@@ -1,3 +1,9 @@
+/**
+ * Resolves command-line arguments to runs, and formats runs as arguments for suggested commands. Run names are not unique,
+ * so a name prefers active runs, and then the project nearest to the working directory. If several active runs still
+ * match, the command fails instead of guessing.
+ */
+
 import { isAbsolute, relative, resolve, sep } from "node:path";
 import type { RunOverview } from "@dekuper/client";
 import { type Namesake, poll, type RunRecord, requireNotSuperseded } from "@dekuper/client/internal";
@@ -8,9 +14,9 @@ import { formatCost, formatTime } from "../output/format.ts";
 import { type Session, sessionFor } from "../session.ts";
 
 /**
- * Finds the run for an argument: a name, or the beginning of an id. Without an argument, returns the newest run. A name means an
- * active run before an ended one, and this project's before another's. Throws `USAGE` if it fits several active runs.
- * `runs`: the account's, if the caller has them.
+ * Finds a run by its name or an id prefix, or the newest run if `text` is empty. A name prefers active runs to ended ones,
+ * and this project's runs to others. Throws `USAGE` if several active runs match. Pass `runs` if the account's runs are
+ * already loaded.
  */
 export function findRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
   const among = (called: readonly RunOverview[]): RunOverview | undefined => {
@@ -30,7 +36,10 @@ export function findRun(session: Session, text: string, runs?: readonly RunOverv
   return session.dekuper.find(text, { among, runs });
 }
 
-/** `findRun` for several arguments. The name of a sweep means its active trials, and with `isWhole` all of its last submission. */
+/**
+ * Like `findRun`, for several arguments. A sweep's name selects its active trials, or with `isWhole` all trials of its
+ * last submission.
+ */
 export async function findRuns(
   session: Session,
   texts: readonly string[],
@@ -56,7 +65,10 @@ export async function findRuns(
 
 const POLL_INTERVAL_MS = 250;
 
-/** `findRun` for a command that talks to the run's providers. `waits`: until it has some. Returns the session of the run's key too. */
+/**
+ * Finds a run that has providers, and returns it with the session of the key that ordered it. With `waits`, waits for a
+ * queued run to get a provider.
+ */
 export async function openRun(
   context: CommandContext,
   text: string,
@@ -88,26 +100,27 @@ export async function openRun(
   return { run, session: sessionFor(session, run.consumer) };
 }
 
-/** Returns what a user can type for a run here and now: its name if that means this run, else the beginning of its id. */
+/** Returns an argument that selects exactly this run: its name if that currently resolves to the run, or else its short id. */
 export async function handleOf(session: Session, run: RunOverview): Promise<string> {
   const meant = await findRun(session, nameOf(run)).catch(() => undefined);
   return meant?.id === run.id ? nameOf(run) : idOf(run);
 }
 
-/** Returns what a user can type for a run: its name, or the beginning of its id. */
+/** Returns a run's name if it is valid as a command-line argument, or else its short id. */
 export const nameOf = (run: Pick<RunOverview, "name" | "id" | "allowance">): string =>
   /^[a-z0-9][a-z0-9-]*$/.test(run.name) ? ofAllowance(run) : idOf(run);
 
-/** Puts the name of a run's allowance before its own, or before its sweep's. */
+/** Prefixes the name of a run or sweep with its allowance, if it has one, as in `ALLOWANCE/NAME`. */
 export const ofAllowance = (run: Pick<RunOverview, "name" | "allowance">, name = run.name): string =>
   run.allowance === undefined ? name : `${run.allowance}/${name}`;
 
-/** The beginning of a run's id, with its number on a kept machine. */
+/** Shortens a run's id, preserving the suffix that numbers successive runs on a kept machine. */
 export const idOf = ({ id }: Pick<RunOverview, "id">): string => id.slice(0, 10) + id.slice(66);
 
 /**
- * Measures how well a run belongs to the folder in which the user is: 0 if not at all. It belongs to its project with all
- * folders below, to the folder in which it was started, and to its repository. The deepest folder has the highest number.
+ * Scores how closely a run is related to the working directory `here`, or returns 0 if it is unrelated. The run's project
+ * folder scores highest, then the folder it was started in. Elsewhere inside its project or repository, the deeper of two
+ * enclosing folders scores higher.
  */
 export function nearness({ project, root, startedIn }: RunRecord["origin"], here: string): number {
   if (project === here) return here.length + 2;
@@ -115,7 +128,7 @@ export function nearness({ project, root, startedIn }: RunRecord["origin"], here
   return [project, root].find((folder) => folder !== undefined && isWithin(here, folder))?.length ?? 0;
 }
 
-/** Returns a path as the user would type it here. */
+/** Makes a path relative if it is inside the working directory, and otherwise returns it unchanged. */
 export function typedPath(path: string): string {
   return isWithin(path, resolve(".")) ? relative(".", path) || "." : path;
 }
@@ -125,7 +138,7 @@ function isWithin(path: string, folder: string): boolean {
   return way.split(sep)[0] !== ".." && !isAbsolute(way);
 }
 
-/** Describes an active run in one line, so that the user can tell it from others of its name. */
+/** Describes an active run in one line, so that the user can tell it apart from other runs with the same name. */
 export function runLine({ token }: Session, run: RunOverview): string {
   const { project, startedIn } = run.record?.origin ?? {};
   const folder = run.record?.foreign ? undefined : (project ?? startedIn);
@@ -137,7 +150,7 @@ export function runLine({ token }: Session, run: RunOverview): string {
   return `${run.taskId.slice(0, 10)} since ${formatTime(run.startedAt)}, ${price}, from ${from}${whose}`;
 }
 
-/** Says which runs of a name are active, with a line for each. */
+/** Describes the active runs that have the same name as a new run, with one line for each. */
 export function describeNamesake(session: Session, namesakes: readonly Namesake[]): string {
   const texts = [...Map.groupBy(namesakes, ({ run }) => run.name)].map(([name, found]) => {
     const heads = {

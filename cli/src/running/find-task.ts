@@ -1,4 +1,9 @@
-/** Finds the task that a command line means: a task file, a script with its own task file, or any command. */
+/**
+ * Turns the arguments of `dekuper run` into a task. They may name a task file, a script, or any command after `--`. For
+ * scripts and commands, the task is inferred from the project, unless the script has a task file that the user has edited.
+ * Nothing is written to disk here.
+ */
+
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, parse, relative, resolve } from "node:path";
 import { inferTask } from "@dekuper/client";
@@ -14,18 +19,18 @@ import type { NamedTask } from "./task-flags.ts";
 
 /** The flags that decide how a script starts. */
 export interface ScriptOptions {
-  /** Such as `H100` or `8x H100`. */
+  /** The GPUs of each worker, such as `H100` or `8x H100`. */
   readonly gpu?: string | undefined;
   readonly workers?: string | undefined;
-  /** Such as `lr=1e-3,1e-4`. */
+  /** The values of the `--sweep` flags, such as `lr=1e-3,1e-4`. */
   readonly sweep?: readonly string[] | undefined;
-  /** How many arguments follow `--`. Undefined without that mark. */
+  /** How many arguments follow `--`, or undefined if the command line has no `--`. */
   readonly afterDashes?: number | undefined;
   /** The names of the market's images. */
   readonly images?: readonly string[] | undefined;
 }
 
-/** Throws `USAGE` if arguments follow a task file. `here`: the folder in which the user is. */
+/** Resolves arguments to a task, relative to the working directory `here`. Throws `USAGE` if arguments follow a task file. */
 export async function findTask(
   words: readonly string[],
   options: ScriptOptions,
@@ -64,7 +69,10 @@ async function isProgram(path: string): Promise<boolean> {
   return /^(#!|.ELF)/.test(buffer.toString("latin1"));
 }
 
-/** Returns the project of the folder in which the user is. Outside of any, that folder counts, unless all kinds of files share it. */
+/**
+ * Returns the project that contains the folder `here`. Outside any project, `here` is the root, and `isLoose` is set if it
+ * is a general-purpose folder that holds unrelated files.
+ */
 export function projectAt(
   here: string,
 ): { root: string } & Pick<TaskRequest, "files" | "folder" | "isLoose"> {
@@ -76,7 +84,7 @@ export function projectAt(
 
 const sweptOf = ({ sweep = [] }: ScriptOptions): string[] => sweep.map((one) => one.replace(/=.*/s, ""));
 
-/** Its task file exists nowhere. */
+/** Infers a task for an arbitrary command. No task file is written at the returned `path`. */
 export async function commandTask(
   command: readonly string[],
   options: ScriptOptions & Pick<TaskRequest, "name">,
@@ -88,7 +96,7 @@ export async function commandTask(
   return { path: join(root, "dekuper.task.yaml"), file };
 }
 
-/** The task file of `train.py` is `train.task.yaml` beside it. */
+/** Returns the task for a script. The task file of `train.py` is `train.task.yaml` in the same folder. */
 async function scriptTask(
   [named = "", ...args]: readonly string[],
   options: ScriptOptions,
@@ -98,7 +106,7 @@ async function scriptTask(
   const project = projectRootOf(dirname(script));
   const isNearby = isBelow(here, script) && !isSharedFolder(here) && relative(here, script) === join(named);
   const root = project ?? (isNearby ? here : dirname(script));
-  // Typed outside of its project, it starts in its own folder.
+  // If the user is outside the script's project, the script starts in its own folder.
   const start = isBelow(root, here) ? here : dirname(script);
   const path = join(dirname(named), `${parse(named).name}.task.yaml`);
   const files = projectFiles(root);
@@ -136,7 +144,7 @@ async function scriptTask(
   };
 }
 
-/** A script without arguments gets those of its last run, if that started in the same folder. */
+/** Reuses the arguments of a script's last run when none are given, provided that both runs start in the same folder. */
 function withLastArguments(made: TaskFile, saved: TaskFile, script: string): TaskFile {
   const [now, last] = [made, saved].map((file) => splitAtArguments(textOf(file), script));
   const folderOf = (before: string): string | undefined => /^cd .* && /.exec(before)?.[0];

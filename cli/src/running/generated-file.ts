@@ -1,4 +1,9 @@
-/** The task files that the command writes. It makes one anew at each run, until the user has edited it. */
+/**
+ * Reads and writes the task files that the CLI generates, such as `train.task.yaml`. The first line holds a checksum of
+ * the rest. While the checksum matches, each run regenerates the file; once the user has edited it, it is never
+ * overwritten.
+ */
+
 import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { basename, dirname, isAbsolute, relative, resolve } from "node:path";
@@ -20,14 +25,14 @@ function yamlOf({ inferred: _, translated: __, ...file }: TaskFile): string {
   return stringify(ordered, { lineWidth: 0 });
 }
 
-/** `maker`: the command that makes it. */
+/** Renders a task as YAML under a checksum header. `maker` is the command that the header names as the file's source. */
 export function generatedText(file: TaskFile, maker: string): string {
   const body = yamlOf(file);
   const by = maker.replace(/\p{Cc}/gu, " ");
   return `# Made by \`${by}\`, anew at each run until you edit it (${checksumOf(body)}).\n${body}`;
 }
 
-/** Undefined if there is none. A file without a checksum counts as edited. */
+/** Reads a generated task file, or returns undefined if it does not exist. A wrong or missing checksum marks it as edited. */
 export async function readOwnTaskFile(
   path: string,
 ): Promise<{ readonly text: string; readonly file: TaskFile; readonly isEdited: boolean } | undefined> {
@@ -35,27 +40,33 @@ export async function readOwnTaskFile(
     if (error.code !== "ENOENT") throw error;
   });
   if (read === undefined) return undefined;
-  const text = read.replaceAll("\r\n", "\n"); // as git may check it out
+  const text = read.replaceAll("\r\n", "\n"); // git may check the file out with CRLF line endings
   const [header = "", checksum] = HEADER.exec(text) ?? [];
   const isEdited = checksum !== checksumOf(text.slice(header.length));
   return { text, file: parseTaskFile(read, basename(path)), isEdited };
 }
 
-/** Writes the task file if it is new or has changed. Call it after the hire, to save only settings that a provider accepted. */
+/**
+ * Writes the task file if it is new or has changed. Call this after the launch, to save only settings that a provider
+ * accepted.
+ */
 export async function saveTask(
   { path, text, isNew }: NamedTask,
   note: (line: string) => void,
 ): Promise<void> {
-  // The user may have edited it while the plan waited for an answer.
+  // Check again for edits: the user may have changed the file while the confirmation prompt was open.
   if (text === undefined || (await readOwnTaskFile(path).catch(() => ({ isEdited: true })))?.isEdited) return;
   const isSaved = await writeFile(path, text).then(
     () => true,
-    () => false, // the run is paid, and does not need the file
+    () => false, // ignore the error: the run is already paid for, and does not need the file
   );
   if (isNew && isSaved) note(`Saved ${path}. Edit it to change how the task runs.`);
 }
 
-/** `--save`: writes a task as a new file of the user's own. `from`: the task file that its paths start at. */
+/**
+ * Implements `--save`: writes a task to a new file that is never regenerated. `from` is the original task file, to which
+ * the input paths are relative.
+ */
 export async function saveAs(path: string, file: TaskFile, from: string): Promise<void> {
   const moved = (named: string): string =>
     isRemote(named) || isAbsolute(named) || /^~(?:$|[/\\])/.test(named)

@@ -1,26 +1,37 @@
+/**
+ * For a run that spans several providers, describes the bandwidth between them in the plan, and estimates how often
+ * `dekuper.torch` can synchronize a model over the slowest connection.
+ */
+
 import type { FoundOffers, PreparedTask } from "@dekuper/client/internal";
 import { formatSeconds } from "../output/format.ts";
 
-/** Size of the exchange, and parameters of the model, that the plan takes as examples. */
+/** The size that the plan's examples assume: a transfer of 1 GB, or a model with a billion parameters. */
 const EXAMPLE_SIZE = 1e9;
-/** What `dekuper.torch` sends to each other provider in its sparsest sync and in its last, and the share of the time that it aims at. */
+/**
+ * The bytes per parameter that `dekuper.torch` sends to each other provider in its sparsest model sync and in its final
+ * one, and the fraction of the run's time that it aims to spend syncing.
+ */
 const SYNC = { bytesPerParameter: 0.046, lastBytesPerParameter: 1, share: 0.04 } as const;
 
 type Linked = Pick<FoundOffers, "ways" | "hires"> & { readonly task: Pick<PreparedTask, "spec"> };
 
 const slowestOf = ({ ways }: Linked): number => Math.min(...ways.map(({ bytesPerSecond }) => bytesPerSecond));
 
-/** The model's size is known only once it runs. Figures are null if the rate could not be measured. */
+/**
+ * The estimated cost of model syncs, per billion parameters because the model's size is unknown before the run. The
+ * estimates are null if the bandwidth could not be measured.
+ */
 interface Syncs {
   readonly share: number;
   readonly secondsPerBillionParameters: number | null;
-  /** How many fit into the time limit. */
+  /** How many syncs of a billion-parameter model fit into the run's time limit. */
   readonly countForBillionParameters: number | null;
-  /** With more to train, the syncs are so few that one provider is better. */
+  /** The number of trainable parameters above which syncs are so rare that a single provider is better. */
   readonly mostParameters: number | null;
 }
 
-/** Returns what the line allows the syncs of a task with `dekuper.torch`. */
+/** Estimates model syncs from the bandwidth between providers. Returns undefined unless the task uses `dekuper.torch`. */
 export function syncsOf(found: Linked): Syncs | undefined {
   if (found.ways.length === 0 || !found.task.spec.needs?.includes("torch")) return undefined;
   const rate = slowestOf(found) / (found.hires - 1);
@@ -30,12 +41,12 @@ export function syncsOf(found: Linked): Syncs | undefined {
     share: SYNC.share,
     secondsPerBillionParameters: measured(seconds),
     countForBillionParameters: measured(Math.floor(duration / seconds)),
-    // Half of the time for the last sync leaves room for eleven others.
+    // If the final sync takes half of the time limit, about eleven sparse syncs fit into the other half.
     mostParameters: measured(Math.floor((rate * duration) / 2 / SYNC.lastBytesPerParameter)),
   };
 }
 
-/** Describes the slowest connection between several providers, and what syncs take over it. */
+/** Returns the plan's lines about the slowest connection between providers, and the cost of model syncs over it. */
 export function linkFields(found: Linked): [string, string][] {
   if (found.ways.length === 0) return [];
   const [rate, syncs] = [slowestOf(found), syncsOf(found)];

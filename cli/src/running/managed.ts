@@ -1,4 +1,4 @@
-/** What the command reads and says for managed runs. */
+/** The flags and output for managed runs, which a rented controller supervises instead of the user's machine. */
 import type { Proposal, RunOptions, RunOverview } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import { formatBytes, formatCost, formatSeconds, shortAddress } from "../output/format.ts";
@@ -9,7 +9,7 @@ export interface ManagedFlags {
   readonly controller?: readonly string[] | undefined;
 }
 
-/** Whoever names a controller wants one. */
+/** Converts the flags to SDK options. `--controller` implies `--managed`. */
 export function managedOf({ managed, controller }: ManagedFlags): Pick<RunOptions, "managed" | "controller"> {
   return {
     managed: managed === true || controller !== undefined,
@@ -17,13 +17,13 @@ export function managedOf({ managed, controller }: ManagedFlags): Pick<RunOption
   };
 }
 
-/** Returns the flags as a user types them. */
+/** Turns `--managed` and `--controller` back into arguments for a suggested command. */
 export function describeManaged(flags: ManagedFlags): string[] {
   const { managed, controller = [] } = managedOf(flags);
   return managed ? ["--managed", ...controller.flatMap((node) => ["--controller", node])] : [];
 }
 
-/** The lines of a plan about its controller. */
+/** Returns the plan's lines about a managed run's controller: its price, and what its provider is trusted with. */
 export function controllerFields({ controller, token, trials }: Proposal): [string, string][] {
   if (controller === undefined) return [];
   const { provider, ratePerHour, atMost, seconds, waitSeconds, roomBytes, allowance, total } = controller;
@@ -39,14 +39,14 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
   ];
 }
 
-/** The keys are documented in docs/managed.md. */
+/** Returns the `controller` field of a plan's JSON output, which is documented in docs/managed.md. */
 export function controllerJson({ controller }: Proposal): object {
   if (controller === undefined) return {};
   const { offer: _, ...shown } = controller;
   return { controller: shown };
 }
 
-/** Describes the controller of a run for `show`. */
+/** Describes a managed run's controller for `dekuper show`. */
 export function describeController(
   { controller, supervisor }: RunOverview,
   provider: string | undefined,

@@ -10,7 +10,7 @@ import {
 import { costOf } from "@dekuper/protocol";
 import { syncsOf } from "./link-fields.ts";
 
-/** Returns the providers that the run would hire, with their workers and their price together. Undefined if there are too few. */
+/** Returns the offers that the run would order, with their total workers and hourly price, or undefined if there are none. */
 export function chosenOffersOf({ offers, hires }: FoundOffers) {
   const chosen = offers.slice(0, hires);
   if (chosen.length === 0) return undefined;
@@ -34,14 +34,14 @@ export function costWith({ ratePerHour }: Pick<FoundOffer, "ratePerHour">, { tas
   };
 }
 
-/** Tells whether the balance ends before the run does, or before all its trials do. */
+/** Returns the shortfall if the balance would run out before the run, or all trials of a sweep, reach the time limit. */
 export function shortfallWith(found: Proposal): Shortfall | undefined {
   const { task, account, trials } = found;
   const hired = chosenOffersOf(found);
   return hired && shortfallOf(account, { ...task.order, ratePerHour: hired.ratePerHour * BigInt(trials) });
 }
 
-/** The keys are documented in docs/json.md. */
+/** Returns the task, offers and prices for `dekuper plan --json`. See docs/json.md for the fields. */
 export function offersJson(found: Proposal): Record<string, unknown> {
   const { task, offers, declined, account } = found;
   const hired = chosenOffersOf(found);

@@ -1,3 +1,9 @@
+/**
+ * Prints the plan that the user sees before paying: the task, the chosen providers, the maximum cost and all warnings. The
+ * compact default layout comes from short-plan.ts. `--verbose` prints the task in full, with the offers and the reasons
+ * why other providers declined.
+ */
+
 import type { Proposal } from "@dekuper/client";
 import {
   describeCommand,
@@ -31,7 +37,7 @@ import { type Field, fetchFields, secretFields, shortFields, titleOf } from "./s
 const SHOWN = 8;
 const SHOWN_DECLINED = 20;
 
-/** Maximum number of unsent files to name. */
+/** The maximum number of paths to list among those excluded from the upload. */
 const SHOWN_NAMES = 6;
 
 /** Describes which files the provider gets, and which it does not. */
@@ -47,7 +53,7 @@ function inputFields(facts: InputSummary): [string, string | undefined][] {
   ];
 }
 
-/** Names each worker's share. Of many workers, it names the smallest and the largest. */
+/** Describes how the inputs are split among workers. With many workers, shows only the smallest and the largest share. */
 function shareFields({ shares = [] }: InputSummary): [string, string][] {
   const all = shares.map((share, rank) => ({ ...share, rank }));
   const bySize = all.toSorted((one, other) => one.bytes - other.bytes);
@@ -59,13 +65,13 @@ function shareFields({ shares = [] }: InputSummary): [string, string][] {
   return lines.map((line, at) => [at === 0 ? "split" : "", line]);
 }
 
-/** Lists the first files that are not sent. */
+/** Lists the first few paths that are excluded from the upload, and counts the rest. */
 function describeLeftOut({ leftOut }: InputSummary): string {
   const others = leftOut.length > SHOWN_NAMES ? ` and ${leftOut.length - SHOWN_NAMES} more` : "";
   return `${leftOut.slice(0, SHOWN_NAMES).join(", ")}${others}`;
 }
 
-/** Says that the balance ends before the run or the sweep does. Undefined if it is enough. */
+/** Returns a warning if the balance would run out before the run or sweep ends. */
 function balanceWarning(found: Proposal): string | undefined {
   const { token, trials } = found;
   const shortfall = shortfallWith(found);
@@ -100,7 +106,7 @@ export function printPlan(out: Terminal, found: Proposal, next = ""): void {
   for (const warning of warnings) out.paragraph(warning, "yellow");
 }
 
-/** Describes a task in full. */
+/** Returns the full description of a task, as `--verbose` shows it. */
 export function taskFields(found: Proposal): Field[] {
   const { task } = found;
   const { spec } = task;
@@ -124,7 +130,7 @@ export function taskFields(found: Proposal): Field[] {
   ];
 }
 
-/** Says in short who is hired, and for how much. */
+/** Returns the short plan's lines about the chosen providers and the cost. */
 function termFields(out: Terminal, found: Proposal): Field[] {
   const { offers, hires, token, warm, task } = found;
   const hired = chosenOffersOf(found);

@@ -1,7 +1,7 @@
 import type { FoundOffer, PreparedTask } from "@dekuper/client/internal";
 import { formatBytes, formatSeconds, formatTime } from "../output/format.ts";
 
-/** Describes where each named volume comes from, and what the hired provider keeps. */
+/** Returns the plan's lines about storage: where each named volume comes from, and what the chosen provider caches or keeps. */
 export function projectFields(
   { project, spec }: PreparedTask,
   hired: FoundOffer | undefined,
@@ -36,7 +36,7 @@ export function projectFields(
   return fields;
 }
 
-/** Warns that a newer copy of a volume may exist. */
+/** Returns a warning if a previously used provider does not respond, because it may hold a newer copy of a volume. */
 export function silenceWarning({ project }: PreparedTask): string | undefined {
   const silent = project?.silent ?? [];
   if (silent.length === 0 || project?.named.some(({ missed }) => missed)) return undefined;

@@ -11,7 +11,7 @@ export interface ProviderFlags {
   readonly region?: readonly string[] | undefined;
 }
 
-/** Throws `USAGE` for a node that is no address. */
+/** Converts the flags to the SDK's provider filter. Throws `USAGE` if a value of `--only` or `--never` is not an address. */
 export function choiceOfFlags({ only, never, region }: ProviderFlags): ProviderChoice {
   const addresses = (flag: string, texts?: readonly string[]) => texts?.map((text) => readNode(text, flag));
   return { only: addresses("--only", only), never: addresses("--never", never), region };
@@ -25,7 +25,7 @@ export function readNode(text: string, flag: string): Address {
   });
 }
 
-/** Returns the flags as a user types them. */
+/** Turns `--only`, `--never` and `--region` back into arguments for a suggested command. */
 export function describeProvider(flags: ProviderFlags): string[] {
   const names = ["only", "never", "region"] as const;
   return names.flatMap((name) => (flags[name] ?? []).flatMap((value) => [`--${name}`, quoted(value)]));

@@ -1,4 +1,8 @@
-/** What the command asks and says before money is spent. Every order passes here, also on a kept machine or in a sweep. */
+/**
+ * The prompts and messages that come before money is spent, implemented as callbacks for the SDK. Every launch passes
+ * through here, including sweeps and runs on a kept machine. On a terminal the user confirms the price; without one, the
+ * plan is printed on stderr and the launch proceeds.
+ */
 
 import type { Proposal, RunOptions } from "@dekuper/client";
 import type { FoundOffer, IfRunningChoice, Namesake, PreparedTask } from "@dekuper/client/internal";
@@ -14,13 +18,13 @@ import { chosenOffersOf, shortfallWith } from "./offers.ts";
 import { printPlan } from "./print-plan.ts";
 import type { Reporter } from "./reporter.ts";
 
-/** The flags of `dekuper run` that choose what happens to a running run of the same name. `--yes` does not. */
+/** The flags of `dekuper run` that decide what happens if a run of the same name is active. `--yes` implies neither. */
 export interface ChoiceFlags {
   readonly replace?: boolean | undefined;
   readonly new?: boolean | undefined;
 }
 
-/** Returns the SDK's options with which it asks the user. `more` gives further lines of a proposal's briefing. */
+/** Returns the SDK callbacks that prompt the user and report progress during a launch. `more` adds lines below the plan. */
 export function questionsOf(
   context: CommandContext,
   session: Session,
@@ -55,7 +59,10 @@ export function questionsOf(
   };
 }
 
-/** On a terminal, asks before a provider gets more money than was shown, or secrets for the first time. */
+/**
+ * Returns callbacks that ask before paying a higher rate than the plan showed, or before a provider first receives
+ * secrets. Returns none with `--yes` or without a terminal.
+ */
 export function hiringQuestions(
   context: CommandContext,
 ): Pick<RunOptions, "confirmRate" | "confirmProvider"> {
@@ -72,12 +79,12 @@ export function hiringQuestions(
   };
 }
 
-/** Shows what the user is about to order, and asks on a terminal. Throws if it cannot be ordered. */
+/** Prints the plan and, on a terminal, asks the user to confirm it. Throws if the task cannot be ordered. */
 async function agree(context: CommandContext, proposal: Proposal, lines: readonly string[]): Promise<void> {
   const { out } = context;
   const { problem, price, warm, stopped, trials, isWaiting, token, controller } = proposal;
   const hired = chosenOffersOf(proposal);
-  // A run that fits into a kept machine's lease spends nothing that the user has not agreed to.
+  // Do not ask if the run fits into a kept machine's existing lease, because the user has already agreed to that cost.
   const isAsked = out.isInteractive && warm?.seconds !== 0;
   context.progress.clear();
   if (!out.json && (problem !== undefined || isAsked)) {
@@ -114,7 +121,7 @@ async function agree(context: CommandContext, proposal: Proposal, lines: readonl
   else if (note !== undefined && !out.json) out.tell(note);
 }
 
-/** Shows what is running and asks until the answer is one of the choices. `preset` is the choice of an empty answer. */
+/** Asks whether to follow an active run of the same name, replace it, or pay for both. `preset` is the default answer. */
 async function choose(
   context: CommandContext,
   session: Session,
@@ -138,7 +145,7 @@ async function choose(
   });
 }
 
-/** Puts the SDK's refusal to hire beside a namesake into the command's words. */
+/** Rewrites the SDK's `RUN_EXISTS` error to list the runs of the same name and suggest flags. Other errors are returned as is. */
 export function inFlags(session: Session, error: unknown): unknown {
   const { namesakes = [] } = error as { readonly namesakes?: readonly Namesake[] };
   if (!isDekuperError(error, "RUN_EXISTS") || namesakes.length === 0) return error;
@@ -152,7 +159,7 @@ export function inFlags(session: Session, error: unknown): unknown {
   });
 }
 
-/** Names what a provider could misuse: secret variables, and the login for a private image. */
+/** Lists the credentials that a provider could misuse: secret variables, and the registry login for a private image. */
 function secretsOf({ spec, secrets = [] }: Pick<PreparedTask, "spec" | "secrets">): string[] {
   return [...secrets, ...(spec.login ? ["your registry login"] : [])];
 }

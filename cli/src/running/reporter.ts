@@ -22,7 +22,7 @@ const WORDS: Readonly<Record<RunPhase, string>> = {
   unknown: "running",
 };
 
-/** These appear with --json too. */
+/** The kinds of supervisor notice that count as warnings, and so are printed even with `--json`. */
 export const WARNINGS: readonly string[] = [
   "money-short",
   "unreadable",
@@ -32,15 +32,15 @@ export const WARNINGS: readonly string[] = [
   "provider-disk-full",
 ];
 
-/** Prints the logs of a run's workers on stdout, and what else happens on stderr. */
+/** Prints a run's events: the workers' logs on stdout, and progress and notices on stderr. */
 export class Reporter {
-  /** Names of several providers that get ready at the same time. */
+  /** The providers' names for the progress line, while several of them prepare the run at once. */
   together: string | undefined;
-  /** True once the user has heard that the balance is short. */
+  /** True once the user has been warned that the balance is too low. */
   hasWarnedOfBalance = false;
   /** Number of the run's workers. Set it before the first log arrives. */
   workers = 1;
-  /** Called when a run that has waited gets its provider, before its first log. */
+  /** Called when a queued run gets a provider, before its first log output. */
   onHired: (() => Promise<void>) | undefined;
   readonly #context: CommandContext;
   readonly #shown: ReturnType<typeof logFilter>;
@@ -57,7 +57,7 @@ export class Reporter {
     this.#asEvent = logEvents(context.out);
   }
 
-  /** Prints the event `started`. Programs expect it first, unless the run has to wait. */
+  /** Prints the `started` event. Programs that read `--events` expect it first, unless the run has to wait for a provider. */
   start(run: { readonly name: string; readonly taskId: string }): void {
     const { out } = this.#context;
     this.#isStarted = true;
@@ -142,7 +142,7 @@ export class Reporter {
       case "preparing":
         preparing(event.provider, event.doing);
         break;
-      case "sending": // while the node prepares itself
+      case "sending": // inputs are uploaded while the node prepares the run
         preparing(event.provider, `uploaded ${formatBytes(event.sent)} of ${formatBytes(event.total)}`);
         break;
       case "failed":

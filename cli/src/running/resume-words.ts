@@ -4,12 +4,12 @@ import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, plural } from "../output/format.ts";
 import { idOf } from "./find-run.ts";
 
-/** Number of changed inputs that the plan names. --json has all. */
+/** The maximum number of changed inputs that the plan lists. The `--json` output includes all of them. */
 const LISTED = 20;
-/** The same for replaced files. Only a whole data set has more. */
+/** The maximum number of replaced files that the plan lists. It is so high that only a whole data set exceeds it. */
 const LISTED_REPLACED = 200;
 
-/** The plan's lines about a resumed task. */
+/** Returns the plan's lines about what a run resumes from, and which files have changed since. */
 export function resumeFields(facts: ResumeSummary | undefined): (readonly [string, string])[] {
   if (facts === undefined) return [];
   const { from, savedAt, checkpointFiles, files, bytes, changedInputs, replacedFiles = [], notes } = facts;
@@ -35,7 +35,7 @@ export function resumeFields(facts: ResumeSummary | undefined): (readonly [strin
   ];
 }
 
-/** Tells a user who does not resume that there is saved work. */
+/** Returns a hint about `--resume` if the run starts from scratch although an earlier run has saved work. */
 export const describeUnusedWork = ({ unused }: Pick<Proposal, "unused">): Message | undefined =>
   unused &&
   msg`This starts from the beginning. With ${option("resume")} it continues from what run ${idOf(unused)} has saved.`;

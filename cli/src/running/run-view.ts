@@ -1,4 +1,4 @@
-/** One run as `list`, `show` and the statement give it. */
+/** Formats a run for `dekuper list`, `dekuper show` and `dekuper account statement`. */
 import type { RunOverview } from "@dekuper/client";
 import { endRuleOf } from "@dekuper/client/internal";
 import { MIN_SECONDS, type Token } from "@dekuper/protocol";
@@ -7,7 +7,7 @@ import type { Terminal } from "../output/terminal.ts";
 
 type End = NonNullable<RunOverview["end"]>;
 
-/** The keys are documented in docs/json.md. */
+/** A run as it appears in `--json` output. See docs/json.md for the fields. */
 export interface RunJson
   extends Omit<RunOverview, "record" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"> {
   readonly timeLimitAt: number | null;
@@ -31,7 +31,7 @@ export function runJson({
   };
 }
 
-/** The phase in colour, and for an ended run how it has ended. `kind`: as its provider says now. */
+/** Returns a coloured label for a run's phase, or for how it ended. Pass `kind` to use the outcome that the provider reports. */
 export function stateOf(
   out: Terminal,
   run: Pick<RunOverview, "phase" | "state" | "end">,
@@ -49,7 +49,7 @@ export function stateOf(
   return out.paint(isFailure ? "red" : kind === "succeeded" ? "green" : "yellow", label);
 }
 
-/** Says what a kept machine has cost, and will cost. */
+/** Describes how long a machine is kept for reuse, what it has cost so far, and what it will have cost by then. */
 export function describeWarmMachine(
   { ratePerHour, orderedAt }: RunOverview,
   until: number,

@@ -1,4 +1,4 @@
-/** The flags that stand for fields of a task file. */
+/** The flags that override fields of a task file, such as `--gpu` and `--image`. */
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, isRemote, parseGpu, type TaskFile, taskFileSchema } from "@dekuper/protocol";
@@ -9,9 +9,9 @@ const FIELDS = ["workers", "budget", "image"] as const;
 
 export interface SettingFlags
   extends Readonly<Partial<Record<(typeof RESOURCES | typeof FIELDS)[number], string | undefined>>> {
-  /** Added to `network`. */
+  /** Hosts to add to the task's egress allowlist, `network`. */
   readonly allowHost?: readonly string[] | undefined;
-  /** Added to `inputs`. Paths start at the folder in which the user is. */
+  /** Paths to add to the task's `inputs`, relative to the working directory. */
   readonly input?: readonly string[] | undefined;
 }
 
@@ -26,7 +26,7 @@ export function describeSetting(flags: SettingFlags): string[] {
   ];
 }
 
-/** `path`: that of the task file. Throws `USAGE`, with the flag's name. */
+/** Applies the flags to a task whose file is at `path`. Throws `USAGE` with the flag's name if a value is invalid. */
 export function withSettings(file: TaskFile, flags: SettingFlags, path: string): TaskFile {
   const { shape } = taskFileSchema;
   const given = <Name extends keyof SettingFlags>(
@@ -64,7 +64,7 @@ function read<Value>(flag: string, value: unknown, schema: Schema<Value>, typed 
   throw new DekuperError("USAGE", `--${flag}: got ${JSON.stringify(typed)}, expected ${expected}.`);
 }
 
-/** A path of the project arrives where it is at home, and any other under its last name. */
+/** Converts `--input` to a task input. A path inside the project keeps its relative location; any other uses its base name. */
 function inputOf(typed: string, { inputs = [] }: TaskFile, path: string): { from: string; to?: string } {
   if (isRemote(typed) || typed === "") return { from: typed };
   const named = resolve(typed.replace(/^~(?=$|\/)/, homedir()));

@@ -1,4 +1,8 @@
-/** The lines of the default plan: what runs, where, with what installed, and for how much. */
+/**
+ * Lays out the default plan: what runs, where, with what installed, and for how much. The plan aims to fit into twelve
+ * lines of 80 columns, so the command, the setup and lists of files are truncated. Lines about money or secrets are always
+ * shown in full.
+ */
 
 import type { Proposal } from "@dekuper/client";
 import { describeCommand, describeSetup, type InputSummary } from "@dekuper/client/internal";
@@ -14,14 +18,14 @@ import { resumeFields } from "./resume-words.ts";
 
 export type Field = readonly [label: string, text: string | undefined];
 
-/** Of twelve lines, the title takes one, and `next:` or the question two. */
+/** The lines available for fields in a twelve-line plan. The title takes one line, and the prompt or `next:` hint two. */
 const LINES = 9;
 const COLUMNS = 80;
-/** What nobody expects to be uploaded. */
+/** Matches paths such as `.git` that nobody expects to be uploaded, so the plan does not mention their exclusion. */
 const OBVIOUS =
   /(^|\/)(\.git|\.dekuper|__pycache__|\.?venv|node_modules|[^/]*task\.yaml)$|-([0-9a-f]{8}(-\d+)?|sweep)$/;
 
-/** `train: 1x H100, 8 vCPUs, 64Gi, 1h at most`, without the name. */
+/** Returns the summary after the task's name in the plan's title, such as `1x H100, 8 vCPUs, 64Gi, 1h at most`. */
 export function titleOf(found: Proposal): string {
   const { spec } = found.task;
   const needs = formatResources(spec.resources);
@@ -33,7 +37,7 @@ export function titleOf(found: Proposal): string {
   return `${spec.workers === 1 ? needs : `${workers} with ${needs} each`}, ${formatSeconds(spec.duration)} at most`;
 }
 
-/** Names what the provider downloads, and what of that is paid time. */
+/** Returns the plan's lines about the inputs that the provider downloads, and how much is downloaded on billed time. */
 export function fetchFields({ task: { spec } }: Proposal): [Field, Field] {
   const paid = privateBytesOf(spec.remoteInputs);
   return [
@@ -53,7 +57,7 @@ function describeFetched({ from, select }: RemoteInput): string {
   return exclude === undefined ? address : `${address} without ${exclude.join(" and ")}`;
 }
 
-/** Names what a provider could misuse. */
+/** Returns the plan's lines about the secrets and the registry login that providers receive. */
 export function secretFields({ task: { spec, secrets = [] }, hires }: Proposal): Field[] {
   const gets = hires > 1 ? "run's providers get" : "run's provider gets";
   return [
@@ -63,8 +67,8 @@ export function secretFields({ task: { spec, secrets = [] }, hires }: Proposal):
 }
 
 /**
- * Returns the fields about the task, and then `terms`. Only texts that guard neither money nor secrets are cut to fit.
- * `next`: the command that is printed below them.
+ * Returns the short plan's fields: the task, followed by the provider and cost in `terms`. Fields about money or secrets
+ * are never truncated. `next` is the suggested command printed below the plan, whose length reduces the space available.
  */
 export function shortFields(
   found: Proposal,
@@ -118,7 +122,7 @@ export function shortFields(
 
 const isSet = (field: Field): field is readonly [string, string] => field[1] !== undefined;
 
-/** Returns a setup's opening comment, or else its beginning. */
+/** Summarizes a setup script in one line: its opening comment, or else its commands joined by semicolons. */
 function setupLine(setup: string | undefined): string | undefined {
   const lines = setup
     ?.split("\n")
@@ -148,7 +152,7 @@ function listed(names: readonly string[], room: number): string {
 const cut = (text: string, room: number): string =>
   widthOf(text) > room ? `${[...text].slice(0, room - 1).join("")}…` : text;
 
-/** Breaks a text between words where it can. The last line says if there is more. */
+/** Word-wraps text to `room` columns and at most `most` lines. The last line ends in an ellipsis if text was dropped. */
 function firstLines(text: string, room: number, most: number): string[] {
   const piece = new RegExp(`.{1,${room}}(?= |$)|.{${room}}`, "gu");
   const lines = text

@@ -14,31 +14,34 @@ import { type ManagedFlags, managedOf } from "./managed.ts";
 import { choiceOfFlags, type ProviderFlags } from "./provider-flags.ts";
 import { describeSetting, type SettingFlags, withSettings } from "./setting-flags.ts";
 
-/** Holds the flags as JSON, from the Python package. In its arguments, every user of the machine could read the variables. */
+/**
+ * The environment variable in which the Python package passes task flags as JSON. As command-line arguments, the values of
+ * `--env` would be visible to every user of the machine.
+ */
 export const TASK_FLAGS = "DEKUPER_TASK_FLAGS";
 
 const INDEX = /^(PIP_(EXTRA_)?INDEX_URL|UV_(DEFAULT_)?INDEX)(=|$)/;
 
 /** Flags that change a task for one run. They are not saved. */
 export interface TaskFlags extends SettingFlags {
-  /** Each is `NAME=VALUE`, or a `NAME` of the user's own environment. */
+  /** The `--env` flags: each is `NAME=VALUE`, or a bare `NAME` whose value comes from the user's environment. */
   readonly env?: readonly string[] | undefined;
   readonly duration?: string | undefined;
   readonly keep?: string | undefined;
 }
 
-/** A task from the command line. */
+/** The task that the command-line arguments resolve to. */
 export interface NamedTask {
-  /** Of its task file. */
+  /** The path of the task file, which may not exist if the task was inferred. */
   readonly path: string;
   /** New text for the task file, or undefined if it need not change. */
   readonly text?: string;
   readonly isNew?: boolean;
-  /** Stands in for the file's content. */
+  /** The task to use instead of reading the file at `path`. */
   readonly file?: TaskFile;
 }
 
-/** Returns what the flags change about a task, for the SDK. */
+/** Converts the command-line flags to the SDK's task options. */
 export async function taskOptionsOf(
   context: Context,
   { path, file }: NamedTask,
@@ -54,7 +57,7 @@ type Context = Pick<CommandContext, "options" | "env">;
 
 function taskFlagsOf({ options, env: own }: Context): TaskFlags {
   const { keep, ...flags }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS] ?? "{}"), ...options };
-  // `dekuper demo --keep` has no value.
+  // Ignore a boolean `keep`, which comes from the unrelated flag `dekuper demo --keep`.
   return { ...flags, keep: typeof keep === "string" ? keep : undefined };
 }
 
@@ -67,7 +70,7 @@ export function taskFlagWords({ env = [], duration, keep, ...settings }: TaskFla
   ];
 }
 
-/** Returns a task file as the flags change it. `known`: the file, if it has been read. Without flags, returns `known`. */
+/** Applies the flags to the task `known`, or else to the task file at `path`. Returns `known` if no flag is set. */
 async function withTaskFlags(
   context: Context,
   path: string,
@@ -86,7 +89,7 @@ async function withTaskFlags(
   const read = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
   const file = {
     ...withSettings(env.length > 0 ? withEnvFlags(read, env, context.env) : read, flags, path),
-    // An index sends on to hosts that are not known before.
+    // A custom package index may redirect to hosts that are not known in advance, so allow all hosts.
     ...(read.inferred && read.setup && env.some((flag) => INDEX.test(flag)) && { network: ["*"] }),
     ...(keep !== undefined && { keep: keep === "0" ? undefined : keep }),
   };

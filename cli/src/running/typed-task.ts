@@ -1,4 +1,4 @@
-/** The task of a `plan` or `run` line, and how to type it again. */
+/** Resolves the task of `dekuper plan` or `dekuper run`, and rebuilds the command line that would run it again. */
 import { existsSync } from "node:fs";
 import { readTaskFile } from "@dekuper/client/node";
 import type { CommandContext } from "../context.ts";
@@ -13,7 +13,7 @@ export interface TypedFlags extends ScriptOptions, ProviderFlags, TaskFlags, Man
   readonly save?: string | undefined;
 }
 
-/** Finds the task, and writes it for `--save`. `again`: the `dekuper run` line for it. */
+/** Resolves the arguments to a task, and writes it to a file with `--save`. `again` is the `dekuper run` command that runs it. */
 export async function typedTask(
   context: CommandContext,
   args: readonly string[],
@@ -23,7 +23,7 @@ export async function typedTask(
   const found = await findTask(args, { ...flags, images: Object.keys(network.images) });
   if (found.file !== undefined)
     context.out.caller = { ...context.out.caller, hasFile: existsSync(found.path) };
-  // The values of variables may be secrets, so no file or record gets them.
+  // Values of `--env` may be secrets, so only the names go into task files and run records.
   const env = flags.env?.map((flag) => flag.replace(/=.*/s, ""));
   if (flags.save !== undefined) {
     const { file = await readTaskFile(found.path) } = await taskOptionsOf(
@@ -43,7 +43,7 @@ export async function typedTask(
   return { ...found, file: { ...file, inferred }, again };
 }
 
-/** `isCommand`: the arguments name no file. */
+/** Builds a `dekuper run` command line. `isCommand` means that `args` are a plain command, not a script or task file. */
 export function runCommand(args: readonly string[], flags: TypedFlags, isCommand: boolean): string {
   const words = args.map(quoted);
   const named = words.splice(0, isCommand ? 0 : 1);

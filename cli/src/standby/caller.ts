@@ -1,4 +1,9 @@
-/** The process that has handed over its command line, as the command sees it. `bin/launcher/standby.mjs` is the other side. */
+/**
+ * Represents, inside the standby process, the `dekuper` process that handed over its command line. The caller's streams,
+ * terminal size and signals are relayed over a socket as lines of JSON, so the command behaves as if it ran in the caller.
+ * `bin/launcher/standby.mjs` implements the other end.
+ */
+
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { Readable, Writable } from "node:stream";
@@ -7,14 +12,17 @@ import { WriteStream } from "node:tty";
 type Screen = Partial<Pick<NodeJS.WriteStream, "isTTY" | "columns" | "rows">>;
 type Output = "stdout" | "stderr";
 
-/** The caller's second line of JSON. The first has its `identity`, and the standby answers that if it is free. */
+/**
+ * The command that a caller wants to run. This is its second JSON line: the first carries its `identity`, which the
+ * standby acknowledges if it is idle.
+ */
 export interface Request extends Readonly<Record<Output, Screen>> {
   readonly argv: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly hasKeyboard: boolean;
 }
 
-/** Its later lines. Bytes are in base64, and null ends them. */
+/** What the caller sends while its command runs: a signal, input in base64 (null at the end), a resize or a stream error. */
 export type News =
   | { readonly signal: NodeJS.Signals }
   | { readonly typed: string | null }
@@ -27,7 +35,7 @@ type Order =
   | { readonly raise: NodeJS.Signals }
   | { readonly exitCode: number };
 
-/** Stands in for `process`. It emits the caller's signals. */
+/** A stand-in for `process` that has the calling process's streams and emits its signals. */
 export class Caller extends EventEmitter {
   readonly stdout: NodeJS.WriteStream;
   readonly stderr: NodeJS.WriteStream;
@@ -46,7 +54,7 @@ export class Caller extends EventEmitter {
     if (this.#socket.writable) this.#socket.write(`${JSON.stringify(order)}\n`);
   }
 
-  /** Ends the command at once. The standby ends with it, so that nothing of the command goes on, and its locks are free. */
+  /** Ends the command immediately. The standby process exits too, which stops all the command's work and frees its locks. */
   exit(exitCode: number): never {
     this.send({ exitCode });
     return process.exit();
@@ -59,14 +67,14 @@ export class Caller extends EventEmitter {
       if (news.error === undefined) stream.emit("resize");
       else stream.emit("error", Object.assign(new Error(), news.error));
     } else if (news.signal === "SIGCONT")
-      process.emit("SIGCONT", "SIGCONT"); // readline waits for it after Ctrl-Z
+      process.emit("SIGCONT", "SIGCONT"); // readline waits for SIGCONT after Ctrl-Z
     else if (!this.emit(news.signal)) {
       this.send({ raise: news.signal });
       process.exit();
     }
   }
 
-  /** Both outputs share the socket's queue, so their order holds. */
+  /** Creates a proxy for the caller's stdout or stderr. Both write to the same socket, which preserves their order. */
   #output(name: Output, screen: Screen): NodeJS.WriteStream {
     const socket = this.#socket;
     const stream = new Writable({
@@ -82,7 +90,7 @@ export class Caller extends EventEmitter {
     return Object.assign(stream, screen, colours) as NodeJS.WriteStream;
   }
 
-  /** The caller reads its terminal only while the command asks, so what is typed ahead stays for the shell. */
+  /** Creates a proxy for the caller's stdin. The caller reads only during prompts, so type-ahead is left for the shell. */
   #input(isTTY: boolean): NodeJS.ReadStream {
     const stream = new Readable({ read: () => undefined });
     if (!isTTY) stream.push(null);

@@ -5,7 +5,10 @@ import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { Caller, type Request } from "./caller.ts";
 
-/** Where a folder's standby listens, and what a caller must have in common with it. The launcher finds both. */
+/**
+ * The socket path of a folder's standby process, and a fingerprint of the environment that callers must match.
+ * `bin/launcher/standby.mjs` computes both.
+ */
 export interface Place {
   readonly address: string;
   readonly identity: string;
@@ -15,16 +18,17 @@ export interface Service {
   isReady(): boolean;
   /** Runs a command line, and returns its exit code. */
   run(argv: readonly string[], caller: Caller): Promise<number>;
-  /** Called before the caller hears the exit code. Returns false if the process must end with this command. */
+  /** Called before the exit code is sent to the caller. Returns false if the standby process must exit after this command. */
   goesOn(): boolean;
 }
 
 /**
- * Serves one caller at a time, and sends the others away. For that time this process is the caller's command: it has its
- * variables, and dies if the caller is killed. So the command needs to know nothing of it.
+ * The standby's socket server, which serves one caller at a time and rejects the others. While a command runs, this
+ * process adopts the caller's environment variables and exits if the caller is killed, so commands need no special
+ * handling.
  */
 export class Listener {
-  /** Grows with each caller. */
+  /** The number of callers accepted so far. */
   calls = 0;
   readonly #place: Place;
   readonly #service: Service;
@@ -42,12 +46,12 @@ export class Listener {
     return this.#socket !== undefined;
   }
 
-  /** False once a later standby has taken the address. */
+  /** True while the socket file belongs to this process, and false once a newer standby has replaced it. */
   get hasAddress(): boolean {
     return lstatSync(this.#place.address, { bigint: true, throwIfNoEntry: false })?.ino === this.#inode;
   }
 
-  /** Takes the address, also from an earlier standby. Throws if other users could reach it. */
+  /** Listens on the socket path, replacing any previous standby's socket. Throws if other users can access its folder. */
   async listen(): Promise<void> {
     const { address } = this.#place;
     const [folder, draft] = [dirname(address), `${address}.${process.pid}`];
@@ -62,7 +66,7 @@ export class Listener {
     renameSync(draft, address);
     process.on("exit", () => this.#leaveAddress());
     process.on("uncaughtExceptionMonitor", (error) => this.#caller?.stderr.write(`${error.stack}\n`));
-    // A question on a terminal catches Ctrl-C and Ctrl-Z, and sends their signals to its own process.
+    // During a prompt, Ctrl-C and Ctrl-Z raise signals in this process, so treat those as the caller's signals.
     process.on("SIGTSTP", () => this.#caller?.send({ raise: "SIGTSTP" }));
     process.on("SIGINT", () => (this.#caller ?? process.exit()).take({ signal: "SIGINT" }));
     process.on("SIGTERM", () => {
@@ -121,7 +125,7 @@ export class Listener {
       if (this.hasAddress) rmSync(this.#place.address);
       rmdirSync(dirname(this.#place.address));
     } catch {
-      // Other standbys use the folder.
+      // The folder cannot be removed while other standby processes have sockets in it.
     }
   }
 }

@@ -1,4 +1,10 @@
-/** The standby stays while a machine is kept, with the command loaded and the provider connected, and runs the next `dekuper run`. */
+/**
+ * The standby is a background process that speeds up repeated runs on a kept machine. It keeps the CLI loaded and the
+ * provider connected, and executes the next `dekuper run` of its folder on the caller's behalf. It exits when the machine
+ * is no longer kept, when a command throws, or when a newer standby replaces it. Without a standby, commands run in their
+ * own process.
+ */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeDekuper } from "@dekuper/client/node";
 import type { Hex } from "viem";
@@ -7,15 +13,15 @@ import { runtimeOf } from "../run.ts";
 import type { Caller } from "./caller.ts";
 import { Listener, type Place } from "./listener.ts";
 
-/** How often it reads the run's record, and how often it asks the provider. In milliseconds. */
+/** How often the standby rereads the run's record and, below, how often it polls the provider. In milliseconds. */
 const POLL_INTERVAL_MS = 1_000;
 const ASK_MS = 10_000;
-/** After this time without an answer, as when a laptop has slept, the connection may be dead. */
+/** After this long without a reply from the provider, as when a laptop has slept, the connection may be dead. */
 const TRUSTED_MS = 2 * ASK_MS;
 
 type Command = (argv: readonly string[], caller: Caller, more: Partial<Runtime>) => Promise<number>;
 
-/** The hidden command `standby RECORD [--network NETWORK]`, which only the command starts. It ends the process. */
+/** Implements the hidden command `standby RECORD [--network NETWORK]`, which only the CLI itself starts. It never returns. */
 export async function standBy(place: Place, args: readonly string[], command: Command): Promise<never> {
   const [first, , network] = args;
   const held: HeldAccount = { kept: first as Hex, scan: {} };
@@ -27,8 +33,8 @@ export async function standBy(place: Place, args: readonly string[], command: Co
     isReady: () => Date.now() - askedAt < TRUSTED_MS,
     run: (argv, caller) => command(argv, caller, { standby: place, held }),
     goesOn: () => {
-      askedAt = Date.now() - ASK_MS; // the command has used the connection, but may have changed the machine
-      // A command that has failed may have left work or locks behind. The next try runs alone.
+      askedAt = Date.now() - ASK_MS; // the connection works, but recheck that the machine is still kept
+      // Exit after a failed command, which may have left work or locks behind. A retry then runs in its own process.
       return held.dekuper !== undefined;
     },
   });
