@@ -18,7 +18,7 @@ import { Spending } from "./spending.tsx";
 import { StatementSection } from "./statement-section.tsx";
 import { Withdraw } from "./withdraw.tsx";
 
-/** Balance, deposits, withdrawals, the spending key, and the statement. */
+/** The Balance page: deposits, withdrawals, the spending key and the account statement. */
 export function AccountPage() {
   const { key } = useKey();
   const [open, setOpen] = useState(false);

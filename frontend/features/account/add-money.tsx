@@ -25,13 +25,13 @@ import { useOriginCheck } from "./use-origin-check.ts";
 /** Suggested first deposit, in tokens. */
 const FIRST_AMOUNT = "20";
 
-/** What the page that asks for money needs. */
+/** Describes the deposit that a page asks the user to make. */
 export interface Need {
-  /** Amount that is missing for a run, in token base units. */
+  /** How much more the balance needs to pay for a run, in token base units. */
   readonly missing?: bigint | undefined;
-  /** True to suggest just that amount, because a button has named it. */
+  /** True to suggest `missing` without rounding it to whole tokens, because a button has already shown that amount. */
   readonly isExact?: boolean | undefined;
-  /** True if only gas is missing. */
+  /** True if the key needs only gas, and no tokens. */
   readonly isGasOnly?: boolean | undefined;
   /** Called once the connected wallet has paid. */
   readonly onAdded?: (() => void) | undefined;
@@ -39,7 +39,10 @@ export interface Need {
 
 type Props = Need & { spendingKey: SpendingKey; token: Token };
 
-/** Brings money into the balance, from the connected wallet or by a transfer from anywhere. The key must be secret and backed up first. */
+/**
+ * The deposit form, which takes money from the connected wallet or by a transfer from any address. It first makes the user
+ * replace an exposed key, or back up a new one.
+ */
 export function AddMoney(props: Props) {
   const { isSafe } = useKey();
   const step = useRotationStep();
@@ -143,7 +146,7 @@ function Payment({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded
   );
 }
 
-/** Rounds a missing amount up to whole tokens. */
+/** Returns the deposit to suggest: the missing amount rounded up to whole tokens, but at least the default deposit. */
 function suggested(missing: bigint, token: Token): string {
   const whole = Math.ceil(Number(formatUnits(missing, token.decimals)));
   return whole > Number(FIRST_AMOUNT) ? `${whole}` : FIRST_AMOUNT;

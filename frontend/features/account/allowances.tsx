@@ -6,7 +6,7 @@ import { Section } from "../../ui/page.tsx";
 import { useAllowances } from "../supervisor/run-queries.ts";
 import styles from "./account.module.css";
 
-/** What each allowance has left, has spent, and runs. Closed ones that have nothing left show only in the spending. */
+/** Lists each allowance with its balance, spending and active runs. Closed, empty allowances appear only under Spending. */
 export function Allowances({ token }: { token: Token }) {
   const { data, error, refetch } = useAllowances();
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;

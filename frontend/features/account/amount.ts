@@ -1,6 +1,6 @@
 import { formatAmount, formatMoney, parseAmount, type Token } from "@dekuper/protocol";
 
-/** Reads a typed amount as token base units. Undefined if it is not an amount. */
+/** Parses an amount that the user typed into token base units. Returns undefined if the text is invalid. */
 export function amountOf(text: string, token: Token): bigint | undefined {
   try {
     return parseAmount(text, token);
@@ -9,13 +9,13 @@ export function amountOf(text: string, token: Token): bigint | undefined {
   }
 }
 
-/** Shows an amount that moves with all its digits, and with cents as elsewhere. */
+/** Formats the amount of a transfer without rounding. An amount in whole cents uses the usual money format. */
 export function formatExactly(amount: bigint, token: Token): string {
   const isInCents = amount % 10n ** BigInt(token.decimals - 2) === 0n;
   return isInCents ? formatMoney(amount, token) : formatAmount(amount, token);
 }
 
-/** Returns why an amount cannot be moved. `limit` is the available amount, in token base units. */
+/** Returns a validation message if the amount cannot be transferred. `limit` is what is available, in token base units. */
 export function problemOf(
   amount: bigint | undefined,
   limit: bigint | undefined,

@@ -13,10 +13,13 @@ import styles from "./account.module.css";
 import { formatExactly } from "./amount.ts";
 import { depositArrived } from "./deposit-arrived.ts";
 
-/** Time between two tries of a deposit, in milliseconds. */
+/** Delay before retrying a failed deposit, in milliseconds. */
 const RETRY_DELAY_MS = 15_000;
 
-/** Deposits the tokens that arrive at the key's address, and says what holds them up. `linksToGas`: the page does not ask for gas itself. */
+/**
+ * Automatically deposits tokens that were sent to the key's address, and shows a notice while they wait. Set `linksToGas`
+ * to add an "Add gas" link on pages that do not ask for gas themselves.
+ */
 export function Arrival({ token, linksToGas = false }: { token: Token; linksToGas?: boolean }) {
   const market = useMarket();
   const queries = useQueryClient();
@@ -27,7 +30,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
     return isDeposited;
   };
   const { isFetching, error } = useQuery({
-    // Each transaction of the key changes its coin, so this sees each new nonce.
+    // Every transaction changes the key's gas balance, so the query runs again for each new nonce.
     queryKey: ["arrival", address, `${tokens} ${coin}`],
     queryFn: address && coin > 0n ? () => deposit(address) : skipToken,
     refetchInterval: ({ state }) => state.error !== null && RETRY_DELAY_MS,
@@ -62,7 +65,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
   );
 }
 
-/** `Arrival` above every page. The Balance page has its own, beside the transfer. */
+/** Shows the notice about incoming tokens above every page except Balance, whose deposit form already includes it. */
 export function ArrivalAbovePage() {
   const token = useToken();
   if (useRouter().pathname === "/account" || token === undefined) return null;

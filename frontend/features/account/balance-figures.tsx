@@ -7,23 +7,23 @@ import { Skeleton } from "../../ui/page.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useAccountInfo, useCommitments, useFunds, useToken } from "../market/market-queries.ts";
 
-/** Number of orders whose gas a deposit covers. */
+/** A deposit includes enough gas for this many orders. */
 const ORDERS = 20;
 
-/** Returns the coin that `ORDERS` orders may cost, in wei. */
+/** Returns the estimated gas cost of `ORDERS_PER_GAS_TOP_UP` orders, in wei. */
 function useGasOfOrders(): bigint | undefined {
   const market = useMarket();
   return useQuery({ queryKey: ["gas"], queryFn: () => market.coinFor(ORDERS), staleTime: 60_000 }).data;
 }
 
-/** Returns the coin that a deposit from a wallet brings along, in wei: none while half of `ORDERS` are paid for. */
+/** Returns how much gas to send with a deposit, in wei. It is zero while the key has over half of a full top-up. */
 export function useCoinToAdd(): bigint | undefined {
   const [gas, coin] = [useGasOfOrders(), useFunds().data?.coin];
   if (gas === undefined || coin === undefined) return undefined;
   return coin * 2n > gas ? 0n : roundCoinUp(gas - coin);
 }
 
-/** Returns for how many seconds the money would pay all that runs now. Undefined if nothing runs. */
+/** Returns how many seconds the balance will last at the rate of the active runs, or undefined if nothing is running. */
 export function useLasts(): number | undefined {
   const { free = 0n, leases = [] } = useCommitments().data ?? {};
   const rate = leases.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);

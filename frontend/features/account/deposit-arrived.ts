@@ -5,8 +5,9 @@ import { keepText, readText } from "../storage/kept-text.ts";
 /**
  * Deposits the tokens that others have sent to the key's address. Returns true if there were any.
  *
- * A key also withdraws to its own address: on its owner's wish, and on the way to an allowance or a new key, perhaps in another program.
- * Those tokens must stay. So only what has arrived while the key's nonce stood still is deposited.
+ * The key may also withdraw to its own address, possibly from another program: at its owner's request, or as a step in
+ * funding an allowance or a new key. Those tokens must not be deposited again, so this deposits only what arrived while
+ * the key's nonce was unchanged.
  */
 export function depositArrived(market: Market, address: Address): Promise<boolean> {
   const { publicClient: client, network } = market;

@@ -22,7 +22,7 @@ import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
 import { saveKey, useRandomKey } from "./key-file.tsx";
 
-/** Returns the function that gives a key the money and the allowances of one that it replaces. */
+/** Returns a function that transfers the balance and the allowances from an old key to its replacement. */
 export function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance> {
   const { network, publicClient } = useMarket();
   const allowances = useSupervision()?.dekuper.allowances;
@@ -34,7 +34,7 @@ export function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<Moved
   };
 }
 
-/** Makes the next key, from a wallet or at random. The balance moves there once that key can be restored. */
+/** Creates a replacement key, derived from a wallet or at random. The balance moves only once the new key can be restored. */
 export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: () => void }) {
   const market = useMarket();
   const move = useMove();
@@ -63,12 +63,12 @@ export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: 
   );
 }
 
-/** A key that was replaced, with the money that it still has. */
+/** Shows a key that the user has replaced, and offers to move its remaining money. */
 export function FormerKey({ former }: { former: SpendingKey }) {
   const move = useMove();
   const token = useToken();
   const { key, isSafe } = useKey();
-  // The rotation has its own button for that.
+  // During a key rotation, the wizard has its own button for moving the balance.
   const offersMove = useRotationStep() === undefined;
   const { address } = former.account;
   const { free = 0n, tokens = 0n } = useFunds(address).data ?? {};

@@ -14,7 +14,7 @@ import { FormerKey, ReplaceKey } from "./former-keys.tsx";
 import { SaveKeyButton } from "./key-file.tsx";
 import { SignedOutKeys } from "./signed-out-keys.tsx";
 
-/** Explains the browser's spending key, what it can lose, and how to save or replace it. */
+/** Shows the browser's spending key and the risk of leaking it, with buttons to save it, replace it or sign out. */
 export function KeyCard({ newest }: { newest: SpendingKey }) {
   const { former, isSafe, secrecy, setKey } = useKey();
   const step = useRotationStep();
@@ -61,7 +61,7 @@ export function KeyCard({ newest }: { newest: SpendingKey }) {
   );
 }
 
-/** Says that a sign-out has left the key in this browser. */
+/** Warns that signed-out keys are still stored in this browser, and offers to erase them. */
 export function SignedOutCard() {
   if (useKey().signedOut.length === 0) return null;
   return (

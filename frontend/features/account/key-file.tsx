@@ -13,17 +13,17 @@ import { useKey } from "../key/key-provider.tsx";
 import { parseSecrecy, readSecrecy, type Secrecy } from "../key/secrecy.ts";
 import { useAction } from "../market/use-action.ts";
 
-/** Only this much of a file is read, because the user may choose any. */
+/** Maximum number of bytes to read from a key file, since the user could pick a file of any size. */
 const MAX_BYTES = 65_536;
 
 const fileNameOf = (key: SpendingKey): string => `dekuper-key-${key.account.address.slice(0, 10)}.txt`;
 
-/** Starts the download of a key's file, which the command takes too. A page cannot know whether the browser has saved it. */
+/** Downloads the key as a file, which the CLI also accepts. The page cannot tell whether the browser actually saved it. */
 export function saveKey(key: SpendingKey): void {
   saveAs(fileNameOf(key), stringToBytes(`${writeKeyFile(key)}secrecy: ${readSecrecy(key)}\n`));
 }
 
-/** Returns the function that signs in with a new random key, and downloads its file. A key that was signed in becomes a former one. */
+/** Returns a function that signs in with a new random key and downloads its file. The current key joins the former keys. */
 export function useRandomKey(): () => void {
   const { key: current, former, setKey, setSecrecy } = useKey();
   return () => {
@@ -34,7 +34,7 @@ export function useRandomKey(): () => void {
   };
 }
 
-/** Makes the error for a backup that holds `found` in the place of `wanted`. */
+/** Creates the error for a backup that contains the key `found` instead of `wanted`. */
 export function anotherKey(found: SpendingKey, wanted: SpendingKey): DekuperError {
   const [is, isNot] = [found, wanted].map(({ account }) => shortHex(account.address));
   return new DekuperError("KEYSTORE_INVALID", `That gives the key of ${is}, not of ${isNot}.`, {
@@ -42,7 +42,7 @@ export function anotherKey(found: SpendingKey, wanted: SpendingKey): DekuperErro
   });
 }
 
-/** Reads a saved key, also one of the command. It shows what `onKey` throws. */
+/** A file input that opens a key file saved by the app or the CLI. It displays any error that `onKey` throws. */
 export function KeyFilePicker({
   label,
   onKey,
@@ -73,7 +73,7 @@ export function SaveKeyButton({ spendingKey }: { spendingKey: SpendingKey }) {
   return <Button onClick={() => saveKey(spendingKey)}>Save key as a file</Button>;
 }
 
-/** Asks for the key's file until the user has shown a backup. Until then, the app takes no money. */
+/** Asks the user to open the key's file to prove that they have a backup. The app offers no deposits until they do. */
 export function KeyReminder() {
   const { key: spendingKey, isSafe, setKey } = useKey();
   if (spendingKey === undefined || isSafe) return null;

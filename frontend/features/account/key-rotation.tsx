@@ -1,3 +1,9 @@
+/**
+ * Older versions of the app could derive a spending key from a contract wallet's signature. Such a signature is not
+ * secret, so others can compute the key. The rotation creates a random key, has the user confirm its backup, and only then
+ * moves the balance, so that the money never sits under a key that cannot be restored.
+ */
+
 import type { SpendingKey } from "@dekuper/client/internal";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -16,7 +22,7 @@ const TITLES: Readonly<Record<RotationStep, string>> = {
   move: "Step 3 of 3: move your balance",
 };
 
-/** Leads the owner of a key that others can compute to a random one. */
+/** A three-step wizard that replaces an exposed spending key with a random key. */
 export function KeyRotation({ step, current }: { step: RotationStep; current: SpendingKey }) {
   return (
     <div className={styles.form}>
@@ -73,11 +79,11 @@ function ReplaceStep({ current }: { current: SpendingKey }) {
 function MoveStep({ current }: { current: SpendingKey }) {
   const { exposedFormer, setSecrecy } = useKey();
   const move = useMove();
-  // The supervisor hands the allowances over.
+  // Wait for the supervisor, which is needed to transfer the allowances.
   const isReady = useSupervision() !== undefined;
   const finish = (): void => setSecrecy(exposedFormer, "retired");
   const moving = useAction(async () => {
-    // The newest has the balance, and must not wait for an older one that has no gas.
+    // Start with the newest key: it holds the balance, and must not be blocked by an older key that is out of gas.
     for (const old of exposedFormer.toReversed()) await move(old, current);
   }, finish);
   return (

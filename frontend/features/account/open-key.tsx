@@ -6,7 +6,7 @@ import { useMarket } from "../market/market-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { KeyFilePicker } from "./key-file.tsx";
 
-/** The two places outside this browser from which a key can come: a wallet, and a file. It shows what `onKey` throws. */
+/** Lets the user restore a spending key from a wallet or a key file. It displays any error that `onKey` throws. */
 export function OpenKey({ onKey }: { onKey: (opened: SignInResult, secrecy: Secrecy) => void }) {
   const market = useMarket();
   const [isReleased, setIsReleased] = useState(false);

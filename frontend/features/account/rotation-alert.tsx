@@ -4,7 +4,7 @@ import { Notice } from "../../ui/notice.tsx";
 import type { RotationStep } from "../key/use-rotation-step.ts";
 import styles from "./account.module.css";
 
-/** Leads from every other page to the key rotation on the Balance page. */
+/** Warns of an exposed key, and links to the key rotation on the Balance page. Hidden on that page itself. */
 export function RotationAlert({ step }: { step: RotationStep }) {
   if (useRouter().pathname === "/account") return null;
   return (

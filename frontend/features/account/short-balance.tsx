@@ -6,7 +6,7 @@ import { Notice } from "../../ui/notice.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { SignInDialog } from "./sign-in-dialog.tsx";
 
-/** Says that the balance ends before a run does, and offers to add what is missing. */
+/** Warns that the balance will run out before the run's time limit, and offers to deposit the difference. */
 export function ShortBalance({ shortfall, token }: { shortfall: Shortfall; token: Token }) {
   const [open, setOpen] = useState(false);
   const step = useRotationStep();

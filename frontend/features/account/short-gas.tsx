@@ -8,7 +8,7 @@ import { useMarket } from "../market/market-provider.tsx";
 import { useFunds } from "../market/market-queries.ts";
 import { SignInDialog } from "./sign-in-dialog.tsx";
 
-/** Tells whether the key has the coin to order a run and to stop it. Undefined until that is known. */
+/** Returns whether the key has enough gas to order a run and stop it, or undefined while loading. */
 export function useHasGas(): boolean | undefined {
   const market = useMarket();
   const coin = useFunds().data?.coin;
@@ -18,11 +18,11 @@ export function useHasGas(): boolean | undefined {
     staleTime: 60_000,
   });
   if (coin === undefined) return undefined;
-  // If the RPC names no price, the order itself finds out.
+  // If the RPC cannot give a gas price, assume that there is enough. Otherwise the order itself will fail.
   return least === undefined ? isError || undefined : coin >= least;
 }
 
-/** Says that the key has too little coin for an order, and offers to add it. */
+/** Warns if the key has too little gas for an order, and offers to add some. */
 export function ShortGas() {
   const step = useRotationStep();
   return useHasGas() === false && step === undefined && <AddGas />;

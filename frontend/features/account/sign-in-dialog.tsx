@@ -12,7 +12,7 @@ const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).Si
   loading: () => <Skeleton height="10rem" />,
 });
 
-/** Signs in if necessary, and then adds money. A sign-in to a key that has money counts as `onAdded`. */
+/** A dialog that signs the user in if needed, then asks for a deposit. Signing in with a funded key also calls `onAdded`. */
 export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean; onClose: () => void }) {
   const { key } = useKey();
   const step = useRotationStep();
@@ -35,7 +35,7 @@ export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean
   );
 }
 
-/** Stands in for what only the owner of a key can see. */
+/** A sign-in prompt, shown in place of content that only the key's owner can see. */
 export function SignInFirst({ title }: { title: string }) {
   const [open, setOpen] = useState(false);
   return (

@@ -16,7 +16,7 @@ import { useAction } from "../market/use-action.ts";
 import { anotherKey, SaveKeyButton } from "./key-file.tsx";
 import { OpenKey } from "./open-key.tsx";
 
-/** The keys that this browser keeps after a sign-out, each with its money. */
+/** Lists the keys that remain in this browser after a sign-out, with their balances. */
 export function SignedOutKeys({ canErase = false }: { canErase?: boolean }) {
   const { signedOut } = useKey();
   if (signedOut.length === 0) return null;
@@ -55,14 +55,14 @@ function SignedOutKey({ spendingKey, canErase }: { spendingKey: SpendingKey; can
   );
 }
 
-/** Erases a key that was never used. Any other one goes only when the user has restored it from a wallet or a file. */
+/** A button that erases a key. If the key was ever used, the user must first prove that a wallet or file can restore it. */
 function EraseKey({ spendingKey }: { spendingKey: SpendingKey }) {
   const { address } = spendingKey.account;
   const market = useMarket();
   const { erase } = useKey();
   const [isAsking, setAsking] = useState(false);
   const erasing = useAction(async () => {
-    // Without the chain's answer, it counts as used.
+    // If the chain cannot be read, assume that the key has been used.
     if (await isAccountUsed({ market }, address).catch(() => true)) setAsking(true);
     else erase([spendingKey]);
   });

@@ -10,7 +10,7 @@ import { useRunsWithAllowances } from "../supervisor/run-queries.ts";
 
 const SHOWN = 10;
 
-/** What the runs of each allowance and of each name have cost, the dearest first. */
+/** Shows spending grouped by allowance and by run name, most expensive first. */
 export function Spending({ token }: { token: Token }) {
   const spending = spendingOf(useRunsWithAllowances().data ?? []);
   if (spending.length === 0) return null;

@@ -8,7 +8,7 @@ import { useStatement } from "../market/market-queries.ts";
 import styles from "./account.module.css";
 import { Downloads, StatementLines } from "./statement.tsx";
 
-/** The newest payments, and earlier ones from a day that the user chooses. */
+/** Shows the account's latest payments, with a date picker to load older ones. */
 export function StatementSection({
   title,
   account,

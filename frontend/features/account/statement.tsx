@@ -18,7 +18,7 @@ import styles from "./account.module.css";
 
 const SHOWN = 100;
 
-/** Names runs by their task ids, and providers by their nodes. */
+/** Returns display names for a statement: run names by task id, and provider names by node address. */
 function useNames(statement: Statement | null | undefined): ReadonlyMap<Hex, string> {
   const nodes = useNodeNames([
     ...new Set(statement?.lines.flatMap((line) => ("node" in line ? line.node : []))),
@@ -29,7 +29,7 @@ function useNames(statement: Statement | null | undefined): ReadonlyMap<Hex, str
   return new Map([...nodes, ...(runs ?? [])]);
 }
 
-/** The account's movements, newest first. */
+/** Lists the account's transactions, newest first. */
 export function StatementLines(props: { query: ReturnType<typeof useStatement>; token: Token | undefined }) {
   const { data, error, refetch } = props.query;
   const token = props.token;
@@ -86,7 +86,7 @@ function Line({
   );
 }
 
-/** The same lines as files, for spreadsheets and for programs. */
+/** Buttons that download the statement as CSV or JSON. */
 export function Downloads({ statement, token }: { statement: Statement; token: Token }) {
   const names = useNames(statement);
   const save = (ending: string, text: string) =>

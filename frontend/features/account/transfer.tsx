@@ -16,14 +16,14 @@ const QrCode = dynamic(async () => (await import("../../ui/qr-code.tsx")).QrCode
 
 interface Props {
   readonly to: Address;
-  /** Token base units. Zero asks only for gas; undefined leaves the amount to the sender. */
+  /** The amount to request, in token base units. Zero requests only gas, and undefined lets the sender decide. */
   readonly amount: bigint | undefined;
-  /** The gas that the key lacks, in wei. */
+  /** How much more gas the key needs, in wei. */
   readonly coin: bigint;
   readonly token: Token;
 }
 
-/** Asks for a transfer to the key's own address, in words and as a payment request (ERC-681). */
+/** Shows how to send money to the key's address, both as text and as a QR code with an ERC-681 payment request. */
 export function Transfer({ to, amount, coin, token }: Props) {
   const network = useNetwork();
   const { chainId, token: contract } = network.deployment;
@@ -31,7 +31,7 @@ export function Transfer({ to, amount, coin, token }: Props) {
   const [before, setBefore] = useState<bigint>();
   if (funds !== undefined && (before === undefined || funds.free < before)) setBefore(funds.free);
   const hasArrived = Boolean(funds?.tokens);
-  // A choice holds until the tokens arrive. Then the gas is next.
+  // The user's choice of tab applies until the tokens arrive. The view then switches to the gas transfer.
   const [choice, setChoice] = useState<{ isGas: boolean; hasArrived: boolean }>();
   const isGas =
     amount === 0n || (coin > 0n && (choice?.hasArrived === hasArrived ? choice.isGas : hasArrived));

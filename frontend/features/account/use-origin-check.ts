@@ -7,7 +7,7 @@ import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { readText } from "../storage/kept-text.ts";
 
-/** The code of an EIP-7702 account starts with this. Such an account still signs with its own private key. */
+/** The bytecode prefix of an EIP-7702 account. Unlike a contract wallet, such an account signs with its own private key. */
 const DELEGATION_PREFIX = "0xef0100";
 
 const isContract = (code: Hex | undefined): boolean =>
@@ -19,18 +19,18 @@ interface WagmiStore {
   };
 }
 
-/** Reads wagmi's record directly, because most pages do not load wagmi. */
+/** Lists the wallets that this browser has used. It reads wagmi's storage directly, since most pages do not load wagmi. */
 function rememberedWallets(deployment: Deployment): Address[] {
   const store = tryParseJson<WagmiStore>(readText(`dekuper.${deployment.chainId}.store`) ?? "");
   const connected = store?.state?.connections?.value?.flatMap(([, { accounts }]) => accounts) ?? [];
   return [...connected.filter((account) => isAddress(account)), ...readReleasedWallets(deployment)];
 }
 
-/** Marks a key of unknown origin as suspect if this browser has used a contract wallet, or if `connected` is one. */
+/** Marks a key of unknown origin as suspect if `connected`, or any wallet used in this browser, is a contract wallet. */
 export function useOriginCheck(connected?: Address): void {
   const { publicClient, network } = useMarket();
   const { key, secrecy, setSecrecy } = useKey();
-  // wagmi forgets a wallet that it cannot reconnect.
+  // Read the list once at mount, because wagmi forgets any wallet that it cannot reconnect.
   const [remembered] = useState(() => rememberedWallets(network.deployment));
   const wallets = [...new Set([...remembered, ...(connected ? [connected] : [])])];
   const isUnknown = key !== undefined && secrecy === "unknown";

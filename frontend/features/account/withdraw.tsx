@@ -13,7 +13,7 @@ import styles from "./account.module.css";
 import { amountOf, problemOf } from "./amount.ts";
 import { type Withdrawal, WithdrawalReview } from "./withdrawal-review.tsx";
 
-/** Sends money from the balance to any address, after a review: the connected wallet's, unless another is entered. */
+/** The withdrawal form, with a review step. The recipient defaults to the connected wallet, but can be any address. */
 export function Withdraw({ funds, token }: { funds: Funds; token: Token }) {
   const { free, coin } = funds;
   const network = useNetwork();

@@ -17,24 +17,24 @@ import styles from "./account.module.css";
 import { formatExactly } from "./amount.ts";
 
 export interface Withdrawal {
-  /** Token base units. */
+  /** The amount to withdraw, in token base units. */
   readonly amount: bigint;
   readonly to: Address;
-  /** True if the key's coin follows, in a second transaction. */
+  /** True to also send the key's unused gas, in a second transaction. */
   readonly withGas: boolean;
 }
 
 interface Props {
-  /** Undefined closes the dialog. */
+  /** The withdrawal to review. The dialog is closed while this is undefined. */
   readonly withdrawal: Withdrawal | undefined;
   readonly funds: Funds;
   readonly token: Token;
-  /** Called after each transaction with what is still to be sent, so that a second try repeats nothing. */
+  /** Called after each transaction with what remains to be sent, so that a retry sends nothing twice. */
   readonly onSent: (rest: Withdrawal | undefined) => void;
   readonly onClose: () => void;
 }
 
-/** Shows a withdrawal in full, with what speaks against it, and sends it on a click. A failure shows also after it was closed. */
+/** A dialog that shows a withdrawal with any warnings, and sends it on confirmation. Errors stay visible after it closes. */
 export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: Props) {
   const market = useMarket();
   const { network, publicClient } = market;

@@ -12,9 +12,9 @@ import styles from "./charts.module.css";
 import { type ChartProps, LineChart } from "./line-chart.tsx";
 import { describePace } from "./pace.ts";
 
-/** Number of charts to add with each click. */
+/** Number of charts shown at first, and added by each click on "More charts". */
 const PAGE = 12;
-/** The name of each chart of usage, its field in a sample, and that field's units in one of the chart's. */
+/** The resource usage charts: each has a title, an index into a `UsageSample`, and a divisor that gives the chart's unit. */
 const USAGE = [
   ["GPU load, %", 2, 1],
   ["GPU memory, GB", 3, 1024],
@@ -24,14 +24,14 @@ const MISSING = "Earlier steps are missing: a former provider does not give its 
 
 type Props = RunSectionProps & { token: Token };
 
-/** Returns the steps at which a run has started again, or has taken over from an earlier one. */
+/** Returns the training steps at which the run restarted, or resumed from an earlier run. */
 function marksOf({ figures: own, moments }: RunSectionProps["view"], whole: MetricCurves): number[] {
   const name = mainMetricName(own) ?? "";
   const [start = 0, first = 0] = [own, whole].map((figures) => figures.get(name)?.[0]?.step);
   return [...(start > first ? [start] : []), ...moments.flatMap(({ step }) => step ?? [])];
 }
 
-/** A run's loss, and what more steps would cost. */
+/** Charts the run's main metric, usually the loss, with an estimate of what further steps will cost. */
 export function MainChart({ run, view, token }: Props) {
   const { figures, earlier } = useFullMetrics(run, view.figures);
   const name = mainMetricName(figures) ?? "";
@@ -52,7 +52,7 @@ export function MainChart({ run, view, token }: Props) {
 function usageCharts(samples: readonly UsageSample[], startedAt: number): ChartProps[] {
   const start = Math.min(startedAt, samples[0]?.[0] ?? startedAt);
   const [unit, seconds] = (samples.at(-1)?.[0] ?? 0) - start > 4 * 3600 ? ["hour", 3600] : ["minute", 60];
-  // Two providers work at once during a move, and their clocks differ.
+  // Sort and deduplicate the samples: two providers overlap while a run moves, and their clocks differ.
   const inOrder = [
     ...new Map(samples.map((sample) => [Math.round((100 * (sample[0] - start)) / seconds) / 100, sample])),
   ].sort(([one], [other]) => one - other);
@@ -64,11 +64,12 @@ function usageCharts(samples: readonly UsageSample[], startedAt: number): ChartP
   });
 }
 
-/** All curves of a run, and what its first worker has used. */
+/** Charts all metrics of a run, and the GPU and memory usage of its first worker. */
 export function RunCharts({ run, view, token }: Props) {
   const [unit, setUnit] = useState("step");
   const { figures, earlier } = useFullMetrics(run, view.figures);
-  // The run's cost is spread evenly over the steps that its providers have timed, or else over those of its own curve.
+  // For the cost axis, spread the run's cost evenly over its steps. Count from the first step that a provider timed, or else
+  // from the first point of this run's main metric.
   const own = view.figures.get(mainMetricName(view.figures) ?? "") ?? [];
   const timed = [...(run.record?.run?.former ?? []).map(({ progress }) => progress), view.sites?.[0]];
   const [first = 0, last = 0] = [
@@ -117,7 +118,7 @@ export function RunCharts({ run, view, token }: Props) {
   );
 }
 
-/** Charts with the controls that they share. */
+/** A grid of charts with shared controls for smoothing and log scale. */
 export function ChartGrid({ charts, children }: { charts: readonly ChartProps[]; children?: ReactNode }) {
   const [smoothing, setSmoothing] = useState(0);
   const [isLog, setLog] = useState(false);

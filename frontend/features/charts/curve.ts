@@ -8,10 +8,10 @@ export interface Series {
 
 const COLOURS = ["accent", "info", "warning", "violet", "bad", "text"];
 
-/** The colour of a chart's line, for CSS. */
+/** Returns the CSS colour for the chart line with this index. */
 export const colourOf = (line: number): string => `var(--${COLOURS[line % COLOURS.length]})`;
 
-/** An exponential moving average, without a bias towards 0 at its beginning. `weight`: that of the past, below 1. */
+/** Smooths points with a bias-corrected exponential moving average. `weight` is the decay factor, and must be below 1. */
 export function smoothed(points: readonly MetricPoint[], weight: number): readonly MetricPoint[] {
   if (weight === 0) return points;
   let [mean, count] = [0, 0];

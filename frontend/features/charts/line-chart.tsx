@@ -7,18 +7,18 @@ const Plot = dynamic(async () => (await import("./plot.tsx")).Plot);
 
 export interface ChartProps {
   readonly name: string;
-  /** At least one, each with at least one point. */
+  /** The lines to draw. There must be at least one, and none may be empty. */
   readonly series: readonly Series[];
-  /** What the x axis counts. Default: `step`. */
+  /** The unit of the x axis. Defaults to `step`. */
   readonly unit?: string;
-  /** From 0 to below 1. The values that are read out stay as they were measured. */
+  /** The smoothing factor, in [0, 1). It affects only the drawn line, not the values shown as text. */
   readonly smoothing?: number;
   readonly isLog?: boolean;
   readonly marks?: readonly number[];
   readonly children?: ReactNode;
 }
 
-/** One figure of one run, or of several. The pointer, arrow keys and screen readers get each value. */
+/** Charts one metric for one or more runs. Every value can be read with the pointer, the arrow keys or a screen reader. */
 export function LineChart({
   name,
   series,

@@ -1,19 +1,19 @@
 import { type AttemptSteps, costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 
-/** Steps tell their pace after this many seconds. */
+/** Minimum time over which steps must be measured before their speed is estimated. */
 const MIN_SECONDS = 60;
 
 interface Pace {
-  /** Of the attempt that runs, as its provider has timed them. */
+  /** The step timings of the current attempt, as measured by its provider. */
   readonly steps: AttemptSteps | undefined;
-  /** The number of all steps, if the log names it. */
+  /** The total number of training steps, if the log states it. */
   readonly total: number | undefined;
   readonly ratePerHour: bigint;
-  /** Unix time. */
+  /** When the run reaches its time limit, in Unix seconds. */
   readonly timeLimitAt?: number | undefined;
 }
 
-/** Says what further steps will cost. It names a goal only if the log does. */
+/** Describes what further steps will cost at the current speed. It estimates the finish only if the log states a total. */
 export function describePace(
   { steps, total = 0, ratePerHour, timeLimitAt }: Pace,
   token: Token,

@@ -7,9 +7,9 @@ import { colourOf, formatFigure, type Series } from "./curve.ts";
 export interface PlotProps {
   readonly series: readonly Series[];
   readonly isLog: boolean;
-  /** Places on the x axis to mark, such as restarts. */
+  /** The x values at which to draw a vertical marker, such as restarts. */
   readonly marks: readonly number[];
-  /** Where the keyboard has put the cursor. */
+  /** The x value that the user has selected with the keyboard, if any. */
   readonly cursor: number | undefined;
   readonly onPoint: (x: number | undefined) => void;
 }
@@ -24,7 +24,7 @@ function onTheme(listener: () => void): () => void {
   };
 }
 
-/** Draws curves on a canvas. Dragging zooms in, and a double click out. */
+/** Draws curves on a canvas. Dragging zooms in, and a double click zooms out. */
 export function Plot({ series, isLog, marks, cursor, onPoint }: PlotProps) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(null);
@@ -34,7 +34,7 @@ export function Plot({ series, isLog, marks, cursor, onPoint }: PlotProps) {
   const count = series.length;
   useEffect(() => {
     const parent = box.current as HTMLElement;
-    /** A canvas knows no variables of CSS. */
+    /** Resolves a CSS variable to a concrete colour, because a canvas does not support variables. */
     const resolved = (colour: string) => {
       parent.style.color = colour;
       return getComputedStyle(parent).color || theme;

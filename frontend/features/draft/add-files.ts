@@ -1,4 +1,7 @@
-/** Turns added files into a draft's project, inputs and script. */
+/**
+ * Adds picked or dropped files to a draft. It decides whether a folder is the project root or just another input, and
+ * which script or task file is the entry point. The user's files replace those of the example that the draft started from.
+ */
 
 import { isKeyPath, type PickedEntry, SCRIPT_EXTENSION } from "@dekuper/client/internal";
 import { type Draft, isTaskFile, sourceOf, TASK_FILE, topOf } from "./draft.ts";
@@ -9,14 +12,14 @@ import { selectionOf, topLevelOf } from "./picked.ts";
 import { withOpened, withoutSource, withoutStart, withSource } from "./sources.ts";
 
 const ENV_FILE = /^[^/]*\.env(\.\w+)?$/;
-/** A folder with one of these is a project, whatever else the draft has. */
+/** A folder that contains one of these entries is always treated as the project root. */
 const PROJECT =
   /^(task\.yaml|train\.py|requirements\.txt|pyproject\.toml|setup\.py|environment\.ya?ml|\.git)$/;
-/** Scripts that nobody starts as a run. */
+/** Matches scripts that are never an entry point, such as tests, `setup.py` and files in hidden folders. */
 const NO_START = /(^|\/)(\.[^/]*\/|tests?\/|(__init__|setup|conftest|test_[^/]*)\.py$)/;
 const USUAL_START = /^((scripts|src|tools)\/)?(train|main|run)\.\w+$/;
 
-/** Adds files and folders, and chooses the script if that is plain. Call `withInferred` afterwards. */
+/** Adds files and folders to a draft, and picks the entry point if there is an obvious one. Call `withInferred` afterwards. */
 export async function withPicked(before: Draft, picked: readonly Picked[], now = Date.now()): Promise<Draft> {
   let draft = before;
   let isNewProject = false;
@@ -54,7 +57,10 @@ export async function withPicked(before: Draft, picked: readonly Picked[], now =
 
 const onlyOne = (paths: readonly string[]): string | undefined => (paths.length === 1 ? paths[0] : undefined);
 
-/** Beside a script of the user, a plain folder with code is one of its packages. */
+/**
+ * Decides whether a folder is the project root. If the draft already has one of the user's scripts, a folder of code
+ * without project files is treated as a package that the script imports.
+ */
 async function isProjectFor(draft: Draft, folder: Picked): Promise<boolean> {
   if ((await topLevelOf(folder)).some(([name]) => PROJECT.test(name))) return true;
   const hasOwnScript = Object.entries(draft.texts).some(
@@ -64,14 +70,14 @@ async function isProjectFor(draft: Draft, folder: Picked): Promise<boolean> {
   return (await selectionOf(folder, true)).kept.some(({ path }) => SCRIPT_EXTENSION.test(path));
 }
 
-/** A project takes the place of the last one, of an example's files, and of added files with the same names. */
+/** Removes what a new project folder replaces: the previous project, example files, and added files with the same names. */
 function withRoomFor(draft: Draft, topLevel: readonly PickedEntry[]): Draft {
   const names = new Set(topLevel.flatMap(([name, content]) => (typeof content === "function" ? name : [])));
   const replaced = (draft.sources ?? []).filter(
     ({ name, isProject }) => isProject || (names.has(name) && !isKeyPath(name, false)),
   );
   const next = withoutExampleFiles(replaced.reduce(withoutSource, draft));
-  // These are the user's own, and no part of the folder.
+  // The remaining editor files belong to the user. Mark them as edited, so that reading the folder does not drop them.
   return {
     ...next,
     editedHere: Object.keys(next.texts).filter((path) => sourceOf(next, path) === undefined),
@@ -90,7 +96,7 @@ function wantsScript(draft: Draft, isNewProject: boolean): boolean {
   );
 }
 
-/** Returns the added task files and scripts with which a run can start, the likeliest first. */
+/** Returns the added task files and scripts that could be the run's entry point, most likely first. */
 export function startsOf(draft: Draft): string[] {
   const { start, texts, files } = draft;
   const paths = new Set([...(start ? [start] : []), ...Object.keys(texts), ...files.map(({ path }) => path)]);
@@ -102,7 +108,7 @@ export function startsOf(draft: Draft): string[] {
     .sort((one, other) => rankOf(one) - rankOf(other) || one.localeCompare(other));
 }
 
-/** Lets a draft run one of `startsOf`. Call `withInferred` afterwards. */
+/** Sets the draft's entry point to a path from `entryPointsOf`. Call `withInferred` afterwards. */
 export async function withStart(before: Draft, start: string): Promise<Draft> {
   const draft = withoutExample(withClosedStart(before));
   if (isTaskFile(start)) return withOpened({ ...draft, start, taskDigest: undefined }, start);
@@ -119,7 +125,7 @@ export async function withStart(before: Draft, start: string): Promise<Draft> {
   );
 }
 
-/** Moves the last start out of the editor, unless the user has edited it. A task file leaves its settings behind. */
+/** Closes the current entry point in the editor, unless the user has edited it. Closing a task file resets the settings. */
 function withClosedStart(draft: Draft): Draft {
   const { start = "", editedHere = [] } = draft;
   const { [start]: text = isTaskFile(start) ? draft.yaml : undefined, ...texts } = draft.texts;
@@ -132,7 +138,7 @@ function withClosedStart(draft: Draft): Draft {
   };
 }
 
-/** Names these sources in the task file, unless it has them through another input. */
+/** Lists the named sources under `inputs` or `envFile` in the task file, unless an existing input already covers them. */
 function withInputs(draft: Draft, names: readonly string[]): Draft {
   const added = (draft.sources ?? []).filter(({ name }) => names.includes(name));
   const loose = added.flatMap(({ name, isProject }) => (isProject ? [] : name));
@@ -160,7 +166,7 @@ function withoutExampleFiles(draft: Draft): Draft {
   return withFields(next, { inputs: listOf(next, "inputs").filter(isOwn) });
 }
 
-/** Removes an example's files and command. Its other fields follow the user's files from now on. */
+/** Removes the example's files, and marks its unchanged fields as inferred, so that the user's files determine them. */
 function withoutExample(draft: Draft): Draft {
   const isExamples = (path: string): boolean =>
     Object.values(EXAMPLES).some(
@@ -175,7 +181,7 @@ function withoutExample(draft: Draft): Draft {
   };
 }
 
-/** Adds a line that installs packages. It opens all of the Internet, because an index sends on to hosts that are not known before. */
+/** Appends an install command to `setup`. It also allows all hosts, since package indexes redirect to unpredictable ones. */
 export function withSetup(draft: Draft, line: string): Draft {
   const setup = listOf(draft, "setup").join("\n").trimEnd();
   return setup.includes(line)
@@ -183,7 +189,7 @@ export function withSetup(draft: Draft, line: string): Draft {
     : withFields(draft, { setup: `${setup}\n${line}`.trimStart(), network: "*" });
 }
 
-/** Removes a file or a folder that belongs to no source, also from the task file. */
+/** Removes a file or folder that belongs to no `DraftSource` from the draft and from its task file. */
 export function withoutFile(draft: Draft, name: string): Draft {
   const without = (path: string) => listOf(draft, path).filter((item) => item !== name);
   return {

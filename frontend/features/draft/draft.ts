@@ -1,9 +1,15 @@
+/**
+ * A draft is the state of the New run page: the text of a task file, plus the files and secrets that the CLI would take
+ * from the disk and the shell. The form and the editor both change the same YAML, so they cannot disagree. Drafts are
+ * immutable, and the `with...` functions in this folder return changed copies.
+ */
+
 import type { PickedFile } from "@dekuper/client";
 import { type TaskWarning, taskOfTrial, trialsOf } from "@dekuper/client/internal";
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 
-/** A `FileSystemHandle`. Programs without a browser's types read this file too. */
+/** A subset of `FileSystemHandle`, declared here because this file is also compiled without the DOM types. */
 export interface Handle {
   readonly kind: "file" | "directory";
   readonly name: string;
@@ -12,55 +18,55 @@ export interface Handle {
 /** A file or a folder that the user has added. */
 export interface Source {
   readonly name: string;
-  /** True for the folder in which the task starts. Its files have no `name` before their paths. */
+  /** True if this folder is the task's working directory. The paths of its files are not prefixed with `name`. */
   readonly isProject: boolean;
-  /** When the user added it. Unix time, milliseconds. */
+  /** When the user added the source, in Unix milliseconds. */
   readonly addedAt: number;
-  /** With it, the page reads the disk anew for each run. Without it, the draft has a copy from `addedAt`. */
+  /** Lets the page reread the source from disk for each run. Without a handle, the draft uses a copy made at `addedAt`. */
   readonly handle?: Handle | undefined;
-  /** A digest of its paths, sizes and dates at the last reading. */
+  /** A hash of the source's paths, sizes and modification times when it was last read. */
   readonly fingerprint?: string | undefined;
-  /** The paths in it that are excluded. */
+  /** The paths in this source that are excluded from the upload. */
   readonly leftOut: readonly string[];
-  /** True while the draft lacks its files. Then no run starts. */
+  /** True while the source's files are unavailable to the draft, which prevents a run from starting. */
   readonly isUnread?: boolean | undefined;
 }
 
-/** What `inferTask` has made of a draft's files. */
+/** The settings that `inferTask` derived from a draft's files. */
 export interface Inferred {
-  /** By path, such as `resources.cuda`. Each follows the files until the user changes it. */
+  /** Inferred values by field path, such as `resources.cuda`. Each is kept up to date until the user overrides it. */
   readonly fields: Readonly<Record<string, unknown>>;
   readonly warnings: readonly TaskWarning[];
 }
 
-/** A run before its order: a task file, and what would lie beside it. */
+/** A run that has not been ordered yet: a task file and the files that go with it. */
 export interface Draft {
   readonly yaml: string;
-  /** The files that the page edits, by path. */
+  /** The contents of the files that are open in the editor, by path. */
   readonly texts: Readonly<Record<string, string>>;
-  /** All other files. */
+  /** The files that are not open in the editor. */
   readonly files: readonly PickedFile[];
   readonly sources?: readonly Source[] | undefined;
-  /** The added script that it runs, or the added task file that `yaml` comes from. Empty until the user has chosen one. */
+  /** The entry point: the added script to run, or the added task file that `yaml` came from. Empty until one is chosen. */
   readonly start?: string | undefined;
-  /** A digest of that task file, as it was read. */
+  /** A hash of the task file named by `start`, as it was last read from disk. */
   readonly taskDigest?: string | undefined;
   readonly inferred?: Inferred | undefined;
-  /** The paths of the `texts` that the user has edited. They no longer follow the disk. */
+  /** The paths in `texts` that the user has edited on the page. Changes on disk do not overwrite them. */
   readonly editedHere?: readonly string[] | undefined;
-  /** Stands in for the shell of the command: values for the names in the task file that have none. */
+  /** Values for the variables that the task file lists by name only. The CLI would read these from its environment. */
   readonly secrets: Readonly<Record<string, string>>;
-  /** Such as `lr=1e-3,1e-4 batch=8,16`. */
+  /** The hyperparameter sweep, such as `lr=1e-3,1e-4 batch=8,16`. */
   readonly sweep?: string | undefined;
-  /** The time limit for a file of another tool. */
+  /** The time limit to apply when the task file is in another tool's format. */
   readonly duration?: string | undefined;
-  /** Resources that the app chose. They follow the GPUs until the user changes them. */
+  /** Resource values that the app chose. They are adjusted when the GPUs change, unless the user has overridden them. */
   readonly fitted?: Readonly<Record<string, string | number>> | undefined;
-  /** The run from whose saved files it goes on. */
+  /** The id of the run whose saved files this run resumes from. */
   readonly resume?: Hex | undefined;
-  /** What the page says above the draft. */
+  /** A notice to show above the form. */
   readonly note?: string | undefined;
-  /** True once the user has changed it. */
+  /** True once the user has changed the draft. */
   readonly isEdited?: boolean | undefined;
 }
 
@@ -70,7 +76,10 @@ export const isTaskFile = (path: string): boolean => /^([^/]*\.)?(task|dstack|sk
 
 export const topOf = (path: string): string => path.replace(/\/.*/s, "");
 
-/** Returns the file or folder with which a path was added. Undefined for the files of examples, links and releases up to 0.2.0. */
+/**
+ * Returns the added file or folder that a path belongs to. Files from examples, shared links and Dekuper versions up to
+ * 0.2.0 have no source.
+ */
 export const sourceOf = ({ sources = [] }: Draft, path: string): Source | undefined =>
   sources.find(({ name, isProject }) => !isProject && name === topOf(path)) ??
   sources.find(({ isProject }) => isProject);
@@ -89,7 +98,7 @@ export const sweepsOf = ({ sweep = "" }: Draft): string[] =>
     .split(/\s+/)
     .filter(Boolean);
 
-/** Reads a draft as the command does. `trial`: its number in the sweep, from 1. */
+/** Parses a draft's task file in the same way as the CLI. `trial` selects one trial of the sweep, counting from 1. */
 export function taskFileOf(draft: Draft, trial?: number): TaskFile {
   const file = {
     ...parseTaskFile(draft.yaml, TASK_FILE, "task", { duration: draft.duration || undefined }),

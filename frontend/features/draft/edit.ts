@@ -1,3 +1,8 @@
+/**
+ * Reads and writes individual fields of a draft's task file. Edits go through a YAML document, so the user's comments
+ * survive changes made in the form. Nothing is validated here: errors surface when the draft is priced.
+ */
+
 import { interactiveKindOf } from "@dekuper/client/internal";
 import { type GpuWish, isDekuperError, parseGpu, taskDocumentOf } from "@dekuper/protocol";
 import { isCollection, isMap, isNode, isScalar } from "yaml";
@@ -5,7 +10,7 @@ import type { Draft } from "./draft.ts";
 
 type TaskDocument = ReturnType<typeof taskDocumentOf>;
 
-/** A form asks for each of its fields. */
+/** Caches the last parsed task file, because the form reads it once for every field. */
 let last: { readonly yaml: string; readonly document: TaskDocument } | undefined;
 
 function documentOf({ yaml }: Draft): TaskDocument {
@@ -13,7 +18,7 @@ function documentOf({ yaml }: Draft): TaskDocument {
   return last.document;
 }
 
-/** Returns undefined for the user's mistakes, which the plan names. */
+/** Calls `read`, and returns undefined if it throws a `DekuperError`. The plan panel reports such input errors. */
 export function unlessWrong<Value>(read: () => Value): Value | undefined {
   try {
     return read();
@@ -23,10 +28,10 @@ export function unlessWrong<Value>(read: () => Value): Value | undefined {
   }
 }
 
-/** False if the task file is no YAML, or is that of another tool. */
+/** Returns whether the form can edit the task file. It cannot if the file is invalid YAML or in another tool's format. */
 export const hasForm = (draft: Draft): boolean => documentOf(draft) !== undefined;
 
-/** Returns a field as it is written. `path`: such as `resources.gpu`. */
+/** Returns the raw value of a task file field. `path` is dotted, such as `resources.gpu`. */
 export function fieldOf(draft: Draft, path: string): unknown {
   const value = documentOf(draft)?.getIn(path.split("."));
   return (isNode(value) ? value.toJSON() : value) ?? undefined;
@@ -36,14 +41,14 @@ export const listOf = (draft: Draft, path: string): unknown[] => [fieldOf(draft,
 
 export const commandOf = (draft: Draft): string => listOf(draft, "command").join(" ").trim();
 
-/** True while the page asks which script to run. */
+/** True if the user still has to choose which script to run. */
 export const lacksScript = (draft: Draft): boolean =>
   draft.start === "" && hasForm(draft) && commandOf(draft) === "";
 
 export const interactiveKindOfDraft = (draft: Draft): ReturnType<typeof interactiveKindOf> =>
   interactiveKindOf(commandOf(draft));
 
-/** Changes fields, and keeps the file's comments. Undefined removes a field. */
+/** Sets task file fields while preserving the file's comments. An undefined value removes the field. */
 export function withFields(draft: Draft, fields: Readonly<Record<string, unknown>>): Draft {
   const document = documentOf(draft)?.clone();
   if (document === undefined) return draft;
@@ -69,7 +74,7 @@ export function withFields(draft: Draft, fields: Readonly<Record<string, unknown
   };
 }
 
-/** Adds items to a list, unless it has them. */
+/** Appends items to a list field of the task file, skipping duplicates. */
 export const withItems = (draft: Draft, path: string, items: readonly string[]): Draft =>
   withFields(draft, { [path]: [...new Set([...listOf(draft, path), ...items])] });
 
@@ -82,10 +87,10 @@ export function gpuOf(draft: Draft): GpuWish {
 export const gpuText = ({ count, model }: GpuWish): string | number | undefined =>
   count === 0 ? undefined : model === "" ? count : `${count}x ${model}`;
 
-/** What the examples need where no GPU brings its share of a machine. */
+/** The resources that the examples need without a GPU. A GPU would come with a share of the machine's memory. */
 const WITHOUT_GPU = { memory: "2Gi" };
 
-/** Sets the GPUs. With some, vCPUs, memory and disk follow them, so it removes those that the user has not chosen. */
+/** Sets the requested GPUs. vCPUs, memory and disk scale with the GPUs, so it resets any that the user did not set. */
 export function withGpu(draft: Draft, wish: GpuWish): Draft {
   const own = ["cpu", "memory", "storage"].filter((name) => {
     const written = fieldOf(draft, `resources.${name}`);
@@ -96,7 +101,7 @@ export function withGpu(draft: Draft, wish: GpuWish): Draft {
   return { ...withFields(draft, { "resources.gpu": gpuText(wish), ...fields }), fitted };
 }
 
-/** Reads `env` in both of its forms. A secret has null. */
+/** Parses the `env` field, which may be a map or a list of `NAME=value`. The value of a secret is null. */
 export function variablesIn(env: unknown): [name: string, value: string | null][] {
   if (typeof env === "object" && env !== null && !Array.isArray(env))
     return Object.entries(env).map(([name, value]) => [name, value === null ? null : String(value)]);

@@ -101,7 +101,7 @@ function example(
   return newDraft({ yaml: `${fields}\nresources:\n${resources.join("")}`, texts, fitted });
 }
 
-/** The packages of these two follow the files, like those of `dekuper shell` and `dekuper notebook`. */
+/** Makes an example infer its packages from its files, as `dekuper shell` and `dekuper notebook` do. */
 const interactive = (draft: Draft): Draft => ({ ...draft, inferred: { fields: {}, warnings: [] } });
 
 export const EXAMPLES = {
@@ -119,7 +119,7 @@ inputs:
   - {from: "hf://distilbert/distilgpt2", include: ["*.json", "*.txt", model.safetensors], exclude: coreml}
 network: "*" # for the packages`,
     { "tune.py": TUNE, "lines.txt": LINES },
-    { memory: "2Gi" }, // a simulated GPU's share may be smaller
+    { memory: "2Gi" }, // a simulated GPU may come with less memory
   ),
   "Two providers": example(
     "name: two-providers\ntemplate: pytorch\ncommand: python3 train.py\ninputs: [train.py]\nproviders: 2",
@@ -155,6 +155,6 @@ network: "*" # for the code, its data and the packages`),
 
 export type ExampleName = keyof typeof EXAMPLES;
 
-/** Tells whether a file is that of an example, unchanged. */
+/** Returns whether the text is an unmodified file from one of the examples. */
 export const isExampleText = (text: string): boolean =>
   Object.values(EXAMPLES).some(({ texts }) => Object.values(texts).includes(text));

@@ -1,8 +1,13 @@
+/**
+ * Declares the controls of the New run form. Each is keyed by the dotted path of the task file field that it edits, and
+ * the same path is used to show a validation error next to the right control.
+ */
+
 import { isDekuperError, isolationClasses, templateNames, tryParseJson } from "@dekuper/protocol";
 import { taskFileProblemsOf, withoutSubject } from "@dekuper/protocol/internal";
 import { variablesIn } from "./edit.ts";
 
-/** How a field's value stands in a control. It checks nothing: the task file's reader does. */
+/** Converts between a field's value and the text in its control. Validation is left to the task file parser. */
 interface Codec {
   readonly hasLines?: true;
   show(value: unknown): string;
@@ -52,7 +57,7 @@ export interface Field {
   readonly codec: Codec;
   readonly placeholder?: string;
   readonly hint?: string;
-  /** Labels by value. */
+  /** The choices of a drop-down, as a map from value to label. */
   readonly options?: Readonly<Record<string, string>>;
 }
 
@@ -72,7 +77,7 @@ const yesOrNo = (label: string, usual: "Yes" | "No"): Field => ({
   options: { "": `Default: ${usual.toLowerCase()}`, true: "Yes", false: "No" },
 });
 
-/** The fields that are always in view. */
+/** The form fields that are always visible. */
 export const FIELDS = {
   work: { command: field("Command", "python3 train.py", script), name: field("Name") },
   machine: {
@@ -83,7 +88,7 @@ export const FIELDS = {
   },
 } as const satisfies Record<string, Record<string, Field>>;
 
-/** All other fields of a task file, by the title under which they are folded. */
+/** The remaining task file fields, grouped by the title of their collapsible section. */
 export const GROUPS = {
   "Packages and image": {
     setup: field(
@@ -161,7 +166,7 @@ export const ALL_FIELDS: Readonly<Record<string, Field>> = Object.assign(
   ...Object.values(GROUPS),
 );
 
-/** Returns what an error says about each field. */
+/** Splits an error into validation messages, keyed by field path. */
 export function problemsOf(error: Error | null | undefined): Readonly<Record<string, string>> {
   if (!isDekuperError(error)) return {};
   const { field, expected } = error.details;

@@ -14,7 +14,7 @@ const time = (seconds = 0): string | undefined =>
         : `${seconds}s`;
 const range = (most: number, fewest = most): string | number => (fewest < most ? `${fewest}-${most}` : most);
 
-/** Makes a draft of a run that was ordered elsewhere. A spec lacks the files, and what only the client knows. */
+/** Rebuilds a draft from the spec of a run ordered outside this browser. A spec has no files or client-side settings. */
 export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">): Draft {
   const { name, command, setup, env, network, resources, remoteInputs } = spec;
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB, shmMiB, isolation, cuda, interconnect } = resources;

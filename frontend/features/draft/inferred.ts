@@ -1,4 +1,7 @@
-/** Lets a draft's task follow its files, as the command's task does: both come from `inferTask`. */
+/**
+ * Keeps a draft's task settings in sync with its files, using the same `inferTask` as the CLI. The draft remembers what
+ * was last inferred. A field that differs from that value was changed by the user, and is left alone.
+ */
 import { inferTask } from "@dekuper/client";
 import { NOTEBOOK_TASK, pickedProject, SCRIPT_EXTENSION, type TaskRequest } from "@dekuper/client/internal";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
@@ -19,8 +22,8 @@ type Fields = Record<string, unknown>;
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
 
 /**
- * Returns a draft with the command, packages, hosts and machine of its files. What the user has changed stays. It returns the same
- * draft if nothing follows. `images`: the names of the market's images.
+ * Infers the command, packages, allowed hosts and resources from a draft's files, preserving the user's changes. Returns
+ * the same object if nothing changes. `images` lists the names of the market's images.
  */
 export async function withInferred(draft: Draft, images?: readonly string[]): Promise<Draft> {
   const { start = "", sources = [], inferred } = draft;
@@ -28,7 +31,7 @@ export async function withInferred(draft: Draft, images?: readonly string[]): Pr
   const before = inferred?.fields ?? {};
   const typed = commandOf(draft);
   const known = String(before.command ?? "");
-  // Arguments behind our command are the user's.
+  // Any arguments after the inferred command were added by the user.
   const followsScript =
     SCRIPT_EXTENSION.test(start) && (typed === known || (known !== "" && typed.startsWith(`${known} `)));
   const isImageFit = fieldOf(draft, "template") !== "batch" || followsScript;
@@ -47,7 +50,7 @@ export async function withInferred(draft: Draft, images?: readonly string[]): Pr
       if (!isDekuperError(error)) throw error;
     },
   );
-  if (file === undefined) return draft; // the plan names a field that is half typed
+  if (file === undefined) return draft; // a field is half typed, which the plan panel reports
 
   const followsSetup = isSame(fieldOf(draft, "setup"), before.setup);
   const fields: Fields = {
@@ -78,7 +81,7 @@ function requestOf(draft: Draft): Pick<TaskRequest, "command" | "extra"> {
   return { command: [kind === "shell" ? "bash" : `${commandOf(draft)} `] };
 }
 
-/** The draft names its sources itself. The other inputs are those that git ignores. */
+/** Picks the inferred dependency fields. It omits the `.` input, which the draft manages, leaving the git-ignored inputs. */
 const packagesOf = ({ setup, network, inputs = [], resources }: TaskFile): Fields => ({
   setup,
   network,
@@ -86,7 +89,7 @@ const packagesOf = ({ setup, network, inputs = [], resources }: TaskFile): Field
   "resources.cuda": resources.cuda,
 });
 
-/** A value follows if the user has left it alone. A list gains and loses only our items. */
+/** Returns the updates for fields that the user has not changed. In lists, only inferred items are added or removed. */
 function changesOf(draft: Draft, before: Fields, now: Fields): Fields {
   const changes: Fields = {};
   for (const path of Object.keys(now).filter((path) => !isSame(now[path], before[path]))) {
@@ -100,7 +103,7 @@ function changesOf(draft: Draft, before: Fields, now: Fields): Fields {
   return changes;
 }
 
-/** Without GPUs, a task names its vCPUs, memory and disk. With some, they follow the provider's machine. */
+/** Applies the inferred vCPUs, memory and disk. They are explicit without GPUs, and otherwise depend on the machine. */
 function withSize(draft: Draft, { resources }: TaskFile): Draft {
   const own = (["cpu", "memory", "storage"] as const).filter((name) =>
     [undefined, draft.fitted?.[name]].includes(fieldOf(draft, `resources.${name}`) as string | undefined),

@@ -1,4 +1,8 @@
-/** Keeps drafts over a reload. A tab never changes a draft that another tab is editing: its changes make a draft of their own. */
+/**
+ * Saves drafts so that they survive a reload. Text goes to localStorage and files to IndexedDB, while secrets are stored
+ * separately, encrypted with the spending key. A tab never overwrites a draft that another tab is editing: it saves its
+ * changes under a new name.
+ */
 import { type RecordFormat, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
 import { bytesToHex, bytesToString, type Hex, hexToBytes, sha256, stringToBytes } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
@@ -10,8 +14,8 @@ import { releasedDrafts } from "./released-drafts.ts";
 import { withoutSecrets, withSecretsApart } from "./secrets.ts";
 
 /**
- * Each example has a draft of its own. Links and earlier runs go to `Opened`, and what the user has changed there to `Previous`. A
- * second tab's draft gets a number, as in `Script 2`.
+ * The name under which a draft is saved. Each example has its own draft. Shared links and earlier runs open as `Opened`,
+ * and an edited `Opened` draft first moves to `Previous`. A second tab's copy gets a number, as in `Script 2`.
  */
 export type DraftName = string;
 
@@ -19,7 +23,7 @@ export const isExample = (name: DraftName): name is ExampleName => Object.hasOwn
 
 const CURRENT = "dekuper.draft.3";
 const slotOf = (name: DraftName): string => `${CURRENT}.${name}`;
-/** The text is in localStorage, because a reload cancels unfinished writes to IndexedDB. */
+/** The stored format of a draft's text. It lives in localStorage, because a reload cancels pending IndexedDB writes. */
 const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
   name: "draft",
   version: 1,
@@ -40,22 +44,22 @@ const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
   },
 };
 const keptFiles = browserStore<Draft["files"]>("drafts");
-/** Written after the files, so a source that is here has its copy. */
+/** The sources of each draft. They are written after the files, so the copy of any source found here is complete. */
 const keptSources = browserStore<Pick<Source, "name" | "addedAt" | "handle">[]>("drafts");
 
-/** What this tab knows of a stored draft. */
+/** This tab's view of a stored draft, used to detect changes made by other tabs. */
 interface Known {
-  /** Its text, as this tab has last read or written it. */
+  /** The serialized draft, as this tab last read or wrote it. */
   readonly text: string | undefined;
-  /** True if another tab was editing it when this one opened it. */
+  /** True if another tab was editing the draft when this tab opened it. */
   readonly isTaken: boolean;
-  /** Set once this tab has written it: the draft with its secrets. */
+  /** The full draft, including its secrets. Set once this tab has saved it. */
   readonly draft?: Draft;
-  /** The files and sources in IndexedDB. */
+  /** The files and sources that are already in IndexedDB, used to skip unnecessary writes. */
   readonly stored?: readonly unknown[];
 }
 const known = new Map<DraftName, Known>();
-/** Each tab holds a lock for the drafts that it has written, until it is closed. */
+/** The drafts that this tab has written. It holds a Web Lock on each until the tab is closed. */
 const claimed = new Set<DraftName>();
 
 function claim(name: DraftName): void {
@@ -70,7 +74,7 @@ function isShared(name: DraftName): boolean {
   return isTaken || text !== readText(slotOf(name));
 }
 
-/** The draft that is open in this tab. It outlasts a reload. */
+/** Returns the name of the draft that is open in this tab, after setting it if `name` is given. It survives a reload. */
 function ofThisTab(name?: DraftName): DraftName | undefined {
   try {
     if (name !== undefined) sessionStorage.setItem(CURRENT, name);
@@ -91,7 +95,7 @@ export function draftNames(): DraftName[] {
   return [...new Set([...Object.keys(EXAMPLES), ...others.sort()])];
 }
 
-/** Opens a draft, with the secrets that `key` has encrypted. Default: the one that was open last. */
+/** Loads a draft and decrypts its secrets with `key`. Without a name, it opens the most recently used draft. */
 export async function openDraft(wanted?: DraftName, key?: SpendingKey): Promise<readonly [DraftName, Draft]> {
   const released = await releasedDrafts();
   const last = [ofThisTab(), readText(CURRENT)].find(
@@ -137,7 +141,7 @@ async function read(name: DraftName, key?: SpendingKey): Promise<Draft | undefin
   return draft;
 }
 
-/** A source with a handle needs no copy. */
+/** Returns the files to copy into IndexedDB. Files whose source has a handle can be reread from disk instead. */
 const copiesIn = (draft: Draft): Draft["files"] =>
   draft.files.filter(({ path }) => !sourceOf(draft, path)?.handle);
 
@@ -146,7 +150,7 @@ const storedPartsOf = (draft: Draft): unknown[] => [
   ...(draft.sources ?? []).map(({ name, addedAt }) => `${name} ${addedAt}`),
 ];
 
-/** Keeps a draft without its secrets, and makes it the open one. Returns its name, which is a new one if `isShared`. */
+/** Saves a draft without its secrets, and marks it as open. Returns its name, which is new if another tab uses `wanted`. */
 export function keepDraft(wanted: DraftName, draft: Draft): DraftName {
   const name = isShared(wanted) ? freeNameLike(wanted) : wanted;
   const open = withoutSecrets(draft);
@@ -176,7 +180,7 @@ function freeNameLike(name: DraftName): DraftName {
   }
 }
 
-/** Deletes a draft with its secrets and its copies of files. One that another tab is editing stays. */
+/** Deletes a draft with its secrets and file copies, unless another tab is editing it. */
 export async function forgetDraft(name: DraftName): Promise<void> {
   if (isShared(name)) return;
   forgetRecord(TEXT, slotOf(name));
@@ -185,14 +189,14 @@ export async function forgetDraft(name: DraftName): Promise<void> {
   await Promise.all([keptFiles.delete(`files of ${name}`), keptSources.delete(`sources of ${name}`)]);
 }
 
-/** Makes the draft of a link or of an earlier run the open one. Returns its name. */
+/** Saves and opens a draft that came from a shared link or an earlier run. Returns its name. */
 export async function keepOpened(draft: Draft): Promise<DraftName> {
   const before = await read("Opened");
   if (!isShared("Opened")) {
     await read("Previous");
     const previous = before?.isEdited && keepDraft("Previous", before);
     if (previous) keepText(secretsSlotOf(previous), readText(secretsSlotOf("Opened")));
-    keepText(secretsSlotOf("Opened"), undefined); // a stranger's link must not get them
+    keepText(secretsSlotOf("Opened"), undefined); // a stranger's link must not inherit the secrets
   }
   return keepDraft("Opened", draft);
 }
@@ -201,7 +205,7 @@ type Hidden = Pick<Draft, "secrets" | "texts">;
 const secretsSlotOf = (name: DraftName): string => `${slotOf(name)}.secrets`;
 const SALT = sha256(stringToBytes("secrets of drafts"));
 
-/** Keeps the secrets and the key files of this tab's draft, encrypted with the spending key. */
+/** Saves the secrets and credential files of this tab's draft, encrypted with the spending key. */
 export async function keepSecrets(name: DraftName, key: SpendingKey): Promise<void> {
   const { draft } = known.get(name) ?? {};
   if (draft === undefined) return;
@@ -216,7 +220,7 @@ export async function keepSecrets(name: DraftName, key: SpendingKey): Promise<vo
   keepText(secretsSlotOf(name), secrets.length + texts.length > 0 ? bytesToHex(bytes) : undefined);
 }
 
-/** Undefined if there are none, or if another key has encrypted them. */
+/** Decrypts a draft's stored secrets. Returns undefined if there are none, or if they were encrypted with another key. */
 async function readSecrets(name: DraftName, key: SpendingKey): Promise<Hidden | undefined> {
   const text = readText(secretsSlotOf(name));
   const open = async () =>

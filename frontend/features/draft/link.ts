@@ -3,7 +3,7 @@ import { withoutSecrets } from "./secrets.ts";
 
 const FILE = "file:";
 
-/** Returns the path of a page that opens a draft. All is after the `#`, which no server sees. */
+/** Returns a shareable URL path that opens the draft. The content is in the fragment, which is never sent to a server. */
 export function linkTo(draft: Draft): string {
   const { yaml, texts, sweep, duration } = withoutSecrets(draft);
   const parts = new URLSearchParams({
@@ -15,7 +15,7 @@ export function linkTo(draft: Draft): string {
   return `/submit#${parts}`;
 }
 
-/** Returns the draft in a link's hash, if it has one. */
+/** Parses the draft in a shared link's fragment. Returns undefined if there is none. */
 export function draftInLink(hash: string): Draft | undefined {
   const {
     [TASK_FILE]: yaml,

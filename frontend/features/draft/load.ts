@@ -6,7 +6,7 @@ import { allFilesOf, type Draft, sourceOf, TASK_FILE, taskFileOf, topOf } from "
 import { fieldOf, interactiveKindOfDraft, lacksScript, variablesIn, withFields } from "./edit.ts";
 import { LEFT_OUT, MIN_SECRET, secretNamesOf, withSecretsApart } from "./secrets.ts";
 
-/** Turns a draft into a task. It sends nothing of it to a provider. */
+/** Turns a draft into a prepared task, without sending any of it to a provider. */
 export async function loadDraft(
   access: AccountSigner,
   written: Draft,
@@ -56,7 +56,7 @@ export async function loadDraft(
 export const isStaleFile = (error: unknown): boolean =>
   error instanceof DOMException && ["NotReadableError", "NotFoundError"].includes(error.name);
 
-/** Throws while the page waits for the user's files or script. */
+/** Throws `INPUT_MISSING` if an added file or folder cannot be read, or if no script has been chosen. */
 function requireFiles(draft: Draft): void {
   const unread = draft.sources?.find(({ isUnread }) => isUnread);
   if (unread !== undefined)
@@ -69,7 +69,7 @@ function requireFiles(draft: Draft): void {
     });
 }
 
-/** Returns the excluded paths, without those that the user has added by themselves. */
+/** Returns the paths that are excluded from the upload, except those that the user has also added individually. */
 export const leftOutOf = (draft: Draft): string[] =>
   (draft.sources ?? []).flatMap((source) =>
     source.leftOut.filter((path) => sourceOf(draft, topOf(path)) === source),

@@ -1,18 +1,18 @@
-/** What a browser gives for the files and folders that the user picks or drops. */
+/** Gives picked and dropped files one shape, whether the browser supplies file system handles or plain `File` objects. */
 
 import type { PickedFile } from "@dekuper/client";
 import { folderOfFiles, type PickedEntry, type PickedSelection, selectFiles } from "@dekuper/client/internal";
 import type { Handle } from "./draft.ts";
 
-/** One file or folder. */
+/** A file or folder that the user has picked or dropped. */
 export interface Picked {
   readonly name: string;
   readonly content: PickedEntry[1];
-  /** Only browsers with the File System Access API give one. */
+  /** A handle for rereading the item from disk. Only browsers with the File System Access API provide it. */
   readonly handle?: Handle | undefined;
 }
 
-/** Groups the files of an `<input>`, or of a drop without handles. */
+/** Groups a flat file list, from an `<input>` or a drop without handles, into top-level files and folders. */
 export const pickedOfFiles = (files: readonly PickedFile[]): Picked[] =>
   [...folderOfFiles(files).entries()].map(([name, content]) => ({ name, content }));
 
@@ -39,9 +39,9 @@ export async function topLevelOf({ content }: Picked): Promise<PickedEntry[]> {
   return entries;
 }
 
-/** Selects what to upload. A project's paths are relative to its folder, and all others begin with the picked name. */
+/** Selects the files to upload. Paths in a project are relative to its root; other paths start with the picked item's name. */
 export async function selectionOf({ name, content }: Picked, isProject: boolean): Promise<PickedSelection> {
-  // A file that the user adds by itself is never excluded.
+  // A file that the user adds individually is never excluded.
   if (typeof content === "function")
     return { kept: [{ path: name, blob: await content() }], leftOut: [], folders: [], locks: [] };
   return selectFiles(isProject ? content : { entries: () => [[name, content]] }, isProject);
@@ -50,7 +50,10 @@ export async function selectionOf({ name, content }: Picked, isProject: boolean)
 type WithPermission = Handle &
   Partial<Record<"queryPermission" | "requestPermission", () => Promise<PermissionState>>>;
 
-/** Tells whether the page may read a handle. A browser may forget that at a reload. `asks` needs a click. */
+/**
+ * Returns whether the page has permission to read a handle, which the browser may revoke on a reload. If `asks` is true,
+ * it prompts the user, and must be called from a click.
+ */
 export async function mayRead(handle: WithPermission, asks: boolean): Promise<boolean> {
   const state = await (asks ? handle.requestPermission?.() : handle.queryPermission?.());
   return state === undefined || state === "granted";

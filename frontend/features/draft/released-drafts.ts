@@ -7,7 +7,7 @@ import { gpuText } from "./edit.ts";
 import type { ExampleName } from "./examples.ts";
 import { withSecretsApart } from "./secrets.ts";
 
-/** A draft of release 0.1.0: a form for each template, with texts as they were typed. It is only read, so it stays as its own backup. */
+/** A draft saved by Dekuper 0.1.0, with the raw form values for each template. It is never modified, so it needs no backup. */
 interface ReleasedDraft {
   readonly template: string;
   readonly forms: Readonly<Record<string, Readonly<Record<string, string>>>>;
@@ -26,7 +26,7 @@ const PLACES: Readonly<Record<string, ExampleName>> = {
 };
 const stored = browserStore<ReleasedDraft>("drafts");
 
-/** Returns the drafts that release 0.1.0 has left for the next run, and which was open. */
+/** Converts the unsubmitted drafts that Dekuper 0.1.0 saved, and returns them with the name of the draft that was open. */
 export async function releasedDrafts(): Promise<{
   current?: ExampleName | undefined;
   drafts: Partial<Record<ExampleName, Draft>>;
@@ -43,7 +43,7 @@ export async function releasedDrafts(): Promise<{
   return { current: PLACES[old.template], drafts: Object.fromEntries(drafts) };
 }
 
-/** Returns the draft from which release 0.1.0 ordered a run. */
+/** Returns the draft from which Dekuper 0.1.0 ordered a run. */
 export async function releasedDraftOf(taskId: string): Promise<Draft | undefined> {
   const old = await stored.get(taskId);
   return old && converted(old);

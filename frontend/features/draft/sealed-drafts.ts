@@ -11,8 +11,8 @@ const nameOf = (key: SpendingKey, value: unknown): Hex =>
   sha256(concatBytes([key.reveal(), stringToBytes(JSON.stringify(value))]));
 
 /**
- * Stores the draft of an order, and returns its name. Its text and secrets are encrypted with the spending key, as they are at the
- * provider. Orders with the same files share one copy of them.
+ * Stores the draft of an order, and returns the hash that identifies it. Its text and secrets are encrypted with the
+ * spending key, like the copy at the provider. Orders with identical files share one copy of them.
  */
 export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
   const { yaml, secrets, sweep, duration, resume, sources, start, taskDigest, inferred, fitted, editedHere } =
@@ -41,7 +41,7 @@ export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
   );
   const name = nameOf(key, [text, files]);
   const { bytes: sealed } = await taskKeyOf(key, name).seal(stringToBytes(JSON.stringify(text)));
-  // Files without a source cannot be asked for again, so they take no room, and stay.
+  // Files without a source cannot be picked again, so they do not count towards the size limit that evicts copies.
   const bytes = [...open].reduce((sum, { path, blob }) => sum + (sourceOf(draft, path) ? blob.size : 0), 0);
   await navigator.locks.request(COPIES_LOCK, async () => {
     if ((await fileSets.get(`files ${files}`)) === undefined) await fileSets.put(`files ${files}`, [...open]);
@@ -50,7 +50,7 @@ export async function sealDraft(key: SpendingKey, draft: Draft): Promise<Hex> {
   return name;
 }
 
-/** Returns undefined if the draft is missing, or none of the keys has sealed it. */
+/** Loads and decrypts a stored draft. Returns undefined if it is missing, or if none of the keys can decrypt it. */
 export async function unsealDraft(keys: readonly SpendingKey[], name: Hex): Promise<Draft | undefined> {
   const record = await sealedDrafts.get(`sealed ${name}`);
   const opened =
@@ -64,7 +64,10 @@ export async function unsealDraft(keys: readonly SpendingKey[], name: Hex): Prom
   return copy === undefined ? withUnread(draft, () => true) : draft;
 }
 
-/** Returns the draft of a run, if this browser has ordered it. The current key seals it, also if a former one orders. */
+/**
+ * Returns the draft of a run that this browser ordered. It tries all keys, because a draft is encrypted with the current
+ * key even when a former key places the order.
+ */
 export function draftOf(
   access: AccountSigner,
   { id, origin }: Pick<RunRecord, "id" | "origin">,

@@ -1,16 +1,22 @@
+/**
+ * Keeps secrets out of drafts that are shared or stored unencrypted. Secrets under `env` and `notify` move to
+ * `Draft.secrets`, credential files are dropped, and anything else that looks like a token is replaced with a placeholder.
+ * Detection is heuristic, based on names and patterns.
+ */
+
 import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/client/internal";
 import type { TaskFile } from "@dekuper/protocol";
 import type { Draft } from "./draft.ts";
 import { fieldOf, hasForm, listOf, variablesIn, withFields } from "./edit.ts";
 
-/** Stands where a text had a secret. No run starts with it. */
+/** The placeholder for a secret that was removed from a text. A draft that contains it cannot be run. */
 export const LEFT_OUT = "SECRET_LEFT_OUT";
-/** Shorter values are too common to be hidden. */
+/** Minimum length of a secret to mask. Shorter values occur too often in ordinary text. */
 export const MIN_SECRET = 6;
-/** Such as `export API_KEY=1a2b…`, and `environ["API_KEY"] = "1a2b…"`. */
+/** Matches assignments that may hold a secret, such as `export API_KEY=1a2b…` or `environ["API_KEY"] = "1a2b…"`. */
 const ASSIGNMENT = /\b(\w{3,64})["'\]]{0,2} ?[:=] {0,4}(["']?)([\w+/=-]{8,})(?![\w+/=.([-])/g;
 
-/** Returns the names for which a task file takes values from `Draft.secrets`. */
+/** Returns the names of the variables whose values a task file takes from `Draft.secrets`. */
 export function secretNamesOf({
   env,
   notify,
@@ -22,13 +28,13 @@ export function secretNamesOf({
   return [...new Set([...names, ...(String(notify).match(/(?<=^\$)\w+$/) ?? [])])];
 }
 
-/** The same for a draft, also while it has mistakes. `file`: what a file of another tool translates to. */
+/** Returns the names of a draft's secrets, even if the draft is invalid. `file` is the translation of another tool's file. */
 export const secretNamesIn = (draft: Draft, file: TaskFile | undefined): string[] =>
   secretNamesOf(
     hasForm(draft) ? { env: fieldOf(draft, "env"), notify: fieldOf(draft, "notify") } : (file ?? {}),
   );
 
-/** Moves the secrets that are written under `env` and `notify` to `secrets`. The task stays the same. */
+/** Moves secrets written inline under `env` and `notify` into `secrets`. The resulting task is unchanged. */
 export function withSecretsApart(draft: Draft): Draft {
   const variables = variablesIn(fieldOf(draft, "env"));
   const found = variables.flatMap(([name, value]) =>
@@ -44,7 +50,7 @@ export function withSecretsApart(draft: Draft): Draft {
   };
 }
 
-/** Returns what may be stored or shared of a draft. */
+/** Returns a copy of the draft with its secrets removed, for storing or sharing. */
 export function withoutSecrets(whole: Draft): Draft {
   const draft = withSecretsApart(whole);
   const known = Object.entries(draft.secrets).flatMap(([name, value]) =>

@@ -1,4 +1,8 @@
-/** Keeps a draft's files in step with the files and folders that the user has added. */
+/**
+ * Keeps a draft in sync with its sources, which are the files and folders that the user has added. A source with a file
+ * system handle is reread from disk, while any other source is a copy from when it was added. Rereading never overwrites a
+ * file that was edited on the page.
+ */
 import type { PickedFile } from "@dekuper/client";
 import { isKeyPath, type PickedSelection, SCRIPT_EXTENSION } from "@dekuper/client/internal";
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
@@ -9,13 +13,13 @@ import { fieldOf, listOf, withFields } from "./edit.ts";
 import { mayRead, pickedOfHandle, selectionOf } from "./picked.ts";
 
 const MAX_EDITED_BYTES = 128 * 1024;
-/** So much of a source is copied into memory, because a browser refuses to read a file once it has changed on the disk. */
+/** How much of a source to copy into memory, per file and in total. Browsers refuse to read a file that changed on disk. */
 const COPIED = { fileBytes: 2 ** 20, bytes: 64 * 2 ** 20 };
 const MAX_LEFT_OUT = 200;
-/** The files for which there was no room. */
+/** The files that exceeded the copy limits, and are still read from disk. */
 const onDisk = new WeakSet<Blob>();
 
-/** Replaces all files of a source by those that were listed for it. */
+/** Adds or updates a source, replacing its files with those in `selection`. */
 export async function withSource(
   before: Draft,
   added: Omit<Source, "leftOut">,
@@ -63,7 +67,7 @@ async function copiesOf(files: readonly PickedFile[]): Promise<PickedFile[]> {
   let room = COPIED.bytes;
   const copies = files.map(async (file) => {
     const { size, lastModified } = file.blob as File;
-    // Scripts are what people edit, so data does not take their room.
+    // Scripts are the files most likely to be edited, so they are copied even after data has used up the total limit.
     if (size > COPIED.fileBytes || (size > room && !SCRIPT_EXTENSION.test(file.path))) {
       onDisk.add(file.blob);
       return file;
@@ -74,7 +78,7 @@ async function copiesOf(files: readonly PickedFile[]): Promise<PickedFile[]> {
   return Promise.all(copies);
 }
 
-/** Moves a file into the editor, unless it is large or no text. A task file that is the draft's start becomes its `yaml`. */
+/** Opens a file in the editor, unless it is large or binary. A task file that is the entry point becomes the draft's `yaml`. */
 export async function withOpened(draft: Draft, path: string): Promise<Draft> {
   const { blob } = draft.files.find((file) => file.path === path) ?? {};
   if (blob === undefined) return draft;
@@ -83,7 +87,7 @@ export async function withOpened(draft: Draft, path: string): Promise<Draft> {
     if (blob.size > MAX_TASK_FILE_BYTES) throw tooLargeError(path);
     const yaml = await decodeBlob(blob);
     const taskDigest = digestOf(yaml);
-    // If the file is as it was, the user's settings in the form stay.
+    // If the file is unchanged on disk, keep the settings that the user made in the form.
     if (taskDigest === draft.taskDigest) return { ...draft, files };
     return { ...draft, files, yaml, taskDigest, fitted: undefined, inferred: undefined };
   }
@@ -91,7 +95,7 @@ export async function withOpened(draft: Draft, path: string): Promise<Draft> {
   return /[\0\ufffd]/.test(text) ? draft : { ...draft, files, texts: { [path]: text, ...draft.texts } };
 }
 
-/** Asks for the script again. A command of the user's own stays. */
+/** Clears the entry point, so that the page asks for a script again. A command that the user wrote is kept. */
 export function withoutStart(draft: Draft): Draft {
   const { command, ...fields } = draft.inferred?.fields ?? {};
   const isOurs = command !== undefined && String(fieldOf(draft, "command")).startsWith(String(command));
@@ -102,7 +106,7 @@ export function withoutStart(draft: Draft): Draft {
   };
 }
 
-/** Removes a source with its files, also from the task file. */
+/** Removes a source and its files from the draft and from its task file. */
 export function withoutSource(draft: Draft, source: Source): Draft {
   const isOther = (path: string): boolean => sourceOf(draft, path) !== source;
   const without = (field: string) =>
@@ -118,15 +122,15 @@ export function withoutSource(draft: Draft, source: Source): Draft {
 }
 
 /**
- * Reads the sources as they are now, and returns the same draft if none has changed. One that cannot be read becomes `isUnread`.
- * `asks` lets the browser ask for its permission, and needs a click.
+ * Rereads the draft's sources from disk, and returns the same object if none has changed. An unreadable source is marked
+ * `isUnread`. If `asks` is true, the browser may prompt for permission, so the call must come from a click.
  */
 export async function reread(draft: Draft, asks = false): Promise<Draft> {
   let next = draft;
   for (const source of draft.sources ?? []) {
     const before = next;
     next = await rereadOne(before, source, asks).catch((error: unknown) => {
-      // The project reader wraps the browser's error.
+      // Check the cause too, because the project reader wraps the browser's error.
       if (![error, Object(error).cause].some((one) => one instanceof DOMException)) throw error;
       return source.isUnread ? before : withUnread(before, (other) => other === source);
     });
@@ -153,7 +157,7 @@ export const withUnread = (draft: Draft, isUnread: (source: Source) => boolean):
   sources: draft.sources?.map((source) => (isUnread(source) ? { ...source, isUnread: true } : source)),
 });
 
-/** Notes which texts a change of the user has touched. */
+/** Marks the draft as edited, and records in `editedHere` which files the user's change modified. */
 export function withEditsNoted(before: Draft, next: Draft): Draft {
   const { texts, editedHere = [] } = next;
   const paths = Object.keys(texts).filter((path) => texts[path] !== before.texts[path]);
@@ -166,7 +170,7 @@ export function editedPathsOf({ editedHere = [], start = "", taskDigest, yaml }:
   return isTaskEdited ? [...editedHere, start] : editedHere;
 }
 
-/** Lets one of these follow the disk again, from the next reading on. */
+/** Discards the page's edits to a file, so that the next read takes it from disk again. */
 export function withoutEdit(draft: Draft, path: string): Draft {
   const own = sourceOf(draft, path);
   return {

@@ -1,4 +1,8 @@
-/** The copies of files that orders have stored. A run needs its copy while it is active, and later only to be run again. */
+/**
+ * Garbage-collects the file copies that orders store in this browser. An active run always keeps its copy. A finished run
+ * needs its copy only to be run again, so the newest are retained up to a size limit. If any run record is unreadable,
+ * nothing is deleted.
+ */
 import { isUnreadableRecord, recordText } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
@@ -6,29 +10,29 @@ import type { Draft } from "./draft.ts";
 
 export interface SealedDraft {
   readonly text: Uint8Array;
-  /** Names its set of files. */
+  /** The hash that identifies the draft's stored set of files. */
   readonly files: Hex;
   readonly sources?: Draft["sources"];
-  /** Unix time, milliseconds. Missing up to release 0.2.0, like `bytes`. */
+  /** When the draft was stored, in Unix milliseconds. Dekuper 0.2.0 and older wrote neither this nor `bytes`. */
   readonly sealedAt?: number;
-  /** The size of its files. */
+  /** The total size of the draft's files. */
   readonly bytes?: number;
 }
 
 export const sealedDrafts = browserStore<SealedDraft>("drafts");
 export const fileSets = browserStore<Draft["files"]>("drafts");
-/** Whoever adds or deletes a copy holds it. */
+/** The name of the Web Lock that must be held to add or delete a stored copy. */
 export const COPIES_LOCK = "dekuper.copies";
 
-/** Size of the copies that stay for runs which have ended. The newest stays whatever its size. */
+/** Maximum total size of the copies retained for finished runs. The newest copy is retained whatever its size. */
 const KEPT_BYTES = 2 ** 30;
-/** Time in which a sealed draft may still get its run, while a question is open. */
+/** How long a stored draft is retained without a run, since the user may still be confirming the order. */
 const ORDERING_MS = 24 * 3_600_000;
 
-/** What a sealed draft is good for: `none` if no run has come of it. */
+/** The state of the runs that use a stored draft, or `none` if no run was created from it. */
 export type Use = "active" | "ended" | "none";
 
-/** Returns the sets of files that stay. */
+/** Returns the file sets to retain: all those of active runs, and the newest of finished runs that fit in `keptBytes`. */
 export function neededSets(
   drafts: readonly (Pick<SealedDraft, "files" | "sealedAt" | "bytes"> & { readonly use: Use })[],
   keptBytes = KEPT_BYTES,
@@ -46,7 +50,7 @@ export function neededSets(
   return needed;
 }
 
-/** Deletes the drafts of orders that were called off, and the copies that no draft needs. */
+/** Deletes the drafts of cancelled orders, and the file copies that no draft needs. */
 export const deleteUnneededCopies = (now = Date.now()): Promise<void> =>
   navigator.locks.request(COPIES_LOCK, async () => {
     const uses = await usesOfDrafts();
@@ -54,7 +58,7 @@ export const deleteUnneededCopies = (now = Date.now()): Promise<void> =>
     const drafts = [];
     for (const key of await sealedDrafts.keysStartingWith("sealed ")) {
       const draft = await sealedDrafts.get(key);
-      if (draft === undefined) return; // the database has failed, so nobody knows what is needed
+      if (draft === undefined) return; // the read failed, so it is unsafe to delete more
       const isYoung = now - (draft.sealedAt ?? 0) < ORDERING_MS;
       const use = uses.get(key.slice("sealed ".length)) ?? (isYoung ? "active" : "none");
       if (use === "none") await sealedDrafts.delete(key);
@@ -65,7 +69,7 @@ export const deleteUnneededCopies = (now = Date.now()): Promise<void> =>
       if (!needed.has(key.slice("files ".length) as Hex)) await fileSets.delete(key);
   });
 
-/** Reads the runs of all markets. Undefined if one of them cannot be read. */
+/** Finds which drafts are in use, from the run records of all markets. Returns undefined if any record is unreadable. */
 async function usesOfDrafts(): Promise<Map<string, Use> | undefined> {
   const released = await browserStore<{ readonly draft: Hex }>("drafts").startingWith("order-");
   const uses = new Map<string, Use>(released.map(({ draft }) => [draft, "ended"]));

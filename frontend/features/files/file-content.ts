@@ -3,7 +3,7 @@ import type { Fact } from "../../ui/facts.tsx";
 /** Maximum size of a file to show inline, in bytes. */
 export const MAX_SHOWN_BYTES = 256 * 1024;
 
-/** The content as text (JSON indented), or undefined if it is large or not text. */
+/** Decodes a file for preview, and pretty-prints JSON. Returns undefined if the file is large or binary. */
 export function textOf(bytes: Uint8Array): string | undefined {
   if (bytes.length > MAX_SHOWN_BYTES || bytes.includes(0)) return undefined;
   try {
@@ -22,7 +22,7 @@ function indented(text: string): string {
   }
 }
 
-/** The named figures of a `metrics.json`: a flat object of numbers and short texts. */
+/** Parses a `metrics.json` into name-value pairs, provided that it is a small, flat object of numbers and strings. */
 export function figuresIn(path: string, text: string | undefined): readonly Fact[] | undefined {
   if (text === undefined || !/(^|\/)metrics\.json$/.test(path)) return undefined;
   try {

@@ -28,7 +28,7 @@ import { asZip, useDownload } from "./use-download.ts";
 const listed = (skipped: readonly SkippedEntry[]): string =>
   formatPathList(skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`));
 
-/** A run's files as a tree, also while it runs. */
+/** Shows a run's output files as a tree, both during the run and after it. */
 export function FilesTab({ run, view }: RunSectionProps) {
   const access = useAccess(run);
   const watch = useRunViewStore(run);

@@ -9,14 +9,14 @@ import { oneFile, type Source } from "./transfer.ts";
 
 const MAX_PICTURE_BYTES = 16 * 2 ** 20;
 
-/** A `blob:` address would belong to this origin, where an SVG that is opened in a tab could run its script. */
+/** Encodes an image as a `data:` URL. With a `blob:` URL, an SVG opened in a tab could run scripts in the app's origin. */
 function dataUrlOf(blob: Blob, type: string): Promise<string> {
   const reader = new FileReader();
   reader.readAsDataURL(blob.slice(0, blob.size, type));
   return new Promise((resolve) => reader.addEventListener("loadend", () => resolve(String(reader.result))));
 }
 
-/** Shows a picture, or a short text. */
+/** Previews an image or a small text file. */
 export function Preview({ path, size, source }: ListedFile & { source: Source }) {
   const kind = /\.(png|jpe?g|gif|webp|svg)$/.exec(path.toLowerCase())?.[1]?.replace("svg", "svg+xml");
   const { data, error } = useQuery({

@@ -10,12 +10,12 @@ import type { RunSectionProps } from "../watch/run-view.ts";
 import { fetchSiteStatuses } from "../watch/summaries.ts";
 import { useDownload } from "./use-download.ts";
 
-/** The files of a run that has ended: their download, and until when they are there. */
+/** Offers the download of a finished run's files, and says how long they remain available. */
 export function Result({ isMain, now, ...shown }: RunSectionProps & { isMain: boolean; now: number }) {
   const { run, view } = shown;
   const access = useAccess(run);
   const download = useDownload(shown);
-  // Another machine may have downloaded them since this one has heard of the end.
+  // Fetch a fresh status, because a download on another machine may have brought the deletion forward.
   const { data: sites, isError } = useQuery({
     queryKey: ["deletion", idOf(run)],
     queryFn: access && view.isSettled && !run.isSuperseded ? () => fetchSiteStatuses(access, run) : skipToken,

@@ -1,3 +1,9 @@
+/**
+ * Streams a run's files to the browser, one at a time or as a ZIP archive. It adapts the SDK's `ResultSink` to web streams
+ * with backpressure, so a result does not have to fit in memory. An error on either side aborts the stream, so a partial
+ * download never looks complete.
+ */
+
 import {
   type ByteSink,
   logPath,
@@ -13,20 +19,21 @@ import type { RunViewStore } from "../watch/view-store.ts";
 /** Writes a run's files into a sink. */
 export type Source = (sink: ResultSink) => Promise<unknown>;
 type Bytes = ReadableStream<Uint8Array>;
-/** Takes the bytes of a transfer, as fast as it can store them. */
+/** Reads the bytes of a download at its own pace. */
 type Consumer<Result> = (bytes: Bytes) => Promise<Result>;
 
-/** The type bits of a symbolic link. */
+/** The Unix file mode of a symbolic link. */
 const LINK_MODE = 0o120777;
 
 /**
- * Reads from this browser's copy, from the signed result, or else from the last copy that the providers took. It confirms no
- * download, because a sink's commit does not mean that the browser has saved anything: see `downloadAll`.
+ * Returns a reader for a run's output. It uses this browser's copy, the signed result, or else the providers' latest
+ * snapshot. It does not acknowledge the download, because a committed sink does not prove that the browser saved anything:
+ * see `downloadAll`.
  */
 export function outputOf(watch: RunViewStore, onProgress?: (done: number, total: number) => void): Source {
   return async (sink) => {
     const { result, status, sites = [status] } = watch.view;
-    // This browser's copy lacks the last good snapshot, which the provider has for a day at least.
+    // This browser's copy does not include the last good snapshot, which the provider retains for at least a day.
     const lacksSnapshot = sites.some(
       (site) => site?.newer?.isAtEnd && Date.now() / 1000 < site.newer.takenAt + 86_400,
     );
@@ -46,7 +53,7 @@ export function outputOf(watch: RunViewStore, onProgress?: (done: number, total:
   };
 }
 
-/** Saves all files as a ZIP archive. Then tells the providers, which keep a signed result for only one more day. */
+/** Saves all files as a ZIP archive, then acknowledges the download. Providers then retain the result for only one more day. */
 export async function downloadAll(
   watch: Pick<RunViewStore, "view" | "reader">,
   source: Source,
@@ -64,7 +71,7 @@ const gone = (): DekuperError =>
 const nothing = async (): Promise<void> => undefined;
 const SINK = { begin: nothing, link: nothing, makeFolder: nothing, commit: nothing, abort: nothing };
 
-/** A stream that ends with an error as soon as `failed` aborts. */
+/** Creates a connected writer and readable stream, which fail as soon as the `failed` signal aborts. */
 function pipe<Item>(failed: AbortSignal): {
   readable: ReadableStream<Item>;
   writer: WritableStreamDefaultWriter<Item>;
@@ -80,7 +87,10 @@ function pipe<Item>(failed: AbortSignal): {
   return { readable, writer: writable.getWriter() };
 }
 
-/** Runs both ends of a transfer. The first failure ends the other one, so a download that is not whole and checked never completes. */
+/**
+ * Awaits a transfer's writer and reader. A failure of either aborts both, so a partial or unverified download never
+ * completes.
+ */
 async function both<Result>(
   failed: AbortController,
   writing: Promise<void>,
@@ -94,7 +104,7 @@ async function both<Result>(
   }
 }
 
-/** Streams one file, by its path below `output/`. */
+/** Streams a single file. `path` is relative to `output/`. */
 export function oneFile<Result>(source: Source, path: string, consume: Consumer<Result>): Promise<Result> {
   const failed = new AbortController();
   const { readable, writer } = pipe<Uint8Array>(failed.signal);
@@ -111,7 +121,7 @@ export function oneFile<Result>(source: Source, path: string, consume: Consumer<
   );
 }
 
-/** Streams all files as a ZIP archive, with their folders and links. */
+/** Streams all files as a ZIP archive, including folders and symlinks. */
 export function allFiles<Result>(source: Source, consume: Consumer<Result>): Promise<Result> {
   type Entry = { name: string; input?: Bytes | string; mode?: number; lastModified?: Date };
   const failed = new AbortController();

@@ -1,6 +1,6 @@
 import type { ListedFile } from "@dekuper/client/internal";
 
-/** A file, or a folder with the number and the size of all files in it. A folder's path ends with a slash. */
+/** A row of the file tree. A folder's path ends with a slash, and its row holds the count and total size of its files. */
 export interface TreeRow extends ListedFile {
   readonly name: string;
   readonly depth: number;
@@ -9,7 +9,7 @@ export interface TreeRow extends ListedFile {
 
 const byName = new Intl.Collator("en", { numeric: true }).compare;
 
-/** Lists what a tree shows with these folders open. Folders come first. */
+/** Returns the visible rows of the file tree, given the set of expanded folders. Folders sort before files. */
 export function rowsOf(
   files: readonly ListedFile[],
   open: ReadonlySet<string>,

@@ -8,7 +8,7 @@ import { downloadAll, outputOf } from "./transfer.ts";
 export const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
   saveStream(`${name}.zip`, stream, size);
 
-/** Runs one download of a run's files at a time, and tells how far it is. */
+/** Runs one download of a run's files at a time, and reports its progress. */
 export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">) {
   const watch = useRunViewStore(run);
   const queries = useQueryClient();

@@ -24,7 +24,7 @@ const FILTERS: Readonly<Record<string, (machine: Machine) => boolean>> = {
 };
 const LABELS = Object.fromEntries(Object.keys(FILTERS).map((name) => [name, name]));
 
-/** A row for each model of the market. It needs no wallet. */
+/** Lists the GPU models on the market, with availability and prices. It works without signing in. */
 export function GpuList() {
   const token = useToken();
   const peers = usePresence();

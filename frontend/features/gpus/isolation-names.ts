@@ -1,6 +1,6 @@
 import type { Isolation } from "@dekuper/protocol";
 
-/** Names of the isolation classes for people. */
+/** Display names of the isolation classes. */
 export const isolationNames: Readonly<Record<Isolation, string>> = {
   container: "Container",
   "user-namespace": "User namespace",

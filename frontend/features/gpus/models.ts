@@ -4,36 +4,39 @@ import type { Address } from "viem";
 
 type OfferedMachine = NodeOffer["machines"][number];
 
-/** All GPUs of one model and memory in the market. */
+/** A summary of all GPUs on the market that share a model and memory size. */
 export interface GpuModel {
-  /** Empty for machines without GPUs. */
+  /** The GPU model's name. Empty for machines without GPUs. */
   readonly model: string;
   readonly memoryGb: number;
-  /** What a task file writes for exactly these. */
+  /** The value of `resources.gpu` that requests this model in a task file. */
   readonly wish: string;
   readonly nodes: readonly MarketNode[];
-  /** Number of the nodes that are online, and of their free GPUs. */
+  /** The number of online nodes with this model. `free` is the number of their free GPUs. */
   readonly online: number;
   readonly free: number;
-  /** False if a node has several models: its heartbeat has one count for all. */
+  /** False if `free` is only an upper bound, because a node with several models reports a single count for all of them. */
   readonly isFreeExact: boolean;
   readonly inOneMachine: number;
-  /** The lowest price of one GPU, or else of one vCPU, in token base units per hour. Nodes that are online come first. */
+  /**
+   * The lowest hourly price of one GPU (or one vCPU, without GPUs), in token base units. Offline nodes count only if none
+   * is online.
+   */
   readonly from: bigint;
-  /** The same for the smallest run, which pays for a vCPU beside its GPU. */
+  /** The lowest hourly price of a minimal run, which pays for one vCPU as well as its GPU. */
   readonly runFrom: bigint;
 }
 
 export const gigabytes = (mib: number): string =>
   mib < 1024 ? `${Math.round(mib)} MB` : `${Math.round(mib / 1024)} GB`;
 
-/** The memory in a GPU's name. Drivers report up to a sixteenth less, which error correction takes. */
+/** Converts reported GPU memory to its advertised size in GB. Drivers report up to 1/16 less, because ECC reserves it. */
 export function gpuGigabytes(mib = 0): number {
   const named = Math.ceil(mib / 1024 / 8) * 8;
   return named * 1e9 <= mib * 2 ** 20 && named <= 80 ? named : Math.ceil(mib / 1024);
 }
 
-/** Lists the models of the machines that `accepts`, the one with most memory first. */
+/** Groups the machines that pass `accepts` by GPU model, sorted by GPU memory, largest first. */
 export function modelsOf(
   nodes: readonly MarketNode[],
   presence: ReadonlyMap<Address, Presence>,

@@ -13,7 +13,7 @@ export function NodeCard(props: {
   node: MarketNode;
   token: Token | undefined;
   presence: Presence | undefined;
-  /** Whether this browser has listened for long enough to call a silent node offline. */
+  /** Whether this browser has waited long enough for heartbeats to consider a silent node offline. */
   hasListened: boolean;
   action: ReactNode;
 }) {
@@ -81,7 +81,7 @@ function Fact({ name, children }: { name: string; children: ReactNode }) {
   );
 }
 
-/** `8 × H100`, or the vCPUs of a machine without GPUs. */
+/** Returns a title such as `8 × H100`, or the vCPU count for a machine without GPUs. */
 function machineTitle({ gpus, gpuModel, vCpus }: Machine): string {
   return gpus > 0 ? `${gpus} × ${gpuModel}` : `${vCpus} vCPUs, no GPU`;
 }

@@ -11,7 +11,7 @@ const NAME_LENGTH = 16;
 const shortened = ([...letters]: string): string =>
   letters.length > NAME_LENGTH ? `${letters.slice(0, NAME_LENGTH - 1).join("")}…` : letters.join("");
 
-/** This browser among the providers: a solid line leads to one that is online. */
+/** A diagram with this browser at the centre and the providers around it. Solid lines mark the providers that are online. */
 export function Topology({
   nodes = [],
   peers,

@@ -1,6 +1,7 @@
 /**
- * One slot of localStorage holds the key that is signed in. Each key that was ever there has a slot of its own too, so a sign-out or
- * another sign-in, in any tab, removes only a copy.
+ * Stores spending keys in localStorage. One entry holds the key that is signed in, and every key that was ever signed in
+ * also has its own entry in a keyring. Signing out or switching keys, in any tab, therefore removes only a copy, and
+ * cannot lose access to a balance.
  */
 import { type RecordFormat, spendingKeyOf } from "@dekuper/client/internal";
 import { DekuperError, type Deployment, tryParseJson } from "@dekuper/protocol";
@@ -8,13 +9,13 @@ import { type Address, type Hex, isAddress, isHex, size } from "viem";
 import { forgetRecord, keepRecord, readKeptRecord } from "../storage/kept-record.ts";
 import { readText, slotsStartingWith } from "../storage/kept-text.ts";
 
-/** A spending key as this browser keeps it. */
+/** A spending key in the form in which this browser stores it. */
 export interface KeptKey {
-  /** 32 secret bytes. A thief can take only what was deposited for this key. */
+  /** The key's 32 secret bytes. A thief can take only the money that was deposited for this key. */
   readonly secret: Hex;
-  /** True if the key can be restored: its wallet has given it twice, or its file was opened. */
+  /** True if the key is known to be restorable: a wallet derived the same key twice, or the user opened its key file. */
   readonly isSafe: boolean;
-  /** The secrets of the keys that it has replaced, oldest first. */
+  /** The secrets of the keys that this key replaced, oldest first. */
   readonly former?: readonly Hex[];
 }
 
@@ -29,7 +30,7 @@ const keyringOf = ({ chainId, taskRegistry }: Deployment) => `dekuper.keyring.${
 const ownSlotOf = (deployment: Deployment, secret: Hex) =>
   keyringOf(deployment) + spendingKeyOf(secret).account.address;
 
-/** Tells whether a slot of localStorage holds keys. Null stands for all slots, as in a `storage` event. */
+/** Returns whether a localStorage entry holds spending keys. Null means all entries, as in a `storage` event. */
 export const isKeySlot = (slot: string | null): boolean => slot === null || slot.startsWith("dekuper.key");
 
 /** Returns this browser's spending key, or undefined if the user has not signed in. */
@@ -37,7 +38,7 @@ export function readKey(deployment: Deployment): KeptKey | undefined {
   return readSlot(slotOf(deployment));
 }
 
-/** A record of a newer app gives its key too if that is still in the same field, so that the user can save it and stop runs. */
+/** Reads a stored key. It also tries the record of a newer app version, so that the user can still save the key and stop runs. */
 function readSlot(slot: string): KeptKey | undefined {
   const { secret, isSafe, former } =
     readKeptRecord(KEY, slot) ?? tryParseJson<Partial<KeptKey>>(readText(slot) ?? "") ?? {};
@@ -51,7 +52,7 @@ function readSlot(slot: string): KeptKey | undefined {
 
 const isSecret = (value: unknown): value is Hex => isHex(value) && size(value) === 32;
 
-/** Returns the keys that this browser keeps beside the current one. A former key comes with its successor, and is not listed. */
+/** Returns the stored keys other than the current key. Replaced keys are omitted, since they belong to their successor. */
 export function readSignedOutKeys(deployment: Deployment, current: KeptKey | undefined): KeptKey[] {
   const prefix = keyringOf(deployment);
   const all = slotsStartingWith(prefix)
@@ -65,8 +66,8 @@ export function readSignedOutKeys(deployment: Deployment, current: KeptKey | und
 }
 
 /**
- * Signs in with a key; undefined signs out. Returns the key with all that this browser knows of it. A record that this app cannot
- * read stays.
+ * Signs in with a key, or signs out if it is undefined. Returns the key merged with what was already stored about it. A
+ * record that this app version cannot read is preserved.
  * @throws `DISK_FULL` if the key that is signed in would be lost
  */
 export function keepKey(deployment: Deployment, key: KeptKey | undefined): KeptKey | undefined {
@@ -96,23 +97,23 @@ function addToKeyring(deployment: Deployment, { secret, isSafe, former = [] }: K
   const all = [...new Set([...(known?.former ?? []), ...former])].filter((one) => one !== secret);
   const key = { secret, isSafe: isSafe || known?.isSafe === true, ...(all.length > 0 && { former: all }) };
   keepRecord(KEY, slot, key);
-  // They outlast their successor if that is erased.
+  // Former keys get their own entries, so that they survive if their successor is erased.
   for (const one of former) addToKeyring(deployment, { secret: one, isSafe: false });
   return key;
 }
 
-/** Deletes a key that is signed out. The caller has made sure that it is unused, or that the user can restore it. */
+/** Deletes a signed-out key. The caller must first check that it is unused, or that the user can restore it. */
 export function eraseKey(deployment: Deployment, secret: Hex): void {
   forgetRecord(KEY, ownSlotOf(deployment, secret));
 }
 
-/** Returns the account that a wallet has opened in this browser with release 0.1.0. */
+/** Returns the account that a wallet signed in to in this browser with Dekuper 0.1.0. */
 export function readReleasedAccount(deployment: Deployment, wallet: Address): Address | undefined {
   const account = readText(`${slotOf(deployment)}.${wallet}`) ?? "";
   return isAddress(account) ? account : undefined;
 }
 
-/** Returns the wallets that have signed in here with release 0.1.0. */
+/** Returns the wallets that signed in from this browser with Dekuper 0.1.0. */
 export function readReleasedWallets(deployment: Deployment): Address[] {
   const prefix = `${slotOf(deployment)}.`;
   return slotsStartingWith(prefix)

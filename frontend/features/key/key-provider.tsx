@@ -7,19 +7,19 @@ import { eraseKey, isKeySlot, type KeptKey, keepKey, readKey, readSignedOutKeys 
 import { forgetSecrecy, readSecrecy, type Secrecy, storeSecrecy } from "./secrecy.ts";
 
 interface KeyOfPage {
-  /** Orders, reads logs and files, and stops runs without asking a wallet. Undefined before sign-in. */
+  /** The spending key, which orders, reads and stops runs without wallet prompts. Undefined before sign-in. */
   readonly key: SpendingKey | undefined;
-  /** The keys that it has replaced, oldest first. */
+  /** The keys that the current key replaced, oldest first. */
   readonly former: readonly SpendingKey[];
-  /** True if the key can be restored: its wallet has given it twice, or its file was opened. */
+  /** True if the key is known to be restorable: a wallet derived the same key twice, or the user opened its key file. */
   readonly isSafe: boolean;
   /** Whether others can compute the key. */
   readonly secrecy: Secrecy;
   /** The former keys that others can compute, and whose money has not been moved yet. */
   readonly exposedFormer: readonly SpendingKey[];
-  /** The other keys that this browser keeps. */
+  /** The keys that are signed out but still stored in this browser. */
   readonly signedOut: readonly SpendingKey[];
-  /** Spends with another key from now on, in all tabs; undefined signs out. The browser keeps the key that was signed in. */
+  /** Switches all tabs to another key, or signs out if it is undefined. The previous key remains stored in the browser. */
   setKey(key: SpendingKey | undefined, isSafe?: boolean, former?: readonly SpendingKey[]): void;
   setSecrecy(keys: readonly SpendingKey[], secrecy: Secrecy): void;
   /** Deletes keys that are signed out. */
@@ -41,7 +41,7 @@ const withOthers = (deployment: Deployment, current: KeptKey | undefined) => ({
   others: readSignedOutKeys(deployment, current),
 });
 
-/** The spending key of this browser. It stays over a reload, and follows the other tabs. */
+/** Provides this browser's spending key, which survives a reload and stays in sync across tabs. */
 export function KeyProvider({ children }: { children: ReactNode }) {
   const { deployment } = useNetwork();
   const [{ current, others }, setKept] = useState(() => withOthers(deployment, readKey(deployment)));
@@ -50,7 +50,7 @@ export function KeyProvider({ children }: { children: ReactNode }) {
     const gone = new AbortController();
     const { signal } = gone;
     addEventListener("storage", ({ key }) => isKeySlot(key) && follow(), { signal });
-    // A page in the cache of the Back button hears no events.
+    // A page receives no storage events while it is in the back/forward cache.
     addEventListener("pageshow", ({ persisted }) => persisted && follow(), { signal });
     return () => gone.abort();
   }, [deployment]);

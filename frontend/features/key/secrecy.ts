@@ -1,20 +1,20 @@
 /**
- * What this browser knows about who else can compute a key. It has a slot for each address, outside the key's record, because an
- * older app would carry an unknown field of that record over to the next key.
+ * Tracks whether anyone else could compute a spending key. The state is stored per address, outside the key's record,
+ * because an older app version would copy an unknown field of that record over to the next key.
  */
 import { isKeyOfEmptySignature, type SpendingKey } from "@dekuper/client/internal";
 import { keepText, readText } from "../storage/kept-text.ts";
 
 const STATES = [
-  // Stored or saved by an app that did not record where its keys came from.
+  // The key comes from an app version that did not record how keys were created.
   "unknown",
-  // Random, or derived from a signature of the wallet's own private key.
+  // The key is random, or derived from a signature made with the wallet's own private key.
   "secret",
-  // Of unknown origin, in a browser that has used a contract wallet.
+  // The key's origin is unknown, and this browser has used a contract wallet.
   "suspect",
-  // Derived from a contract wallet's signature.
+  // The key was derived from a contract wallet's signature, so others can compute it.
   "exposed",
-  // Exposed, and its owner has finished the rotation.
+  // The key is exposed, and its owner has finished replacing it.
   "retired",
 ] as const;
 
@@ -32,7 +32,7 @@ export function readSecrecy(key: SpendingKey): Secrecy {
   return !isExposed(stored) && isKeyOfEmptySignature(key) ? "exposed" : stored;
 }
 
-/** An exposed key stays exposed, whatever an older key file says. */
+/** Records a key's secrecy. An exposed key stays exposed, even if an older key file says otherwise. */
 export function storeSecrecy(key: SpendingKey, secrecy: Secrecy): void {
   if (isExposed(secrecy) || (secrecy !== "unknown" && !isExposed(readSecrecy(key))))
     keepText(slotOf(key), secrecy);

@@ -3,7 +3,7 @@ import { isExposed } from "./secrecy.ts";
 
 export type RotationStep = "replace" | "backup" | "move";
 
-/** Returns what the owner of an exposed key must do next, if anything. It follows from storage, so a reload resumes there. */
+/** Returns the next step in replacing an exposed key, if any. The step is derived from storage, so it survives a reload. */
 export function useRotationStep(): RotationStep | undefined {
   const { secrecy, exposedFormer, isSafe } = useKey();
   if (secrecy === "suspect" || isExposed(secrecy)) return "replace";

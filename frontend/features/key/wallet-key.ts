@@ -1,7 +1,7 @@
 import { type Market, type MarketWallet, type SignInResult, signIn } from "@dekuper/client/internal";
 import { readReleasedAccount } from "./kept-key.ts";
 
-/** Derives the spending key from a wallet's signatures. `isReleased`: as release 0.1.0 did. */
+/** Derives the spending key from a wallet's signatures. `isReleased` selects the derivation that Dekuper 0.1.0 used. */
 export async function keyOfWallet(
   market: Market,
   wallet: MarketWallet,

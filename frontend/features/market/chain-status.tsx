@@ -2,7 +2,7 @@ import styles from "../network/chain-status.module.css";
 import { useNetwork } from "../network/network-provider.tsx";
 import { useHead } from "./market-queries.ts";
 
-/** The network's name; red when its RPC does not answer. */
+/** Shows the network's name, with a red indicator while its RPC is not responding. */
 export function ChainStatus() {
   const network = useNetwork();
   const isError = useHead().error !== null;

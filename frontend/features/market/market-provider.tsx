@@ -6,7 +6,7 @@ import { browserLogs } from "../storage/browser-logs.ts";
 
 const MarketContext = createContext<Market | undefined>(undefined);
 
-/** The market as the spending key uses it: its transactions open no wallet window. */
+/** Returns the market client that signs with the spending key, so its transactions need no wallet prompt. */
 export function useMarket(): Market {
   const market = use(MarketContext);
   if (market === undefined) throw new Error("useMarket needs MarketProvider.");

@@ -1,3 +1,8 @@
+/**
+ * React hooks that read the market's state from the chain. They poll the RPC, more often on a local network, and
+ * components that ask for the same data share one cached query.
+ */
+
 import { readCommitments, type ScanOptions } from "@dekuper/client/internal";
 import type { Token } from "@dekuper/protocol";
 import { type SkipToken, skipToken, useQuery } from "@tanstack/react-query";
@@ -7,8 +12,8 @@ import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "./market-provider.tsx";
 
 /**
- * Reads from the chain every `localMs` on a local network, and every `elsewhereMs` on others. An error stays until a
- * read succeeds, so that the page does not blink.
+ * Polls the chain every `localMs` on a local network, and every `elsewhereMs` on other networks. An error is retained
+ * until a read succeeds, so that the page does not flicker.
  */
 export function usePolled<T>(
   queryKey: unknown[],
@@ -24,7 +29,7 @@ export function usePolled<T>(
   return { data, error: error ?? failure, refetch };
 }
 
-/** The payment token; undefined until it is read. It never changes. */
+/** Returns the payment token, or undefined while loading. It never changes, so it is read only once. */
 export function useToken(): Token | undefined {
   const market = useMarket();
   return useQuery({
@@ -39,13 +44,13 @@ export function useHead() {
   return usePolled(["head"], () => market.head(), 3_000, 15_000);
 }
 
-/** The nodes that may be hired, the highest earners first. */
+/** Polls the nodes that can take orders, highest earners first. */
 export function useNodes() {
   const market = useMarket();
   return usePolled(["nodes"], () => market.nodes(), 3_000, 15_000);
 }
 
-/** An account's free balance, tokens and coin. Default: the spending key's. */
+/** Polls an account's free balance, undeposited tokens and gas. Defaults to the spending key's account. */
 export function useFunds(of?: Address) {
   const market = useMarket();
   const { key } = useKey();
@@ -54,7 +59,7 @@ export function useFunds(of?: Address) {
   return usePolled(["account", address, "funds"], read, 2_000, 8_000);
 }
 
-/** `useFunds` with the money that is locked for runs. */
+/** Like `useFunds`, but also includes the money that is locked for runs. */
 export function useAccountInfo(of?: Address) {
   const market = useMarket();
   const { key } = useKey();
@@ -62,7 +67,7 @@ export function useAccountInfo(of?: Address) {
   return usePolled(["account", address], address ? () => market.account(address) : skipToken, 2_000, 8_000);
 }
 
-/** An account's free balance, and its running leases. Default: the spending key's. */
+/** Polls an account's free balance and running leases. Defaults to the spending key's account. */
 export function useCommitments(of?: Address) {
   const market = useMarket();
   const { key } = useKey();
@@ -71,7 +76,10 @@ export function useCommitments(of?: Address) {
   return usePolled(["commitments", address], read, 2_000, 12_000);
 }
 
-/** What has changed an account's money since a Unix time. Without one, the newest changes, or null if even those take long to read. */
+/**
+ * Polls an account's transactions since `from`, in Unix seconds. Without `from`, the data is the latest transactions, or
+ * null if even those would take too long to read.
+ */
 export function useStatement(
   account: Address,
   from: number | undefined,

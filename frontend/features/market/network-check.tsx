@@ -4,7 +4,7 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import styles from "../network/network-check.module.css";
 import { useMarket } from "./market-provider.tsx";
 
-/** Warns if the RPC serves another chain, or another history of it, than the network file. */
+/** Warns if the RPC's chain, or that chain's history, does not match the network file. */
 export function NetworkCheck() {
   const market = useMarket();
   const { error, refetch } = useQuery({
@@ -15,7 +15,7 @@ export function NetworkCheck() {
     },
     staleTime: 60_000,
   });
-  // The components that need an RPC's data report its outage themselves.
+  // An RPC outage is reported by the components that need its data.
   if (error === null || isDekuperError(error, "RPC_UNAVAILABLE")) return null;
   return (
     <div className={styles.check}>

@@ -3,13 +3,13 @@ import { useRef } from "react";
 
 const CHANGING = ["account", "commitments", "runs", "run"];
 
-/** Reads money and runs again. */
+/** Invalidates the queries for balances and runs, so that they are fetched again. */
 export async function readAgain(queries: QueryClient): Promise<void> {
   await Promise.all(CHANGING.map((name) => queries.invalidateQueries({ queryKey: [name] })));
   void queries.invalidateQueries({ queryKey: ["statement"] });
 }
 
-/** Runs an action that changes data, once at a time. It reports its progress, and reads money and runs again afterwards. */
+/** Wraps an action in a mutation that ignores calls while it is running, and refreshes balances and runs on success. */
 export function useAction<input = void, output = unknown>(
   run: (input: input) => Promise<output>,
   onDone?: (output: output) => unknown,

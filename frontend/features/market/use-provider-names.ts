@@ -4,7 +4,7 @@ import type { Address } from "viem";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useMarket } from "./market-provider.tsx";
 
-/** Names providers as they call themselves. Gives their addresses until the names are read. */
+/** Returns the name that each node advertises, by address. A shortened address stands in until the name has loaded. */
 export function useNodeNames(nodes: readonly Address[]): ReadonlyMap<Address, string> {
   const market = useMarket();
   const names = useQueries({
@@ -17,7 +17,7 @@ export function useNodeNames(nodes: readonly Address[]): ReadonlyMap<Address, st
   return new Map(nodes.map((node, at) => [node, names[at]?.data ?? shortHex(node)]));
 }
 
-/** Names the providers of a run. */
+/** Returns the names of a run's providers as one display string. */
 export function useProviderNames({ leases }: Pick<RunRef, "leases">): string {
   const names = useNodeNames(leases.map(({ node }) => node));
   return formatProviderNames({ leases: [...names.values()].map((provider) => ({ provider })) });

@@ -3,7 +3,7 @@ import { DekuperError, LOCAL_CHAIN_IDS, type Network } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
 import { siteCredentials } from "./site-token.ts";
 
-/** The network file as the page gets it: a local network may name a throw-away key whose funds are worth nothing. */
+/** The network file that the website serves. On a local network, it may include a throwaway key with worthless test funds. */
 export interface SiteNetwork extends Network {
   readonly burnerKey?: Hex | undefined;
 }

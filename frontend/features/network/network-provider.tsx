@@ -5,14 +5,14 @@ import { loadNetwork, type SiteNetwork } from "./load-network.ts";
 
 const NetworkContext = createContext<SiteNetwork | undefined>(undefined);
 
-/** The network that this site shows. Only below `NetworkProvider`. */
+/** Returns the app's network configuration. It must be called inside `NetworkProvider`. */
 export function useNetwork(): SiteNetwork {
   const network = use(NetworkContext);
   if (network === undefined) throw new Error("useNetwork needs NetworkProvider.");
   return network;
 }
 
-/** Loads the network file, then gives everything below a network and a query cache. */
+/** Loads the network file, then provides the network and a query cache to its children. */
 export function NetworkProvider({ children }: { children: ReactNode }) {
   const [queries] = useState(
     () => new QueryClient({ defaultOptions: { queries: { retry: 1, staleTime: 2_000 } } }),
@@ -31,7 +31,7 @@ function WithNetwork({ children }: { children: ReactNode }) {
     retry: false,
     staleTime: Number.POSITIVE_INFINITY,
   });
-  // Pasting a link with a token over the same address loads no new page.
+  // Pasting a link that differs only in its `#token` does not reload the page, so retry when the fragment changes.
   useEffect(() => {
     if (error === null) return;
     const retry = () => void refetch();

@@ -1,8 +1,8 @@
 const STORAGE_KEY = "dekuper.site-token";
 
 /**
- * Returns the header with which a light local market serves its network file. The token arrives once, in the link's fragment.
- * It is no cookie, because a cookie would go to every port of this machine.
+ * Returns the authorization header that a light local market requires for its network file. The token arrives once in the
+ * URL fragment, and is saved in localStorage. A cookie would be sent to every port of this machine.
  */
 export function siteCredentials(): Record<string, string> {
   if (globalThis.location?.hostname !== "127.0.0.1") return {};
@@ -14,7 +14,7 @@ export function siteCredentials(): Record<string, string> {
       history.replaceState(history.state, "", location.pathname + location.search);
     }
   } catch {
-    // Without storage, the token stays in the address.
+    // If storage is blocked, the token stays in the URL.
   }
   return token === null ? {} : { authorization: `Bearer ${token}` };
 }

@@ -1,10 +1,10 @@
 import { DekuperError, type WorkerSession } from "@dekuper/protocol";
 import { concatBytes } from "viem";
 
-/** A TCP connection to a worker's port, as `links.dial` gives it. */
+/** A TCP connection to a worker's port, as returned by `links.dial`. */
 export type Dialed = Pick<WorkerSession, "write" | "pieces" | "close">;
 
-/** The most that a page holds of one answer or message. */
+/** Maximum size of one HTTP response or WebSocket message that the page buffers. */
 export const MAX_MESSAGE_BYTES = 256 * 2 ** 20;
 const MAX_LINE_BYTES = 64 * 1024;
 const NEWLINE = 10;
@@ -12,12 +12,12 @@ const NEWLINE = 10;
 export const malformed = (what: string): DekuperError =>
   new DekuperError("MESSAGE_INVALID", `The worker's port has sent ${what}.`);
 
-/** Reads a connection by lines and by lengths. Each read throws `PEER_UNREACHABLE` if it ends too early. */
+/** A buffered connection that reads lines or fixed lengths. Such reads throw `PEER_UNREACHABLE` if it closes early. */
 export class Connection {
   readonly #session: Dialed;
   readonly #pieces: ReturnType<Dialed["pieces"]>;
   #unread: Uint8Array = new Uint8Array();
-  /** Bytes that have come so far. */
+  /** The number of bytes received so far. */
   received = 0;
 
   constructor(session: Dialed) {
@@ -33,7 +33,7 @@ export class Connection {
     this.#session.close();
   }
 
-  /** Returns the next line, without its end. */
+  /** Returns the next line, without its line ending. */
   async line(): Promise<string> {
     const parts: Uint8Array[] = [];
     for (let size = 0; size <= MAX_LINE_BYTES; ) {
@@ -59,7 +59,7 @@ export class Connection {
     return whole;
   }
 
-  /** Returns some of the next bytes, and none at the end. */
+  /** Returns the next available bytes, or an empty array at the end of the stream. */
   async some(): Promise<Uint8Array> {
     await this.#fill();
     return this.#take(this.#unread.length);

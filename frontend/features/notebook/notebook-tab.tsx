@@ -14,7 +14,7 @@ import { SANDBOX, serveFrame } from "./serve-frame.ts";
 
 const ASK_MS = 1_000;
 
-/** The JupyterLab of a run's first worker. */
+/** Embeds the JupyterLab that runs on the run's first worker. */
 export function NotebookTab(shown: RunSectionProps) {
   const { run, view, spec } = shown;
   const access = useAccess(run);
@@ -24,7 +24,7 @@ export function NotebookTab(shown: RunSectionProps) {
     return <Empty title="JupyterLab has ended">What you have saved is under Files.</Empty>;
   if (view.status?.phase !== "running" || access === undefined || port === undefined)
     return <Empty title="No JupyterLab now">It opens here while the run's command runs.</Empty>;
-  // A worker that has started again has a new server.
+  // A restarted worker has a new Jupyter server, so the frame must be remounted.
   const key = `${run.taskId} ${view.status.attempt} ${attempt}`;
   return (
     <Notebook key={key} {...shown} access={access} port={port} onRetry={() => setAttempt(attempt + 1)} />
@@ -52,7 +52,8 @@ function Notebook({
         (error: unknown) => (isDekuperError(error) && error.retryable ? false : Promise.reject(error)),
       );
     await poll(listens, { everyMs: ASK_MS, signal });
-    // This browser's record of the run has no secrets, and a node of release 0.1.0 returns no spec.
+    // Get the token from the node's spec, since the local run record has no secrets. Nodes on Dekuper 0.1.0 return no spec, so
+    // fall back to deriving it.
     const spec = await fetchSpec({ ...access, lease: { node, taskId, index }, order: run.order, signal });
     const token = spec?.env.JUPYTER_TOKEN ?? notebookTokenOf(access.key, run.name);
     signal.throwIfAborted();

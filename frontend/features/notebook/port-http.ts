@@ -1,4 +1,8 @@
-/** HTTP/1.1 to a worker's port. A browser cannot send its own requests there. */
+/**
+ * A minimal HTTP/1.1 client for a worker's port. The port is reachable only through a tunnel to the node, which the
+ * browser's `fetch` cannot use. The client reuses connections, limits concurrent requests, and buffers each response in
+ * full.
+ */
 import { DekuperError } from "@dekuper/protocol";
 import { concatBytes, stringToBytes } from "viem";
 import { Connection, type Dialed, MAX_MESSAGE_BYTES, malformed } from "./connection.ts";
@@ -7,7 +11,7 @@ export type HeaderList = readonly (readonly [name: string, value: string])[];
 
 export interface PortRequest {
   readonly method: string;
-  /** With its query. */
+  /** The request path, including its query string. */
   readonly path: string;
   readonly headers: HeaderList;
   readonly body?: Uint8Array | undefined;
@@ -15,12 +19,12 @@ export interface PortRequest {
 
 export interface PortAnswer {
   readonly status: number;
-  /** Their names are in lower case. */
+  /** The response headers, with lower-case names. */
   readonly headers: HeaderList;
   readonly body: Uint8Array;
 }
 
-/** Requests at once, as a browser makes them to one host. */
+/** Maximum number of concurrent requests, which matches a browser's limit per host. */
 const MAX_OPEN = 6;
 const MAX_WAITING = 2_000;
 const MAX_HEADERS = 256;
@@ -34,7 +38,7 @@ export class PortHttp {
   #busy = 0;
   #isClosed = false;
 
-  /** `headers` go with each request, in place of its own of these names. */
+  /** `headers` are sent with every request, and override request headers of the same name. */
   constructor(dial: () => Promise<Dialed>, headers: HeaderList) {
     this.#dial = dial;
     this.#headers = headers;
@@ -54,7 +58,7 @@ export class PortHttp {
           return await this.#exchange(connection, request);
         } catch (error) {
           this.drop(connection);
-          // A server closes idle connections, and has then not seen the request.
+          // Retry only if a reused connection failed without a response: the server closed it while it was idle.
           if (used === undefined || connection.received > received) throw error;
         }
       }
@@ -65,7 +69,7 @@ export class PortHttp {
     }
   }
 
-  /** Asks for another protocol on a connection of its own. The caller ends that with `drop`. */
+  /** Sends an HTTP Upgrade request on a dedicated connection, which the caller must close with `drop`. */
   async upgrade(path: string, headers: HeaderList): Promise<{ connection: Connection; headers: HeaderList }> {
     const connection = await this.#open();
     try {
@@ -141,10 +145,10 @@ async function headersOf(connection: Connection): Promise<HeaderList> {
   return headers;
 }
 
-/** The last chunk is empty. */
+/** Reads one chunk of a chunked response body. The final chunk is empty. */
 async function chunkOf(connection: Connection): Promise<Uint8Array> {
   const chunk = await connection.bytes(Number.parseInt(await connection.line(), 16));
-  await headersOf(connection); // the end of the line, or the trailers
+  await headersOf(connection); // skips the chunk's line ending, or the trailers
   return chunk;
 }
 

@@ -1,4 +1,4 @@
-/** A WebSocket (RFC 6455) to a worker's port. */
+/** A minimal WebSocket client (RFC 6455) for a worker's port. */
 import { bytesToString, concatBytes, stringToBytes } from "viem";
 import { type Connection, MAX_MESSAGE_BYTES, malformed } from "./connection.ts";
 import { headerOf, type PortHttp } from "./port-http.ts";
@@ -6,17 +6,17 @@ import { headerOf, type PortHttp } from "./port-http.ts";
 export type SocketMessage = string | Uint8Array;
 
 export interface PortSocket {
-  /** The subprotocol that the server has chosen, or none. */
+  /** The subprotocol that the server chose, or an empty string. */
   readonly protocol: string;
   send(message: SocketMessage): Promise<void>;
-  /** Ends when the server closes the socket. */
+  /** Yields incoming messages until the server closes the socket. */
   messages(): AsyncGenerator<SocketMessage, void>;
   close(): void;
 }
 
 const [TEXT, BINARY, CLOSE, PING, PONG] = [1, 2, 8, 9, 10];
 const [FINAL, MASKED] = [0x80, 0x80];
-/** In place of a length, these say that one of 2 or 8 bytes follows. */
+/** Special values of a frame's length field, which mean that a 2-byte or 8-byte length follows. */
 const [SHORT, LONG] = [126, 127];
 
 export async function openSocket(
@@ -42,7 +42,7 @@ export async function openSocket(
   };
 }
 
-/** Its mask is zero. Masks protect proxies, and none lies on this way. */
+/** Encodes a WebSocket frame with an all-zero mask. Masking exists to protect proxies, and this route has none. */
 function frameOf(kind: number, payload: Uint8Array): Uint8Array {
   const { length } = payload;
   const [mark, lengthBytes] = length < SHORT ? [length, 0] : length < 2 ** 16 ? [SHORT, 2] : [LONG, 8];

@@ -1,16 +1,17 @@
 /**
- * The app's side of `public/port.js`. A worker's page runs in a frame without an origin, so it cannot reach the key. All that it can
- * ask of the app is a request or a WebSocket to its own port.
+ * The app's side of the bridge in `public/port.js`. A page served by a worker runs in a sandboxed iframe with an opaque
+ * origin, so it cannot read the spending key. It can only ask the app to relay HTTP requests and WebSockets to its own
+ * port.
  */
 import type { PortHttp } from "./port-http.ts";
 import { openSocket } from "./port-socket.ts";
 
-/** Without `allow-same-origin`, which would give the frame the key. */
+/** The iframe's sandbox flags. They omit `allow-same-origin`, which would let the frame read the spending key. */
 export const SANDBOX = "allow-scripts allow-forms allow-modals allow-downloads";
-/** A node allows a consumer a few dozen streams, and logs and shells need some. */
+/** Maximum number of open WebSockets. A node allows each consumer a few dozen streams, and logs and shells need some too. */
 const MAX_SOCKETS = 24;
 
-/** Answers a frame until the signal. Each of its messages brings a channel for the answers. */
+/** Relays an iframe's requests to the worker until `signal` aborts. Each request carries a `MessagePort` for the replies. */
 export function serveFrame(frame: HTMLIFrameElement, http: PortHttp, signal: AbortSignal): void {
   let sockets = 0;
   const answer = async (asked: Record<string, unknown>, channel: MessagePort): Promise<void> => {
@@ -41,7 +42,7 @@ async function relaySocket(
 ): Promise<void> {
   const socket = await openSocket(http, path, protocols);
   channel.onmessage = ({ data }) => {
-    // Reading reports a broken connection.
+    // Send errors can be ignored, because the read loop reports a broken connection.
     if (typeof data === "string" || data instanceof Uint8Array) socket.send(data).catch(() => undefined);
     else socket.close();
   };

@@ -22,7 +22,7 @@ import { ORDER_PREFIX } from "./place-order.ts";
 
 const STEPS = { waiting: "Waiting", hiring: "Launching", running: "Running" } as const;
 
-/** A run's page until the chain has the run. `id` has that of a record, or is that of an order of release 0.2.0. */
+/** The page of a run whose order is not on the chain yet. `id` is a prefixed record id, or an order id from Dekuper 0.2.0. */
 export function OrderPage({ id }: { id: string }) {
   const { key } = useKey();
   const { data: runs, error, refetch } = useRuns();

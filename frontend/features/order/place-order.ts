@@ -8,13 +8,13 @@ import { sealDraft, unsealDraft } from "../draft/sealed-drafts.ts";
 type Submission = Parameters<Dekuper["propose"]>[0];
 
 export interface Questions extends Required<Pick<RunOptions, "confirm" | "signal">> {
-  /** Asked if other work has the same name. */
+  /** Asks the user what to do when a different run with the same name is active. */
   choose(): Promise<IfRunningChoice>;
 }
 
 export const ORDER_PREFIX = "order-";
 
-/** Makes one submission of a draft, or one for each trial of its sweep. `sealed` names its stored copy. */
+/** Creates one submission for a draft, or one for each trial of its sweep. `sealed` identifies the draft's stored copy. */
 export function submissionsOf(
   draft: Draft,
   sealed?: Hex,
@@ -31,12 +31,15 @@ export function submissionsOf(
   }) as [Submission];
 }
 
-/** Records the runs of a draft, which any open page then orders. Returns the page that shows them, or the same work if that runs. */
+/**
+ * Records a draft's runs, which any open tab of the app then orders. Returns the path of the page that shows them, or that
+ * shows an identical run if one is already active.
+ */
 export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Questions): Promise<string> {
   const { confirm, choose, signal } = questions;
   const { key } = dekuper.account.access();
   const sealed = await sealDraft(key, draft);
-  // Each provider gets the stored copy, also if the user's files change meanwhile.
+  // Submit from the stored copy, so that every provider gets the same files even if they change on disk.
   const submissions = submissionsOf((await unsealDraft([key], sealed)) ?? draft, sealed, signal);
   const handles = await dekuper.submit(submissions, {
     resume: draft.resume,

@@ -6,11 +6,11 @@ import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { ShortGas, useHasGas } from "../account/short-gas.tsx";
 
-/** What the user agrees to. Amounts in token base units. */
+/** The price that the user is asked to confirm. Amounts are in token base units. */
 export interface Price {
   readonly facts: readonly Fact[];
   readonly warnings: readonly (string | false | undefined)[];
-  /** The most that the answer can cost. */
+  /** The most that the user can be charged by confirming. */
   readonly atMost: bigint;
 }
 
@@ -59,7 +59,7 @@ export function priceOfExtension(proposal: ExtensionProposal, seconds: number, t
   };
 }
 
-/** The one question before each order and each extension. */
+/** Asks the user to confirm the price of an order or an extension. */
 export function PriceQuestion({
   price,
   token,
@@ -68,7 +68,7 @@ export function PriceQuestion({
 }: {
   price: Price;
   token: Token;
-  /** True for an order. An extension needs less gas, and cannot wait. */
+  /** Disables the button until the key has gas for an order. Not set for extensions, which need less gas and are urgent. */
   waitsForGas?: boolean;
   onAgree: () => void;
 }) {

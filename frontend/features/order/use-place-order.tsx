@@ -16,11 +16,11 @@ import { PriceQuestion, priceOfOrder } from "./price-question.tsx";
 
 export interface Clicked {
   readonly draft: Draft;
-  /** The hourly price of all its runs, if the page has shown that with the most that they cost. Then the click has agreed to it. */
+  /** The total hourly price that the page showed along with the maximum cost. If set, the click counts as agreeing to it. */
   readonly shownRate?: bigint | undefined;
 }
 
-/** Places an order and opens its page. `dialogs` ask about a run of the same name and about the price, and tell of an error. */
+/** Places an order and opens its page. The returned `dialogs` resolve name conflicts, confirm the price and show errors. */
 export function usePlaceOrder() {
   const supervision = useSupervision();
   const step = useRotationStep();

@@ -1,8 +1,8 @@
 import type { NodeOffer } from "@dekuper/protocol";
 
 /**
- * Whether a browser may open one of a node's addresses. It has WebRTC Direct and WebSockets, and from a page served over https only
- * WebSockets over TLS; its own computer is the exception.
+ * Returns whether a browser can dial any of a node's addresses. Browsers support WebRTC Direct and WebSockets. On an https
+ * page, WebSockets must use TLS unless the host is localhost.
  */
 export function isDialable(multiaddrs: readonly string[], isSecurePage: boolean): boolean {
   return multiaddrs.some((multiaddr) => {
@@ -13,6 +13,6 @@ export function isDialable(multiaddrs: readonly string[], isSecurePage: boolean)
   });
 }
 
-/** Whether this page may reach a node, directly or through its relays. */
+/** Returns whether this page can dial a node, either directly or through its relays. */
 export const isForBrowsers = ({ relays, addresses }: NodeOffer): boolean =>
   relays !== undefined || isDialable(addresses, location.protocol === "https:");

@@ -5,7 +5,7 @@ import { useMarket } from "../market/market-provider.tsx";
 
 interface LinksOfPage {
   readonly links: PeerConnections;
-  /** The key that they act for. */
+  /** The spending key with which the connections authenticate. */
   readonly key: SpendingKey | undefined;
 }
 
@@ -22,7 +22,7 @@ export function useLinks(): PeerConnections {
   return useLinksOfPage().links;
 }
 
-/** Keeps one libp2p peer for the whole visit. It loads libp2p after the page, so that nothing waits for it. */
+/** Provides one libp2p peer that all pages share. libp2p is loaded lazily, so that it does not delay rendering. */
 export function LinksProvider({ children }: { children: ReactNode }) {
   const market = useMarket();
   const { key } = useKey();

@@ -5,11 +5,11 @@ import { useLinks } from "./links-provider.tsx";
 
 /** Interval for updating the nodes' status, in milliseconds. */
 const REFRESH_MS = 1_000;
-/** A node that stays silent for so long after the start is offline, milliseconds. */
+/** How long to wait for a node's first heartbeat before considering it offline, in milliseconds. */
 const LISTEN_MS = 3 * HEARTBEAT_INTERVAL_MS;
 
 export interface PeerView {
-  /** Whether this browser has listened for long enough to call a silent node offline. */
+  /** Whether this browser has waited long enough for heartbeats to consider a silent node offline. */
   readonly hasListened: boolean;
   /** Nodes whose heartbeats arrived in the last seconds. */
   readonly presence: ReadonlyMap<Address, Presence>;

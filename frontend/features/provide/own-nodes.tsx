@@ -30,7 +30,7 @@ interface MarketView {
   readonly token: Token;
 }
 
-/** An owner's earnings and nodes. */
+/** Shows the earnings and the nodes that belong to an owner's address. */
 export function OwnNodes({ owner, ...view }: MarketView & { owner: Address }) {
   const { peers, token } = view;
   const market = useMarket();
@@ -83,7 +83,7 @@ export function OwnNodes({ owner, ...view }: MarketView & { owner: Address }) {
   );
 }
 
-/** Payments are in the chain's logs. Where a day of them takes many requests, it waits for a click. */
+/** Sums today's earnings from the chain's logs. If that would take many RPC requests, it waits for a click first. */
 function EarnedToday({ owner, token }: { owner: Address; token: Token }) {
   const midnight = new Date().setHours(0, 0, 0, 0) / 1000;
   const [percent, setPercent] = useState<number>();
@@ -113,7 +113,7 @@ function OwnNode({ node, models, peers, token }: MarketView & { node: MarketNode
     queryFn: () => links.fileRoute(address),
     refetchInterval: 30_000,
   });
-  /** The days for which the node's coin pays the claims of one lease. */
+  /** Returns how many days the node's gas would last if it claimed payment for a single lease. */
   const readDays = async () => {
     const [coin, prices] = await Promise.all([
       publicClient.getBalance({ address }),

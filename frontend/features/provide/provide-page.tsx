@@ -16,7 +16,7 @@ import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { Wallets } from "../wallet/wallets.tsx";
 import { OwnNodes } from "./own-nodes.tsx";
 
-/** How to rent out GPUs, today's prices, and the nodes of an owner. */
+/** The page for providers: how to start a node, the current prices, and the status of an owner's nodes. */
 export function ProvidePage() {
   return (
     <Wallets>

@@ -11,11 +11,11 @@ import { remedyFor } from "./remedies.ts";
 import styles from "./run.module.css";
 import { useAgain, withCause } from "./use-again.ts";
 
-/** Lines of a failed run's log that are shown, and that are searched for the cause. torchrun adds its own report. */
+/** How many final log lines of a failed run to show. More are searched for the cause, as torchrun appends its own report. */
 const LAST_LINES = 8;
 const SEARCHED_LINES = 100;
 
-/** What can follow a run that has ended. For a failed one, it first shows the cause. */
+/** Buttons to rerun, edit or resume a finished run. For a failed run, it first shows the end of the log. */
 export function Again({ run, view, spec, words }: RunSectionProps & { words: RunHeadline }) {
   const { again, isBusy, error, dialogs } = useAgain(run, spec);
   const machines = useMachines() ?? [];

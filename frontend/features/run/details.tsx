@@ -12,10 +12,10 @@ import type { RunSectionProps, RunView } from "../watch/run-view.ts";
 import styles from "./run.module.css";
 import { describeMachine } from "./use-spec.ts";
 
-/** Maximum number of events to show, the newest ones. */
+/** Maximum number of recent events to show. */
 const MOMENTS = 5;
 
-/** What was ordered, and what the chain knows. */
+/** The Details tab: the run's task settings and its order on the chain. */
 export function Details({ run, view }: RunSectionProps) {
   const note = useRunNote(run);
   const { result, traffic } = view.status ?? {};
@@ -99,7 +99,7 @@ function Variables({ env, moreEnv = 0 }: RunNote) {
   );
 }
 
-/** Lists losses and restarts. */
+/** Lists the run's latest events, such as lost workers and restarts. */
 export function Moments({ moments }: Pick<RunView, "moments">) {
   if (moments.length === 0) return null;
   return (

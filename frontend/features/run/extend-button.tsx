@@ -13,10 +13,10 @@ import { PriceQuestion, priceOfExtension } from "../order/price-question.tsx";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
-/** After this time, the dialog says that the supervisor goes on with the wish. In milliseconds. */
+/** How long the dialog waits for an extension before it says that the supervisor will keep trying, in milliseconds. */
 const PATIENCE_MS = 60_000;
 
-/** Gives a run more time at the same price. */
+/** A button and dialog that extend a run's time limit at the same hourly price. */
 export function ExtendButton({ run, token }: { run: RunOverview; token: Token }) {
   const supervision = useSupervision();
   const [isOpen, setOpen] = useState(false);

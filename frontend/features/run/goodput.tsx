@@ -3,7 +3,7 @@ import { useNow } from "../../ui/use-now.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./run.module.css";
 
-/** The share of the paid time that made new steps, and where the rest went. */
+/** Shows the share of the paid time that produced new training steps, and how the rest was spent. */
 export function Goodput({ run, view }: Pick<RunSectionProps, "run" | "view">) {
   const now = useNow();
   const goodput = goodputOf({

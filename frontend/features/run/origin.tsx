@@ -18,7 +18,7 @@ export function Origin({ run, note }: { run: RunOverview; note: RunNote | undefi
   const { data: runs = [] } = useListedRuns();
   const { trial, first } = note ?? {};
   const parent = parentOf(runs, run, note);
-  // Only the machine that has ordered a run knows its orders as one.
+  // A run that changed providers has several orders, which appear as separate runs except on the machine that placed them.
   const beginning = first === run.taskId ? undefined : findRunByOrder(runs, first);
   if ((run.allowance ?? trial ?? parent ?? beginning) === undefined) return null;
   return (

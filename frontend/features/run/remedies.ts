@@ -5,13 +5,13 @@ import type { Draft } from "../draft/draft.ts";
 import { withFields, withGpu, withItems } from "../draft/edit.ts";
 import { gigabytes, gpuGigabytes } from "../gpus/models.ts";
 
-/** A change of the draft that may mend a failure. */
+/** A change to the draft that may fix a failed run. */
 export interface Remedy {
   readonly label: string;
   readonly apply: (draft: Draft) => Draft;
 }
 
-/** Turns the SDK's advice for a failed run into a change of its draft. */
+/** Turns the SDK's diagnosis of a failed run into a suggested change to its draft. */
 export function remedyFor(
   log: string,
   status: Pick<RunStatus, "result" | "ended">,
@@ -20,7 +20,8 @@ export function remedyFor(
 ): Remedy | undefined {
   const { gpus, gpuModel } = spec.resources;
   const kind = endKindOf(status);
-  // A script that retries a closed host, or hangs after an error, ends at its time limit. Its log still shows the cause.
+  // Diagnose timeouts as failures: a script that retries a blocked host, or hangs after an error, runs into its time limit,
+  // but its log still shows the cause.
   const advice = diagnose({
     kind: kind === "out-of-memory" || kind === "disk-full" ? kind : "failed",
     spec,

@@ -26,7 +26,7 @@ import styles from "./run.module.css";
 import { StopButton } from "./stop-button.tsx";
 import { describeMachine } from "./use-spec.ts";
 
-/** A run's state, machine and money, and what the user can do. */
+/** The header of a run's page, with its state, hardware, cost and action buttons. */
 export function RunHead({ token, ...shown }: RunSectionProps & { token: Token }) {
   const { run, view } = shown;
   const note = useRunNote(run);
@@ -98,7 +98,7 @@ export function RunHead({ token, ...shown }: RunSectionProps & { token: Token })
   );
 }
 
-/** When and why a run will end, and whether it wastes money. */
+/** Shows when an active run will end, and warns about a low balance, an overdue snapshot or idle GPUs. */
 function Outlook({ run, view, token, now }: RunSectionProps & { token: Token; now: number }) {
   const { data: commitments } = useCommitments(run.consumer);
   const [permission, setPermission] = useState(globalThis.Notification?.permission);

@@ -7,13 +7,13 @@ import styles from "./run-map.module.css";
 import { linksOf, type RunLink } from "./site-links.ts";
 
 interface RunMapProps {
-  /** One for each provider. */
+  /** The run's leases, one per provider. */
   readonly leases: readonly NodeLeaseRef[];
-  /** What their nodes report; undefined: nothing yet. */
+  /** The status from each provider, in the order of `leases`. An entry is undefined until that provider responds. */
   readonly sites: readonly (RunStatus | undefined)[];
 }
 
-/** The providers of a run and the links between them. */
+/** Shows the providers of a run and the network connections between them. */
 export function RunMap({ leases, sites }: RunMapProps) {
   const now = useNow();
   const links = linksOf(sites, now);

@@ -30,10 +30,10 @@ import { useSpec } from "./use-spec.ts";
 const ShellTab = dynamic(async () => (await import("../workers/shell-tab.tsx")).ShellTab);
 const NotebookTab = dynamic(async () => (await import("../notebook/notebook-tab.tsx")).NotebookTab);
 
-/** The links of such a provider are down, and that is no fault. */
+/** Returns whether a provider is finishing or has finished the run, in which case its connections are expected to be down. */
 const hasEnded = (site: RunStatus | undefined): boolean => site?.phase === "ending" || site?.phase === "over";
 
-/** One run, by its task id; or the order that will become one. */
+/** The page of the run whose task id is in the URL, or of a pending order. */
 export function RunPage() {
   const { id } = useRouter().query;
   if (typeof id !== "string") return null;
@@ -41,7 +41,7 @@ export function RunPage() {
   return <FoundRun key={id} id={id} />;
 }
 
-/** The command shows only the beginning of an id. */
+/** Looks up a run and shows it. `id` may be a prefix, because the CLI prints shortened ids. */
 function FoundRun({ id }: { id: string }) {
   const { data: run, error, refetch } = useRun(id);
   const token = useToken();
@@ -72,7 +72,7 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
   const tabs = tabsOf(shown.spec);
   const tab = tabs.find((name) => name.toLowerCase() === query.tab) ?? tabs[0];
   const [rank, setRank] = useState<number>();
-  // A shell stays open behind the other tabs, and so does JupyterLab.
+  // Once opened, the shell stays mounted while other tabs are shown, as does JupyterLab.
   const [hasShell, setHasShell] = useState(false);
   if (tab === "Shell" && !hasShell) setHasShell(true);
   const onChoose = (rank: number | undefined) => {

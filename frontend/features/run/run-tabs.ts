@@ -4,7 +4,7 @@ import type { TaskSpec } from "@dekuper/protocol";
 const TABS = ["Overview", "Log", "Charts", "Shell", "Files", "Details"] as const;
 type Tab = (typeof TABS)[number] | "JupyterLab";
 
-/** Returns a run's tabs. Its page opens on the first, which for a run that waits for its user is where they work. */
+/** Returns the tabs of a run's page, with the default first. An interactive run opens on its shell or JupyterLab. */
 export function tabsOf(spec: TaskSpec | undefined): readonly Tab[] {
   const kind = spec && interactiveKindOf(spec.command);
   if (kind === "notebook") return ["JupyterLab", ...TABS];

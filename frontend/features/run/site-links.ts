@@ -1,17 +1,17 @@
 import { formatBytes, formatSeconds, type RunStatus, type SiteLink } from "@dekuper/protocol";
 
-/** The link between two providers of a run, as both ends see it. */
+/** The connection between two providers of a run, combined from the reports of both ends. */
 export interface RunLink {
-  /** The providers' positions, the lower one first. */
+  /** The indexes of the two providers in the run, lower first. */
   readonly ends: readonly [number, number];
   readonly isUp: boolean;
-  /** Rate and round trip, such as `11 MiB/s, 52 ms round trip`, or why there is no link. */
+  /** Throughput and latency, such as `11 MiB/s, 52 ms round trip`, or the reason why the connection is down. */
   readonly text: string;
-  /** When data last travelled, such as `Last exchange 40s ago`. */
+  /** When data was last exchanged, such as `Last exchange 40s ago`, or how long the connection has been down. */
   readonly last?: string | undefined;
 }
 
-/** Joins what the nodes report of their links. `now` is Unix time in seconds. */
+/** Merges the nodes' reports into one connection per pair of providers. `now` is in Unix seconds. */
 export function linksOf(statuses: readonly (RunStatus | undefined)[], now: number): readonly RunLink[] {
   const links: RunLink[] = [];
   for (const low of statuses.keys())

@@ -5,7 +5,10 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { idOf } from "../watch/run-states.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 
-/** Asks once, and lets the provider save. After that, or if the provider is silent, one click stops the clock on the chain. */
+/**
+ * Stops a run after a confirmation, giving the provider time to save. If the run is already stopping or the provider is
+ * unresponsive, a single click ends the billing on the chain.
+ */
 export function StopButton({
   run,
   view,

@@ -13,7 +13,10 @@ import { draftOf } from "../draft/sealed-drafts.ts";
 import { usePlaceOrder } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
-/** Returns the draft from which this browser has ordered a run. Of a sweep, only that trial. What was resumed goes on again. */
+/**
+ * Returns the draft from which this browser ordered a run. A sweep's draft is narrowed to this run's trial. If the run
+ * resumed an earlier run, the returned draft resumes this run in turn.
+ */
 async function ownDraft(
   access: AccountSigner,
   { id, taskId, record }: RunOverview,
@@ -29,8 +32,8 @@ async function ownDraft(
 }
 
 /**
- * Proposes a run again. It opens the form instead if it gets a change, if the balance is short, or if the run
- * has added files, was resumed, or was ordered elsewhere.
+ * Offers to order a run again. It opens the New run form instead if the caller passes a change, if the balance is too low,
+ * or if the run has added files, was resumed, or was ordered outside this browser.
  */
 export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
   const access = useSupervision()?.dekuper.account.access();
@@ -67,7 +70,7 @@ export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
   return { again: mutate, isBusy: isPending || isPlacing || access === undefined, error, dialogs };
 }
 
-/** Puts the cause of a failure above a draft. */
+/** Adds the cause of the last run's failure to the notice shown above a draft. */
 export const withCause = (draft: Draft, cause: string): Draft => ({
   ...draft,
   note: [`The last run failed: ${cause}`, draft.note].filter(Boolean).join("\n"),

@@ -20,7 +20,7 @@ async function readSpec(
   );
 }
 
-/** Returns what a run was ordered with: from this browser's record, or else from its provider. */
+/** Returns a run's task spec, from this browser's record or else from its provider. */
 export function useSpec(run: RunOverview): { spec: TaskSpec | undefined; isPending: boolean } {
   const access = useAccess(run);
   const own = run.record?.run?.spec;
@@ -28,21 +28,21 @@ export function useSpec(run: RunOverview): { spec: TaskSpec | undefined; isPendi
     queryKey: ["spec", run.taskId, access !== undefined],
     queryFn: access && own === undefined ? () => readSpec(access, run) : skipToken,
     staleTime: Number.POSITIVE_INFINITY,
-    // The node gets it after the order.
+    // Keep polling, because the node receives the spec only after the order is placed.
     refetchInterval: ({ state }) =>
       run.state === "running" && !state.data && state.dataUpdateCount < 20 && RETRY_DELAY_MS,
   });
   return { spec: own ?? data ?? undefined, isPending: own === undefined && isPending };
 }
 
-/** Such as `16 × H100`, for all workers together. `found`: the model that the run has got, as its driver names it. */
+/** Describes the hardware of all workers together, such as `16 × H100`. `found` is the GPU model that the driver reports. */
 export function describeMachine(
   { workers, resources: { gpus, gpuModel, vCpus } }: Pick<TaskSpec, "workers" | "resources">,
   found?: string,
   providers = 1,
 ): string {
   if (gpus === 0) return counted(workers * vCpus, "vCPU");
-  // Another provider may have another model than the first worker.
+  // `found` comes from the first worker, and other providers may have a different model.
   const model = (providers <= 1 && found?.replace(/^NVIDIA (GeForce )?/, "")) || gpuModel;
   return model === "" ? counted(workers * gpus, "GPU") : `${workers * gpus} × ${model}`;
 }

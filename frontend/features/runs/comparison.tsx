@@ -21,7 +21,7 @@ interface ComparisonProps {
   readonly onClear: () => void;
 }
 
-/** One metric of some runs in one chart, which stays at the lower edge of the window while the list scrolls. */
+/** Compares one metric of the selected runs in a chart that sticks to the bottom of the window. */
 export function Comparison({ runs, entries, preferred, onClear }: ComparisonProps) {
   const supervision = useSupervision();
   const dekuper = supervision?.dekuper;

@@ -1,3 +1,9 @@
+/**
+ * The chain does not know a run's sweep, GPU model or metrics, so the run list loads them from local records and from
+ * providers. The loading is queued with limited concurrency, and visible rows go first. Errors are ignored here, and
+ * reported on the run's own page.
+ */
+
 import type { Dekuper, RunOverview } from "@dekuper/client";
 import { releasedReasonOf } from "../storage/released-records.ts";
 import { entryOf, persistEntry, updateEntryInMemory } from "../watch/entries.ts";
@@ -7,17 +13,17 @@ import { endOf, endStatementStore } from "../watch/run-view.ts";
 import { readUsage } from "../watch/usage.ts";
 
 /**
- * What the list wants of a run.
- * - `note`: its sweep and its machine
- * - `row`: all that its row shows, but no curves from a long log
- * - `values`: the last value of each curve
+ * Which details the run list needs to load for a run.
+ * - `note`: its sweep and its hardware
+ * - `row`: everything that its row shows, except metrics from a long log
+ * - `values`: the last value of each metric
  */
 export type Wanted = "note" | "row" | "values";
 
-/** A row that is only looked at reads no longer log, in bytes. */
+/** Maximum size of a log that is downloaded just to fill in a visible row. */
 const GLANCE_BYTES = 4 * 2 ** 20;
 const AT_ONCE = 4;
-/** The chain may know of an end before the provider says it. */
+/** Maximum number of attempts per read. The chain may show that a run has ended before its provider reports the result. */
 const TRIES = 4;
 const RETRY_DELAY_MS = 5_000;
 
@@ -27,9 +33,9 @@ interface Job {
   readonly tries: number;
 }
 
-/** Fills the entries of the runs that the list shows, a few at a time. Each thing is read once. */
+/** Loads the details of the listed runs, a few at a time. Repeated requests for the same details are ignored. */
 export class EntryReader {
-  /** Number of runs whose `values` are still to be read. */
+  /** The number of runs whose last metric values have yet to be loaded. */
   valuesLeft = 0;
   readonly #dekuper: Dekuper;
   readonly #asked = new Set<string>();
@@ -40,7 +46,7 @@ export class EntryReader {
     this.#dekuper = dekuper;
   }
 
-  /** Rows come first, because somebody looks at them. */
+  /** Queues runs for loading. `row` requests go to the front, because the user is looking at those rows. */
   want(runs: readonly RunOverview[], wanted: Wanted): void {
     for (const run of runs) {
       const name = `${wanted} ${idOf(run)} ${run.phase}`;
@@ -60,7 +66,7 @@ export class EntryReader {
   async #work(): Promise<void> {
     this.#lanes++;
     for (let job = this.#jobs.shift(); job !== undefined; job = this.#jobs.shift()) {
-      const isDone = await this.#read(job).catch(() => true); // a run's own page tells of its silent provider
+      const isDone = await this.#read(job).catch(() => true); // the run's own page reports provider errors
       const next = { ...job, tries: job.tries + 1 };
       if (!isDone && job.tries < TRIES) setTimeout(() => this.#add(next), RETRY_DELAY_MS);
       else if (job.wanted === "values") {
@@ -71,7 +77,7 @@ export class EntryReader {
     this.#lanes--;
   }
 
-  /** Returns false if more may be known soon. */
+  /** Loads the requested details of one run. Returns false if they are incomplete and worth retrying. */
   async #read({ run, wanted }: Job): Promise<boolean> {
     const [dekuper, id] = [this.#dekuper, idOf(run)];
     const { access } = dekuper.read(run);
@@ -93,7 +99,7 @@ export class EntryReader {
     return hasEnd && (summary !== undefined || wanted === "row" || run.isSuperseded);
   }
 
-  /** Finds how a run ended whose record does not say so. */
+  /** Looks up how a run ended, if its record does not say. Returns false if the provider has no result yet. */
   async #readEnd(run: RunOverview, isSilent: boolean): Promise<boolean> {
     if (run.state !== "completed" || run.end?.words) return true;
     const id = idOf(run);

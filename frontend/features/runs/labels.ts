@@ -6,7 +6,7 @@ type Labelled = Pick<RunOverview, "id" | "name" | "startedAt"> & {
   readonly note?: RunNote | null | undefined;
 };
 
-/** Maximum number of settings in a label, and of characters of each. */
+/** Maximum number of settings in a label, and maximum length of each setting. */
 const [SETTINGS, LENGTH] = [3, 40];
 
 export const WHEN = new Intl.DateTimeFormat(undefined, {
@@ -16,13 +16,13 @@ export const WHEN = new Intl.DateTimeFormat(undefined, {
   minute: "2-digit",
 });
 
-/** Returns a run's variables, and the words of its command, each flag with its value. */
+/** Returns a run's environment variables and command arguments, keeping each flag together with its value. */
 function settingsOf({ note }: Labelled): string[] {
   const variables = (note?.env ?? []).flatMap(([name, value]) => (value === null ? [] : `${name}=${value}`));
   return [...variables, ...(note?.command.match(/--[\w.-]+ (?!--)\S+|\S+/g) ?? [])];
 }
 
-/** Ways to tell a run from the others of its label, the most telling first. */
+/** Suffixes that distinguish runs with the same label, most informative first: settings, start time, then id. */
 const DISTINCTIONS: readonly ((run: Labelled, others: readonly Labelled[]) => string)[] = [
   (run, others) => {
     const theirs = others.map((other) => new Set(settingsOf(other)));
@@ -36,7 +36,7 @@ const DISTINCTIONS: readonly ((run: Labelled, others: readonly Labelled[]) => st
   ({ id }) => id.slice(0, 10) + id.slice(66),
 ];
 
-/** Names runs so that no two have the same label. Trials of one sweep have only their values. */
+/** Returns a unique label for each run. If all are trials of one sweep, the labels show only their parameter values. */
 export function labelsOf(runs: readonly Labelled[]): string[] {
   const isOneSweep = new Set(runs.map(({ note }) => note?.trial?.sweepId)).size === 1;
   let labels = runs.map(({ name, note }) =>

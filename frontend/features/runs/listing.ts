@@ -1,10 +1,13 @@
-/** Which rows the list of runs has, and in which order. */
+/**
+ * Pure functions that filter and sort the run list. The trials of a sweep are grouped into one expandable row, which shows
+ * the best trial's result.
+ */
 import type { RunOverview } from "@dekuper/client";
 import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal";
 import type { RunListEntries, RunListEntry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 
-/** `by`: `start`, `cost`, or `metric NAME`. */
+/** The sort order of the run list. `by` is `start`, `cost` or `metric NAME`. */
 export interface Order {
   readonly by: string;
   readonly isDescending: boolean;
@@ -14,17 +17,17 @@ export interface Choice {
   readonly search: string;
   readonly state: "all" | "running" | "ended";
   readonly order: Order;
-  /** The sweeps whose runs have rows. */
+  /** The ids of the sweeps that are expanded to show their runs. */
   readonly opened: ReadonlySet<string>;
 }
 
 export interface Sweep {
   readonly id: string;
   readonly name: string;
-  /** All its runs, the best first. */
+  /** All runs of the sweep, best first. */
   readonly runs: readonly RunOverview[];
   readonly metric: string;
-  /** That of its best run, or the one by which the list sorts it. */
+  /** The best run's value of `metric`, or the sweep's sort key if the list is sorted by another metric. */
   readonly value: number | undefined;
   readonly best: TrialValues | undefined;
   readonly diverged: number;
@@ -37,17 +40,17 @@ export const metricOf = ({ by }: Order): string | undefined => /^metric (.*)$/s.
 export const lastValue = (entry: RunListEntry | undefined, metric: string): number | undefined =>
   entry?.last?.get(metric)?.at(-1)?.value;
 
-/** Returns the names of all metrics that some run has. */
+/** Returns the sorted names of all metrics that any of the runs has reported. */
 export const metricsOf = (runs: readonly RunOverview[], entries: RunListEntries): string[] =>
   [...new Set(runs.flatMap((run) => [...(entries.get(idOf(run))?.last?.keys() ?? [])]))].sort();
 
-/** Puts the best runs first, as far as the name of a metric says which those are. */
+/** Returns the default sort order for a column. For a metric, its name decides whether low or high values come first. */
 export function orderBy(by: string): Order {
   const metric = metricOf({ by, isDescending: true });
   return { by, isDescending: metric === undefined || rankTrials([], metric).direction !== "min" };
 }
 
-/** Runs without the value come last, and so do those that have diverged. */
+/** Sorts items by a numeric key. Items with a missing or non-finite key, such as diverged runs, come last. */
 function sorted<Item>(
   items: readonly Item[],
   keyOf: (item: Item) => number | undefined,
@@ -78,7 +81,7 @@ function sweepOf(id: string, name: string, runs: readonly RunOverview[], entries
   };
 }
 
-/** `runs`: the newest first. A sweep has one row, which stands where its first run would. */
+/** Builds the list's rows from `runs`, which must be newest first. A sweep gets one row, in the position of its first run. */
 export function rowsOf(
   runs: readonly RunOverview[],
   entries: RunListEntries,
@@ -92,7 +95,7 @@ export function rowsOf(
     const isFound = words.includes(wanted) || (wanted.startsWith("0x") && run.taskId.startsWith(wanted));
     return isFound && (state === "all" || run.isActive === (state === "running"));
   };
-  // Runs of one second keep their sequence.
+  // Sort by position rather than by time, so that runs started in the same second keep their order.
   const places = new Map(runs.map((run, at) => [run, -at]));
   const keyOf = (run: RunOverview): number | undefined =>
     metric !== undefined

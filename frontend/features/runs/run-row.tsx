@@ -22,7 +22,7 @@ import { WHEN } from "./labels.ts";
 import { lastValue, type Sweep } from "./listing.ts";
 import styles from "./runs.module.css";
 
-/** Rows are made while the list scrolls. So they get what they show, and start no query of their own. */
+/** Props shared by all rows. Rows are mounted during scrolling, so they receive their data instead of starting queries. */
 interface RowProps {
   readonly token: Token;
   readonly reader: EntryReader | undefined;
@@ -31,10 +31,10 @@ interface RowProps {
   readonly onTick: (runs: readonly Hex[], isTicked: boolean) => void;
 }
 
-/** A row that only scrolls by asks nobody, in milliseconds. */
+/** How long a row must stay in view before its details are loaded, so that scrolling past sends no requests. */
 const LINGER_MS = 500;
 
-/** Calls `onSeen` when a row has stayed for a moment, and again when `state` changes. */
+/** Calls `onSeen` once a row has been mounted for a moment, and again after each change of `state`. */
 function useLinger(state: string, onSeen: () => void): void {
   const seen = useEffectEvent(onSeen);
   // biome-ignore lint/correctness/useExhaustiveDependencies: the state is what starts it again
@@ -48,9 +48,9 @@ interface RunRowProps extends RowProps {
   readonly run: RunOverview;
   readonly isTrial: boolean;
   readonly providers: string;
-  /** Default: its main curve. */
+  /** The metric to show. Defaults to the run's main metric. */
   readonly metric: string | undefined;
-  /** Unix time. A row that has ended needs none. */
+  /** The current time, in Unix seconds. It does not need to advance for a finished run. */
   readonly now: number;
 }
 
@@ -121,7 +121,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
   );
 });
 
-/** Opens a run in the form, which shows the price that its row does not. */
+/** Opens a run's task in the New run form, so that the user sees the price before ordering it again. */
 function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefined }) {
   const { spec, isPending } = useSpec(run);
   const { again, isBusy, error, dialogs } = useAgain(run, spec);
@@ -139,7 +139,7 @@ function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefine
   );
 }
 
-/** The trials of a sweep as one row. `entry`: that of its best run. */
+/** Summarizes the trials of a sweep in one row. `entry` holds the details of its best run. */
 export function SweepRow({
   sweep: { name, runs, metric, value, best, diverged },
   entry,

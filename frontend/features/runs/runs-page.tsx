@@ -53,7 +53,7 @@ export function RunsPage() {
   );
 }
 
-/** The list of a tab asks for each thing once, also if the user comes back to it. */
+/** Caches the loader outside React, so that returning to the run list does not fetch the same details again. */
 const readers = new WeakMap<Dekuper, EntryReader>();
 
 function useReader(): EntryReader | undefined {
@@ -220,7 +220,7 @@ function Sorting({
   );
 }
 
-/** Orders that have not become runs. Those of a sweep share a line. */
+/** Lists pending and recently failed orders. The orders of one sweep share a line. */
 function Unordered({ runs }: { runs: readonly RunOverview[] }) {
   const supervision = useSupervision();
   const newest = new Map(runs.toReversed().map((run) => [run.name, run]));

@@ -13,10 +13,10 @@ const pages = [
   ["/docs", "Docs"],
 ] as const;
 
-/** The place in the header for what needs the market. */
+/** The id of the header element into which the controls that need market data are rendered. */
 export const TOOLS_ID = "tools";
 
-/** The frame of every page. It is in the HTML. */
+/** The header, navigation and footer around every page. It is prerendered into the static HTML. */
 export function AppShell({ children }: { children: ReactNode }) {
   const path = useRouter().pathname;
   const isCurrent = (href: string) => (href === "/" ? path === "/" : path.startsWith(href));

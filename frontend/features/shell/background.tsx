@@ -5,13 +5,13 @@ import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { isAbandonedOrder, needsSupervisor } from "../watch/run-states.ts";
 
-/** What the app does on every page for a user who has signed in: it supervises open runs, and puts news into the tab's title. */
+/** Runs on every page while the user is signed in. It supervises unfinished runs, and shows their events in the tab's title. */
 export function Background() {
   const market = useMarket();
   const supervision = useSupervision();
   const { data: runs } = useRuns();
   const [news, setNews] = useState<string>();
-  // The pages say what is wrong with the chain.
+  // Errors are ignored here, because the pages report problems with the chain themselves.
   useEffect(() => void market.reclaim().catch(() => undefined), [market]);
   useEffect(() => {
     for (const run of runs ?? [])

@@ -20,9 +20,9 @@ const Background = dynamic(async () => (await import("./background.tsx")).Backgr
 const Arrival = dynamic(async () => (await import("../account/arrival.tsx")).ArrivalAbovePage);
 const RotationAlert = dynamic(async () => (await import("../account/rotation-alert.tsx")).RotationAlert);
 
-/** Gives pages the market. It stays while the user goes from page to page. */
+/** Provides the network, key, market, peer connections and supervisor to pages. It stays mounted during navigation. */
 export function Connected({ children }: { children: ReactNode }) {
-  // A page cannot forbid frames by a policy of its own, and a site around it could steer clicks.
+  // Prevent clickjacking in code, because a security policy inside the page cannot forbid framing.
   if (window.top !== window)
     return <Notice tone="warning">This app does not work inside another page.</Notice>;
   if (!isSecureContext)

@@ -12,7 +12,7 @@ import { useCommitments, useToken } from "../market/market-queries.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./app-shell.module.css";
 
-/** What runs, and the balance with its panel; or a button to sign in. */
+/** The header's controls: the number of active runs, and either the balance or a sign-in button. */
 export function HeaderTools() {
   const { key } = useKey();
   const token = useToken();

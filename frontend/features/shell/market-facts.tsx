@@ -5,7 +5,7 @@ import { useToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { ContractLink, describeMissingNetwork } from "../network/network-words.tsx";
 
-/** The part of the Docs page that the network file decides. */
+/** The section of the Docs page that shows this market's chain, token and contracts. */
 export function MarketFacts() {
   const network = useNetwork();
   const { paymentEscrow, token } = network.deployment;

@@ -1,6 +1,6 @@
 /**
- * It stands in each page, so it holds on any host. `connect-src` names no host, because RPCs and nodes are known only at run time. The
- * editor and the terminal need inline styles.
+ * The policy is embedded in every page, so it applies on any web host. `connect-src` allows all hosts, because RPCs and
+ * nodes are known only at run time. The editor and the terminal need inline styles.
  */
 export const CONTENT_SECURITY_POLICY: string = [
   "default-src 'self'",
@@ -13,9 +13,9 @@ export const CONTENT_SECURITY_POLICY: string = [
   "form-action 'none'",
 ].join("; ");
 
-/** For hosts that can send headers. */
+/** Additional HTTP response headers, for web hosts that can be configured to send them. */
 export const SECURITY_HEADERS: Readonly<Record<string, string>> = {
-  // The app frames `port.html`, which has a policy of its own.
+  // Allow `'self'` because the app embeds `port.html`, which has its own policy, in an iframe.
   "Content-Security-Policy": "frame-ancestors 'self'",
   "X-Content-Type-Options": "nosniff",
   "Referrer-Policy": "no-referrer",

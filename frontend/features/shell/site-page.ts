@@ -2,12 +2,12 @@ import type { ComponentType, FunctionComponent } from "react";
 
 interface Parts {
   readonly title?: string;
-  /** What follows in the browser, once the market's code has arrived. */
+  /** The part of the page that is rendered only in the browser, once the market's code has loaded. */
   readonly Live?: ComponentType;
 }
 export type SitePage = FunctionComponent & Parts;
 
-/** Makes a page. `Static` is in the HTML, and cannot use the market. */
+/** Defines a page. Its `Static` component is prerendered into the HTML, and therefore cannot use the market. */
 export function sitePage({
   Static = () => null,
   ...parts

@@ -1,6 +1,6 @@
 import { Button } from "../../ui/button.tsx";
 
-/** Light or dark instead of the system's choice, kept in this browser (see public/theme.js). */
+/** Switches between light and dark, overriding the system theme. The choice is saved in the browser (see public/theme.js). */
 export function ThemeToggle() {
   const toggle = () => {
     const root = document.documentElement;

@@ -7,13 +7,14 @@ import { reportProblem, withPageHint } from "./storage-problems.ts";
 const texts = browserStore<string>("records");
 
 /**
- * The records of one market's runs. A strict `all` throws if a newer app has stored data here, so that no order is sent. A record
- * that this app cannot read stays as it is. The page then has one of its own in memory, which is enough to stop the run.
+ * Returns the store for one market's run records. In strict mode, `all` throws if a newer app version has stored data
+ * here, so that no order is sent. A record that this version cannot read is never overwritten: the page uses a substitute
+ * in memory, which is enough to stop the run.
  */
 export function browserRecords(registry: Address): Host["store"] {
   const prefix = `${registry} `;
   const inMemory = new Map<Hex, RunRecord>();
-  /** Lists are read every few seconds, and few records change. */
+  /** Caches decoded records by their text, because the list is read every few seconds and few records change. */
   let decoded = new Map<string, RunRecord | Error>();
   let released: Promise<(RunRecord | Error)[]> | undefined;
   const readReleased = (): Promise<(RunRecord | Error)[]> => {

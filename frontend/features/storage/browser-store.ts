@@ -1,3 +1,9 @@
+/**
+ * Key-value stores in the app's IndexedDB database. Their methods never throw: a failed read finds nothing, and a failed
+ * write is held in memory. The app therefore works in a browser whose storage is blocked or full. Callers that must not
+ * act on incomplete data check `databaseProblem` first.
+ */
+
 import type { DekuperError } from "@dekuper/protocol";
 import { type Layout, openDatabase } from "./open-database.ts";
 import { reportProblem } from "./storage-problems.ts";
@@ -5,14 +11,15 @@ import { reportProblem } from "./storage-problems.ts";
 const stores = ["drafts", "records", "runs", "endings", "histories", "results"] as const;
 const toBackupOnly = () => undefined;
 
-/** An added field needs no new version. Raise it for a new store, or if an older app would misread the values. */
+/** The database schema. Raise its version for a new store, or if an older app would misread values, but not for a new field. */
 const LAYOUT: Layout = {
   name: "dekuper",
-  // Version 3 adds `records`: see released-records.ts. It also ends the work of older tabs, which would hire beside a supervisor.
+  // Version 3 adds `records` (see released-records.ts). The upgrade also stops tabs with an older app, which would otherwise
+  // place orders in parallel with a supervisor.
   version: 3,
   stores,
   migrations: {
-    // Version 1 is older than release 0.1.0. No node can serve its runs.
+    // Version 1 predates Dekuper 0.1.0. No node can serve its runs, so its data is only backed up.
     2: { drafts: toBackupOnly, runs: toBackupOnly, endings: toBackupOnly, results: toBackupOnly },
   },
 };
@@ -20,8 +27,8 @@ const LAYOUT: Layout = {
 export const VERSION = LAYOUT.version;
 
 /**
- * Opens a store in IndexedDB, whose values may hold files, bytes and big numbers. Data that the browser refuses to
- * store is kept until the page is closed.
+ * Opens an IndexedDB store, whose values may contain files, bytes and bigints. Data that the browser refuses to store is
+ * held in memory until the page is closed.
  */
 export function browserStore<Value>(name: (typeof stores)[number]) {
   const held = new Map<string, Value>();
@@ -44,12 +51,12 @@ export function browserStore<Value>(name: (typeof stores)[number]) {
       (await ask("readonly", (store) => store.getAllKeys(rangeOf(prefix))).catch(() => [])).map(String),
     delete: async (key: string): Promise<void> => {
       held.delete(key);
-      await ask("readwrite", (store) => store.delete(key)).catch(() => undefined); // a blocked store holds nothing
+      await ask("readwrite", (store) => store.delete(key)).catch(() => undefined); // blocked storage has nothing to delete
     },
     put: async (key: string, value: Value) => {
       await ask("readwrite", (store) => store.put(value, key)).then(
         () => held.delete(key),
-        () => held.set(key, value), // blocked or full
+        () => held.set(key, value), // storage is blocked or full
       );
     },
   };
@@ -68,13 +75,13 @@ function open(): Promise<IDBDatabase> {
   return database;
 }
 
-/** Opens the database. Returns why this app must not use the stored data, or undefined. */
+/** Opens the database, and returns the error that prevents this app version from using the stored data, if any. */
 export async function databaseProblem(): Promise<DekuperError | undefined> {
-  await open().catch(() => undefined); // a browser that stores nothing is no problem
+  await open().catch(() => undefined); // the app also works if storage is blocked
   return problem;
 }
 
-/** Waits for the commit, because a full disk or a reload can still undo a request that has succeeded. */
+/** Resolves with a request's result after its transaction commits, since a full disk or a reload can undo it until then. */
 function resultOf<Result>(request: IDBRequest<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {
     const { transaction } = request;

@@ -2,13 +2,13 @@ import { decodeRecord, encodeRecord, isUnreadableRecord, type RecordFormat } fro
 import { keepText, readText } from "./kept-text.ts";
 import { reportProblem, withPageHint } from "./storage-problems.ts";
 
-/** Reads a record from localStorage. Returns undefined if it is missing, or unreadable: the page then says so. */
+/** Reads a record from localStorage. Returns undefined if it is missing or unreadable, and reports the latter to the user. */
 export function readKeptRecord<Value>(format: RecordFormat<Value>, slot: string): Value | undefined {
   const text = readText(slot);
   return text === undefined ? undefined : reporting(slot, () => decodeRecord(format, text));
 }
 
-/** Stores a record. One of a newer app stays in its place, and an older or damaged one is first copied to a backup slot. */
+/** Writes a record to localStorage, unless a newer app version wrote it. An older or damaged record is backed up first. */
 export function keepRecord<Value>(format: RecordFormat<Value>, slot: string, value: Value): void {
   reporting(slot, () => {
     const stored = readText(slot);

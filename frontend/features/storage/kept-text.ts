@@ -1,4 +1,4 @@
-/** Replaces the browser's storage if that is blocked, until the page is closed. */
+/** Holds values in memory, until the page is closed, when localStorage is blocked. */
 const held = new Map<string, string>();
 
 /** Returns what `keepText` has stored, or undefined. */
@@ -10,16 +10,16 @@ export function readText(slot: string): string | undefined {
   }
 }
 
-/** Stores a short text before it returns, so that a reload cannot lose it. Undefined deletes it. */
+/** Writes a short text to localStorage synchronously, so that a reload cannot lose it. Undefined deletes the entry. */
 export function keepText(slot: string, text: string | undefined): void {
   if (text === undefined) held.delete(slot);
   else held.set(slot, text);
   try {
     if (text === undefined) localStorage.removeItem(slot);
     else localStorage.setItem(slot, text);
-    held.delete(slot); // another tab may change it
+    held.delete(slot); // read it from storage, where another tab may change it
   } catch {
-    // Storage is blocked: the page remembers it until it is closed.
+    // Storage is blocked, so the value stays in memory until the page is closed.
   }
 }
 

@@ -1,25 +1,31 @@
+/**
+ * Opens and migrates an IndexedDB database that tabs with different app versions may share. An upgrade is atomic and backs
+ * up every value that it changes, and the data of a newer version is left untouched. Each problem is reported with a hint
+ * that tells the user what to do.
+ */
+
 import { DekuperError } from "@dekuper/protocol";
 
-/** One step of a layout: a function for each store whose values change. A result of undefined removes the value. */
+/** One schema migration, with a converter for each store whose values change. Returning undefined deletes the value. */
 export type Migration = Readonly<Record<string, (value: unknown) => unknown>>;
 
-/** An IndexedDB database. */
+/** The schema of an IndexedDB database. */
 export interface Layout {
   readonly name: string;
   readonly version: number;
-  /** An upgrade creates those that are missing, and never deletes one. */
+  /** The names of the object stores. An upgrade creates missing stores, and never deletes any. */
   readonly stores: readonly string[];
-  /** The steps from older versions, each under the version that it reaches. A version that only adds stores needs none. */
+  /** The migrations, keyed by the version that they upgrade to. A version that only adds stores needs none. */
   readonly migrations: Readonly<Record<number, Migration>>;
 }
 
-/** The store that holds each value as it was before a step, under the key `[version, store, key]`. */
+/** The store that holds each value as it was before a migration, under the key `[version, store, key]`. */
 export const BACKUPS = "backups";
 
 /**
- * Opens a database, and migrates an older one in one transaction, so that a failure leaves it as it was. Waits while
- * another tab blocks the upgrade. Closes it when a newer app asks for that.
- * @param onProblem gets what the user must know, and undefined when a blocked upgrade has gone on
+ * Opens a database, migrating it in a single transaction so that a failure leaves it unchanged. Waits while another tab
+ * blocks the upgrade, and closes the database when a newer app version needs to upgrade it.
+ * @param onProblem called with an error to show to the user, and with undefined once a blocked upgrade proceeds
  */
 export function openDatabase(
   layout: Layout,
@@ -60,7 +66,7 @@ export function openDatabase(
   });
 }
 
-/** It may await only requests of `transaction`: the browser commits as soon as none is pending. */
+/** Runs the migrations. It must await only requests of `transaction`, since the browser commits once none is pending. */
 async function upgrade(transaction: IDBTransaction, layout: Layout, from: number): Promise<void> {
   const storeOf = (name: string) =>
     transaction.db.objectStoreNames.contains(name)

@@ -1,4 +1,7 @@
-/** Releases up to 0.2.0 spread a run over several stores. This reads them into records, and leaves them as their own backup. */
+/**
+ * Dekuper versions up to 0.2.0 spread each run's data over several stores. This module converts that data into run records
+ * when it is read. The old data is never modified, so it serves as its own backup.
+ */
 import {
   decodeRun,
   describeEnd,
@@ -14,22 +17,22 @@ import { type Address, type Hex, sha256, stringToBytes } from "viem";
 import { browserStore } from "./browser-store.ts";
 import { readText } from "./kept-text.ts";
 
-/** A click on Run in release 0.2.0. */
+/** The order that Dekuper 0.2.0 stored when the user clicked Run. */
 interface ReleasedOrder {
-  /** Such as `order-mjq3k1x2`. */
+  /** The order's id, such as `order-mjq3k1x2`. */
   readonly id: string;
   readonly consumer: Address;
   readonly registry: Address;
   readonly name: string;
-  /** Names the sealed draft. */
+  /** The hash that identifies the order's encrypted draft. */
   readonly draft: Hex;
   readonly trial?: { readonly sweep: string; readonly number: number; readonly values: TrialValues };
   readonly ratePerHour: bigint;
   readonly state: "open" | "ordered" | "failed" | "cancelled";
-  /** Set before its transaction was sent. */
+  /** The task's id on the chain, recorded before the order's transaction was sent. */
   readonly taskId?: Hex;
   readonly error?: Pick<DekuperError, "code" | "message" | "hint">;
-  /** Unix time, milliseconds. */
+  /** When the order was last updated, in Unix milliseconds. */
   readonly touchedAt: number;
 }
 
@@ -40,13 +43,13 @@ const histories = browserStore<unknown>("histories");
 
 const recordIdOf = ({ id, taskId }: ReleasedOrder): Hex => taskId ?? sha256(stringToBytes(id));
 
-/** Returns the id of the record that an order of release 0.2.0 has become. */
+/** Returns the id of the run record that corresponds to an order from Dekuper 0.2.0. */
 export async function recordIdOfOrder(id: string): Promise<Hex | undefined> {
   const order = await orders.get(id);
   return order && recordIdOf(order);
 }
 
-/** Returns an error in the place of each run that cannot be read. */
+/** Converts all legacy runs and orders into run records. An unreadable run yields an error instead of a record. */
 export async function releasedRecords(registry: Address): Promise<(RunRecord | Error)[]> {
   const all = await orders.startingWith("order-");
   const byTask = new Map(all.map((order) => [order.taskId, order]));
@@ -64,13 +67,16 @@ export async function releasedRecords(registry: Address): Promise<(RunRecord | E
   return [...(await Promise.all(ordered)), ...unordered.map(recordOfOrder)];
 }
 
-/** Returns why a run was stopped, if an earlier release has stopped it in this browser or has heard of it. */
+/** Returns why a run was stopped, if an older Dekuper version recorded the reason in this browser. */
 export function releasedReasonOf(taskId: Hex): EndReason | undefined {
   const { reason, by } = tryParseJson<Partial<EndReason>>(readText(`dekuper.ended.${taskId}`) ?? "") ?? {};
   return typeof reason === "string" ? { reason, ...(typeof by === "string" && { by }) } : undefined;
 }
 
-/** Those releases noted a stop before they sent it, and never repeated it. */
+/**
+ * Converts a stop recorded by an older Dekuper version into a pending stop request. Those versions recorded a stop before
+ * sending it, and never retried it.
+ */
 export function releasedNotesOf(taskId: Hex): Pick<RunRecord, "wishes"> | undefined {
   const why = releasedReasonOf(taskId);
   if (why?.reason !== "requested") return undefined;

@@ -4,7 +4,7 @@ import { databaseProblem } from "./browser-store.ts";
 import styles from "./storage-notice.module.css";
 import { onStorageProblem, storageProblems } from "./storage-problems.ts";
 
-/** Says what is wrong with this browser's stored data: it is newer or damaged, or another tab blocks its upgrade. */
+/** Warns if this browser's stored data is damaged or from a newer app version, or if another tab blocks its upgrade. */
 export function StorageNotice() {
   const problems = useSyncExternalStore(onStorageProblem, storageProblems, storageProblems);
   useEffect(() => void databaseProblem(), []);

@@ -1,32 +1,32 @@
 import { DekuperError } from "@dekuper/protocol";
 
-/** What the page must say about this browser's storage: one problem for each place, such as `database` or `key`. */
+/** The storage errors to show to the user, at most one per storage location, such as `database`. */
 const problems = new Map<string, DekuperError>();
 const listeners = new Set<() => void>();
 let snapshot: readonly DekuperError[] = [];
 
-/** Sets the problem of a place. Undefined: it is solved. */
+/** Sets the error for a storage location. Undefined clears it. */
 export function reportProblem(place: string, problem: DekuperError | undefined): void {
   if (problems.get(place)?.message === problem?.message) return;
   if (problem === undefined) problems.delete(place);
   else problems.set(place, problem);
   snapshot = [...problems.values()];
-  // A component may read the storage while it renders, and must not update another one then.
+  // Notify asynchronously: a component may read storage while rendering, when React forbids updating other components.
   for (const listener of listeners) queueMicrotask(listener);
 }
 
-/** Returns the same array until a problem changes. */
+/** Returns the current storage errors. The array keeps its identity until an error changes. */
 export function storageProblems(): readonly DekuperError[] {
   return snapshot;
 }
 
-/** Returns a function that ends the subscription. */
+/** Subscribes to changes in the storage errors, and returns a function that unsubscribes. */
 export function onStorageProblem(listener: () => void): () => void {
   listeners.add(listener);
   return () => listeners.delete(listener);
 }
 
-/** Gives the error of an unreadable record a hint for this page, in place of the one for the command line. */
+/** Replaces the CLI hint of an unreadable-record error with a hint that suits the web app. */
 export function withPageHint(error: DekuperError): DekuperError {
   const hint =
     error.code === "STATE_DAMAGED"

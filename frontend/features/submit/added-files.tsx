@@ -13,7 +13,6 @@ import styles from "./files-editor.module.css";
 import { Picker } from "./picker.tsx";
 import type { FilesChange } from "./use-draft.ts";
 
-/** Maximum number of rows. */
 const SHOWN = 100;
 
 interface Props {
@@ -22,7 +21,7 @@ interface Props {
   readonly onPick: (picked: Promise<Picked[]>) => void;
 }
 
-/** What the user has added, and how current each of it is. */
+/** Lists the files and folders that the user has added, and whether each is read from disk or is a copy. */
 export function AddedFiles({ draft, change, onPick }: Props) {
   const { sources = [] } = draft;
   const bySource = Map.groupBy(allFilesOf(draft), ({ path }) => sourceOf(draft, path));

@@ -3,7 +3,7 @@ import { type Picked, pickedOfFiles, pickedOfHandle } from "../draft/picked.ts";
 
 type WithHandle = DataTransferItem & { getAsFileSystemHandle?(): Promise<FileSystemHandle | null> };
 
-/** Returns what was dropped. Call it during the event. */
+/** Returns the dropped files and folders. It must be called synchronously from the drop event. */
 export async function dropped({ items }: DataTransfer): Promise<Picked[]> {
   const found = [...items].map(async (item: WithHandle) => {
     const [entry, blob] = [item.webkitGetAsEntry(), item.getAsFile()];

@@ -16,10 +16,10 @@ import { Picker } from "./picker.tsx";
 import type { Editing, FilesChange } from "./use-draft.ts";
 
 const CodeEditor = dynamic(async () => (await import("../../ui/code-editor.tsx")).CodeEditor);
-/** Maximum number of scripts to choose from. Any other can be named in the command. */
+/** Maximum number of scripts in the drop-down. The user can still run any other script by typing the command. */
 const MAX_STARTS = 500;
 
-/** Takes files and folders, asks which script to run, and edits that and task.yaml. */
+/** Lets the user add files and folders, choose the script to run, and edit that script and task.yaml. */
 export function FilesEditor({
   draft,
   onChange,

@@ -11,13 +11,13 @@ import type { Editing } from "./use-draft.ts";
 
 const WITH_SECRETS: keyof typeof GROUPS = "Variables, secrets and sweep";
 
-/** The fields that most runs leave alone. A group names those that are set, and opens at a mistake. */
+/** The advanced fields, in collapsible groups. Each group's title lists the fields that are set, and errors expand it. */
 export function FoldedFields({ file, ...editing }: Editing & { file: TaskFile | undefined }) {
   const { draft, onChange, problems } = editing;
   const isForm = hasForm(draft);
   const groups = Object.entries<Readonly<Record<string, Field>>>(GROUPS).map(([title, all]) => {
     const fields = isForm ? all : {};
-    // The panel beside the button shows the GPUs.
+    // Leave out the GPUs, which the panel next to the Run button already shows.
     const set = Object.entries(fields).flatMap(([path, { label }]) =>
       path === "resources.gpu" || fieldOf(draft, path) === undefined ? [] : label,
     );

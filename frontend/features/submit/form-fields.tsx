@@ -6,14 +6,14 @@ import { modelsOf } from "../gpus/models.ts";
 import { useNodes, useToken } from "../market/market-queries.ts";
 import type { Editing } from "./use-draft.ts";
 
-/** A control for each of these fields of the task file. */
+/** Renders a form control for each of the given task file fields. */
 export function Fields({ fields, ...editing }: Editing & { fields: Readonly<Record<string, Field>> }) {
   return Object.entries(fields).map(([path, field]) => (
     <Control key={path} path={path} {...field} {...editing} />
   ));
 }
 
-/** Shows what is typed while a control has the focus, because half a value may come back from the task file in another form. */
+/** Shows the raw typed text while a control has focus, since a round trip through the task file may reformat partial input. */
 function useTyping(shown: string, onText: (text: string) => void) {
   const [typed, setTyped] = useState<string>();
   return {
@@ -65,7 +65,7 @@ function Control({
 
 const NONE = "none";
 
-/** The model and the number of each worker's GPUs. A model means at least one. */
+/** Controls for the GPU model and the number of GPUs per worker. Choosing a model sets the count to at least one. */
 export function GpuFields({ draft, onChange }: Editing) {
   const { count, model } = gpuOf(draft);
   const offered = modelsOf(useNodes().data ?? [], new Map()).map(({ wish }) => wish);

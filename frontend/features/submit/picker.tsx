@@ -2,7 +2,7 @@ import type { MouseEvent } from "react";
 import { type Picked, pickedOfFiles, pickedOfHandle } from "../draft/picked.ts";
 import styles from "./files-editor.module.css";
 
-/** The pickers of the File System Access API. Firefox and Safari have none. */
+/** The file pickers of the File System Access API, which Firefox and Safari do not support. */
 interface HandlePickers {
   showDirectoryPicker?(): Promise<FileSystemHandle>;
   showOpenFilePicker?(options: { multiple: true }): Promise<FileSystemHandle[]>;
@@ -10,13 +10,13 @@ interface HandlePickers {
 
 interface Props {
   readonly label: string;
-  /** For screen readers, where the label alone does not say what is added. */
+  /** The name of the item to add, which screen readers announce when the label alone is ambiguous. */
   readonly of?: string;
   readonly isFolder: boolean;
   readonly onPick: (picked: Promise<Picked[]>) => void;
 }
 
-/** Asks for handles where the browser has them, and for files elsewhere. */
+/** A button that picks files or a folder. It uses file system handles where supported, and a plain file input otherwise. */
 export function Picker({ label, of, isFolder, onPick }: Props) {
   const pickHandles = (event: MouseEvent): void => {
     const pickers = window as HandlePickers;

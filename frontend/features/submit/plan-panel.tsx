@@ -13,12 +13,12 @@ import type { Editing } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
 import { WithCommand } from "./with-command.tsx";
 
-/** Number of providers to show beside those that the run would hire. */
+/** Number of alternative offers to show in addition to those that the run would use. */
 const OTHERS = 4;
 
 type Props = Editing & { plan: Plan };
 
-/** What may go wrong with a run, and who would get it. */
+/** Shows the warnings for a draft, and the providers that would run it. */
 export function PlanPanel(props: Props) {
   const { draft, onChange, plan } = props;
   const resumed = plan.task?.resumed;

@@ -21,7 +21,7 @@ interface Props {
   readFiles(): Promise<Draft | undefined>;
 }
 
-/** Orders at the price that it shows, after sign-in and a deposit where they are missing. */
+/** The button that orders the run at the displayed price. It first asks the user to sign in and deposit, if needed. */
 export function RunButton({ draft, plan, readFiles }: Props) {
   const { task, found, ratePerHour, runs, isCurrent } = plan;
   const token = useToken();
@@ -29,7 +29,7 @@ export function RunButton({ draft, plan, readFiles }: Props) {
   const supervision = useSupervision();
   const { data: commitments } = useCommitments();
   const { place, isPlacing, dialogs } = usePlaceFiles(readFiles);
-  /** It waits for a key and enough money. A change of the draft takes it back. */
+  /** A click on Run that is waiting for sign-in and enough money. Changing the draft cancels it. */
   const [clicked, setClicked] = useState<Clicked>();
   const demand =
     task && ratePerHour !== undefined
@@ -40,7 +40,8 @@ export function RunButton({ draft, plan, readFiles }: Props) {
   const isShort = commitments !== undefined && ahead !== undefined && commitments.free < ahead;
   const isFunded = key !== undefined && commitments !== undefined && !isShort;
   const hasGas = useHasGas();
-  // Others could read a run that an exposed key orders. So the click starts the rotation instead, whose dialog outlasts the price.
+  // Others could read a run ordered with an exposed key, so the click starts the key rotation instead. That dialog stays open
+  // even if the price becomes unavailable.
   const mustRotate = useRotationStep() !== undefined;
   const isPaid = isFunded && hasGas === true;
   const isVoid = clicked?.draft !== draft || ratePerHour === undefined || mustRotate;

@@ -8,7 +8,7 @@ import { useKey } from "../key/key-provider.tsx";
 import styles from "./submit.module.css";
 import type { Editing } from "./use-draft.ts";
 
-/** Takes the values of the variables that the task file only names. */
+/** Inputs for secrets, which are the variables that the task file lists without a value. */
 export function SecretFields({ draft, onChange, file }: Editing & { file: TaskFile | undefined }) {
   const { key } = useKey();
   const [name, setName] = useState("");

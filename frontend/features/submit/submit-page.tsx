@@ -31,7 +31,7 @@ const MACHINE_OF_SWEEP = {
   budget: { ...FIELDS.machine.budget, label: "Most for each run" },
 };
 
-/** Orders a run. The form and task.yaml are two views of one draft. There is no `<form>`, so Enter orders nothing. */
+/** The New run page. The fields and task.yaml are two views of one draft. It has no `<form>`, so Enter cannot place an order. */
 export function SubmitPage() {
   const open = useDraft();
   const names = Object.fromEntries(draftNames().map((name) => [name, name]));
@@ -50,7 +50,7 @@ export function SubmitPage() {
 
 function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: OpenDraft) {
   const plan = usePlan(draft);
-  const onStale = useEffectEvent(() => void readFiles().catch(() => undefined)); // the plan shows its error
+  const onStale = useEffectEvent(() => void readFiles().catch(() => undefined)); // the plan panel shows the error
   useEffect(() => void (isStaleFile(plan.error?.cause) && onStale()), [plan.error]);
   const problems = problemsOf(plan.error);
   const editing = { draft, onChange, problems };

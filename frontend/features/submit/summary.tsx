@@ -31,7 +31,7 @@ export function countWarnings({ task, found, error }: Plan): number {
   );
 }
 
-/** What a click on Run buys: the machine, the command and the price. */
+/** Summarizes what clicking Run will order: the hardware, the command and the price. */
 export function Summary(props: Props) {
   const token = useToken();
   const { task, found, error, logins } = props.plan;

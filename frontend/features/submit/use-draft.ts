@@ -1,3 +1,9 @@
+/**
+ * Holds the draft that is open on the New run page. Edits are saved immediately, settings are inferred again when typing
+ * pauses, and files are reread when the window regains focus. Reading files is asynchronous, so a result is applied only
+ * if the draft has not changed in the meantime.
+ */
+
 import { type Machine, parseGpu } from "@dekuper/protocol";
 import Router from "next/router";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
@@ -22,40 +28,40 @@ import { useKey } from "../key/key-provider.tsx";
 import { useNodes } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 
-/** What the parts of the form share. */
+/** The props shared by all components that edit a draft. */
 export interface Editing {
   readonly draft: Draft;
   readonly onChange: (draft: Draft) => void;
-  /** The mistakes, by field. */
+  /** Validation messages, keyed by field path. */
   readonly problems: Readonly<Record<string, string>>;
 }
 
-/** A change that reads files. */
+/** An update to a draft that may need to read files, and can therefore be asynchronous. */
 export type FilesChange = (draft: Draft) => Draft | Promise<Draft>;
 
 interface Open {
   readonly name: DraftName;
   readonly draft: Draft;
-  /** Counts the drafts that the page has opened. It stays when a draft gets a name of its own. */
+  /** A counter that increases whenever the page opens a draft. It does not change when a draft is saved under a new name. */
   readonly number: number;
 }
 
-/** Time without typing before the task follows a change, in milliseconds. It is shorter than the plan's. */
+/** How long typing must pause before settings are inferred again, in milliseconds. It is shorter than the pricing delay. */
 const SETTLE_MS = 200;
 
-/** Takes the link out of the address, so that a reload does not undo later changes. */
+/** Removes the query and fragment from the URL, so that a reload does not apply them again over later edits. */
 const forgetLink = (): Promise<unknown> =>
   Router.replace("/submit", undefined, { shallow: true }).catch((error: { cancelled?: boolean }) => {
-    if (!error.cancelled) throw error; // else the user has gone on
+    if (!error.cancelled) throw error; // a cancellation means that the user navigated away
   });
 
-/** All machines of the market. Undefined while they are read. */
+/** Returns all machines offered on the market, or undefined while loading. */
 export function useMachines(): readonly Machine[] | undefined {
   const { data, error } = useNodes();
   return data?.flatMap(({ offer }) => offer?.machines ?? []) ?? (error ? [] : undefined);
 }
 
-/** The open draft, with what the page's address asks for: a draft of its own, or a GPU and a provider. Undefined while it is read. */
+/** Returns the open draft and its actions, or undefined while loading. The URL may supply a draft, or a GPU and a provider. */
 export function useDraft() {
   const { key } = useKey();
   const images = Object.keys(useNetwork().images);
@@ -70,15 +76,15 @@ export function useDraft() {
     const { name, number } = latest.current as Open;
     show({ name: keepDraft(name, draft), draft, number });
   };
-  /** Shows a draft with its files as they are now, unless another has been opened meanwhile. */
+  /** Rereads a draft's files and shows it, unless another draft has been opened in the meantime. */
   const begin = async (opening: Promise<readonly [DraftName, Draft]>): Promise<void> => {
     const number = ++openings.current;
     const [name, stored] = await opening;
-    // Run reads the files again, and shows the error.
+    // Errors can be ignored here: clicking Run reads the files again and reports them.
     const draft = await withInferred(await reread(stored).catch(() => stored), images).catch(() => stored);
     if (number === openings.current) show({ name, draft, number });
   };
-  /** Begins again if the user has typed meanwhile. What merely follows from the files is not stored. */
+  /** Applies a change, and retries if the user typed in the meantime. The result is saved only if `isEdit` is true. */
   const apply = async (change: FilesChange, isEdit = false): Promise<Draft | undefined> => {
     const number = latest.current?.number;
     for (
@@ -110,12 +116,12 @@ export function useDraft() {
     await begin(asked());
     if ((linked || wish) && !left.aborted) await forgetLink();
   });
-  const refresh = useEffectEvent((change: FilesChange) => void apply(change).catch(() => undefined)); // Run shows the error
+  const refresh = useEffectEvent((change: FilesChange) => void apply(change).catch(() => undefined)); // clicking Run reports the error
   useEffect(() => {
     const left = new AbortController();
     void follow(left.signal).then(() => deleteUnneededCopies());
     addEventListener("hashchange", () => void follow(left.signal), left);
-    addEventListener("focus", () => refresh(reread), left); // the user comes back from their editor
+    addEventListener("focus", () => refresh(reread), left); // the user may have edited files in another window
     return () => left.abort();
   }, []);
   const settled = useSettled(open?.draft, SETTLE_MS);
@@ -127,7 +133,7 @@ export function useDraft() {
   const choose = (other: DraftName): Promise<void> =>
     begin(
       openDraft(other, key).then(([name, next]) => {
-        // An example takes over the GPUs that the user has chosen.
+        // When switching to an unmodified example, carry over the GPUs that the user has chosen.
         if (gpuOf(draft).model === "" || !Object.values(EXAMPLES).includes(next)) return [name, next];
         const fitted = withGpu(next, gpuOf(draft));
         return [keepDraft(name, fitted), fitted];
@@ -137,7 +143,7 @@ export function useDraft() {
     ...open,
     onChange: (next: Draft): void => keep(withEditsNoted(draft, next)),
     changeFiles: (change: FilesChange): Promise<unknown> => apply(change, true),
-    /** Returns the draft with its files as they are now. Undefined if another one is open by then. */
+    /** Rereads the files and returns the updated draft, or undefined if another draft was opened in the meantime. */
     readFiles: (): Promise<Draft | undefined> => apply(reread),
     choose,
     discard: async (): Promise<void> => {

@@ -7,7 +7,7 @@ import { type Clicked, usePlaceOrder } from "../order/use-place-order.tsx";
 const taskOf = ({ yaml, inferred, sources = [] }: Draft): string =>
   JSON.stringify([yaml, inferred?.warnings, sources.some(({ isUnread }) => isUnread)]);
 
-/** Places an order with the files as they are now. If they make another task than the page has shown, it orders nothing. */
+/** Rereads the draft's files and places the order. It orders nothing if the files have changed the task that the user saw. */
 export function usePlaceFiles(readFiles: () => Promise<Draft | undefined>) {
   const order = usePlaceOrder();
   const { mutate, isPending, error, data } = useMutation({

@@ -1,3 +1,8 @@
+/**
+ * Prices a draft while the user edits it. When typing pauses, the draft is parsed and loaded as a task, and providers are
+ * asked for offers. The previous result stays on screen meanwhile, and `isCurrent` prevents an order at a stale price.
+ */
+
 import type { Dekuper } from "@dekuper/client";
 import {
   affordableSeconds,
@@ -20,26 +25,26 @@ import { submissionsOf } from "../order/place-order.ts";
 import { useLinksOfPage } from "../peers/links-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
-/** Time without typing before providers are asked, in milliseconds, because they limit the requests of one host. */
+/** How long typing must pause before providers are asked for prices, in milliseconds. They rate-limit each host. */
 const SETTLE_MS = 400;
-/** Interval between price requests while the page is visible, and while no provider has made an offer, in milliseconds. */
+/** Interval between price requests while the page is visible. The shorter interval below applies until there is an offer. */
 const RETRY_DELAY_MS = 20_000;
 const SOON_MS = 5_000;
 
 type LoadedTask = PreparedTask & { readonly resumed?: ResumeSummary | undefined };
 
-/** What a draft would do and cost. While the user types, it is that of the draft before. */
+/** What a draft would run and what it would cost. While the user is typing, it still describes the previous draft. */
 export interface Plan {
   readonly file: TaskFile | undefined;
-  /** Logins that only the command has. */
+  /** The services for which the task needs credentials that only the CLI has. */
   readonly logins: readonly string[];
   /** Number of runs: more than one for a sweep. */
   readonly runs: number;
   readonly task: LoadedTask | undefined;
   readonly found: FoundOffers | undefined;
-  /** Of one run, in token base units per hour. If it must wait for a machine, the task's own limit. */
+  /** The price of one run, in token base units per hour. If the run must wait for a machine, this is the task's rate cap. */
   readonly ratePerHour: bigint | undefined;
-  /** Set if only its budget is in the way: the hourly price without that, and the seconds for which the budget pays. */
+  /** Set if only the budget prevents an order: the hourly price on offer, and how many seconds the budget would buy. */
   readonly overBudget: { readonly ratePerHour: bigint; readonly seconds: number } | undefined;
   /** False while a change may still alter the price. */
   readonly isCurrent: boolean;
@@ -47,7 +52,7 @@ export interface Plan {
   readonly retry: () => void;
 }
 
-/** Asks suitable providers for the price of a draft. They sign and reserve nothing. */
+/** Asks suitable providers for the price of a draft. The offers are not signed, and reserve no capacity. */
 export function usePlan(typed: Draft): Plan {
   const market = useMarket();
   const { links, key } = useLinksOfPage();
@@ -78,7 +83,7 @@ export function usePlan(typed: Draft): Plan {
     staleTime: Number.POSITIVE_INFINITY,
   });
   const task = canLoad ? loaded.data?.task : undefined;
-  // Nodes measure their links only for an account with a balance.
+  // Nodes measure the connections between them only for an account that has a balance.
   const hasBalance = Boolean(useCommitments().data?.free);
   const wish = task && toJson([envelopeOf(task.spec), task.sizing, task.choice, task.rateCap, task.budget]);
   const asked = useQuery({

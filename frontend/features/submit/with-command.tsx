@@ -6,7 +6,7 @@ import { saveAs } from "../../ui/save-as.ts";
 import { type Draft, sweepsOf, TASK_FILE } from "../draft/draft.ts";
 import { withoutSecrets } from "../draft/secrets.ts";
 
-/** How to order a draft from a terminal. */
+/** Explains how to run the draft with the CLI, and offers its files as a download. */
 export function WithCommand({ draft }: { draft: Draft }) {
   const open = withoutSecrets(draft);
   const { yaml, texts, duration, resume } = open;

@@ -5,7 +5,7 @@ import { ChainNotConfiguredError, createConnector } from "wagmi";
 export const BURNER_ID = "dekuper-burner";
 const CONNECTED = "burner.connected";
 
-/** A throw-away account for a local network: signs in the page without asking. Never offered elsewhere (`loadNetwork`). */
+/** A wagmi connector for a throwaway test account that signs without prompts. `loadNetwork` limits it to local networks. */
 export function burner(key: Hex) {
   return createConnector<unknown, Record<string, unknown>, { [CONNECTED]: boolean }>((config) => {
     const account = privateKeyToAccount(key);
@@ -20,7 +20,7 @@ export function burner(key: Hex) {
       type: "burner",
       async connect() {
         await config.storage?.setItem(CONNECTED, true);
-        // `withCapabilities` makes the type conditional; the burner has none.
+        // The cast is needed because wagmi's return type depends on `withCapabilities`, which this connector ignores.
         return { accounts: [account.address], chainId: chain.id } as never;
       },
       async disconnect() {
@@ -53,10 +53,10 @@ export function burner(key: Hex) {
         return chain;
       },
       onAccountsChanged() {
-        // One account, for ever.
+        // The test account never changes.
       },
       onChainChanged() {
-        // One chain, for ever.
+        // The chain never changes.
       },
       onDisconnect() {
         config.emitter.emit("disconnect");

@@ -12,17 +12,17 @@ import {
 import { useMarket } from "../market/market-provider.tsx";
 
 interface WalletOfPage {
-  /** Undefined while no wallet is connected. */
+  /** The connected wallet's address, or undefined if no wallet is connected. */
   readonly address: Address | undefined;
   readonly connector: Connector | undefined;
-  /** Returns a wallet on the market's chain. It asks the wallet to connect, and to switch chains, where that is needed. */
+  /** Returns a wallet client for the market's chain, first asking the wallet to connect or switch chains if needed. */
   open(connector?: Connector): Promise<MarketWallet>;
-  /** Returns the market as the connected wallet uses it: its owner confirms each transaction. */
+  /** Returns a market client that signs with the connected wallet, so the user confirms each transaction. */
   market(): Promise<Market>;
   disconnect(): Promise<void>;
 }
 
-/** The app's one connection to a wallet. Only below `Wallets`. */
+/** Returns the app's single wallet connection. It must be called inside `WalletProvider`. */
 export function useWallet(): WalletOfPage {
   const config = useConfig();
   const { address, connector } = useConnection();

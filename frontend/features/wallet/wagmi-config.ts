@@ -3,7 +3,7 @@ import { type Config, createConfig, createStorage, injected } from "wagmi";
 import type { SiteNetwork } from "../network/load-network.ts";
 import { burner } from "./burner-connector.ts";
 
-/** wagmi for one network: its RPCs in order, injected wallets, and the burner where the network file holds one. */
+/** Configures wagmi with the network's RPCs in order, browser wallets, and the test account if the network file has one. */
 export function wagmiConfigOf(network: SiteNetwork): Config {
   const chain = chainOf(network);
   return createConfig({

@@ -11,11 +11,11 @@ import styles from "./wallet.module.css";
 
 const nameOf = ({ id, name }: Connector): string => (id === "injected" ? "Browser wallet" : name);
 
-/** Names the connected wallet, or offers those that can be connected. */
+/** Shows the connected wallet, or a button for each wallet that can be connected. */
 export function WalletConnection(props: {
-  /** Stands above the wallets, if there are any. */
+  /** Introductory text, shown above the wallet buttons if there are any. */
   lead?: string;
-  /** Works with the wallet that the user chooses. Then the connected one is offered too. */
+  /** Called with the wallet that the user chooses. If set, the buttons are shown even while a wallet is connected. */
   onWallet?: (wallet: MarketWallet) => Promise<void>;
 }) {
   const { lead, onWallet } = props;
@@ -65,7 +65,10 @@ export function WalletConnection(props: {
   );
 }
 
-/** Returns the wallets that announce themselves (EIP-6963), else `window.ethereum`, and the local test account. A light market admits only the last. */
+/**
+ * Returns the wallets discovered through EIP-6963 (falling back to `window.ethereum`), plus the local test account. A
+ * light local market accepts only the test account.
+ */
 function useUsableConnectors(): Connector[] {
   const connectors = useConnectors();
   if (useNetwork().light) return connectors.filter(({ id }) => id === BURNER_ID);

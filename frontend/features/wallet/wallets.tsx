@@ -6,7 +6,7 @@ import { wagmiConfigOf } from "./wagmi-config.ts";
 
 let config: Config | undefined;
 
-/** Gives its children the browser's wallets. Only what shows a wallet loads their code, and all share one connection. */
+/** Provides wagmi to its children. Only views that need a wallet load this code, and they all share one connection. */
 export function Wallets({ children }: { children: ReactNode }) {
   const network = useNetwork();
   if (config === undefined) {

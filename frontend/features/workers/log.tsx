@@ -13,11 +13,11 @@ import { WorkerSelect } from "./worker-select.tsx";
 
 interface LogProps {
   readonly view: RunView;
-  /** Undefined: all workers. */
+  /** The rank of the worker whose log to show, or undefined for all workers. */
   readonly rank: number | undefined;
 }
 
-/** A log follows its end while that is so near, in pixels. */
+/** The log scrolls automatically while the view is within this many pixels of the end. */
 const NEAR = 40;
 
 function useLines({ view: { log }, rank }: LogProps): readonly LogLine[] {
@@ -28,7 +28,7 @@ function useLines({ view: { log }, rank }: LogProps): readonly LogLine[] {
 const isMerged = ({ view, rank }: LogProps): boolean =>
   rank === undefined && (view.status?.workers.length ?? 1) > 1;
 
-/** Draws only the lines in view. It follows the end until the user scrolls up, or shows the line `found`. */
+/** A virtualized log view. It follows new output until the user scrolls up, or jumps to the line index `found` if given. */
 export function Log({ found, ...props }: LogProps & { found?: number | undefined }) {
   const lines = useLines(props);
   const list = useRef<VListHandle>(null);

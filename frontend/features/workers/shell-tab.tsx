@@ -13,14 +13,14 @@ import styles from "./log.module.css";
 import { WorkerSelect } from "./worker-select.tsx";
 
 const { awaitSetup, takeVariables, shell } = SHELL_TASK;
-/** The shell of a run that exists for it, with what its setup has installed. */
+/** The command for an interactive shell run. It waits for the setup, so that the installed packages are available. */
 const AFTER_SETUP = [
   "sh",
   "-c",
   `echo "Waiting for the setup. The log shows it."; ${awaitSetup}; ${takeVariables}; ${shell}`,
 ];
 
-/** A shell in any worker. */
+/** The Shell tab: an interactive terminal in the worker that the user selects. */
 export function ShellTab({ run, view: { status }, spec }: RunSectionProps) {
   const [rank = 0, setRank] = useState<number>();
   const [session, setSession] = useState(0);
@@ -88,7 +88,7 @@ function Shell({
         say(isCut ? "The connection broke. Trying again." : "Connected again."),
       );
       closed.signal.addEventListener("abort", () => session.close());
-      // Reading reports a broken session.
+      // Write errors can be ignored, because the read loop reports a broken session.
       terminal.onData((text) => session.write(new TextEncoder().encode(text)).catch(() => undefined));
       terminal.onResize(() => session.resize(size()).catch(() => undefined));
       terminal.focus();

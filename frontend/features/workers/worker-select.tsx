@@ -1,6 +1,6 @@
 import styles from "./log.module.css";
 
-/** Chooses one of several workers. `all` labels the choice of none. */
+/** A drop-down for choosing a worker. If `all` is given, it labels an extra option that selects all workers. */
 export function WorkerSelect(props: {
   count: number;
   rank: number | undefined;

@@ -1,7 +1,7 @@
 import type { WorkerState } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 
-/** The state of a worker in one word. */
+/** The label and badge colour for each worker state. */
 export const describeWorker: Readonly<Record<WorkerState, { readonly word: string; readonly tone: Tone }>> = {
   pending: { word: "Starting", tone: "info" },
   waiting: { word: "Ready", tone: "info" },
@@ -12,7 +12,7 @@ export const describeWorker: Readonly<Record<WorkerState, { readonly word: strin
   unknown: { word: "Unknown", tone: "neutral" },
 };
 
-/** How many workers are in which state, such as `7 running, 1 lost`. */
+/** Summarizes how many workers are in each state, such as `7 running, 1 lost`. */
 export function describeCount(workers: readonly WorkerState[]): string {
   const counts = new Map<string, number>();
   for (const state of workers) {

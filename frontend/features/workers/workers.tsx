@@ -10,10 +10,10 @@ import styles from "./workers.module.css";
 const ROWS = 8;
 
 interface WorkersProps {
-  /** By rank. */
+  /** The state of each worker, indexed by rank. */
   readonly workers: readonly WorkerState[];
   readonly log: LogBuffer;
-  /** The worker whose log is shown; undefined: all. */
+  /** The rank of the worker whose log is shown, or undefined for all workers. */
   readonly rank: number | undefined;
   readonly onChoose: (rank: number | undefined) => void;
 }
