@@ -1,3 +1,9 @@
+/**
+ * The entry point of the provider's daemon, which sells a Kubernetes cluster's capacity and runs the leases ordered from
+ * it. It opens the local state, connects to the chain and the cluster, and starts the lease loop and the servers. The node
+ * is announced last, once it can serve requests. Stopping the daemon leaves the pods running.
+ */
+
 import { pino } from "pino";
 import { systemClock } from "./chain/clock.ts";
 import type { ClusterDriver } from "./cluster/driver.ts";
@@ -27,15 +33,15 @@ export interface OracleOptions {
   /** Driver of the cluster. Default: Kubernetes. */
   readonly driver?: ClusterDriver;
   readonly log?: OracleLog;
-  /** Cancels the start while it is waiting for RPC, cluster or gas. */
+  /** Cancels startup while the daemon is waiting for an RPC, the cluster or gas. */
   readonly signal?: AbortSignal;
-  /** Called after each journalled step; tests stop the daemon there. */
+  /** Test hook, called after each persisted step so that a test can stop the daemon there. */
   readonly onStep?: (step: string) => void;
 }
 
 /** A running daemon. */
 export interface OracleHandle {
-  /** Of /healthz, /readyz, /metrics and /status. */
+  /** The base URL of /healthz, /readyz, /metrics and /status. */
   readonly url: string;
   /** Resolves when the daemon has ended. Rejects if an error ended it. */
   readonly ended: Promise<void>;
@@ -43,7 +49,7 @@ export interface OracleHandle {
   stop(): Promise<void>;
 }
 
-/** Starts a provider's daemon. Its parts start in this order, and stop in reverse. */
+/** Starts a provider's daemon. Its components start in the order below, and stop in reverse. */
 export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
   const { config, signal, onStep } = options;
   const network = networkOf(config);
@@ -52,7 +58,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
   const health = new Health(clock);
   const life = new Lifetime();
   const ended = Promise.withResolvers<void>();
-  ended.promise.catch(() => undefined); // callers need not wait for it
+  ended.promise.catch(() => undefined); // Avoids an unhandled rejection if nobody awaits `ended`.
   const stop = async () => {
     health.isStopping = true;
     await life.stop();

@@ -1,4 +1,4 @@
-/** Delays retries. Each further failure of the same task lengthens the wait. */
+/** Exponential backoff by key. Each further failure of a key doubles its delay, up to `maxMs`. */
 export class Backoff {
   private readonly entries = new Map<string, { failures: number; until: number }>();
   private readonly baseMs: number;
@@ -26,7 +26,7 @@ export class Backoff {
     this.entries.delete(key);
   }
 
-  /** Number of tasks that are waiting now. */
+  /** Returns the number of keys that are still backing off. */
   waiting(now: number): number {
     let count = 0;
     for (const entry of this.entries.values()) if (entry.until > now) count++;

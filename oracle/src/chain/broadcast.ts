@@ -29,7 +29,7 @@ export async function broadcast(reader: ChainReader, raw: Hex): Promise<void> {
   });
 }
 
-/** Tells whether the RPC has judged the transaction, and did not keep it. */
+/** Tells whether an RPC definitely rejected the transaction, as opposed to failing to respond. */
 function isRefusal(error: unknown): boolean {
   const fault = rpcFaultOf(error);
   return fault === "refused" || fault === "reverted";

@@ -8,12 +8,12 @@ export type Call =
   | { readonly name: "claim"; readonly args: readonly [taskId: Hex, index: bigint, checkpoint: Hex] }
   | { readonly name: "complete"; readonly args: readonly [taskId: Hex, index: bigint, result: Hex] };
 
-/** The purpose of a call. For a lease's calls it contains the lease's id, but not their other arguments. */
+/** The fields that identify duplicate calls: the function's name and, for `claim` and `complete`, the lease's id. */
 export type CallPurpose =
   | { readonly name: "register" | "announce"; readonly args?: readonly unknown[] }
   | { readonly name: "claim" | "complete"; readonly args: readonly [taskId: Hex, index: bigint, ...Hex[]] };
 
-/** Calls with the same purpose share one transaction: while the first is pending, the second joins it. */
+/** Returns a call's deduplication key. While a transaction with that key is pending, no second one is sent. */
 export function purposeOf(call: CallPurpose): string {
   const { name, args = [] } = call;
   return name === "claim" || name === "complete" ? `${name}:${args[0]}:${args[1]}` : name;

@@ -39,8 +39,8 @@ async function checkRpc(url: string, client: PublicClient, deployment: Deploymen
 }
 
 /**
- * The deployment block's hash identifies the chain. If an RPC lacks the block, a development chain was
- * restarted, the RPC has pruned the block, or it has not synced so far (`RPC_UNAVAILABLE`).
+ * Checks the hash of the block in which the contracts were deployed, which identifies the chain. The block can be missing
+ * because a development chain was restarted, the RPC has pruned it, or the RPC is still syncing (`RPC_UNAVAILABLE`).
  */
 async function checkDeploymentBlock(client: PublicClient, deployment: Deployment): Promise<void> {
   const { chainId, deploymentBlock, deploymentBlockHash } = deployment;
@@ -64,7 +64,7 @@ async function checkDeploymentBlock(client: PublicClient, deployment: Deployment
     );
 }
 
-/** An RPC URL without path and query, which often carry its key. */
+/** Strips the path and query from an RPC URL, because they often contain an API key. */
 export function origin(url: string): string {
   return new URL(url).origin;
 }

@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 
 /** Clock and timers, injected so that tests can control the time. */
 export interface Clock {
-  /** Unix milliseconds. */
+  /** Returns the current time, in Unix milliseconds. */
   now(): number;
   /** Resolves early, without an error, when `signal` fires. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;

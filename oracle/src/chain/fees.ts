@@ -23,7 +23,10 @@ export function feesFor(baseFee: bigint, suggestedTip: bigint, cap: bigint): Fee
   return { maxFee, tip: min(suggestedTip, maxFee) };
 }
 
-/** Returns the fees for a replacement, since RPCs want at least 10 % more than before. Returns undefined if that exceeds the cap. */
+/**
+ * Returns the fees for replacing a stuck transaction. RPCs require an increase of at least 10%. Returns undefined if that
+ * would exceed the cap.
+ */
 export function bumpedFees(before: Fees, current: Fees, cap: bigint): Fees | undefined {
   const raised = (value: bigint) => (value * 9n) / 8n + 1n;
   const maxFee = max(raised(before.maxFee), current.maxFee);

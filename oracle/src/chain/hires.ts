@@ -2,12 +2,12 @@ import { type Deployment, type LeaseRef, LogRange, rpcFaultOf, taskRegistryAbi }
 import { type Address, getAbiItem } from "viem";
 import type { ChainReader } from "./reader.ts";
 
-/** Maximum number of blocks in one search. */
+/** Maximum number of blocks in one event log query. */
 const MOST_BLOCKS = 500;
 
 /**
- * Watches for hires of this node. It uses events only to find leases that are missing in the journal, and
- * reads the contracts' state for everything else. So missed events do no harm, and the RPC needs no history.
+ * Watches the chain for new leases of this node. Events are only used to discover leases that the state database does not
+ * have. Everything else is read from contract state, so missed events do no harm and the RPC needs no history.
  */
 export class HireWatch {
   private readonly reader: Pick<ChainReader, "read" | "head">;
@@ -22,7 +22,7 @@ export class HireWatch {
     this.node = node;
   }
 
-  /** Returns the hires in the blocks since the last call, as far as they fit into one request. */
+  /** Returns the leases that started since the last call. Skips older blocks that do not fit into one query. */
   async look(): Promise<readonly LeaseRef[]> {
     const { head } = this.reader;
     if (head === undefined || head.number < (this.next ?? 0)) return [];

@@ -1,3 +1,9 @@
+/**
+ * Reads the on-chain state of this node's leases. Every responding RPC is queried, and a state counts only if all of them
+ * agree on it. If they differ on how far a lease is funded, the earliest time wins, so that one faulty RPC cannot make the
+ * node work unpaid.
+ */
+
 import { type Deployment, type LeaseRef, taskRegistryAbi } from "@dekuper/protocol";
 import {
   type Address,
@@ -9,28 +15,28 @@ import {
 } from "viem";
 import type { ChainReader } from "./reader.ts";
 
-/** A lease's name in maps and messages. */
+/** Formats a lease as `taskId:index`, for use as a map key and in messages. */
 export const leaseName = ({ taskId, index }: LeaseRef): string => `${taskId}:${index}`;
 
-/** A lease of this node as the chain has it. Times in Unix seconds. */
+/** The on-chain state of an active lease of this node. Times are in Unix seconds. */
 export interface HiredLease {
   readonly kind: "hired";
   readonly consumer: Address;
-  /** Time of the order's block. */
+  /** Timestamp of the block that contains the order. */
   readonly startedAt: number;
   readonly paidUntil: number;
   readonly fundedUntil: number;
   readonly endsAt: number;
-  /** Token base units per hour. */
+  /** The hourly price, in token base units. */
   readonly ratePerHour: bigint;
   /** Time that extensions have added. Missing if there were none. */
   readonly extendedSeconds?: number;
 }
 
 /**
- * The state of a lease, according to all RPCs that answer.
- * - `unknown`: no RPC answers, or they disagree
- * - `absent`: there was no such order up to a block of the time `at` (Unix seconds)
+ * The state of a lease, according to all responding RPCs.
+ * - `unknown`: no RPC responds, or they disagree
+ * - `absent`: the order did not exist as of the block time `at` (Unix seconds)
  * - `over`: the order exists, but this node's lease has ended
  */
 export type ChainLease =
@@ -42,7 +48,7 @@ export type ChainLease =
 /** Number of leases to read in one call, far below the gas limit of RPCs. */
 const BATCH = 200;
 
-/** Reads many leases of `node` from every RPC that answered the last look: one call for each RPC and 200 leases. */
+/** Reads leases of `node` from every RPC that responded to the last poll, in batches of 200. */
 export async function readLeases(
   reader: Pick<ChainReader, "answers">,
   { taskRegistry }: Deployment,
@@ -64,7 +70,7 @@ export async function readLeases(
   return leases.map((_, index) => agreed(answers.map((answer) => answer[index] ?? { kind: "unknown" })));
 }
 
-/** Combines the answers, and takes the lowest amount of money. The first of `answers` has the highest head. */
+/** Merges what the RPCs report about a lease, taking the lowest funding. `answers` is sorted by latest block, highest first. */
 export function agreed(answers: readonly ChainLease[]): ChainLease {
   const [first] = answers;
   if (first === undefined || answers.some(({ kind }) => kind !== first.kind)) return { kind: "unknown" };

@@ -1,25 +1,30 @@
+/**
+ * The daemon's view of the chain, through one or more RPCs. Each poll asks the RPCs for their latest block (their head),
+ * and sets aside those that fail or have fallen behind. Reads go to the most advanced RPC and fall back to the others. The
+ * chain's time is the earliest that any RPC reports, so that a single RPC cannot end leases early.
+ */
+
 import { DekuperError, rpcFaultOf, rpcTransport, rpcWordsOf } from "@dekuper/protocol";
 import { createPublicClient, type Hex, type PublicClient } from "viem";
 import { Backoff } from "./backoff.ts";
 import type { Clock } from "./clock.ts";
 
-/** A block, as far as the daemon needs it. */
+/** The fields of a block that the daemon uses. */
 export interface BlockRef {
   readonly number: number;
   readonly hash: Hex;
-  /** Unix seconds. */
+  /** The block's time, in Unix seconds. */
   readonly timestamp: number;
-  /** Wei per gas; 0 if the chain has none. */
+  /** The block's base fee in wei per gas, or 0 on chains without one. */
   readonly baseFee: bigint;
 }
 
-/** One RPC. */
 export interface Rpc {
   readonly url: string;
   readonly client: PublicClient;
 }
 
-/** An RPC that answered the last request, with its head. */
+/** An RPC that responded to the last poll, and its latest block. */
 export interface Answer {
   readonly rpc: Rpc;
   readonly head: BlockRef;
@@ -28,23 +33,23 @@ export interface Answer {
 export interface ChainReaderOptions {
   readonly rpcUrls: readonly string[];
   readonly clock: Pick<Clock, "now">;
-  /** Time limit for one request, in milliseconds [5000]. */
+  /** Timeout for one request, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number;
 }
 
-/** Ignore an RPC if its head has not moved for this long while others have moved on, in milliseconds. */
+/** An RPC is ignored once its latest block has stayed the same for this long while other RPCs advanced. */
 const BEHIND_MS = 120_000;
-/** How long to wait for the only RPC while it is busy, in milliseconds. */
+/** How long to wait for a busy RPC when there is no other to fall back to. */
 const PATIENCE_MS = 3_000;
 
-/** Reads the chain through one or several RPCs, and keeps the chain's time. */
+/** Reads the chain through one or more RPCs, and tracks the chain's time. */
 export class ChainReader {
   readonly rpcs: readonly Rpc[];
   private readonly clock: Pick<Clock, "now">;
   private current: readonly Answer[] = [];
-  /** Delays for failed RPCs, so that they do not slow down the others. */
+  /** Backoff for RPCs that failed, so that they do not slow down every poll. */
   private readonly resting = new Backoff(2_000, 30_000);
-  /** The newest head of each RPC, and the time since which others are ahead. */
+  /** Each RPC's latest block hash, and the time at which it fell behind the others. */
   private readonly seen = new Map<
     string,
     { readonly hash: Hex; readonly behindSince?: number | undefined }
@@ -53,7 +58,7 @@ export class ChainReader {
 
   constructor({ rpcUrls, clock, timeoutMs = 5_000 }: ChainReaderOptions) {
     this.clock = clock;
-    // The next RPC is better than a wait. And the daemon's loop asks again anyway.
+    // Falling back to the next RPC is better than waiting, and the daemon's polling loop retries anyway.
     const patienceMs = rpcUrls.length > 1 ? 0 : PATIENCE_MS;
     this.rpcs = rpcUrls.map((url) => ({
       url,
@@ -61,17 +66,17 @@ export class ChainReader {
     }));
   }
 
-  /** RPCs that answered the last `look`, the one with the highest head first. */
+  /** The RPCs that responded to the last poll, sorted by latest block, highest first. */
   get answers(): readonly Answer[] {
     return this.current;
   }
 
-  /** Returns the RPCs to ask, the best first: those that answered last time, or else all. */
+  /** The RPCs to query, in order of preference: those that responded to the last poll, or all of them if none did. */
   get preferred(): readonly Rpc[] {
     return this.current.length > 0 ? this.current.map(({ rpc }) => rpc) : this.rpcs;
   }
 
-  /** The newest block that all answering RPCs have: the lowest of their heads. */
+  /** The newest block that every responding RPC has. */
   get head(): BlockRef | undefined {
     return this.lowest?.head;
   }
@@ -84,7 +89,7 @@ export class ChainReader {
     return head.timestamp + Math.floor((now - seenAt) / 1000);
   }
 
-  /** Asks all RPCs for their heads. Returns whether any answered. Errors of RPCs never make it throw. */
+  /** Polls the RPCs for their latest blocks, and returns whether any responded. Never throws on an RPC error. */
   async look(): Promise<boolean> {
     const awake = this.rpcs.filter(({ url }) => !this.resting.waitingUntil(url, this.clock.now()));
     const rpcs = awake.length > 0 ? awake : this.rpcs;
@@ -98,7 +103,7 @@ export class ChainReader {
     this.current = this.upToDate(answers).toSorted((a, b) => b.head.number - a.head.number);
     const lowest = this.current.at(-1)?.head;
     if (lowest === undefined) return false;
-    // Honest RPCs show the earliest time in the lowest head. One that lies must not end the leases early.
+    // Take the earliest timestamp (normally the lowest block's), so that a lying RPC cannot end leases early.
     const head = { ...lowest, timestamp: Math.min(...this.current.map(({ head }) => head.timestamp)) };
     if (head.hash !== this.lowest?.head.hash || head.timestamp !== this.lowest.head.timestamp)
       this.lowest = { head, seenAt: this.seenAt(head) };
@@ -106,8 +111,8 @@ export class ChainReader {
   }
 
   /**
-   * Asks the best RPC, and then the others if it fails. A contract's revert counts as an answer. Throws
-   * `RPC_UNAVAILABLE` if none answers.
+   * Runs a read on the preferred RPC, and falls back to the others on failure. A contract revert is rethrown without a
+   * fallback. Throws `RPC_UNAVAILABLE` if no RPC responds.
    */
   async read<T>(work: (client: PublicClient) => Promise<T>): Promise<T> {
     const order = this.preferred;
@@ -123,7 +128,7 @@ export class ChainReader {
     throw noAnswer(order.length, cause);
   }
 
-  /** Removes RPCs that have fallen behind. Otherwise one of them would hide every new hire. */
+  /** Filters out RPCs that have fallen behind. A single stale RPC would otherwise hide every new order. */
   private upToDate(answers: readonly Answer[]): readonly Answer[] {
     const now = this.clock.now();
     const isNew = ({ rpc, head }: Answer) => this.seen.get(rpc.url)?.hash !== head.hash;
@@ -138,8 +143,8 @@ export class ChainReader {
   }
 
   /**
-   * Returns the time of the last change of the head. For a head that was mined before this process started,
-   * that is its block time.
+   * Returns the local time at which a new block counts as seen. The first block may have been mined before this process
+   * started, so its own timestamp is used.
    */
   private seenAt({ timestamp }: BlockRef): number {
     const now = this.clock.now();
@@ -147,7 +152,7 @@ export class ChainReader {
   }
 }
 
-/** Makes the error for a call that no RPC has served, with the words of one of them. */
+/** Creates the error for a request that failed on every RPC, quoting one RPC's message. */
 export function noAnswer(rpcs: number, cause: unknown): DekuperError {
   return new DekuperError("RPC_UNAVAILABLE", `None of ${rpcs} RPCs answers: ${rpcWordsOf(cause)}.`, {
     cause,

@@ -1,7 +1,7 @@
 import { DekuperError, nodeRegistryAbi, paymentEscrowAbi, taskRegistryAbi } from "@dekuper/protocol";
 import { BaseError, ContractFunctionRevertedError, decodeErrorResult, type Hex, isHex } from "viem";
 
-/** The name and values of a contract's error. */
+/** The name and arguments of the error with which a contract call reverted. */
 export interface Revert {
   readonly name: string;
   readonly args: readonly unknown[];
@@ -11,7 +11,7 @@ const errors = [...taskRegistryAbi, ...nodeRegistryAbi, ...paymentEscrowAbi].fil
   (item) => item.type === "error",
 );
 
-/** Returns the contract's error in an error of viem, or undefined if the call did not revert. */
+/** Extracts the contract's error from a viem error. Returns undefined if the call did not revert. */
 export function revertOf(error: unknown): Revert | undefined {
   if (!(error instanceof BaseError)) return undefined;
   const reverted = error.walk((item) => item instanceof ContractFunctionRevertedError);

@@ -17,17 +17,17 @@ import type { ChainReader } from "./reader.ts";
 import { revertedError, revertOf } from "./revert.ts";
 
 export interface TransactionSettings {
-  /** Wei per gas. */
+  /** The highest fee that the node pays, in wei per gas. */
   readonly maxFeePerGas: bigint;
   /** Time after which an unmined transaction is sent again with a higher fee, in milliseconds. */
   readonly replaceAfterMs: number;
 }
 
-/** Knows what the key's coin is needed for. Estimates and receipts are in gas. */
+/** Decides whether the node can afford a transaction. `estimate` and `gasUsed` are in units of gas. */
 export interface GasBudget {
-  /** Throws `INSUFFICIENT_GAS` if the coin does not reach for a call, or is needed for another. */
+  /** Throws `INSUFFICIENT_GAS` if the gas balance does not cover the call, or is reserved for other calls. */
   allow(call: Call["name"], estimate: bigint): Promise<void>;
-  /** Names amount and address, after an RPC has refused a call for lack of coin. */
+  /** After an RPC rejects a call for lack of funds, returns an error that says how much to send to which address. */
   explain(call: Call["name"], estimate: bigint): Promise<DekuperError | undefined>;
   learn(call: string, gasUsed: bigint): void;
 }
@@ -41,13 +41,12 @@ export interface TransactionQueueOptions {
   readonly settings: TransactionSettings;
   readonly budget?: GasBudget | undefined;
   readonly onEvent?: (event: string, fields: Record<string, unknown>) => void;
-  /** Called with the logs of each mined transaction, again if a crash or a reorg came between. */
+  /** Called with the event logs of each mined transaction. The call may repeat after a crash or a chain reorganization. */
   readonly onLogs?: (logs: readonly Log[]) => void;
-  /** Called after each step in the journal. Tests stop the process there. */
+  /** Test hook, called after each persisted step so that a test can kill the process there. */
   readonly onStep?: (step: string) => void;
 }
 
-/** A mined transaction. */
 export interface Mined {
   readonly hash: Hex;
   readonly block: number;
@@ -59,9 +58,9 @@ export const SETTLED_DEPTH = 32;
 const REPLACED_AFTER_POLLS = 20;
 
 /**
- * Sends the transactions of one key. It simulates each call, writes it to the journal, sends it, waits for
- * it, and replaces it if it is stuck. After a crash it sends the same bytes with the same nonce again, so no
- * call is sent twice.
+ * Sends the transactions of one key. It simulates each call, saves it to the state database, broadcasts it, waits for it
+ * to be mined, and raises the fee if it is stuck. After a crash it resends the same bytes with the same nonce, so no call
+ * is executed twice.
  */
 export class TransactionQueue {
   private readonly options: TransactionQueueOptions;
@@ -93,15 +92,15 @@ export class TransactionQueue {
   }
 
   /**
-   * Puts a call into the queue, which handles it until it is mined. If the same call is already pending, it joins that one. Throws
-   * `TRANSACTION_REVERTED` with the contract's reason (simulated: nothing was sent), `GAS_CAP_REACHED`, `INSUFFICIENT_GAS` or
-   * `RPC_UNAVAILABLE`.
+   * Queues a call, and tracks it in the background until it is mined. Does nothing if the same call is already pending.
+   * Throws `TRANSACTION_REVERTED` with the contract's reason if the simulation fails (nothing is sent), `GAS_CAP_REACHED`,
+   * `INSUFFICIENT_GAS` or `RPC_UNAVAILABLE`.
    */
   async send(call: Call): Promise<void> {
     await this.exclusively(() => this.enqueue(call));
   }
 
-  /** Does the same as `send`, and waits until the call is mined. `signal` ends only the waiting. */
+  /** Like `send`, but waits until the call is mined. `signal` cancels the wait, not the transaction. */
   async submit(call: Call, signal: AbortSignal): Promise<Mined> {
     const id = await this.exclusively(() => this.enqueue(call));
     const { journal } = this.options;
@@ -186,7 +185,7 @@ export class TransactionQueue {
           ...contractOf(call, this.options.deployment),
           functionName: call.name,
           args: call.args,
-          account: account.address, // with only the address, viem requests the estimate and nothing else
+          account: account.address, // Given only an address, viem makes no requests besides the estimate.
         } as Parameters<typeof client.estimateContractGas>[0]),
       );
     } catch (error) {
@@ -227,7 +226,7 @@ export class TransactionQueue {
     } catch (error) {
       if (isDekuperError(error, "RPC_UNAVAILABLE")) {
         this.options.onEvent?.("transaction-not-sent", { call, txHash: signed.hash });
-        return; // It may have arrived, so it stays pending and is sent again.
+        return; // The transaction may have reached an RPC, so it stays pending and is resent.
       }
       this.options.journal.finish(id, "refused");
       throw error;
@@ -250,7 +249,7 @@ export class TransactionQueue {
     if (sentAt !== undefined && clock.now() - sentAt < settings.replaceAfterMs) return;
     this.sentHere.set(transaction.id, clock.now());
     const { raw } = sentAt === undefined ? newest : await this.replacement(transaction, newest);
-    await broadcast(this.options.reader, raw).catch(() => undefined); // The next poll checks it again.
+    await broadcast(this.options.reader, raw).catch(() => undefined); // The next poll checks the transaction again.
   }
 
   /** Signs a stuck transaction with a higher fee. Returns `before` if the fee is at the cap. */
@@ -270,7 +269,7 @@ export class TransactionQueue {
       const receipt = await this.receipt(hash);
       if (receipt === undefined) continue;
       this.options.onLogs?.(receipt.logs);
-      // Only a rollup's receipts have this field, which viem leaves in hex.
+      // Only receipts from rollup (layer 2) chains have `l1Fee`, and viem leaves it in hex.
       const l1Fee = BigInt((receipt as { l1Fee?: Hex | null }).l1Fee ?? 0);
       const cost = receipt.gasUsed * receipt.effectiveGasPrice + l1Fee;
       const [call = ""] = transaction.purpose.split(":");
@@ -294,8 +293,8 @@ export class TransactionQueue {
   }
 
   /**
-   * Checks mined transactions until they are final, because a reorg may remove them. It cannot remove one and leave that with
-   * the next nonce, so those before one that is still there are only read once more, to settle them.
+   * Rechecks mined transactions until they are final, because a chain reorganization can undo them. If a transaction is
+   * still mined, so are all with lower nonces. Those are read only once more, when they are old enough to be final.
    */
   private async recheckAll(settled: number): Promise<void> {
     let isLaterMined = false;

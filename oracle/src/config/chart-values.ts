@@ -6,7 +6,7 @@ const { privateHosts, proxy } = internet.unwrap().shape;
 const text = z.string();
 const group = z.looseObject({});
 
-/** The Helm chart's values. Those that become settings have the daemon's own schemas. */
+/** Schema of the Helm chart's values. Values that become daemon settings reuse the daemon's schemas. */
 const values = z
   .strictObject({
     network: text.min(1),
@@ -19,7 +19,7 @@ const values = z
     privateCa: text,
     proxy: z.union([proxy, z.literal("")]),
     noProxy: z.array(text.regex(/^[^\s,]+$/)),
-    // The chart sets the others.
+    // The chart itself sets the omitted settings.
     settings: oracleConfigSchema
       .omit({ network: true, owner: true, rates: true, agentImage: true })
       .omit({ stateDir: true, keystore: true, passwordFile: true, settingsSecret: true })
@@ -35,7 +35,7 @@ const values = z
   .partial()
   .required({ network: true, owner: true, rates: true, image: true, agentImage: true });
 
-/** Returns what Helm checks before it renders the chart. */
+/** Returns the JSON Schema against which Helm validates the chart's values. */
 export function chartValuesJsonSchema(): object {
   return z.toJSONSchema(values, {
     io: "input",

@@ -7,7 +7,7 @@ import { type ConfigProblem, configProblem, NO_SUCH_KEY } from "./problem.ts";
 import { type OracleConfig, oracleConfigSchema } from "./schema.ts";
 import { environmentName, isText, oracleSettings } from "./settings.ts";
 
-/** YAML would read an address without quotes as a hexadecimal number. */
+/** Parses an unquoted `0x...` address as a string. YAML would otherwise read it as a hexadecimal number. */
 const ADDRESS_AS_TEXT: ScalarTag = {
   tag: "tag:yaml.org,2002:str",
   default: true,
@@ -16,8 +16,8 @@ const ADDRESS_AS_TEXT: ScalarTag = {
 };
 
 /**
- * Reads a configuration file (YAML or JSON). Environment variables override it. Throws `CONFIG_INVALID` with
- * the key, its value and what was expected. `text` stands in for the file's content.
+ * Reads a configuration file (YAML or JSON). Environment variables override it. If `text` is given, it is parsed instead
+ * of the file's content. Throws `CONFIG_INVALID` with the key, its value and what was expected.
  */
 export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, text?: string): OracleConfig {
   let content: unknown;
@@ -52,12 +52,12 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, t
   };
 }
 
-/** Tells whether a file's content is a group of settings. An empty file is one too, because all settings may be in the environment. */
+/** Tells whether a parsed file is a mapping. An empty file counts too, because all settings may come from the environment. */
 function isGroup(content: unknown): content is object | null {
   return typeof content === "object" && !Array.isArray(content);
 }
 
-/** Checks a configuration. */
+/** Validates a configuration and fills in the defaults. Throws `CONFIG_INVALID`. */
 export function parseConfig(content: unknown, name = "configuration"): OracleConfig {
   const parsed = oracleConfigSchema.safeParse(content);
   if (parsed.success) return parsed.data;

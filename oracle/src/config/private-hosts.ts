@@ -5,7 +5,7 @@ const HOST = /^((?:[a-z0-9_-]+\.)+[a-z][a-z0-9-]*)(?::([1-9]\d{0,4}))?$/;
 const HTTPS_PORT = 443;
 const MAIL_PORT = 25;
 const MAX_HOSTS = 64;
-/** The certificates reach a task in one variable, which Linux limits to 128 KiB. */
+/** The CA certificates are passed to a task in one environment variable, which Linux limits to 128 KiB. */
 const MAX_CA_LENGTH = 96 * 1024;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 

@@ -1,8 +1,8 @@
 import type { z } from "zod";
 
-/** The first mistake in a configuration. */
+/** The first validation error in a configuration. */
 export interface ConfigProblem {
-  /** Such as `gas.maxFeePerGas`, or `(whole file)` if that is not a group of settings. */
+  /** The setting's path, such as `gas.maxFeePerGas`, or `(whole file)` if the file is not a mapping. */
   readonly key: string;
   /** The value as shortened JSON. Hidden if it is secret or its key is unknown. */
   readonly got: string;
@@ -11,11 +11,11 @@ export interface ConfigProblem {
 
 type Issue = z.core.$ZodIssue;
 
-/** The expectation for an unknown key. */
+/** The value of `ConfigProblem.expected` for an unknown key. */
 export const NO_SUCH_KEY = "no such key";
 const MAX_SHOWN = 200;
 
-/** Turns the schema's first error into key, value and expectation. */
+/** Converts the first zod issue into the offending key, its value and what was expected. */
 export function configProblem(
   issues: readonly Issue[],
   content: unknown,
@@ -33,7 +33,7 @@ export function configProblem(
   return { key, got: isSecret(key) ? "[secret]" : shown(valueAt(content, path)), expected };
 }
 
-/** For a choice between types, returns the error of the alternative that matched best, or names all alternatives. */
+/** For a union, returns the error of the alternative that matched best, or else lists all alternatives. */
 function deepest(issue: Issue): { path: PropertyKey[]; expected: string } {
   if (issue.code !== "invalid_union") return { path: issue.path, expected: plain(issue.message) };
   const inner = issue.errors.flatMap((branch) => branch.slice(0, 1).map(deepest));

@@ -20,8 +20,8 @@ import {
 const targets = z.array(endpointSchema).optional();
 
 /**
- * Every setting of the oracle: key, type, default, one line of description. Validation, `--help` and the table in
- * docs/oracle-config.md come from it. `secret: true` marks what is never shown.
+ * Every setting of the daemon, with its type, default and description. Validation, `--help` and the table in
+ * docs/oracle-config.md all come from this schema. `secret: true` marks values that are never printed.
  */
 export const oracleConfigSchema = z.strictObject({
   network: z.union([z.string().min(1), networkSchema]).describe("Path of the network file, or its content."),

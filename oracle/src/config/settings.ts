@@ -1,12 +1,11 @@
 import { z } from "zod";
 import { oracleConfigSchema } from "./schema.ts";
 
-/** Prefix of the environment variables. */
 const PREFIX = "DEKUPER_ORACLE_";
 
 /** One setting as its schema describes it, for `--help` and docs/oracle-config.md. */
 export interface OracleSetting {
-  /** Path of the setting, such as `gas.maxFeePerGas` in a group. */
+  /** The setting's dotted path, such as `gas.maxFeePerGas`. */
   readonly key: string;
   readonly type: string;
   readonly required: boolean;
@@ -14,11 +13,11 @@ export interface OracleSetting {
   readonly default: string | undefined;
   readonly description: string;
   readonly secret: boolean;
-  /** The variable that sets it or its group. */
+  /** The environment variable for this setting, or for the group that contains it. */
   readonly environment: string;
 }
 
-/** The parts of JSON Schema that zod generates for the configuration. */
+/** The subset of JSON Schema that zod generates for the configuration. */
 interface Described {
   readonly description?: string;
   readonly default?: unknown;
@@ -32,7 +31,7 @@ interface Described {
   readonly secret?: boolean;
 }
 
-/** The variable that sets a setting: `httpPort` -> `DEKUPER_ORACLE_HTTP_PORT`. */
+/** Returns a setting's environment variable: `httpPort` -> `DEKUPER_ORACLE_HTTP_PORT`. */
 export function environmentName(key: string): string {
   return `${PREFIX}${key.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
 }

@@ -1,4 +1,4 @@
-/** The kinds of values that settings take. */
+/** Schemas for the value types that settings share, such as sizes, durations and prices. */
 import { parseBytes, parseGpu, parseSeconds, TOKEN_DECIMALS } from "@dekuper/protocol";
 import { multiaddr } from "@multiformats/multiaddr";
 import { parseUnits } from "viem";
@@ -15,12 +15,12 @@ export const duration = (example: string) =>
 const SIZE = "expected a size such as 100Gi, or none";
 const bytesOf = (size: string | number) =>
   typeof size === "number" ? size : /^(none|0)$/.test(size) ? 0 : tried(() => parseBytes(size));
-/** A size as task files write it, `none`, or a number of bytes. */
+/** A size such as `100Gi`, `none`, or a number of bytes. */
 export const size = z
   .union([z.string(SIZE), z.int(SIZE).min(0, SIZE)], SIZE)
   .refine((given) => bytesOf(given) !== undefined, SIZE)
   .transform((given) => bytesOf(given) ?? 0);
-/** A part of a disk: a size, or a percentage. */
+/** An amount of disk space, given as a size or a percentage. */
 export const diskPart = z
   .union([z.string(), z.int().min(0)])
   .transform((given, context): { readonly bytes: number } | { readonly share: number } => {
@@ -53,7 +53,7 @@ export const rate = z
   .transform((text) => parseUnits(text, TOKEN_DECIMALS))
   .meta({ pattern: RATE.source, minimum: 0 });
 
-/** Reads models as task files do. */
+/** Normalizes the GPU model names in a price list, by the same rules as in task files. */
 export function byModel(
   prices: Readonly<Record<string, bigint>>,
   context: z.RefinementCtx,

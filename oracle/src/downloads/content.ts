@@ -5,23 +5,23 @@ import type { RemoteFile } from "./listing.ts";
 
 const RETRY_MS = 200;
 const MAX_RETRY_MS = 60_000;
-/** Maximum number of times to renew a file's link without receiving a byte. */
+/** Maximum number of times to renew a file's presigned URL without receiving a byte. */
 const MOST_LINKS = 3;
-/** Larger files come in ranges of this size, in bytes: Hugging Face does not send its largest ones whole. */
+/** Larger files are requested in ranges of this size, because Hugging Face does not serve its largest files whole. */
 const RANGE_BYTES = 8 * 2 ** 30;
 
 export interface Reading {
   readonly get: Get;
-  /** Gives a file a new link, because its own has expired. Throws `Unfit` if it cannot get one. */
+  /** Replaces a file's expired presigned URL. Throws `Unfit` if it cannot get a new one. */
   readonly renew: (file: RemoteFile) => Promise<void>;
-  /** Called with each problem that another attempt may solve, and with undefined when bytes come again. */
+  /** Called with the message of each retryable error, and with undefined once data flows again. */
   readonly onProblem: (problem: string | undefined) => void;
   readonly signal: AbortSignal;
-  /** Default: `RANGE_BYTES`. */
+  /** Size of each range request, in bytes. Default: `RANGE_BYTES`. */
   readonly rangeBytes?: number;
 }
 
-/** Repeats work until it succeeds. Throws if `signal` aborts, or if the error is `Unfit`. Both name the source. */
+/** Retries `work` until it succeeds, throws `Unfit`, or `signal` aborts. Appends `source` to error messages. */
 export async function untilDone<T>(
   source: string,
   { onProblem, signal }: Pick<Reading, "onProblem" | "signal">,
@@ -41,7 +41,7 @@ export async function untilDone<T>(
   }
 }
 
-/** Waits before the next try. A rate limit says how long, and the countdown tells the client that the node has not stalled. */
+/** Waits before a retry. During a rate limit it reports a countdown, so the client can see that the node has not stalled. */
 async function backOff(
   error: unknown,
   why: string,
@@ -57,8 +57,8 @@ async function backOff(
 }
 
 /**
- * Downloads a file. If the connection breaks, it continues where it was, and tries until `signal` aborts. After the last byte it
- * checks the file's size and hash, and throws `Unfit` if it is another one.
+ * Streams a remote file. It resumes after a broken connection, and retries until `signal` aborts. Throws `Unfit` if the
+ * content does not match the expected size or hash.
  */
 export async function* contentOf(file: RemoteFile, reading: Reading): AsyncGenerator<Buffer, void, void> {
   const { get, renew, onProblem, signal, rangeBytes = RANGE_BYTES } = reading;
@@ -72,10 +72,10 @@ export async function* contentOf(file: RemoteFile, reading: Reading): AsyncGener
     try {
       const last = size !== undefined && size > rangeBytes ? Math.min(size, at + rangeBytes) - 1 : undefined;
       const answer = await get({ url: file.url, offset: at, last, etag, signal });
-      // The ETag of an object that its owner's key encrypts looks like an MD5 but is not one.
+      // The ETag of a KMS-encrypted object looks like an MD5 hash, but is not one.
       if (isETag && String(answer.headers["x-amz-server-side-encryption"]).startsWith("aws:kms"))
         isHashed = false;
-      let skip = answer.statusCode === 206 ? 0 : at; // this server always begins at the beginning
+      let skip = answer.statusCode === 206 ? 0 : at; // Without a 206, the server sends the file from byte 0.
       for await (const bytes of answer as AsyncIterable<Buffer>) {
         const fresh = bytes.subarray(skip);
         skip -= bytes.length - fresh.length;

@@ -1,3 +1,10 @@
+/**
+ * Downloads tasks' remote inputs (Hugging Face repositories, URLs and buckets) into the node's chunk store. Leases that
+ * need the same input share one download, which continues only while a client keeps polling for it. Public inputs are
+ * cached for all consumers. Private inputs are encrypted with a separate key for each consumer, and are never shared
+ * between consumers.
+ */
+
 import { createHash, hkdfSync } from "node:crypto";
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
@@ -32,24 +39,24 @@ import type {
 
 export interface DownloadsOptions {
   readonly blobs: BlobStore;
-  /** Throws `DISK_FULL` unless the disk can spare so many bytes. */
+  /** Throws `DISK_FULL` unless the disk has `size` bytes to spare. */
   readonly requireSpare: (size: number) => Promise<void>;
   /** Folder of the cache's index. */
   readonly dir: string;
-  /** 32 bytes, from which the keys of the data follow. */
+  /** A 32-byte secret from which the encryption keys for downloads are derived. */
   readonly secret: Uint8Array;
   /** Maximum size of downloaded files on the disk, in bytes. */
   readonly maxBytes: number;
   /** Returns the provider's own addresses, which tasks must not reach. */
   readonly ownAddresses: () => Promise<readonly string[]>;
-  /** Default: none. */
+  /** Returns the hosts in the provider's private network that tasks may reach. Default: none. */
   readonly openedHosts?: () => Promise<FetchOrder["opened"]>;
-  /** Unix seconds. */
+  /** Returns the current time, in Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
 }
 
-/** A lease whose inputs are wanted. */
+/** The fields of a lease that are needed to download its inputs. */
 export interface Wanting {
   readonly consumer: Address;
   readonly envelope: Pick<Envelope, "remoteInputs" | "resources">;
@@ -61,9 +68,9 @@ export type DownloadStanding =
   | { readonly kind: "refused"; readonly refused: Refusal }
   | { readonly kind: "coming"; readonly doing: string; readonly wantsLinks?: WantedLinks | undefined };
 
-/** One input that is being downloaded, or was, for all leases that want it. */
+/** The running or finished download of one input, shared by all leases that need it. */
 interface Job extends DownloadProgress {
-  /** Holds its parts until a lease does. */
+  /** The pin that keeps the downloaded chunks from being deleted until a lease pins them. */
   readonly pin: string;
   readonly from: string;
   readonly startedAt: number;
@@ -72,18 +79,18 @@ interface Job extends DownloadProgress {
   done: number;
   total: number;
   problem?: string | undefined;
-  /** Links that the thread is waiting for. */
+  /** The download thread's pending request for presigned URLs. */
   wanted?: { readonly first: number; readonly give: (links: InputLinks) => void } | undefined;
-  /** Stored parts that belong to no file yet, with their sizes. */
+  /** The sizes of stored chunks that do not belong to a complete file yet. */
   readonly loose: Map<Digest, number>;
   tree?: FetchedTree;
   refused?: Refusal;
 }
 
-/** Time without a client's request after which the node cancels a download, in seconds. */
+/** A download is canceled when no client has polled it for this long. */
 const SILENT_SECONDS = 60;
 
-/** Downloads inputs from the Internet, each once for all leases, in a thread of its own. */
+/** Tracks the downloads of remote inputs, and runs them in a worker thread. */
 export class Downloads {
   private readonly options: DownloadsOptions;
   private readonly cache: FileCache;
@@ -97,7 +104,7 @@ export class Downloads {
     this.cache = new FileCache(options);
   }
 
-  /** The files of finished downloads. */
+  /** The cache of downloaded files. */
   get files(): Pick<FileCache, "tidy"> {
     return this.cache;
   }
@@ -109,8 +116,8 @@ export class Downloads {
   }
 
   /**
-   * Begins to download a lease's inputs, or continues, and says how far it is. Call it until they are ready. With a `token` it gets
-   * those that need one, and otherwise the others.
+   * Starts or continues downloading a lease's inputs, and returns the progress. Poll it until they are ready. With a
+   * `token`, it handles only the inputs that need a token. Without one, it handles only the rest.
    */
   of({ consumer, envelope }: Wanting, links?: InputLinks, token?: string): DownloadStanding {
     const { remoteInputs = [], resources } = envelope;
@@ -126,7 +133,7 @@ export class Downloads {
     const done = jobs.reduce((sum, job) => sum + job.done, 0);
     const total = jobs.reduce((sum, job) => sum + Math.max(job.done, job.total), 0);
     const storage = resources.storageMiB * 2 ** 20;
-    // Refuse before the hire what would not fit after it.
+    // Inputs that need a token are downloaded after the order is placed, so check in advance that they will fit.
     const later = token === undefined ? privateBytesOf(remoteInputs) : 0;
     if (later > this.options.maxBytes)
       return {
@@ -146,17 +153,17 @@ export class Downloads {
     return { kind: "coming", doing: problem === undefined ? far : `${far}; ${problem}`, wantsLinks };
   }
 
-  /** Gives up downloads that no client has asked for lately, and forgets finished ones. */
+  /** Cancels and forgets the downloads, running or finished, that no client has polled recently. */
   tidy(): void {
     for (const [name, job] of this.jobs) {
       if (job.askedAt + SILENT_SECONDS > this.options.now()) continue;
       job.ended.abort(new Error("No client wants this input any more."));
       this.jobs.delete(name);
-      this.options.blobs.drop([job.pin]).catch(() => undefined); // the next start drops it
+      this.options.blobs.drop([job.pin]).catch(() => undefined); // On failure, the next daemon start drops the pin.
     }
   }
 
-  /** Where the trees of a lease's inputs belong, and the keys that open them. `roots` are in the order in which `of` gave them. */
+  /** Returns the target path and decryption key of each downloaded input. `roots` must be in the order that `of` returned. */
   placed({ consumer, envelope }: Wanting, roots: readonly Digest[]): readonly KeyedTree[] {
     const inputs = envelope.remoteInputs?.toSorted((a, b) => Number(needsToken(a)) - Number(needsToken(b)));
     return (inputs ?? []).flatMap((input, at) => {
@@ -274,7 +281,7 @@ export class Downloads {
 }
 
 const PUBLIC = "public";
-/** Returns the owner whose key seals an input, so that consumers never share private inputs. */
+/** Returns whose key encrypts an input: the consumer's for a private input, so that it is never shared with others. */
 const ownerOf = (input: RemoteInput, consumer: Address) =>
   needsLinks(input) || needsToken(input) ? consumer : PUBLIC;
 

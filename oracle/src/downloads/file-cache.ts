@@ -19,37 +19,37 @@ const schema = `
 export const downloadTables: Tables = { file: "downloads.sqlite", schema, version: 1, synchronous: "NORMAL" };
 
 export interface FileCacheOptions {
-  /** Folder of its index. */
+  /** The folder that holds the cache's index. */
   readonly dir: string;
   readonly blobs: Pick<BlobStore, "adopt" | "add" | "remove" | "pins" | "drop">;
   readonly requireSpare: (size: number) => Promise<void>;
-  /** Maximum size of the files, in bytes. */
+  /** Maximum total size of the cached files, in bytes. */
   readonly maxBytes: number;
-  /** Unix seconds. */
+  /** Returns the current time, in Unix seconds. */
   readonly now: () => number;
 }
 
-/** Remembers which downloaded files the node has, by their digest. Deletes those that were not used for longest if it needs room. */
+/** An index of downloaded files, keyed by digest. When the cache is full, it evicts the least recently used files. */
 export class FileCache {
-  /** Resolves when the store has the cache's pin, which an older release did not make. */
+  /** Resolves once the cached chunks are pinned in the store. Older Dekuper versions did not pin them. */
   readonly opened: Promise<void>;
   private readonly options: FileCacheOptions;
   private readonly db: Database;
-  /** Bytes of known files, and of parts that belong to incomplete ones. */
+  /** Total size of the cached files, plus the chunks of incomplete downloads. */
   private bytes: number;
 
   constructor(options: FileCacheOptions) {
     this.options = options;
     this.db = new Database(options.dir, downloadTables);
     this.bytes = Number(this.db.get("SELECT coalesce(sum(size), 0) AS bytes FROM files")?.bytes);
-    this.opened = this.open().catch(() => undefined); // files without their parts are downloaded again
+    this.opened = this.open().catch(() => undefined); // Files whose chunks are missing are downloaded again.
   }
 
   close(): void {
     this.db.close();
   }
 
-  /** Returns the files that are here, and marks them as used. Forgets the others. */
+  /** Returns the cached files among `keys`, and marks them as used. Drops entries whose chunks are missing. */
   async find(keys: readonly string[]): Promise<StoredFile[]> {
     const { blobs } = this.options;
     const now = this.options.now();
@@ -63,13 +63,13 @@ export class FileCache {
     return found.filter((file) => !isLost(file));
   }
 
-  /** Deletes files that were not used for long. `now` is Unix time. */
+  /** Deletes files that have gone unused for longer than the retention period. `now` is in Unix seconds. */
   async tidy(now: number): Promise<void> {
     await this.opened;
     await this.forget(this.db.all(OLDEST, now - KEPT_SECONDS).map(fileOf));
   }
 
-  /** Stores a sealed part from the inbox. Files that were used before `busySince` may be deleted for it. */
+  /** Moves an encrypted chunk from the inbox folder into the store. May evict files last used before `busySince`. */
   async adopt(pin: string, name: Digest, file: string, size: number, busySince: number): Promise<void> {
     const { blobs, maxBytes, requireSpare } = this.options;
     await requireSpare(size);
@@ -78,7 +78,7 @@ export class FileCache {
     this.bytes += size;
   }
 
-  /** Records files whose parts are stored. */
+  /** Adds files to the index once all their chunks are stored. */
   async add(files: readonly StoredFile[]): Promise<void> {
     const now = this.options.now();
     const insert = "INSERT OR REPLACE INTO files VALUES (?, ?, ?, ?)";
@@ -88,7 +88,7 @@ export class FileCache {
     await this.options.blobs.add(DOWNLOADS, partsOf(files));
   }
 
-  /** Stops counting parts that belong to no file. `parts`: their sizes in bytes. */
+  /** Subtracts the chunks of incomplete files from the cache's size. `parts` maps each chunk to its size in bytes. */
   release(parts: ReadonlyMap<Digest, number>): void {
     for (const size of parts.values()) this.bytes -= size;
   }
@@ -100,14 +100,14 @@ export class FileCache {
     await blobs.drop(await blobs.pins(`${SPARE}download-`));
   }
 
-  /** Leases that use the files keep their parts. */
+  /** Removes files from the cache. Their chunks stay in the store while a lease uses them. */
   private async forget(files: readonly StoredFile[]): Promise<void> {
     for (const { key, size } of files)
       if (this.db.run("DELETE FROM files WHERE key = ?", key) > 0) this.bytes -= size;
     if (files.length > 0) await this.options.blobs.remove(DOWNLOADS, partsOf(files));
   }
 
-  /** Deletes the oldest files until `bytes` are freed, at most 256. */
+  /** Evicts the least recently used files until `bytes` are freed, at most 256 files per call. */
   private async dropOldest(bytes: number, busySince: number): Promise<void> {
     const { maxBytes } = this.options;
     const files: StoredFile[] = [];

@@ -1,3 +1,9 @@
+/**
+ * The HTTP client for remote inputs. Consumers choose the URLs, so every request and redirect is restricted to public
+ * addresses and to the private hosts that the provider allows. Failures are classified so that the caller knows whether to
+ * retry, wait, renew the URL or give up.
+ */
+
 import { Agent, type IncomingMessage, request } from "node:http";
 import { request as requestSecurely } from "node:https";
 import { isIP } from "node:net";
@@ -6,21 +12,21 @@ import { guardedAgent, isPublicAddress, openLookup } from "@dekuper/protocol/nod
 import type { PrivateHost } from "../cluster/driver.ts";
 
 export const HUB = "https://huggingface.co";
-/** Maximum time without a byte, in milliseconds. */
+/** A request fails if no data arrives for this long. */
 const SILENCE_MS = 30_000;
 const MAX_REDIRECTS = 5;
 const MOST_WAIT_SECONDS = 600;
 const MAIL_PORT = "25";
-/** What a server may answer if it is busy or has a fault: try again. */
+/** Tells whether an HTTP status indicates a busy server or a temporary fault, so that a retry may succeed. */
 const isPassing = (status: number) => status === 408 || status === 425 || status === 429 || status >= 500;
 
 /** A permanent error: retrying would not help. */
 export class Unfit extends Error {}
 
-/** A link to a private file that is no longer valid. */
+/** Thrown when a private file's presigned URL has expired. */
 export class Expired extends Error {}
 
-/** The server wants no request for a while. */
+/** Thrown when the server's rate limit is reached. `seconds` is how long to wait. */
 export class Limited extends Error {
   readonly seconds: number;
 
@@ -31,28 +37,28 @@ export class Limited extends Error {
 }
 
 export interface Wanted {
-  /** A link may hold a signature: see `nameOf`. */
+  /** The URL may be presigned, so pass it through `nameOf` before showing it. */
   readonly url: string;
-  /** Bytes to leave out at the beginning. */
+  /** Offset of the first byte to fetch. */
   readonly offset?: number;
-  /** Offset of the last byte that is wanted. Default: the file's. */
+  /** Offset of the last byte to fetch. Default: the end of the file. */
   readonly last?: number | undefined;
-  /** The version that a bucket must have. */
+  /** The ETag that the object must still have, sent as `If-Match`. */
   readonly etag?: string | undefined;
-  /** A token for Hugging Face. No other host gets it, also after a redirect. */
+  /** A Hugging Face access token. It is never sent to another host, even after a redirect. */
   readonly token?: string | undefined;
   readonly signal: AbortSignal;
 }
 
-/** Asks for a file. The answer has status 200 or 206. */
+/** Requests a file, and resolves with a response whose status is 200 or 206. */
 export type Get = (wanted: Wanted) => Promise<IncomingMessage>;
 
-/** Sends a GET. */
+/** Sends a single GET request, without following redirects. */
 type Ask = (url: URL, headers: Record<string, string>, signal: AbortSignal) => Promise<IncomingMessage>;
 
 /**
- * Connects to open addresses only, whatever a name leads to.
- * agent/internal/store/outside.go has the same guards for buckets.
+ * Returns a request function that connects only to IP addresses that `isOpen` allows, whatever a host name resolves to.
+ * agent/internal/store/outside.go applies the same checks to buckets.
  */
 function guardedRequest(isOpen: (address: string) => boolean, privateCa?: string): Ask {
   const refuse = (host: string, address: string) =>
@@ -65,7 +71,7 @@ function guardedRequest(isOpen: (address: string) => boolean, privateCa?: string
 
   return async (url, headers, signal) => {
     const host = url.hostname.replace(/^\[|\]$/g, "");
-    if (isIP(host) > 0 && !isOpen(host)) throw refuse(url.host, host); // such a host is not looked up
+    if (isIP(host) > 0 && !isOpen(host)) throw refuse(url.host, host); // IP literals skip the DNS check.
     if (url.port === MAIL_PORT) throw new Unfit("port 25 is closed for all tasks");
     if (url.protocol === "https:") await secure.check(host);
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
@@ -80,15 +86,15 @@ function guardedRequest(isOpen: (address: string) => boolean, privateCa?: string
   };
 }
 
-/** The hosts of its own network that the provider has opened to tasks, and the authorities of their certificates, in PEM. */
+/** The hosts in the provider's private network that tasks may reach, and their CA certificates in PEM format. */
 export interface OpenedHosts {
   readonly hosts: readonly PrivateHost[];
   readonly ca?: string | undefined;
 }
 
 /**
- * Makes a `Get` that reaches public addresses other than the provider's `own`, and each opened host at its one port. That holds
- * for redirects too.
+ * Creates a `Get` that can reach only public addresses other than the provider's `own`, and each allowed private host on
+ * its configured port. The same rules apply to redirects.
  */
 export function publicGet(own: ReadonlySet<string> = new Set(), opened: OpenedHosts = { hosts: [] }): Get {
   const isPublic = (address: string): boolean => isPublicAddress(address) && !own.has(address);
@@ -125,7 +131,7 @@ export function publicGet(own: ReadonlySet<string> = new Set(), opened: OpenedHo
       }
       if (statusCode === 412) throw new Unfit("it has changed since the task was read");
       if (code === "InvalidObjectState") throw new Unfit("it is archived: restore it first");
-      // A link also ends with the temporary keys that have signed it.
+      // A presigned URL also expires when the temporary credentials that signed it do.
       if ((statusCode === 403 && etag !== undefined) || code === "ExpiredToken")
         throw new Expired("the link to it has expired");
       const seconds = Number(/\bt=(\d+)/.exec(String(said.ratelimit))?.[1] ?? said["retry-after"]);
@@ -138,7 +144,7 @@ export function publicGet(own: ReadonlySet<string> = new Set(), opened: OpenedHo
   };
 }
 
-/** Reads the code of a bucket's error from the beginning of its answer. */
+/** Reads the S3 error code from the start of a response body. */
 async function errorCodeOf(answer: IncomingMessage): Promise<string | undefined> {
   let text = "";
   for await (const bytes of answer) {
@@ -148,5 +154,5 @@ async function errorCodeOf(answer: IncomingMessage): Promise<string | undefined>
   return /<Code>(\w+)</.exec(text)?.[1];
 }
 
-/** The address of a file as errors show it: without the query, which may let others read the file. */
+/** Strips the query from a URL for use in error messages, because a signature in it would grant access to the file. */
 export const nameOf = (url: string): string => url.split("?")[0] ?? "";

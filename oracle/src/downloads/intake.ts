@@ -2,40 +2,40 @@ import { type Digest, inParallel, MAX_PART_BYTES } from "@dekuper/protocol";
 import { contentOf, type Reading } from "./content.ts";
 import type { RemoteFile } from "./listing.ts";
 
-/** Files of at least this size, in bytes, have their own parts. Smaller ones share parts. */
+/** Files of at least this size get their own chunks. Smaller files are packed into shared chunks. */
 const OWN_PARTS_BYTES = 2 ** 20;
 /** Number of files that are downloaded at the same time. */
 const SMALL_AT_ONCE = 24;
 const LARGE_AT_ONCE = 4;
 
-/** A file's content among the node's sealed parts: name of the part, offset in its plain bytes, length. */
+/** Where a file's content is stored, as a list of [chunk digest, offset in the decrypted chunk, length]. */
 export type Pieces = readonly (readonly [Digest, number, number])[];
 
-/** A file that the node has. */
+/** A downloaded file in the node's chunk store. */
 export interface StoredFile {
   readonly key: string;
-  /** Bytes. */
+  /** The file's size, in bytes. */
   readonly size: number;
   readonly pieces: Pieces;
 }
 
 export interface IntakeDeps extends Reading {
-  /** Seals and stores plain bytes. They may change afterwards. */
+  /** Encrypts and stores a chunk. The caller may reuse the buffer afterwards. */
   readonly keep: (plain: Uint8Array) => Promise<Digest>;
-  /** Called when files are complete and checked. */
+  /** Called when files are fully stored and verified. */
   readonly onStored: (files: readonly StoredFile[]) => Promise<void>;
-  /** Called with the number of new bytes. Throws if there are too many. */
+  /** Called with the number of bytes just received. It may throw to abort the download. */
   readonly onBytes: (bytes: number) => void;
 }
 
-/** Downloads files, and stores them as sealed parts. The first that fails ends the others. */
+/** Downloads files and stores them as encrypted chunks. The first failure cancels the other downloads. */
 export async function takeIn(files: readonly RemoteFile[], given: IntakeDeps): Promise<void> {
   const failed = new AbortController();
   const deps = { ...given, signal: AbortSignal.any([given.signal, failed.signal]) };
   const orEnd = (take: (file: RemoteFile) => Promise<void>) => (file: RemoteFile) =>
     take(file).catch((error: unknown) => {
       failed.abort(error);
-      throw failed.signal.reason; // the first error
+      throw failed.signal.reason; // Report the first error, not the cancellations it caused.
     });
   const isSmall = ({ size }: RemoteFile) => size !== undefined && size < OWN_PARTS_BYTES;
   const shared = new SharedPart(deps);
@@ -79,7 +79,7 @@ async function takeLarge(file: RemoteFile, deps: IntakeDeps): Promise<void> {
   await deps.onStored([{ key: file.key, size, pieces }]);
 }
 
-/** Collects small files until they fill a part. */
+/** Packs small files into shared chunks. */
 class SharedPart {
   private readonly deps: Pick<IntakeDeps, "keep" | "onStored">;
   private part = Buffer.allocUnsafe(MAX_PART_BYTES);
@@ -98,7 +98,7 @@ class SharedPart {
     await full;
   }
 
-  /** Stores what has come so far, and begins another part at once. */
+  /** Stores the current chunk, and immediately starts a new one. */
   async close(): Promise<void> {
     const { part, filled, files } = this;
     if (files.length === 0) return;

@@ -8,7 +8,7 @@ interface Keeping {
   readonly journal: Pick<LeaseJournal, "find" | "recordFetched">;
 }
 
-/** Gives a lease the trees of its finished downloads. Of calls at the same time, one counts. */
+/** Pins a lease's finished downloads, and records them in the state database. Concurrent calls record them only once. */
 export async function keepFetched(
   { blobs, journal }: Keeping,
   lease: Owned,

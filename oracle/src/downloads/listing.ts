@@ -3,26 +3,26 @@ import { type InputLinks, linkTo, pathProblem, type Selection, selectedPath } fr
 import { z } from "zod";
 import { type Get, HUB, nameOf, Unfit } from "./get.ts";
 
-/** Maximum number of pages of a repository's list. Each has about 1,000 files. */
+/** Maximum number of pages in a Hugging Face repository listing. A page has about 1,000 files. */
 const MAX_PAGES = 200;
 /** Maximum number of files of one input. */
 const MAX_FILES = 200_000;
 
 /** A file on the Internet. */
 export interface RemoteFile {
-  /** Its path below the source's place. Empty if the source is one file. */
+  /** The file's path relative to the source. Empty if the source is a single file. */
   readonly path: string;
   url: string;
-  /** Bytes, if known. */
+  /** The file's size in bytes, if known. */
   readonly size?: number;
   readonly etag?: string;
-  /** The hash that it must have, if known. `head` is hashed first, as git does. */
+  /** The expected hash, if known. `head` is a prefix that is hashed before the content, such as git's blob header. */
   readonly hash?: { readonly kind: "sha256" | "sha1" | "md5"; readonly hex: string; readonly head?: string };
-  /** Identifies its content among those that the node has. */
+  /** The cache key that identifies the file's content. */
   readonly key: string;
 }
 
-/** Asks the consumer's client for links to the files of a bucket, from the `first` one on. */
+/** Requests presigned URLs for a bucket's files from the consumer's client, starting at index `first`. */
 export type AskLinks = (first: number) => Promise<InputLinks>;
 
 /** Lists the files of a source: `hf://NAME@COMMIT`, `https://...#sha256=HEX` or `https://...#listing=HEX`. */
@@ -38,7 +38,7 @@ export async function filesOf(
   return bucketFiles(url, links);
 }
 
-/** Collects the pages of links. Throws `Unfit` unless they hold each file once. */
+/** Collects all pages of presigned URLs. Throws `Unfit` unless they list each file exactly once. */
 async function bucketFiles(url: string, links: AskLinks): Promise<RemoteFile[]> {
   const files: RemoteFile[] = [];
   let total: number | undefined;
@@ -54,20 +54,20 @@ async function bucketFiles(url: string, links: AskLinks): Promise<RemoteFile[]> 
   return distinct(files);
 }
 
-/** The files that links lead to. */
+/** Converts a page of presigned URLs into remote files. */
 export function linkedFiles(base: string, { query, files }: InputLinks): RemoteFile[] {
   return files.map(({ path, size, etag, signature }) => ({
     path: checked(decodeURIComponent(path).replace(/^\//, "")),
     url: linkTo(base, query, { path, signature }),
     size,
     etag,
-    // Buckets use a file's MD5 as its ETag, unless it was uploaded in parts or is encrypted with a key of its owner.
+    // An object's ETag is its MD5 hash, except after a multipart upload or encryption with the owner's key.
     ...(/^[0-9a-f]{32}$/.test(etag) && { hash: { kind: "md5" as const, hex: etag } }),
     key: `${base}${path} ${etag} ${size}`,
   }));
 }
 
-/** A page of a repository's list. Only files need a size and a hash: git's, or that of LFS. */
+/** A page of a Hugging Face repository listing. Entries for files must have a size and a git or LFS hash. */
 const hubPageSchema = z.array(
   z.union([
     z
@@ -92,7 +92,7 @@ async function repositoryFiles(
   const [name = "", commit = ""] = source.split("@");
   const kind = name.startsWith("datasets/") ? "" : "models/";
   const files: RemoteFile[] = [];
-  // The path may be that of a file, which cannot be listed.
+  // The selected path may be a file, which cannot be listed, so list its parent unless there are `include` patterns.
   const folder =
     select?.path
       .split("/")
@@ -106,7 +106,7 @@ async function repositoryFiles(
     if (asked.has(url)) throw new Unfit(`the listing of ${name} repeats a page`);
     asked.add(url);
     const answer = await get({ url, signal });
-    // A page that is cut off is no JSON. That error is not `Unfit`, so the node lists again.
+    // A truncated page fails to parse. That error is not `Unfit`, so the listing is retried.
     const page = hubPageSchema.safeParse(JSON.parse(await text(answer)));
     if (!page.success) throw new Unfit(`the answer for ${name} is no listing`);
     for (const { path, oid, size, lfs } of page.data.filter((entry) => entry !== undefined)) {
@@ -117,7 +117,7 @@ async function repositoryFiles(
         path: checked(below),
         url: `${HUB}/${name}/resolve/${commit}/${path.split("/").map(encodeURIComponent).join("/")}`,
         size,
-        // For small files the hub has git's own hash.
+        // For small files, which are not in LFS, Hugging Face reports the git blob hash.
         hash: lfs ? { kind: "sha256", hex } : { kind: "sha1", hex, head: `blob ${size}\0` },
         key: `${lfs ? "sha256" : "git"}:${hex}`,
       });
@@ -141,7 +141,7 @@ function nextPageOf(header: string, url: string): string | undefined {
   return undefined;
 }
 
-/** Throws `Unfit` if a path occurs twice: then pages overlap, and others may be missing. */
+/** Throws `Unfit` if a path occurs twice, which means that pages overlap and files may be missing. */
 function distinct(files: RemoteFile[]): RemoteFile[] {
   const paths = new Set<string>();
   for (const { path } of files) {

@@ -1,3 +1,9 @@
+/**
+ * The worker thread that downloads remote inputs, which keeps hashing and encryption off the daemon's main thread. For
+ * each input it lists the files, downloads those that are not cached, and builds a Merkle tree of encrypted chunks. The
+ * main thread owns the cache and the chunk store, and receives the chunks as files in an inbox folder.
+ */
+
 import { randomUUID } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -19,55 +25,55 @@ import { type Pieces, type StoredFile, takeIn } from "./intake.ts";
 import { filesOf, linkedFiles, type RemoteFile } from "./listing.ts";
 
 export interface WorkerOptions {
-  /** Where parts are written before the store takes them. */
+  /** The folder where chunks are written before they are moved into the store. */
   readonly inbox: string;
 }
 
 export interface FetchOrder {
   readonly id: number;
-  /** Address of the remote input. */
+  /** The URL of the remote input. */
   readonly from: string;
   readonly to: string;
   readonly select?: Selection | undefined;
   /** The consumer's token for Hugging Face, if the input needs one. */
   readonly token: string | undefined;
-  /** The key that seals it. */
+  /** The seed of the key that encrypts the input. */
   readonly seed: Hex;
   readonly salt: Hex;
-  /** Prefix of its files' names in the cache. */
+  /** Prefix for the cache keys of the input's files. */
   readonly scope: string;
-  /** The files' date, Unix milliseconds. */
+  /** The modification time to give the files, in Unix milliseconds. */
   readonly mtime: number;
   /** The provider's own addresses, which tasks must not reach. */
   readonly ownAddresses: readonly string[];
   readonly opened: OpenedHosts | undefined;
 }
 
-/** A downloaded input as a tree of sealed parts. */
+/** A downloaded input, stored as a Merkle tree of encrypted chunks. */
 export interface FetchedTree {
   readonly root: Digest;
-  /** Every part of the tree, root and index too. */
+  /** Every chunk of the tree, including its root and index. */
   readonly parts: readonly Digest[];
-  /** Plain bytes of its files. */
+  /** Total unencrypted size of the files, in bytes. */
   readonly size: number;
 }
 
-/** Functions of the daemon's thread. */
+/** The functions that the download thread can call on the main thread. */
 export type DownloadRequests = {
-  /** Returns those of these files that the node has. */
+  /** Returns the files among `keys` that are already cached. */
   find(request: { readonly keys: readonly string[] }): Promise<readonly StoredFile[]>;
-  /** Hands over a sealed part that lies in the inbox. */
+  /** Moves an encrypted chunk from the inbox folder into the store. */
   keep(request: {
     readonly id: number;
     readonly name: Digest;
     readonly file: string;
     readonly size: number;
   }): Promise<void>;
-  /** Records complete files. */
+  /** Adds fully downloaded files to the cache. */
   stored(request: { readonly id: number; readonly files: readonly StoredFile[] }): Promise<void>;
-  /** Waits for links from the consumer's client. */
+  /** Waits for presigned URLs from the consumer's client. */
   links(request: { readonly id: number; readonly first: number }, signal: AbortSignal): Promise<InputLinks>;
-  /** Bytes so far and in all, as far as known, and what goes wrong now. */
+  /** Reports the bytes downloaded, the total known so far, and the current error, if any. */
   progress(request: DownloadProgress & { readonly id: number }): Promise<void>;
 };
 
@@ -77,19 +83,18 @@ export interface DownloadProgress {
   readonly problem?: string | undefined;
 }
 
-/** Functions of this thread. */
+/** The functions that the main thread can call on the download thread. */
 export type DownloadWork = {
-  /** Downloads an input. `unfit`: another attempt would fail too. */
+  /** Downloads an input. On a permanent failure, it returns the reason in `unfit`. */
   fetch(order: FetchOrder, signal: AbortSignal): Promise<FetchedTree | { readonly unfit: string }>;
 };
 
-/** Interval between progress reports, in milliseconds. */
 const REPORT_MS = 500;
-/** Number of files to look up at once. */
+/** Number of files in one cache lookup. */
 const LOOKED_UP_AT_ONCE = 1_000;
 
 const { inbox } = workerData as WorkerOptions;
-/** Grows only: an address may have open connections. */
+/** The provider's own addresses, which are blocked. None is ever removed, because it may have open connections. */
 const own = new Set<string>();
 const daemon = connectCalls<DownloadRequests>(parentPort as NonNullable<typeof parentPort>, {
   fetch: async (order, signal) => {
@@ -167,7 +172,7 @@ async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<Fetch
   }
 }
 
-/** Makes a tree of stored files. */
+/** Builds, encrypts and stores the tree index for files whose chunks are already stored. */
 async function sealFiles(
   id: number,
   key: TaskKey,

@@ -5,13 +5,13 @@ import type { LeaseJournal } from "../journal/leases.ts";
 import type { ReadPolicy } from "../peer/peer.ts";
 import type { DiskRoom } from "../store/disk-room.ts";
 
-/** How long to cache what the chain says of an account, in milliseconds, and the maximum number of cached answers. */
+/** How long account data from the chain is cached. */
 const FRESH_MS = 3_000;
 const MAX_REMEMBERED = 1_024;
 
 type Contracts = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "token">;
 
-/** Reads consumers' balances in the escrow, and whose allowances they are. */
+/** Reads consumers' escrow balances, and checks which account an allowance belongs to. */
 export class Accounts {
   private readonly reader: Pick<ChainReader, "read">;
   private readonly deployment: Contracts;
@@ -24,7 +24,7 @@ export class Accounts {
     this.clock = clock;
   }
 
-  /** An account's free balance, token base units. Throws `RPC_UNAVAILABLE`. */
+  /** Returns an account's available escrow balance, in token base units. Throws `RPC_UNAVAILABLE`. */
   freeOf(consumer: Address): Promise<bigint> {
     const account = getAddress(consumer);
     return this.cached(account, (client) =>
@@ -37,7 +37,10 @@ export class Accounts {
     );
   }
 
-  /** Tells whether a list of consumers admits an account: it names it, or its parent. Without a list, all are. Throws `RPC_UNAVAILABLE`. */
+  /**
+   * Tells whether an account is on the `consumers` allowlist, or is an open allowance of an account that is. Without an
+   * allowlist, every account is served. Throws `RPC_UNAVAILABLE`.
+   */
   async isServed(consumer: Address, consumers: readonly Address[] | undefined): Promise<boolean> {
     if (consumers === undefined || consumers.includes(consumer)) return true;
     return this.cached(`served ${consumer}`, (client) =>
@@ -59,7 +62,7 @@ export class Accounts {
   }
 }
 
-/** Decides what consumers may read, and who is a customer. */
+/** Creates the policy for what consumers may read and upload. A customer is a consumer with a lease here or an escrow balance. */
 export function readPolicyOf(
   journal: Pick<LeaseJournal, "find" | "ofConsumer">,
   accounts: Accounts,

@@ -8,7 +8,7 @@ import type { Need } from "../plan/room.ts";
 export interface CapacityDeps {
   readonly driver: Pick<ClusterDriver, "capacity">;
   readonly journal: Pick<LeaseJournal, "live">;
-  /** The newest list of the cluster's leases. Undefined while the API server does not answer. */
+  /** Returns the leases last observed in the cluster, or undefined while the API server is unreachable. */
   readonly seen: () => readonly LeaseObservation[] | undefined;
   readonly clock: { now(): number };
 }
@@ -19,7 +19,7 @@ export type Room = Pick<SellingFacts, "isolation" | "machines" | "free" | "owed"
 /** How long to cache the cluster's capacity, in milliseconds. */
 const FRESH_MS = 3_000;
 
-/** Knows the cluster's total resources, and those that hired leases leave free. */
+/** Tracks the cluster's total resources, and how much of them active leases leave free. */
 export class Capacity {
   private readonly deps: CapacityDeps;
   private newest:
@@ -31,7 +31,7 @@ export class Capacity {
     this.deps = deps;
   }
 
-  /** Figures for this node's heartbeats, from the last read of the cluster. */
+  /** Returns the load to report in heartbeats, based on the last read of the cluster. */
   load(): { readonly freeGpus: number; readonly leases: number } {
     const hired = this.deps.journal.live().filter(isHired);
     const owedGpus = this.owed(hired).reduce((sum, need) => sum + need.resources.gpus * need.workers, 0);
@@ -68,7 +68,7 @@ export class Capacity {
     return asked.look;
   }
 
-  /** Resources of hired leases' workers that are not on a machine yet. */
+  /** Returns the resources promised to workers of active leases that have not been scheduled yet. */
   private owed(hired: readonly LeaseRecord[]): Need[] {
     const seen = new Map(this.deps.seen()?.map((lease) => [leaseName(lease), lease]));
     return hired.flatMap(({ taskId, index, steps, result, left, envelope, pools }) => {

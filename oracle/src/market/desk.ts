@@ -1,3 +1,10 @@
+/**
+ * Handles the three requests that precede an order. `offer` is anonymous, and says whether the node can run a task and at
+ * what price. `prepare` creates the pods and loads their data before billing starts, and the client polls it until they
+ * are ready. `quote` signs the price that the consumer then submits to the chain. Each step checks capacity, disk space
+ * and gas again, because they can change in between.
+ */
+
 import {
   type AnswerOf,
   costOf,
@@ -63,13 +70,13 @@ export interface DeskDeps {
     | "hasGiven"
     | "features"
   >;
-  /** `consumers`: the only accounts that the node serves, with their allowances. Undefined: all. */
+  /** Returns the current sales settings. If `consumers` is set, only those accounts and their allowances are served. */
   readonly settings: () => Pick<SellingFacts, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
     readonly consumers?: readonly Address[] | undefined;
   };
-  /** Returns undefined if the node cannot connect its workers to other providers. */
+  /** Returns the node's connectivity for multi-provider runs, or undefined if it cannot take part in them. */
   readonly links: () => LinksOffer | undefined;
-  /** Returns why the node accepts no orders now, as a reason for `refusalWords`, or undefined if it accepts them. */
+  /** Returns the reason code for why the node is not accepting orders, or undefined if it is. See `refusalWords`. */
   readonly problem: () => string | undefined;
   readonly onRefusal: (reason: string) => void;
   /** Fires when the daemon stops. */
@@ -93,7 +100,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     this.deps = deps;
   }
 
-  /** Makes an offer. Does not ask the image's registry, because strangers could make this node send requests to others. */
+  /** Makes an offer. It does not query the image's registry, or anonymous callers could make the node send requests to others. */
   async offer({ envelope, volumes, hosts }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
     const judged = await this.judge(envelope);
     if ("refused" in judged) {
@@ -117,7 +124,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     };
   }
 
-  /** Only tasks with GPUs leave their storage open. */
+  /** Reports the spare storage for a GPU task. Other tasks always ask for a fixed amount. */
   private async spareStorage(envelope: Envelope): Promise<{ spareStorageMiB?: number }> {
     const spareStorageMiB =
       envelope.resources.gpus > 0 ? await this.deps.room.spareStorageOf(envelope) : undefined;
@@ -147,7 +154,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     const balance = await this.freeFor(wanted, room);
     const terms = planTerms(order, envelope, ratePerHour, balance);
     if (terms !== undefined) return this.refuse(terms);
-    // The registry tells this node nothing about a private image.
+    // The node has no credentials for a private image, so it does not query the registry.
     const image = await images[envelope.isPrivate ? "find" : "check"](envelope.image, signal);
     if ("refused" in image) return this.refuse(image.refused);
     if (!this.takesTurn(wanted, room, balance))
@@ -162,7 +169,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     await pods.look(signal);
     const standing = this.standingOf(journal.find(lease) ?? record);
     if ("refused" in standing) return this.refuse(standing.refused);
-    this.requireFeatures(envelope); // the pods' agents may have just said what they can do
+    this.requireFeatures(envelope); // The pods' agents may have just reported their features.
     const features = pods.features();
     return { ...standing, ...(features && { features: [...features] }), ratePerHour };
   }
@@ -186,14 +193,17 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     });
     const terms = { ...lease, ratePerHour, expiry, nonce };
     const signature = await account.signTypedData(quoteTypedData(deployment, terms));
-    // Another daemon may have been seen under this key meanwhile.
+    // Check again: a second daemon with the same key may have been detected while signing.
     const problem = this.deps.problem();
     return problem === undefined
       ? { quote: signedQuote(terms, signature) }
       : this.refuse({ reason: problem });
   }
 
-  /** `consumer` is missing for offers, which are anonymous. `pools`: those in which the order's pods wait already. */
+  /**
+   * Decides whether the node can run a task, and at what price. `consumer` is undefined for offers, which are anonymous.
+   * `pools` lists the instance types on which the order's pods are already waiting.
+   */
   private async judge(envelope: Envelope, consumer?: Address, pools?: readonly string[]): Promise<Judged> {
     const { capacity, links, problem, signal } = this.deps;
     const { consumers, ...settings } = this.deps.settings();
@@ -218,7 +228,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     }
   }
 
-  /** Returns why to sign no price for GPUs yet: the pods are there, and their agents have not found them. */
+  /** Returns a refusal if a GPU order cannot be quoted yet, because its pods have failed or have not detected their GPUs. */
   private doubtOf(record: LeaseRecord): Refusal | undefined {
     if (record.envelope.resources.gpus === 0) return undefined;
     const standing = this.deps.pods.standingOf(record);
@@ -232,7 +242,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if (missing.length > 0) throw lacksFeatures("pod agent", missing);
   }
 
-  /** Returns the money that a consumer has for one lease, besides those already waiting here. */
+  /** Returns the consumer's balance, less the prepayments for the task's other leases that are waiting on this node. */
   private async freeFor(
     lease: Pick<LeaseRecord, "taskId" | "index" | "consumer">,
     room: SellingFacts,
@@ -246,7 +256,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     return free > 0n ? free : 0n;
   }
 
-  /** Tells whether the node prepares this lease now, beside the account's other orders. */
+  /** Tells whether to prepare this lease now or queue it behind the account's other orders. It may displace some of them. */
   private takesTurn(wanted: Wanted, room: SellingFacts, balance: bigint): boolean {
     const { pods, reader } = this.deps;
     const own = pods
@@ -290,22 +300,22 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   }
 }
 
-/** Returns the money that a lease's order will lock. */
+/** Returns the amount that the order will lock in escrow for this lease. */
 function prepaymentOf({ order, envelope, pools }: Wanted, room: SellingFacts): bigint {
   const { rate = 0n } = choicesFor(envelope.resources, room, pools)[0] ?? {};
   return costOf(rate * BigInt(envelope.workers), Math.min(order.duration, order.prepaid));
 }
 
-/** Requires all workers of an order, because the offer has fixed their number. */
+/** Raises `minWorkers` to `workers`, because the offer has already fixed the number of workers. */
 const whole = (envelope: Envelope): Envelope => ({ ...envelope, minWorkers: envelope.workers });
 
-/** The channel server lets only linked consumers ask. */
+/** Returns the caller's account. The channel server only passes these requests on for signed-in consumers. */
 function consumerOf({ consumer }: Caller): Address {
   if (consumer === undefined) throw new Error("The caller has no consumer.");
   return consumer;
 }
 
-/** Turns a sentence into part of another one. */
+/** Lowercases a sentence's first letter and drops its period, so that it can be embedded in another message. */
 function phrase(sentence: string): string {
   return printable(sentence.charAt(0).toLowerCase() + sentence.slice(1).replace(/\.$/, ""), 200);
 }

@@ -10,24 +10,24 @@ import type { Clock } from "../chain/clock.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 
-/** Number of rows in one call, and of calls in one round. The rest of the registry is ignored. */
+/** Number of registry rows to read in one call. Rows beyond `MAX_PAGES` pages are ignored. */
 const ROWS = 5_000;
 const MAX_PAGES = 20;
-/** Maximum number of known nodes: those that earned most, and some others at random. */
+/** The directory loads this many of the top-earning nodes, plus a random sample of the others. */
 const MAX_BEST = 400;
 const MAX_OTHERS = 100;
-/** Number of nodes to read in full with one call. */
+/** Number of nodes whose details are read in one call. */
 const DETAILS = 200;
 /** Nodes without an announcement for this long are ignored, in seconds. */
 const SILENT_SECONDS = 2 * 86_400;
 const LOOK_MS = 10 * 60_000;
 /** Interval between look-ups of unknown addresses, in milliseconds. */
 const LOOKUP_MS = 10_000;
-/** First interval while the node knows no other one, in milliseconds. It doubles, because a newer node finds this one by itself. */
+/** Initial refresh interval while no other node is known. It keeps doubling, because a node that joins later finds this one. */
 const ALONE_MS = 3_000;
 
 interface Known extends DirectoryNode {
-  /** Unix seconds. */
+  /** When the node last announced itself on the chain, in Unix seconds. */
   readonly seenAt: number;
 }
 
@@ -39,13 +39,13 @@ export interface NodeDirectoryDeps {
 }
 
 /**
- * The directory of nodes for the peer layer. Its size is limited, however many nodes are registered. It reads
- * a node in full only after a new announcement. If an unknown node connects, it looks that node up.
+ * A cache of the on-chain node registry, for the peer-to-peer layer. It loads only a sample of a large registry, and
+ * rereads a node's details only after a new announcement. An unknown node is looked up when it connects.
  */
 export class NodeDirectory implements PeerDirectory {
   private readonly deps: NodeDirectoryDeps;
   private readonly nodes = new Map<Address, Known>();
-  /** Unknown addresses of connected peers. */
+  /** Addresses of connected peers that are not in the directory and are waiting to be looked up. */
   private readonly asked = new Set<Address>();
 
   constructor(deps: NodeDirectoryDeps) {
@@ -53,7 +53,7 @@ export class NodeDirectory implements PeerDirectory {
   }
 
   find(node: Address): DirectoryNode | undefined {
-    const address = this.nodes.has(node) ? node : getAddress(node); // the checksum costs more than the look-up
+    const address = this.nodes.has(node) ? node : getAddress(node); // Checksumming is slower than the lookup.
     const known = this.nodes.get(address);
     if (known === undefined && this.asked.size < DETAILS) this.asked.add(address);
     return known;
@@ -63,7 +63,7 @@ export class NodeDirectory implements PeerDirectory {
     return [...this.nodes.values()];
   }
 
-  /** Reads a node from the registry now, because it may be new or have moved. If the RPC fails, returns what is known. */
+  /** Rereads a node from the registry, in case it is new or its addresses changed. Falls back to the cache if the RPC fails. */
   async lookUp(node: Address): Promise<DirectoryNode | undefined> {
     await this.readInFull([getAddress(node)]).catch((error: unknown) => this.warn(error));
     return this.find(node);
@@ -92,7 +92,7 @@ export class NodeDirectory implements PeerDirectory {
     return this.nodes.size < 2;
   }
 
-  /** Reads the registry's rows, and in full those nodes that are new or have announced something. */
+  /** Lists the registry, and reads the details of nodes that are new or have made a new announcement. */
   async look(): Promise<void> {
     const since = this.deps.reader.now() - SILENT_SECONDS;
     const alive = (await this.rows()).filter(({ seenAt }) => seenAt > since);
@@ -145,7 +145,7 @@ export class NodeDirectory implements PeerDirectory {
       );
       for (const [index, node] of batch.entries()) {
         const found = details[index];
-        if (found === undefined || found.owner === zeroAddress) continue; // the RPC may be behind
+        if (found === undefined || found.owner === zeroAddress) continue; // The RPC may be lagging.
         const { publicKey, seenAt, offer, isRetired } = found;
         const { addresses: multiaddrs = [], links, relays, relayBytesPerDay } = decodeNodeOffer(offer) ?? {};
         if (isRetired || seenAt <= since) this.nodes.delete(node);

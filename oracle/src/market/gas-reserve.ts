@@ -1,4 +1,4 @@
-/** How much coin a node needs, so that it can take each lease to its end. */
+/** Calculates the gas balance that a node must keep to claim payment for all its leases and complete them. */
 import type { Deployment } from "@dekuper/protocol";
 import {
   ADVISED_RUNS,
@@ -17,27 +17,27 @@ import type { ChainReader } from "../chain/reader.ts";
 import { FIXES, type GasProblem } from "../service/health.ts";
 
 export interface GasFacts {
-  /** The node's coin, in wei. */
+  /** The node's balance for paying gas, in wei. */
   readonly coin: bigint;
   readonly prices: GasPrices;
-  /** Wei per gas. */
+  /** The chain's current base fee, in wei per gas. */
   readonly baseFee: bigint;
   readonly maxFeePerGas: bigint;
-  /** For each lease that the node has promised: the seconds for which it may still run. */
+  /** The remaining duration of each lease that the node has committed to, in seconds. */
   readonly leases: readonly number[];
-  /** The gas of the node's own calls, by their receipts. */
+  /** The gas that the node's earlier calls used, according to their receipts. */
   readonly used?: { readonly claim?: bigint; readonly complete?: bigint };
-  /** The gas of a registration that is still to be paid. */
+  /** The estimated gas for registering the node, if that is still to be paid. */
   readonly registration?: bigint | undefined;
 }
 
-/** The coin with which a node can send the last transaction of each lease, even if the fee doubles. In wei. */
+/** Returns the balance needed to send every lease's final transaction even if fees double, in wei. */
 export function coinToEnd({ prices, leases, used = {} }: GasFacts): bigint {
   const [most, { complete = 0n }] = [gasOf("complete", prices), used];
   return BigInt(leases.length) * coinToSend(complete > most ? complete : most, prices);
 }
 
-/** The coin with which a node can take its leases to their ends, and one more of `seconds`. In wei. */
+/** Returns the balance needed to finish all current leases plus a new one that lasts `seconds`, in wei. */
 export function reserveOf(facts: GasFacts, seconds = 0): bigint {
   const { prices, used, registration } = facts;
   const leases = [...facts.leases, seconds];
@@ -49,13 +49,13 @@ export function reserveOf(facts: GasFacts, seconds = 0): bigint {
   );
 }
 
-/** Returns why the node can take no lease of `seconds`. */
+/** Returns the gas problem, if any, that keeps the node from accepting a new lease that lasts `seconds`. */
 export function gasProblemOf(facts: GasFacts, seconds = 0): GasProblem | undefined {
   if (facts.baseFee >= facts.maxFeePerGas) return "gas-too-dear";
   return facts.coin < reserveOf(facts, seconds) ? "no-gas" : undefined;
 }
 
-/** Tells the owner what to do about the problem of a lease of `seconds`. */
+/** Returns advice for the node's owner on how to fix the problem that `gasProblemOf` reports. */
 export function gasHintOf(facts: GasFacts, node: Address, network: NamedChain, seconds = 0): string {
   if (gasProblemOf(facts, seconds) === "gas-too-dear") return FIXES["gas-too-dear"];
   const wei = reserveOf(facts, seconds) - facts.coin + coinForNode(facts.prices);

@@ -30,11 +30,11 @@ export interface GasWatchDeps {
   readonly pollMs: number;
   readonly clock: Pick<Clock, "sleep">;
   readonly log: Pick<OracleLog, "warn">;
-  /** Called with the coin below which the node stops selling, in wei. */
+  /** Called with the gas balance below which the node stops accepting orders, in wei. */
   readonly onReserve: (wei: bigint) => void;
 }
 
-/** The coin falls slowly, so the daemon reads it only at every so many reads of the chain while there is enough. */
+/** The gas balance falls slowly, so while it is sufficient it is read only once in this many chain polls. */
 const CALM_POLLS = 12;
 
 const PURPOSES: Readonly<Record<Call["name"], string>> = {
@@ -44,23 +44,26 @@ const PURPOSES: Readonly<Record<Call["name"], string>> = {
   complete: "end a lease",
 };
 
-/** Follows the node's coin. A node sells no lease that it cannot end, and spends no coin that it needs to end one. */
+/**
+ * Monitors the node's gas balance. It refuses leases that the node could not afford to complete, and blocks transactions
+ * that would spend the reserve for completing current ones.
+ */
 export class GasWatch implements GasBudget {
   private readonly deps: GasWatchDeps;
   private read: Pick<GasFacts, "coin" | "prices" | "baseFee"> | undefined;
   private used: NonNullable<GasFacts["used"]> = {};
   private lastClaim: bigint | undefined;
   private registration: bigint | undefined;
-  /** The log has named a refused lease since the last read. */
+  /** Whether a refusal has been logged since the balance was last read. */
   private hasWarned = false;
-  /** Returns a lease as the chain has it. */
+  /** Returns a lease's on-chain terms. */
   termsOf: (lease: LeaseRef) => Pick<HiredLease, "endsAt"> | undefined = () => undefined;
 
   constructor(deps: GasWatchDeps) {
     this.deps = deps;
   }
 
-  /** Keeps `health.gasProblem` true to the chain until `signal` fires. */
+  /** Keeps `health.gasProblem` up to date until `signal` fires. */
   async run(signal: AbortSignal): Promise<void> {
     const { health, pollMs, clock } = this.deps;
     for (;;) {
@@ -71,7 +74,7 @@ export class GasWatch implements GasBudget {
     }
   }
 
-  /** Reads coin and prices. If no RPC answers, the last ones stay: the leases' loop reports that. */
+  /** Refreshes the gas balance and prices. If no RPC responds, it keeps the old values, and the lease loop reports the outage. */
   async look(): Promise<void> {
     const { reader, network, node, health, onReserve } = this.deps;
     this.read = await readGas(reader, network.deployment, node).catch(() => this.read);
@@ -83,7 +86,7 @@ export class GasWatch implements GasBudget {
     if (health.gasProblem !== undefined) health.hints[health.gasProblem] = gasHintOf(facts, node, network);
   }
 
-  /** Returns why the node cannot promise so many more seconds of a lease. */
+  /** Returns a refusal if the node cannot afford the gas for another `seconds` of lease time. */
   refusalOf(seconds: number): Refusal | undefined {
     const { node, network, log } = this.deps;
     const facts = this.facts();
@@ -97,16 +100,16 @@ export class GasWatch implements GasBudget {
   }
 
   async allow(call: Call["name"], estimate: bigint): Promise<void> {
-    // The end of a lease is what the coin is kept for.
+    // The reserve exists to complete leases, so that call is always allowed.
     if (call === "complete") return;
     if (this.lackFor(call, estimate) !== undefined) {
       if (call === "register") this.registration = estimate;
-      await this.look(); // coin may have arrived
+      await this.look(); // The balance may have been topped up.
       const lack = this.lackFor(call, estimate);
       if (lack !== undefined) throw lack;
     }
     this.registration = undefined;
-    // Many leases may claim between two reads.
+    // Deduct the cost from the cached balance, because many leases may claim payment before the next read.
     this.read &&= { ...this.read, coin: this.read.coin - coinSpentOn(estimate, this.read.prices) };
   }
 
@@ -118,7 +121,7 @@ export class GasWatch implements GasBudget {
   learn(call: string, gasUsed: bigint): void {
     if (call === "complete") this.used = { ...this.used, complete: gasUsed };
     if (call !== "claim") return;
-    // A single claim may fill new slots, so the cheaper of two stands for the rest.
+    // A claim that writes new contract storage costs extra, so use the cheaper of the last two as the estimate.
     const { lastClaim } = this;
     if (lastClaim !== undefined)
       this.used = { ...this.used, claim: gasUsed < lastClaim ? gasUsed : lastClaim };
@@ -141,7 +144,7 @@ export class GasWatch implements GasBudget {
     return read && { ...read, maxFeePerGas, used, registration, leases: left };
   }
 
-  /** Returns undefined if the node owes the chain nothing for this lease. */
+  /** Returns how long a lease may still run, or undefined if the node has no transactions to send for it. */
   private secondsLeftOf(lease: Promised): number | undefined {
     const { steps, quote, order, result, left, keepsUntil } = lease;
     const now = this.deps.reader.now();

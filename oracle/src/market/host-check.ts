@@ -9,23 +9,27 @@ interface HostCheckDeps {
   readonly clock: Pick<Clock, "now" | "sleep">;
   readonly sets?: PodOptions["networkSets"];
   readonly privateHosts: () => Promise<readonly PrivateHost[]>;
-  /** Gives no address for a name that does not exist, and throws if the resolver does not answer. Default: by DNS. */
+  /**
+   * Resolves a host name, by DNS unless overridden. Returns no addresses for an unknown name, and throws if the resolver
+   * fails.
+   */
   readonly resolve?: (host: string) => Promise<readonly string[]>;
 }
 
-/** Anybody may ask. The node looks up at most this many names in this time. */
+/** Requests are anonymous, so the node resolves at most this many names per `KEPT_MS`. */
 const MAX_NAMES = 256;
 const KEPT_MS = 60_000;
-/** An offer waits this long for the answers, in milliseconds. A client waits 800 for further offers. */
+/** How long an offer waits for DNS results. It is below the 800 ms that a client waits for further offers. */
 const PATIENCE_MS = 600;
 const RESOLVER_MS = 2_000;
 
-/** Neither a set nor a pattern. */
+/** Tells whether an allowlist entry is a literal host name, rather than a named set or a wildcard. */
 const isName = (word: string): boolean => word.includes(".") && !word.includes("*");
 
 /**
- * Tells before a hire which hosts a task's gateway would refuse. It connects to none. A private name and one that does not exist
- * get the same answer, so that strangers cannot list the provider's machines.
+ * Predicts, before an order is placed, which hosts the task's egress gateway would block. It only resolves names, and
+ * never connects. Private and nonexistent names give the same result, so that outsiders cannot enumerate the provider's
+ * machines.
  */
 export class HostCheck {
   private readonly deps: HostCheckDeps;
@@ -35,7 +39,10 @@ export class HostCheck {
     this.deps = deps;
   }
 
-  /** Returns those hosts that the task surely cannot reach. Returns undefined in place of none if a look-up gave no answer in time. */
+  /**
+   * Returns the hosts that the task definitely cannot reach. Returns undefined if it found none but a lookup was
+   * inconclusive.
+   */
   async unreachable(hosts: readonly string[], network?: readonly string[]): Promise<string[] | undefined> {
     const { clock, sets } = this.deps;
     const asked = [...new Set(hosts)].filter((host) => isName(host) && isInNetwork(host, network, sets));
@@ -61,7 +68,10 @@ export class HostCheck {
   }
 }
 
-/** Asks as the gateway does: without search domains. The system's `lookup` would let a slow name server hold the threads that read files. */
+/**
+ * Resolves a name without search domains, as the gateway does. It avoids the system's `lookup`, with which a slow name
+ * server could block the thread pool that file I/O uses.
+ */
 async function resolveByDns(host: string): Promise<readonly string[]> {
   const resolver = new Resolver({ timeout: RESOLVER_MS, tries: 2 });
   const none = (error: NodeJS.ErrnoException): string[] => {

@@ -3,7 +3,7 @@ import { findImage, type RegistryImage } from "@dekuper/protocol/node";
 import type { Clock } from "../chain/clock.ts";
 import type { ClusterDriver, ClusterImages } from "../cluster/driver.ts";
 
-/** Whether a task's image can run here. `isHere`: a machine of the cluster already has it. */
+/** Whether the node can run a task's image. `isHere` is true if a machine in the cluster has already pulled it. */
 export type ImageAnswer = { readonly isHere: boolean } | { readonly refused: Refusal };
 
 export interface ImageCheckerDeps {
@@ -14,25 +14,24 @@ export interface ImageCheckerDeps {
     readonly imageHosts: readonly string[];
     readonly maxImageBytes: number;
   };
-  /** Asks the image's registry. Default: at public addresses only. */
+  /** Looks up the image in its registry. The default connects only to public addresses. */
   readonly find?: (image: string, signal: AbortSignal, isHere: boolean) => Promise<RegistryImage>;
 }
 
 /** How long to cache the list of the machines' images, in milliseconds. */
 const CLUSTER_LIST_MS = 3_000;
-/** Time limit for checking one image, including its token and index. */
+/** Timeout for checking one image, including the requests for the registry token and the image index. */
 const REGISTRY_TIMEOUT_MS = 30_000;
-/** Maximum number of cached answers, and of concurrent requests to registries. */
 const MAX_KNOWN = 256;
 const MAX_ASKED = 8;
-/** How long an answer is valid, in seconds. A kubelet reports a new image after up to a minute. */
+/** How long a refusal is cached. A kubelet can take up to a minute to report a new image. */
 const REFUSED_SECONDS = 15;
 const UNKNOWN_SECONDS = { first: 5, most: 60 } as const;
 const FOUND_SECONDS = 3_600;
 
 interface Known {
   readonly answer: ImageAnswer;
-  /** Unix milliseconds. */
+  /** When the cache entry expires, in Unix milliseconds. */
   readonly until: number;
   /** Number of consecutive failures of the registry. */
   readonly failures: number;
@@ -53,8 +52,8 @@ export class ImageChecker {
   }
 
   /**
-   * Looks for an image on the cluster's machines only. `signal` is that of the daemon, because several
-   * requests may share the answer.
+   * Looks for an image on the cluster's machines, without querying its registry. Pass the daemon's `signal` rather than a
+   * request's, because several requests may share the result.
    */
   async find(image: string, signal: AbortSignal): Promise<ImageAnswer> {
     const { imageHosts, isLocalNetwork } = this.deps.settings;
@@ -72,10 +71,7 @@ export class ImageChecker {
     }
   }
 
-  /**
-   * Looks on the cluster's machines, and always asks the image's registry too: a machine may have a private
-   * image from another consumer.
-   */
+  /** Like `find`, but also queries the registry, because an image on a machine may be another consumer's private image. */
   async check(image: string, signal: AbortSignal): Promise<ImageAnswer> {
     const found = await this.find(image, signal);
     if ("refused" in found || parseImage(image).host === "localhost") return found;
@@ -94,7 +90,7 @@ export class ImageChecker {
     return asked.images;
   }
 
-  /** Returns the cached answer for an image, or asks again if it is too old. */
+  /** Returns the registry's result for an image, from the cache unless it has expired. */
   private async ofRegistry(image: string, isHere: boolean, signal: AbortSignal): Promise<ImageAnswer> {
     const known = this.known.get(image);
     if (known !== undefined && this.deps.clock.now() < known.until) return known.answer;
@@ -152,7 +148,7 @@ export class ImageChecker {
 const askRegistry = (image: string, signal: AbortSignal, isHere: boolean) =>
   findImage(image, signal, undefined, isHere);
 
-/** Each `*` stands for one name between dots. */
+/** Matches a host against a pattern in which each `*` stands for one DNS label. */
 export function isHostOf(pattern: string, host: string): boolean {
   const [wanted, names] = [pattern.split("."), host.split(".")];
   return wanted.length === names.length && wanted.every((name, at) => name === "*" || name === names[at]);

@@ -11,18 +11,18 @@ import type { Address, Hex } from "viem";
 import { isLoopback, isPublic } from "../peer/reach/addresses.ts";
 import { type PriceList, priced } from "../plan/prices.ts";
 
-/** The configured parts of an offer. */
+/** The settings that go into the node's on-chain offer. */
 export interface OfferSettings {
   /** The provider's name. */
   readonly provider: string;
   readonly region?: string | undefined;
   readonly rates: PriceList;
-  /** Multiaddrs under which the node can be reached. Empty: those on which it listens. */
+  /** The libp2p addresses to publish. If empty, the node publishes the addresses it listens on. */
   readonly announce: readonly string[];
   readonly relays?: readonly Address[];
   readonly relay?: { readonly filesPerDay: number };
   readonly isLocalNetwork: boolean;
-  /** What tasks may reach on the Internet. */
+  /** The Internet hosts that tasks may connect to. */
   readonly network: readonly string[];
   readonly links?: LinksOffer | undefined;
   /** The revision of the contracts. Default: 1. */
@@ -33,8 +33,8 @@ const MAX_ADDRESSES = 8;
 const MAX_MACHINES = 8;
 
 /**
- * Encodes the node's offer for the chain. `listening`: the peer's multiaddrs. Throws `CONFIG_INVALID` if the
- * cluster has GPUs but no GPU has a price, or if the offer is too long.
+ * Encodes the node's offer for the chain. `listening` holds the libp2p addresses that the node listens on. Throws
+ * `CONFIG_INVALID` if the cluster has GPUs but no GPU has a price, or if the offer is too long.
  */
 export function offerOf(
   settings: OfferSettings,
@@ -77,12 +77,15 @@ export function offerOf(
   );
 }
 
-/** Rounds the rate to one digit, because each change of the offer costs gas. */
+/** Rounds the upload bandwidth to one significant digit, because every change to the offer costs gas. */
 function rough({ door, uploadBytesPerSecond: rate }: LinksOffer): LinksOffer {
   return { door, ...(rate !== undefined && { uploadBytesPerSecond: Number(rate.toPrecision(1)) }) };
 }
 
-/** Shortens an offer that is too long: first by `links`, which clients also get from the node, then by private addresses, then by its smallest machines. */
+/**
+ * Encodes an offer within `maxBytes`. To make it fit, it drops `links` (which clients can also get from the node), then
+ * private addresses, then the smallest machines.
+ */
 function fitted(offer: NodeOffer, maxBytes: number): Hex {
   try {
     return encodeNodeOffer(offer, maxBytes);

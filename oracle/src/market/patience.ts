@@ -1,14 +1,14 @@
 import type { AnswerOf } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 
-/** Time after which a client hears that the cluster is slow, in milliseconds. Clients wait three times as long for an answer. */
+/** After this long, the client is told that the cluster is slow. The client's own timeout is three times as long. */
 const ANSWER_MS = 5_000;
-/** How long after its last good answer an order waits for the cluster, in milliseconds. */
+/** How long an order tolerates an unresponsive cluster after its last successful `prepare` response. */
 export const PATIENCE_MS = 60_000;
 
 type Answer = AnswerOf<"prepare">;
 
-/** Keeps an order that is being prepared through a short time in which the API server is slow or fails, as when all its pods start. */
+/** Keeps an order's preparation alive while the API server is briefly slow or failing, as when many pods start at once. */
 export class Patience {
   private readonly clock: Clock;
   private readonly lastGood = new Map<string, { readonly at: number; readonly ratePerHour: bigint }>();
@@ -17,7 +17,7 @@ export class Patience {
     this.clock = clock;
   }
 
-  /** Returns the desk's answer about a lease, or tells the client to ask again. */
+  /** Returns the `prepare` response for a lease. If the cluster is slow or unreachable, it tells the client to poll again. */
   async answer(lease: string, coming: Promise<Answer>): Promise<Answer> {
     const { clock, lastGood } = this;
     for (const [name, { at }] of lastGood) if (clock.now() - at > PATIENCE_MS) lastGood.delete(name);

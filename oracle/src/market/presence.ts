@@ -1,3 +1,9 @@
+/**
+ * Keeps the node visible on the market. It registers the node on the chain, and announces it again when its offer changes
+ * and at least once a day. Announcements cost gas, so offer changes are rate-limited, and the current load is sent to
+ * peers in heartbeats instead.
+ */
+
 import {
   DekuperError,
   type Deployment,
@@ -28,23 +34,23 @@ export interface PresenceDeps {
   readonly settings: () => Omit<OfferSettings, "links" | "revision"> & { readonly owner: Address };
   /** Resolves when it is known what the cluster can offer. */
   readonly tested?: Promise<void> | undefined;
-  /** Returns a number that changes with each payment. */
+  /** Returns a number that changes whenever the node receives a payment. */
   readonly payments?: () => number;
-  /** Interval between two looks for changes of the offer, in milliseconds [10,000]. */
+  /** How often to check whether the offer has changed, in milliseconds. Default: 10,000. */
   readonly lookMs?: number;
-  /** Returns undefined if the node cannot connect its workers to other providers. */
+  /** Returns the node's connectivity for multi-provider runs, or undefined if it cannot take part in them. */
   readonly links: () => OfferSettings["links"];
   /** Random id of the state folder, which distinguishes two daemons with the same key. */
   readonly instanceId: string;
-  /** False once another daemon was seen under this key. */
+  /** Returns false once a second daemon with the same key has been detected. */
   readonly maySign: () => boolean;
-  /** Called with what the node was paid so far, token base units. */
+  /** Called with the node's total earnings, in token base units. */
   readonly onPaid?: (paid: bigint) => void;
-  /** Called once the chain shows the node. */
+  /** Called once the node is registered on the chain. */
   readonly onRegistered?: () => void;
-  /** Called with the offer that an earlier start has left on the chain. */
+  /** Called with the offer that was already on the chain when the daemon started. */
   readonly onFormerOffer?: (offer: Hex) => void;
-  /** Called after the owner has retired the node, so that nobody can hire it. */
+  /** Called when the owner has retired the node, after which nobody can order from it. */
   readonly onRetired?: () => void;
   readonly clock: Clock;
   readonly log: OracleLog;
@@ -52,23 +58,23 @@ export interface PresenceDeps {
 
 /** Maximum time between announcements, in seconds. Clients ignore nodes that were silent for two days. */
 const ANNOUNCE_SECONDS = 20 * 3_600;
-/** Most announcements of a new offer in an hour: each costs gas, and a faulty machine may come and go. */
+/** Offer changes are rate-limited, because each costs gas and a faulty machine may keep joining and leaving. */
 const CHANGES_AN_HOUR = 6;
 const HOUR_MS = 3_600_000;
 /** Interval between two reads of the node's registration while nothing changes, in milliseconds. */
 const CHECK_MS = 10 * 60_000;
 const RETRY_MS = 10_000;
-/** How old the cluster's numbers in heartbeats and offers may be, milliseconds. */
+/** Maximum age of the capacity data in heartbeats and offers. */
 const LOAD_MS = 20_000;
 
-/** Shows that this node is alive: once a day on the chain, and by heartbeats to its peers. */
+/** Publishes the node's on-chain announcements and its heartbeats. */
 export class Presence {
   private readonly deps: PresenceDeps;
   /** The offer on the chain, when it was read, and the number of payments at that time. */
   private known:
     | { readonly offer: Hex; readonly at: number; readonly payments: number | undefined }
     | undefined;
-  /** When the offer was changed within the last hour. */
+  /** The times of the offer's changes within the last hour. */
   private changes: number[] = [];
 
   constructor(deps: PresenceDeps) {
@@ -76,8 +82,9 @@ export class Presence {
   }
 
   /**
-   * Registers the node at its first start, and later announces changes. Waits for RPC, cluster and gas.
-   * Throws `CONFIG_INVALID` for an invalid offer, or if the configured owner has never owned the node.
+   * Registers the node on its first start, and announces any changes on later starts. Retries until the RPC, the cluster
+   * and gas are available. Throws `CONFIG_INVALID` for an invalid offer, or if the configured owner has never owned the
+   * node.
    */
   async start(signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -112,7 +119,7 @@ export class Presence {
     }
   }
 
-  /** Tells whether there is a reason to ask the chain. */
+  /** Tells whether to reread the registration: after a payment, after an offer change, or when the last read is stale. */
   private async isDue(signal: AbortSignal): Promise<boolean> {
     const { clock, payments } = this.deps;
     const { known } = this;
@@ -188,24 +195,27 @@ export class Presence {
     const { peer, capacity, clock, log, account, instanceId, maySign } = this.deps;
     let seq = 0;
     while (!signal.aborted) {
-      // The time in milliseconds keeps increasing after restarts, so no number is used twice.
+      // Basing the sequence number on the clock keeps it increasing across restarts.
       seq = Math.max(seq + 1, clock.now());
       const issuedAt = clock.now();
       try {
         if (maySign()) {
-          await capacity.read(signal, LOAD_MS).catch(() => undefined); // use the last figures
+          await capacity.read(signal, LOAD_MS).catch(() => undefined); // Fall back to the last known capacity.
           const { address: node } = account;
           await peer.publishHeartbeat({ version: 1, node, instanceId, seq, issuedAt, ...capacity.load() });
         }
       } catch (error) {
-        log.debug({ error: errorFields(error) }, "heartbeat-not-sent"); // the next one is two seconds away
+        log.debug({ error: errorFields(error) }, "heartbeat-not-sent"); // The next heartbeat is due in two seconds.
       }
       await clock.sleep(HEARTBEAT_INTERVAL_MS, signal);
     }
   }
 }
 
-/** Lets a node go on if the `given` owner has handed it over, so that its leases lose nothing. Else throws `CONFIG_INVALID`. */
+/**
+ * Throws `CONFIG_INVALID` unless the `given` owner once owned the node. This lets a node keep serving its leases after an
+ * ownership transfer.
+ */
 export async function requireFormerOwner(
   { reader, deployment, revision = 1 }: Pick<PresenceDeps, "reader" | "deployment" | "revision">,
   node: Address,

@@ -6,7 +6,7 @@ import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import { type LiveQuote, planSlot, type SellingFacts } from "../plan/quote.ts";
 import type { Need } from "../plan/room.ts";
 
-/** Number of bits for the number in a nonce. The slot is in the higher bits. */
+/** A quote's nonce has a counter in this many low bits, and its slot in the bits above. */
 const NUMBER_BITS = 64n;
 /** How long a quote counts as usable after its expiry, in seconds, because blocks may be late. */
 const LATE_SECONDS = 60;
@@ -18,10 +18,13 @@ export interface SlotsDeps {
   readonly journal: Pick<LeaseJournal, "live">;
 }
 
-/** Assigns a nonce to each quote. The first order that uses a slot's number invalidates the other quotes with the same number. */
+/**
+ * Assigns each quote a nonce, which consists of a slot and that slot's counter. The first order to use a nonce invalidates
+ * all other quotes that share it.
+ */
 export class Slots {
   private readonly deps: SlotsDeps;
-  /** Quotes whose nonce is still being read. */
+  /** Quotes that have a slot, but whose nonce is still being read from the chain. */
   private readonly choosing = new Map<string, LiveQuote>();
 
   constructor(deps: SlotsDeps) {
@@ -29,8 +32,8 @@ export class Slots {
   }
 
   /**
-   * Chooses a nonce and hands it to `record`, which must write the quote to the journal at once. Throws `RPC_UNAVAILABLE` if the
-   * slot's next number cannot be read.
+   * Chooses a nonce and passes it to `record`, which must save the quote to the state database synchronously. Throws
+   * `RPC_UNAVAILABLE` if the slot's counter cannot be read.
    */
   async choose<Result>(
     lease: LeaseRef & Pick<Need, "pools"> & { readonly envelope: Need },
@@ -43,7 +46,7 @@ export class Slots {
     const slot = planSlot(need, room, this.liveBut(name));
     this.choosing.set(name, { slot, ...need });
     try {
-      // The contract returns the slot and its next number in one.
+      // The contract returns the complete nonce, with the slot and its counter combined.
       const nonce = await this.deps.reader.read((client) =>
         client.readContract({
           address: this.deps.deployment.taskRegistry,
@@ -58,7 +61,7 @@ export class Slots {
     }
   }
 
-  /** Returns the quotes that can still be used, except those of one lease. */
+  /** Returns the quotes that can still be used, except the one for the lease `name`. */
   private liveBut(name: string): LiveQuote[] {
     const now = this.deps.reader.now();
     const isLive = ({ steps, quote }: LeaseRecord) =>

@@ -6,15 +6,15 @@ import { isHostOf } from "./images.ts";
 interface TagResolverDeps {
   readonly clock: Pick<Clock, "now">;
   readonly imageHosts: readonly string[];
-  /** Default: at public addresses only. */
+  /** Sends requests to registries. The default connects only to public addresses. */
   readonly fetch?: RegistryFetch;
 }
 
-/** Anybody may ask. So that registries do not block the node, it looks up at most this many tags in this time. */
+/** Requests are anonymous, so the node resolves at most this many tags per `KEPT_MS`, or registries might block it. */
 const MAX_TAGS = 30;
 const KEPT_MS = 60_000;
 
-/** Looks up the digests of public images for browsers, at the registries that the node takes images from. */
+/** Resolves public image tags to digests on behalf of browsers. It queries only the registries that the node allows. */
 export class TagResolver {
   private readonly deps: TagResolverDeps;
   private readonly known = new Map<

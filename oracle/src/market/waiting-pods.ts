@@ -1,3 +1,9 @@
+/**
+ * Manages the pods of leases that a client has prepared but not yet ordered. The pods are created and loaded with inputs
+ * in advance, so that the command can start as soon as billing does. Nobody pays for them yet, so they are deleted when
+ * the client stops polling or their capacity is needed. `planWaiting` makes those decisions, and this module applies them.
+ */
+
 import {
   FEATURES,
   type InputLinks,
@@ -21,16 +27,16 @@ import type { Pin } from "../store/store-process.ts";
 
 export interface WaitingPodsDeps {
   readonly driver: Pick<ClusterDriver, "prepare" | "preload" | "tearDown">;
-  /** The newest list of the cluster's leases. Undefined while the API server does not answer. */
+  /** Returns the leases last observed in the cluster, or undefined while the API server is unreachable. */
   readonly seen: () => readonly LeaseObservation[] | undefined;
-  /** The sealed parts that consumers have given. */
+  /** The store of encrypted chunks that consumers have uploaded. */
   readonly blobs: Pick<BlobStore, "add" | "sync" | "pins" | "page" | "forPods">;
-  /** Their inputs from the Internet. */
+  /** Downloads the leases' remote inputs. */
   readonly downloads: Pick<Downloads, "of" | "placed" | "tidy">;
   readonly journal: Pick<LeaseJournal, "live" | "find" | "forget" | "recordFetched">;
-  /** What is free beside hired leases. */
+  /** Returns the capacity that active leases leave free. */
   readonly room: (signal: AbortSignal) => Promise<Pick<SellingFacts, "free" | "owed">>;
-  /** The chain's time, Unix seconds. */
+  /** Returns the chain's time, in Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
   /** Called once for each order whose pods the cluster refuses or cannot start. */
@@ -39,7 +45,7 @@ export interface WaitingPodsDeps {
 
 /** How long a pod may have a problem before the node refuses the order, in seconds. */
 const PROBLEM_SECONDS = 30;
-/** Number of parts that go into the pods before the next are looked up. */
+/** Number of chunks that are copied into the pods in one batch. */
 const LOADED_AT_ONCE = 512;
 
 interface Entry {
@@ -50,23 +56,23 @@ interface Entry {
   problemSince?: number | undefined;
   refused?: Refusal;
   download?: DownloadStanding;
-  /** What the lease has been given, at the last look. */
+  /** The pins that hold the lease's data, as of the last reconcile pass. */
   given?: readonly Pin[];
-  /** How many parts of each pin these pods have, and how many downloaded trees they have opened. */
+  /** What these pods have received so far: the number of chunks from each pin, and the number of downloaded inputs. */
   loaded?: { readonly pods: string; readonly parts: Map<string, number>; trees: number };
-  /** Ends the copies into the pods. */
+  /** Aborts copying data into the pods. */
   readonly gone: AbortController;
 }
 
 /** The state of a waiting lease's pods. */
 export type PodStanding =
-  /** `hasInputs`: all pods have the inputs that the consumer has sent so far. */
+  /** `hasInputs` is true once every pod has all the inputs that the consumer has uploaded so far. */
   | { readonly kind: "ready"; readonly hasInputs: boolean }
   | { readonly kind: "yielding" }
   | { readonly kind: "coming"; readonly doing: string; readonly wantsLinks?: WantedLinks | undefined }
   | { readonly kind: "refused"; readonly refused: Refusal };
 
-/** Creates pods for expected orders, and deletes them when their clients are silent. */
+/** Creates pods for expected orders, and deletes them when the client stops polling. */
 export class WaitingPods {
   private readonly deps: WaitingPodsDeps;
   private readonly entries = new Map<string, Entry>();
@@ -79,22 +85,22 @@ export class WaitingPods {
     this.startedAt = deps.now();
   }
 
-  /** Leases that were prepared but not hired. */
+  /** Returns the leases that have been prepared but not yet ordered. */
   waiting(): LeaseRecord[] {
     return this.deps.journal.live().filter(({ steps }) => !steps.has("hired"));
   }
 
-  /** What the node can do with the agent of `agentImage`. Undefined until a new pod has shown it. */
+  /** Returns the features that the node supports with its `agentImage`, or undefined until a new pod has reported them. */
   features(): readonly string[] | undefined {
     return this.agentFeatures;
   }
 
-  /** Time of the last request of each lease's client, in Unix seconds. After a restart, the time of the start. */
+  /** Returns when the lease's client last polled, in Unix seconds. Defaults to the time at which the daemon started. */
   lastAsked(lease: LeaseRef): number {
     return this.entries.get(leaseName(lease))?.askedAt ?? this.startedAt;
   }
 
-  /** Records that a client still wants its pods, and gets their inputs from the Internet. */
+  /** Records that a client still wants its pods, and starts or continues downloading their remote inputs. */
   async ask(lease: LeaseRecord, inputLinks?: InputLinks): Promise<void> {
     const { downloads, now } = this.deps;
     const entry = this.entryOf(lease);
@@ -104,12 +110,12 @@ export class WaitingPods {
     if (entry.download.kind === "ready") await keepFetched(this.deps, lease, entry.download.trees);
   }
 
-  /** Stops waiting for a lease whose client has moved on. */
+  /** Marks a lease as abandoned by its client. */
   dismiss(lease: LeaseRef): void {
     this.entryOf(lease).askedAt = 0;
   }
 
-  /** Refuses an order whose data is no longer here. */
+  /** Refuses an order whose data has been evicted from the disk. */
   evict(lease: LeaseRef): void {
     this.entryOf(lease).refused = { reason: "disk-full" };
   }
@@ -118,7 +124,7 @@ export class WaitingPods {
     return this.lastAsked(lease) === 0;
   }
 
-  /** Tells whether the consumer had sent anything for a lease at the last look. */
+  /** Tells whether the consumer had uploaded any data for a lease as of the last reconcile pass. */
   hasGiven(lease: LeaseRef): boolean {
     return this.entryOf(lease).given?.some(({ name }) => isUpload(name)) ?? false;
   }
@@ -136,7 +142,7 @@ export class WaitingPods {
     return { kind: "coming", doing: seen?.message ?? progressOf(seen) };
   }
 
-  /** Starts one round: creates missing pods and deletes unwanted ones. Returns before the cluster has finished. */
+  /** Runs one reconcile pass, which creates missing pods and deletes unwanted ones. It does not wait for those operations. */
   async look(signal: AbortSignal): Promise<void> {
     const { journal, now } = this.deps;
     for (const record of this.waiting())
@@ -147,7 +153,7 @@ export class WaitingPods {
     const names = new Set(waiting.map(leaseName));
     for (const [name, { gone }] of this.entries) {
       if (names.has(name)) continue;
-      gone.abort(); // a hired lease gets the rest with its key
+      gone.abort(); // If the lease was ordered, its pods get the remaining data along with the task's key.
       this.entries.delete(name);
     }
     if (seen === undefined) return;
@@ -189,7 +195,7 @@ export class WaitingPods {
     const entry = this.entryOf(record);
     entry.fate = fate;
     this.watch(record, entry, seen);
-    // Pods from before a restart may have the agent of an earlier configuration.
+    // Trust only new pods: those from before a daemon restart may run a different agent image.
     if (entry.isNew === true && seen?.features !== undefined) this.learn(seen.features);
     if (fate === "forget" && seen === undefined) {
       this.deps.journal.forget(record);
@@ -198,7 +204,7 @@ export class WaitingPods {
       if (seen !== undefined) this.tearDown(record, signal);
     } else if (seen === undefined) this.make(record, entry, signal);
     else if (seen.stage === "gone")
-      this.tearDown(record, signal); // a later round creates the pods again
+      this.tearDown(record, signal); // A later pass recreates the pods.
     else if (areWaiting(seen)) this.load(seen, entry, signal);
   }
 
@@ -209,7 +215,7 @@ export class WaitingPods {
     this.agentFeatures = features;
   }
 
-  /** Gives up pods that the cluster cannot start. */
+  /** Refuses the order if the cluster has been unable to start its pods for too long. */
   private watch(lease: LeaseRef, entry: Entry, seen: LeaseObservation | undefined): void {
     const now = this.deps.now();
     // No command has started yet, so a container that has ended has failed to start.
@@ -237,7 +243,7 @@ export class WaitingPods {
     );
   }
 
-  /** Copies arrived inputs into the pods, so that commands start at once when the node is hired. */
+  /** Copies the inputs received so far into the pods, so that the command can start as soon as the order is placed. */
   private load(seen: LeaseObservation, entry: Entry, signal: AbortSignal): void {
     const { driver, blobs, journal, downloads } = this.deps;
     const record = journal.find(seen);
@@ -258,7 +264,7 @@ export class WaitingPods {
         await driver.preload(seen, { names, rank: rankOf(pin) }, parts, until);
         loaded.parts.set(pin, offset + names.length);
       };
-      // During a move, more parts come all the time.
+      // Loop, because chunks keep arriving while a run is being moved from another provider.
       for (let pins = this.missingIn(seen); pins.length > 0; pins = this.missingIn(seen)) {
         await Promise.all(pins.map(send));
         entry.given = await blobs.pins(givenTo(record));
@@ -278,7 +284,7 @@ export class WaitingPods {
     return this.missingIn(seen).length === 0 && trees >= (this.deps.journal.find(seen)?.fetched?.length ?? 0);
   }
 
-  /** The pins of the consumer's uploads that have parts which are not in their pods. */
+  /** Returns the pins of uploads that still have chunks to be copied into the pods. */
   private missingIn(seen: LeaseObservation): readonly Pin[] {
     const { loaded, given = [] } = this.entryOf(seen);
     const countOf = (pin: string) => (loaded?.pods === podsOf(seen) && loaded.parts.get(pin)) || 0;
@@ -289,7 +295,7 @@ export class WaitingPods {
     this.inBackground("pod-not-deleted", lease, () => this.deps.driver.tearDown(lease, signal));
   }
 
-  /** Runs one action at a time for each lease. The next round repeats failed actions. */
+  /** Runs at most one background action per lease. A failed action is retried on the next reconcile pass. */
   private inBackground(failure: string, { taskId, index }: LeaseRef, work: () => Promise<void>): void {
     const name = leaseName({ taskId, index });
     if (this.busy.has(name)) return;
@@ -307,10 +313,13 @@ export class WaitingPods {
   }
 }
 
-/** The order need not wait for the kubelet's report: an agent that is ready has its image, and has found its GPUs. */
+/**
+ * Tells whether a lease's pods are ready. The agent's report counts without waiting for the kubelet's, because a ready
+ * agent has its image and has detected its GPUs.
+ */
 const areWaiting = ({ stage, isReadyEarly }: LeaseObservation) => stage === "ready" || isReadyEarly === true;
 
-/** Identifies the current pods, because a replacement has no inputs yet. */
+/** Returns a key that changes when a pod is replaced, because a new pod needs its inputs loaded again. */
 const podsOf = ({ workers }: LeaseObservation) => workers.map(({ podUid }) => podUid).join();
 
 function progressOf(seen: LeaseObservation | undefined): string {

@@ -12,11 +12,11 @@ interface Parts {
   readonly store: BlobStore;
   readonly policy: ReadPolicy;
   readonly count: CountPeer;
-  /** Limits the number of parts in memory. */
+  /** Limits the number of chunks held in memory. */
   readonly memory: Shares;
 }
 
-/** Serves `put`: accepts a part if the node lacks it, and sends a second answer when the part is on disk. */
+/** Handles a chunk upload. If the chunk is missing, it first asks for the bytes, then confirms once they are on disk. */
 export function servePut({ store, policy, count, memory }: Parts) {
   return async (request: RequestOf<"put">, call: Call): Promise<void> => {
     const { digest, size } = request;
@@ -43,7 +43,7 @@ export function servePut({ store, policy, count, memory }: Parts) {
   };
 }
 
-/** Serves `get`. */
+/** Handles a chunk download: sends the size and then the bytes of a chunk that the caller may read. */
 export function serveGet({ store, count, memory }: Parts) {
   return async ({ digest }: RequestOf<"get">, call: Call): Promise<void> => {
     const { caller, stream } = call;

@@ -5,19 +5,19 @@ import type { Standing } from "./limits/pools.ts";
 import type { PeerContext } from "./options.ts";
 import { registeredNode } from "./remote.ts";
 
-/** How long to cache whether a consumer is a customer, in milliseconds. */
+/** How long to cache whether a consumer is a customer, meaning that it has a lease here or an escrow balance. */
 const LOOK_MS = 15_000;
 
 interface Link {
   readonly consumer: Address;
-  /** True if the client has features that this release lacks. */
+  /** True if the client has features that this Dekuper version lacks. */
   readonly isNewer: boolean;
   isCustomer: boolean;
   lookedAt: number;
   looking?: Promise<void>;
 }
 
-/** Records which consumers the connected peers act for, and whether they are customers. */
+/** Tracks which consumer each peer has signed in as, and whether that consumer is a customer (has a lease or a balance). */
 export class Callers {
   private readonly context: PeerContext;
   private readonly onCustomer: (peer: PeerId) => void;
@@ -29,7 +29,7 @@ export class Callers {
     this.onCustomer = onCustomer;
   }
 
-  /** Links a peer to a consumer. Throws `NOT_ALLOWED` unless the consumer's key has signed the peer id. */
+  /** Signs a peer in as a consumer. Throws `NOT_ALLOWED` unless the consumer's key has signed the peer id. */
   async hello(
     peer: PeerId,
     { consumer, signature, features }: RequestOf<"hello">,
@@ -37,13 +37,13 @@ export class Callers {
   ): Promise<void> {
     if ((await linkSigner(this.context.deployment, peer.toString(), signature)) !== consumer)
       throw new DekuperError("NOT_ALLOWED", `The link's signature is not one of ${consumer} for this peer.`);
-    if (signal.aborted) return; // if the peer has disconnected, nothing would delete its link
+    if (signal.aborted) return; // The peer may have disconnected, and then its session would never be deleted.
     const link = { consumer, isNewer: isNewerRelease(features), isCustomer: false, lookedAt: 0 };
     this.links.set(peer.toString(), link);
     void this.look(peer, link);
   }
 
-  /** Forgets a peer without a connection. */
+  /** Deletes the session of a peer that has disconnected. */
   forget(peer: PeerId): void {
     this.links.delete(peer.toString());
   }
@@ -52,19 +52,19 @@ export class Callers {
     return this.links.get(peer.toString())?.consumer;
   }
 
-  /** Tells whether a peer acts for a customer. Unlike `rank`, it waits for the chain. */
+  /** Tells whether a peer is signed in as a customer. Unlike `rank`, it waits for the balance check. */
   async isCustomer(peer: PeerId): Promise<boolean> {
     const link = this.links.get(peer.toString());
     if (link !== undefined) await this.look(peer, link);
     return link?.isCustomer === true;
   }
 
-  /** Tells whether a peer has said that it runs a newer release. */
+  /** Tells whether a peer has reported that it runs a newer Dekuper version. */
   isNewer(peer: PeerId): boolean {
     return this.links.get(peer.toString())?.isNewer === true;
   }
 
-  /** Returns the pool and the owner whose limits apply to a peer. */
+  /** Returns a peer's trust level, and the account or host that its usage is counted against. */
   rank(peer: PeerId, host: string): { readonly standing: Standing; readonly owner: string } {
     const node = registeredNode(peer, this.context.directory);
     if (node !== undefined) return { standing: "node", owner: node.node };
@@ -88,7 +88,7 @@ export class Callers {
         if (isNews && this.links.get(peer.toString()) === link) this.onCustomer(peer);
       },
       () => {
-        link.lookedAt = 0; // the next request looks again
+        link.lookedAt = 0; // Retry on the next request.
       },
     );
     return link.looking;

@@ -1,3 +1,9 @@
+/**
+ * The server side of the node's peer-to-peer API. Each kind of request has its own libp2p protocol, called a channel, and
+ * each request uses one stream. Anybody can connect, so the server applies the caller's stream and rate limits before it
+ * reads a request, and checks the caller's role before it runs the handler.
+ */
+
 import {
   type ChannelKind,
   channels,
@@ -29,7 +35,7 @@ import { serveSession } from "./session-channels.ts";
 
 type Serve<Kind extends ChannelKind> = (request: RequestOf<Kind>, call: Call) => Promise<void>;
 
-/** Prices of expensive requests, in ordinary requests. A signature takes milliseconds. */
+/** How many ordinary requests each expensive one counts as for rate limiting. A signature alone takes milliseconds. */
 const PRICES: Partial<Record<ChannelKind, number>> = {
   hello: 8,
   offer: 2,
@@ -39,17 +45,17 @@ const PRICES: Partial<Record<ChannelKind, number>> = {
   grant: 8,
   resolve: 16,
 };
-/** Time for the peer to close the stream after the last byte, in milliseconds, and maximum number of bytes that it may still send. */
+/** How long the peer has to close the stream after the response has been sent. */
 const LINGER_MS = 5_000;
 const LINGER_BYTES = 4 * 1024 * 1024;
 
-/** Serves all channels: applies the limits, reads requests, and turns errors into answers. */
+/** Serves all channels: applies the limits, parses requests, and turns errors into error responses. */
 export class ChannelServer {
   private readonly context: PeerContext;
   private readonly callers: Callers;
   private readonly pools: Pools;
   private readonly onRequest: (peer: PeerId) => void;
-  /** The channels that need more than one of `answers`. */
+  /** Handlers that need the stream or the peer itself. All other requests go to `context.answers`. */
   private readonly serving: { readonly [Kind in Exclude<ChannelKind, AnsweredKind>]: Serve<Kind> };
 
   constructor(
@@ -86,7 +92,7 @@ export class ChannelServer {
     };
   }
 
-  /** A libp2p stream handler for a channel of `protocol/`. */
+  /** Returns the libp2p stream handler for one kind of request. */
   handler(kind: ChannelKind): (stream: Stream, connection: Connection) => void {
     const special = (this.serving as Partial<Record<ChannelKind, unknown>>)[kind];
     const serve = (special ?? this.answer(kind as AnsweredKind)) as Serve<ChannelKind>;
@@ -98,7 +104,7 @@ export class ChannelServer {
       });
   }
 
-  /** Reads one request from a stream, within the caller's limits. `price`: number of requests that it counts as, 1 by default. */
+  /** Reads and serves one request from a stream, within the caller's limits. `price` is its rate limit cost, 1 by default. */
   take(
     raw: Stream,
     connection: Connection,
@@ -135,7 +141,7 @@ export class ChannelServer {
       .then(() => linger(stream));
   }
 
-  /** Parses a request. If a newer client sent one that cannot be read, the error says who must upgrade. */
+  /** Parses a request. If that fails and the client is newer than this node, the error says that the node needs an upgrade. */
   private read(kind: ChannelKind, frame: Uint8Array, peer: PeerId): RequestOf<ChannelKind> {
     try {
       return decodeRequest(kind, frame);
@@ -170,7 +176,7 @@ function requireCaller(kind: ChannelKind, { consumer, node }: Caller): void {
     throw new DekuperError("NOT_ALLOWED", `Only registered nodes send ${kind} requests.`);
 }
 
-/** Closes our direction and gives the peer time to read the answer, which a reset would discard. */
+/** Half-closes the stream and gives the peer time to read the response, which an immediate reset would discard. */
 async function linger(stream: FramedStream): Promise<void> {
   try {
     await stream.end();

@@ -14,12 +14,12 @@ const DIAL_TIMEOUT_MS = 10_000;
 /** Maximum number of addresses to try for one node. */
 const MAX_ADDRESSES = 16;
 
-/** The peer id that follows from a node's registered key. */
+/** Derives a node's libp2p peer id from its registered public key. */
 export function peerIdOfNode(node: DirectoryNode): PeerId {
   return peerIdFromPublicKey(publicKeyFromRaw(compressedPublicKey(node.publicKey)));
 }
 
-/** Returns a node's addresses with the peer id of its registered key. Ignores invalid ones. */
+/** Returns a node's dialable addresses, with its peer id appended. Skips invalid addresses. */
 export function addressesOfNode(node: DirectoryNode, more: readonly string[] = []): Multiaddr[] {
   const id = peerIdOfNode(node).toString();
   return [...node.multiaddrs, ...more].slice(0, MAX_ADDRESSES).flatMap((text) => {
@@ -31,7 +31,7 @@ export function addressesOfNode(node: DirectoryNode, more: readonly string[] = [
   });
 }
 
-/** Keeps connections to registered nodes. Tries the addresses in the registry first, then those from other nodes. */
+/** Maintains connections to registered nodes. It tries the registry's addresses first, then those that peers reported. */
 export class Dialer {
   private readonly context: PeerContext;
   private readonly hints: (node: Address) => readonly string[];
@@ -43,7 +43,7 @@ export class Dialer {
     this.hints = hints;
   }
 
-  /** Dials some of the missing registered nodes, in random order, to spread the connections evenly. */
+  /** Dials some of the registered nodes that are not connected, chosen at random to spread connections evenly. */
   tick(libp2p: Libp2p, nowMs: number): void {
     const { directory, self, limits } = this.context;
     const connected = new Set(connectedPeers(libp2p).map(addressOfPeer));
@@ -55,7 +55,7 @@ export class Dialer {
     const due = missing.filter(({ node }) => (this.failures.get(node)?.nextAt ?? 0) <= nowMs);
     for (let count = 0; count < free && due.length > 0; count++) {
       const [node] = due.splice(Math.floor(Math.random() * due.length), 1);
-      if (node !== undefined) void this.dial(libp2p, node).catch(() => undefined); // tried again after a while
+      if (node !== undefined) void this.dial(libp2p, node).catch(() => undefined); // A failed dial is retried after a backoff.
     }
   }
 

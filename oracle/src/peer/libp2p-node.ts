@@ -22,12 +22,12 @@ import type { ReservationStore } from "./reach/reservations.ts";
 import type { TlsCertificate } from "./reach/tls-certificate.ts";
 import { webRtcTransports } from "./reach/webrtc.ts";
 
-/** Far above our own limits: libp2p's would refuse newcomers, while ours make room for them. */
+/** Set far above the daemon's own limits, because libp2p would refuse new connections where the daemon evicts idle ones. */
 const MAX_CONNECTIONS = 4096;
 const PING_MS = 30_000;
-/** libp2p's own limits of a circuit mark it as relayed. `RelayMeter` has the real ones. */
+/** These nominal limits only make libp2p mark a connection as relayed. `RelayMeter` enforces the real ones. */
 const CIRCUIT = { defaultDurationLimit: 24 * 3_600_000, defaultDataLimit: 2n ** 50n };
-/** Unsent bytes at which a stream is reset: libp2p's relay does not slow down a sender whose partner has stopped reading. */
+/** A stream is reset when this much data is buffered, because libp2p's relay applies no backpressure to the sender. */
 const MAX_UNSENT_BYTES = 32 * 2 ** 20;
 
 export type DekuperLibp2p = Libp2p<{ pubsub: GossipSub }>;
@@ -35,9 +35,12 @@ export type DekuperLibp2p = Libp2p<{ pubsub: GossipSub }>;
 export interface DaemonLibp2p {
   readonly libp2p: DekuperLibp2p;
   readonly reservations: ReservationStore;
-  /** Returns the listeners' multiaddrs. libp2p's own list lacks public ones until AutoNAT confirms them, which a small market cannot. */
+  /**
+   * Returns the addresses that the node listens on. libp2p's own list omits public addresses until AutoNAT confirms them,
+   * which a small market has too few peers to do.
+   */
   listening(): string[];
-  /** Lets the WebSocket ports speak TLS too. */
+  /** Enables TLS on the WebSocket ports, alongside plain connections. */
   useCertificate(certificate: TlsCertificate): void;
 }
 
@@ -48,7 +51,7 @@ interface Parts {
   readonly onCircuit: (stream: Stream, connection: Connection) => void;
 }
 
-/** libp2p as Dekuper's daemon uses it: TCP, WebSockets, WebRTC, noise, yamux, gossipsub, a metered relay and DCUtR. */
+/** Creates the daemon's libp2p instance: TCP, WebSockets, WebRTC, noise, yamux, gossipsub, a metered relay and hole punching. */
 export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Promise<DaemonLibp2p> {
   const webRtc = await webRtcTransports(options);
   const listen = options.listen.filter((address) => webRtc.length > 0 || !address.includes("/webrtc"));
@@ -78,7 +81,7 @@ export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Pr
       maxIncomingPendingConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: Number.MAX_SAFE_INTEGER,
       inboundUpgradeTimeout: options.limits.handshakeMs,
-      reconnectRetries: 0, // our dialer does it
+      reconnectRetries: 0, // `Dialer` handles reconnection.
       maxParallelDials: 16,
     },
     services: {
@@ -98,7 +101,10 @@ export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Pr
   return { libp2p, ...(await inner.promise) };
 }
 
-/** Shows the relay's streams to `watch` first. libp2p 3.3's own middleware calls a handler once more with each stream. */
+/**
+ * Passes each relay stream to `watch` before its handler. The middleware of libp2p 3.3 is unsuitable, because every stream
+ * adds another call of the handler.
+ */
 function watched(
   components: CircuitRelayServerComponents,
   watch: Parts["onCircuit"],

@@ -2,7 +2,10 @@ import { DekuperError, encodeAnswer, MAX_LOG_FRAME_BYTES, type RequestOf } from 
 import type { Call } from "./call.ts";
 import type { PeerContext } from "./options.ts";
 
-/** Serves `logs`: frames from a byte offset on. An empty frame marks the end, so that a client notices a connection that was cut. */
+/**
+ * Streams a worker's log from a byte offset. An empty frame marks the end, so that the client can detect a dropped
+ * connection.
+ */
 export function serveLogs({ logStore: store, readPolicy: policy, count }: PeerContext) {
   return async (request: RequestOf<"logs">, { caller, stream, touch }: Call): Promise<void> => {
     const { taskId, index, rank, offset, follow } = request;
@@ -20,7 +23,8 @@ export function serveLogs({ logStore: store, readPolicy: policy, count }: PeerCo
       }
       await stream.writeFrame(new Uint8Array());
     } catch (error) {
-      // The client would read an error message as part of the log now. The missing end shows the error.
+      // Reset the stream, because the client would read an error message as log data. The missing end frame signals the
+      // failure.
       stream.abort(error instanceof Error ? error : new Error(String(error)));
     }
   };

@@ -7,14 +7,14 @@ import type { Allowance, Standing } from "./limits/pools.ts";
 import type { Answers, ReadPolicy, Sessions } from "./peer.ts";
 import type { TlsFiles } from "./reach/tls-certificate.ts";
 
-/** Events with fields. pino's loggers fit. */
+/** A structured logger, compatible with pino. */
 export interface PeerLog {
   debug(fields: object, event: string): void;
   info(fields: object, event: string): void;
   warn(fields: object, event: string): void;
 }
 
-/** Counters of the peer layer. */
+/** The peer-to-peer layer's metric counters, with their descriptions. */
 export const peerCounters = {
   heartbeats_accepted: "Heartbeats of registered nodes that counted",
   heartbeats_ignored: "Heartbeats dropped without a penalty (late, overtaken, too frequent)",
@@ -35,23 +35,26 @@ export const peerCounters = {
 export type PeerCounter = keyof typeof peerCounters;
 export type CountPeer = (counter: PeerCounter, by?: number) => void;
 
-/** Limits for this node's services to others. */
+/** Limits on the resources that peers can use on this node. */
 export interface PeerLimits extends Readonly<Record<Standing, Allowance>> {
-  /** New inbound connections of one host: at once, and then per second. */
+  /** The rate limit for new inbound connections from one host. */
   readonly newConnections: { readonly burst: number; readonly perSecond: number };
-  /** Maximum time that a customer's or node's request waits for its turn, in milliseconds. Strangers' requests do not wait. */
+  /** Maximum delay for a rate-limited request from a customer or node. Anonymous requests are refused instead of delayed. */
   readonly requestWaitMs: number;
   /** Time in which an inbound connection must finish its handshake, in milliseconds. */
   readonly handshakeMs: number;
-  /** How long a request may take to arrive, milliseconds. */
+  /** Timeout for receiving a request, in milliseconds. */
   readonly headerMs: number;
-  /** Time after which an idle channel is closed, in milliseconds. */
+  /** Time after which an idle stream is closed, in milliseconds. */
   readonly streamIdleMs: number;
-  /** Maximum number of parts of up to 8 MiB in memory. */
+  /** Maximum number of chunks held in memory. Each is up to 8 MiB. */
   readonly partsInMemory: number;
   /** Number of registered nodes that this node dials. */
   readonly dialedNodes: number;
-  /** Most live nodes that all send a heartbeat every two seconds for a peer of release 0.1.0. Beyond, only its neighbours do. */
+  /**
+   * Up to this many live nodes, all of them send a heartbeat every two seconds while a Dekuper 0.1.0 peer is listening. In
+   * a larger market, only the nodes connected to that peer do.
+   */
   readonly releasedBeatNodes: number;
 }
 export const DEFAULT_PEER_LIMITS: PeerLimits = {
@@ -87,15 +90,18 @@ export interface PeerNodeOptions {
   readonly listen: readonly string[];
   /** Multiaddrs to announce besides those listened on, such as a public address behind NAT. */
   readonly announce?: readonly string[];
-  /** When to be reached through other nodes [auto: without a public address], and how many bytes of files to relay for them in a day [0]. */
+  /**
+   * `use` says when to accept connections through relays (default `auto`: if the node has no public address).
+   * `filesPerDay` is how many bytes of files this node relays for others each day (default 0).
+   */
   readonly relay?: { readonly use: "auto" | "always" | "never"; readonly filesPerDay: number };
-  /** If set, the router is asked to open the ports of `listen`, and these. */
+  /** If set, the node asks the router by UPnP to forward the ports in `listen` and `tcpPorts`. */
   readonly upnp?: { readonly tcpPorts: readonly number[] } | undefined;
-  /** If set, the node speaks WebRTC. The file is made at the first start. */
+  /** Enables WebRTC. The certificate file is created on the first start. */
   readonly webRtc?: { readonly certificateFile: string; readonly iceServers: { urls: string }[] } | undefined;
   readonly tls?: TlsFiles | undefined;
   readonly deployment: Deployment;
-  /** `lookUp` reads the registry now. */
+  /** The registered nodes. `lookUp` bypasses the cache and reads the on-chain registry. */
   readonly directory: PeerDirectory & {
     readonly lookUp: (node: Address) => Promise<DirectoryNode | undefined>;
   };
@@ -105,17 +111,17 @@ export interface PeerNodeOptions {
   readonly logStore: LogStore;
   readonly readPolicy: ReadPolicy;
   readonly log: PeerLog;
-  /** Milliseconds. */
+  /** The source of the current time, in milliseconds. */
   readonly clock?: { now(): number };
   readonly count?: CountPeer;
   readonly limits?: Partial<PeerLimits>;
-  /** Interval between dials of missing connections, in milliseconds [3000]. */
+  /** How often to dial nodes that are not connected, in milliseconds. Default: 3000. */
   readonly dialIntervalMs?: number;
-  /** Interval between `peers` requests to a connected node, in milliseconds [30000]. */
+  /** How often to ask a connected node for its peers, in milliseconds. Default: 30,000. */
   readonly exchangeIntervalMs?: number;
 }
 
-/** What all parts of the peer layer share: the options with their defaults, and the node's identity. */
+/** The context that the peer-to-peer components share: the options with defaults applied, and the node's identity. */
 export interface PeerContext extends PeerNodeOptions {
   readonly self: Address;
   readonly key: PrivateKey;

@@ -14,10 +14,10 @@ import type { Grant } from "../store/store-process.ts";
 import type { CountPeer } from "./options.ts";
 import type { ReadPolicy } from "./peer.ts";
 
-/** The lease for which parts come. `rank`: the only worker that needs them. */
+/** The lease that chunks are uploaded for. `rank` is set if only one worker needs them. */
 type Sent = LeaseRef & { readonly rank?: number | undefined };
 
-/** Returns a consumer who has money here. Throws `INSUFFICIENT_FUNDS` for others. */
+/** Returns the consumer if it has an escrow balance or a lease here. Otherwise throws `INSUFFICIENT_FUNDS`. */
 export async function requireCustomer(policy: ReadPolicy, consumer: Address | undefined): Promise<Address> {
   if (consumer !== undefined && (await policy.isCustomer(consumer))) return consumer;
   throw new DekuperError(
@@ -27,26 +27,26 @@ export async function requireCustomer(policy: ReadPolicy, consumer: Address | un
 }
 
 export interface PartDeskOptions {
-  /** Default: every address of this machine. */
+  /** The address to listen on. Default: all addresses of this machine. */
   readonly host?: string | undefined;
-  /** 0: any free one. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly store: BlobStore;
   readonly policy: ReadPolicy;
   readonly count: CountPeer;
 }
 
-/** Gives out the tickets of the store's HTTPS server. */
+/** Controls access to the chunk store's HTTPS server by issuing access tickets. */
 export interface PartDesk {
   readonly port: number;
   /**
-   * Returns a ticket for a consumer, or one with which another node may read one tree of the consumer's. Throws `INSUFFICIENT_FUNDS`
-   * if the consumer has no money in the market.
+   * Issues an access ticket for a consumer. With `tree`, the ticket lets another node read just that tree of the
+   * consumer's chunks. Throws `INSUFFICIENT_FUNDS` if the consumer has neither an escrow balance nor a lease here.
    */
   access(consumer: Address | undefined, tree?: Digest): Promise<AnswerOf<"parts">>;
-  /** Lets one connection of a consumer through to an agent's `HOST:PORT`. */
+  /** Sets up forwarding of one connection from a consumer to a pod agent's `HOST:PORT`. */
   route(consumer: Address, address: string): Promise<Pick<AnswerOf<"ssh">, "port" | "serverName">>;
-  /** Gets parts for a lease from another node, unless they are here. Throws `PEER_UNREACHABLE` or `BLOB_NOT_FOUND`. */
+  /** Copies a lease's missing chunks from another node. Throws `PEER_UNREACHABLE` or `BLOB_NOT_FOUND`. */
   copy(
     consumer: Address | undefined,
     request: RequestOf<"copy">,
@@ -55,7 +55,7 @@ export interface PartDesk {
   ): Promise<void>;
 }
 
-/** Lets the store serve parts. The daemon only decides what is stored and who may read it. Throws `PORT_TAKEN`. */
+/** Starts the chunk server. The store process moves the data, and the daemon only authorizes it. Throws `PORT_TAKEN`. */
 export async function openPartDesk(options: PartDeskOptions): Promise<PartDesk> {
   const { host = "", store, policy, count } = options;
   const grant = async (consumer: Address | undefined, sent: Sent, size: number): Promise<Grant> =>

@@ -1,3 +1,9 @@
+/**
+ * The daemon's peer-to-peer layer, through which clients and other nodes talk to it. It combines the request server,
+ * connection limits, heartbeat gossip, dialing and NAT traversal on one libp2p instance. Every connection is authenticated
+ * by the peer's key, which is enough to recognize a registered node.
+ */
+
 import {
   type AnswerOf,
   addressOfPublicKey,
@@ -37,12 +43,12 @@ const DIAL_INTERVAL_MS = 3_000;
 const EXCHANGE_INTERVAL_MS = 30_000;
 const MAX_STREAMS_PER_CONNECTION = 64;
 
-/** Creates the oracle's libp2p node. It does nothing before `start`. */
+/** Creates the daemon's libp2p node. It does nothing until `start` is called. */
 export function createPeerNode(options: PeerNodeOptions): PeerNode {
   return new PeerNode(options);
 }
 
-/** The oracle's libp2p node. Its identity is the operator's key: its peer id is its chain address. */
+/** The daemon's libp2p node. Its peer id and its chain address are both derived from the operator key. */
 export class PeerNode {
   private readonly context: PeerContext;
   readonly peerId: string;
@@ -87,7 +93,7 @@ export class PeerNode {
     return this.reach?.now ?? { announce: this.context.announce ?? [], isPublic: false, relays: [] };
   }
 
-  /** Starts from the relays of the offer on the chain. */
+  /** Reuses the relays that the node's on-chain offer lists. */
   resumeRelays(relays: readonly Address[]): void {
     this.reach?.resume(relays);
   }
@@ -146,12 +152,12 @@ export class PeerNode {
     return this.running === undefined ? [] : this.nodesOf(this.running).map(({ node }) => node);
   }
 
-  /** Asks another registered node. Throws the node's error, or `PEER_UNREACHABLE`. */
+  /** Sends a `link` request to another registered node. Throws that node's error, or `PEER_UNREACHABLE`. */
   ask(node: Address, request: RequestOf<"link">, signal: AbortSignal): Promise<AnswerOf<"link">> {
     return this.call(node, "link", request, signal);
   }
 
-  /** `ask` on any channel between nodes. */
+  /** Like `ask`, but for any kind of request between nodes. */
   async call<Kind extends "link" | "ping">(
     node: Address,
     kind: Kind,
@@ -172,7 +178,7 @@ export class PeerNode {
     }
   }
 
-  /** Call it every two seconds. The larger the market, the fewer of these heartbeats it sends. */
+  /** Submits a heartbeat. Call it every two seconds. The larger the market, the fewer heartbeats are actually sent. */
   async publishHeartbeat(heartbeat: Heartbeat): Promise<void> {
     if (this.running === undefined) throw new DekuperError("INTERNAL", "The peer node is not started.");
     await this.gossip.publish(this.running.services.pubsub, heartbeat);
@@ -182,12 +188,12 @@ export class PeerNode {
     return this.gossip.presence();
   }
 
-  /** Returns when a node's last heartbeat arrived, in Unix milliseconds. See `heartbeatIntervalMs` for the time between two. */
+  /** Returns when a node's last heartbeat arrived, in Unix milliseconds. See `heartbeatIntervalMs` for how often they come. */
   lastHeardAt(node: Address): number | undefined {
     return this.gossip.lastHeardAt(node);
   }
 
-  /** Connects to a registered node, and returns the host behind the connection. Throws `PEER_UNREACHABLE`. */
+  /** Connects to a registered node, and returns the remote host of a direct connection. Throws `PEER_UNREACHABLE`. */
   async hostOf(node: Address, signal: AbortSignal): Promise<string> {
     const { libp2p, peer } = await this.connect(node, signal);
     for (const { remoteAddr } of libp2p.getConnections(peer)) {

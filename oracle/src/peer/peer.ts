@@ -15,11 +15,11 @@ export type { DirectoryNode, PeerDirectory, Presence };
 
 /** The client at the other end of a request. */
 export interface Caller {
-  /** The consumer whose spending key signed the link (`hello`). */
+  /** The consumer that the connection has signed in as, by a `hello` request signed with its spending key. */
   readonly consumer?: Address | undefined;
   /** The registered node that the peer authenticated as. */
   readonly node?: Address | undefined;
-  /** Aborts when the stream is gone. */
+  /** Fires when the request's stream closes. */
   readonly signal: AbortSignal;
 }
 
@@ -29,7 +29,10 @@ export type AnsweredKind = Exclude<
   SessionKind | "hello" | "allowance" | "heartbeats" | "logs" | "put" | "get"
 >;
 
-/** Answers requests. For kinds with caller "consumer" or "node", this field of `caller` is set. */
+/**
+ * A handler for each kind of request. If a kind is restricted to consumers or nodes, `caller.consumer` or `caller.node` is
+ * set.
+ */
 export type Answers = {
   readonly [Kind in AnsweredKind]: (request: RequestOf<Kind>, caller: Caller) => Promise<AnswerOf<Kind>>;
 };
@@ -37,18 +40,24 @@ export type Answers = {
 /** The requests that open a session with a worker. */
 export type SessionKind = "shell" | "dial";
 
-/** Opens sessions. The streams carry the frames of `WorkerSession`, and end with the caller's signal. */
+/**
+ * Handlers that open a session with a worker. Each stream carries `WorkerSession` frames, and ends when the caller's
+ * signal fires.
+ */
 export type Sessions = {
   readonly [Kind in SessionKind]: (request: RequestOf<Kind>, caller: Caller) => Promise<Duplex>;
 };
 
-/** Decides which consumers may read logs and store parts. */
+/** Decides which consumers may read logs and store chunks. */
 export interface ReadPolicy {
-  /** The consumer of a lease that this node remembers. */
+  /** Returns a lease's consumer, or undefined if the node has no record of the lease. */
   consumerOf(lease: LeaseRef): Address | undefined;
-  /** Tells whether a consumer has free money in the escrow or a lease here. Strangers cannot take such a customer's places. */
+  /**
+   * Tells whether a consumer has an escrow balance or a lease here. Anonymous peers cannot evict such a customer's
+   * connections.
+   */
   isCustomer(consumer: Address): Promise<boolean>;
-  /** Lets a consumer send `size` bytes for a lease. Throws `NOT_FOUND`, `BLOB_QUOTA` or `DISK_FULL`. */
+  /** Authorizes a consumer to upload `size` bytes for a lease. Throws `NOT_FOUND`, `BLOB_QUOTA` or `DISK_FULL`. */
   grant(
     consumer: Address,
     sent: LeaseRef & { readonly rank?: number | undefined },

@@ -4,11 +4,14 @@ import { peerIdFromString } from "@libp2p/peer-id";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import type { Address } from "viem";
 
-/** Maximum number of cached addresses. Computing one takes half a millisecond, and limits and scores need them all the time. */
+/**
+ * Addresses are cached because deriving one takes half a millisecond, and rate limiting and peer scoring need them
+ * constantly.
+ */
 const MAX_REMEMBERED = 16_384;
 const addresses = new Map<string, Address | undefined>();
 
-/** The chain address of a peer, or of a peer id as text; undefined if its key is of another kind. */
+/** Derives a peer's chain address from its peer id. Returns undefined if its key is not secp256k1. */
 export function addressOfPeer(peer: PeerId | string): Address | undefined {
   const text = peer.toString();
   if (addresses.has(text)) return addresses.get(text);
@@ -35,7 +38,7 @@ export function registeredNode(
   return address === undefined ? undefined : directory.find(address);
 }
 
-/** The IPv4 address, the IPv6 /64 (one subscriber's), or the relay that a connection comes from. */
+/** Identifies a connection's source: its IPv4 address, its IPv6 /64 prefix (one subscriber's range), or its relay. */
 export function hostOf(address: Multiaddr): string {
   const parts = address.getComponents();
   if (parts.some((part) => part.name === "p2p-circuit"))

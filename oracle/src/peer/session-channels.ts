@@ -5,11 +5,14 @@ import type { Call } from "./call.ts";
 import type { CountPeer } from "./options.ts";
 import type { SessionKind, Sessions } from "./peer.ts";
 
-/** Maximum silence in a session. It is long, because a user may type nothing for hours. libp2p's pings detect lost clients. */
+/** The idle timeout is long because a user may type nothing for hours. libp2p's pings detect lost clients. */
 const QUIET_MS = 24 * 3_600_000;
 const PIECE_BYTES = 64 * 1024;
 
-/** Serves `shell` and `dial`: forwards frames between client and pod unchanged, until the pod ends the session. */
+/**
+ * Handles shell and port-forwarding sessions. It relays frames between client and pod unchanged, until the pod ends the
+ * session.
+ */
 export function serveSession<Kind extends SessionKind>(kind: Kind, sessions: Sessions, count: CountPeer) {
   return async (request: RequestOf<Kind>, { caller, stream, touch }: Call): Promise<void> => {
     const pod = await sessions[kind](request, caller);
@@ -20,7 +23,7 @@ export function serveSession<Kind extends SessionKind>(kind: Kind, sessions: Ses
     };
     stream.idleMs = QUIET_MS;
     const sent = passOn(stream, pod, moved, AbortSignal.any([caller.signal, over.signal])).catch(() => {
-      pod.destroy(); // the client is gone, so the command ends
+      pod.destroy(); // The client has disconnected, so end the command.
     });
     try {
       await stream.writeFrame(encodeAnswer(kind, {} as AnswerOf<Kind>, stream));
@@ -29,7 +32,8 @@ export function serveSession<Kind extends SessionKind>(kind: Kind, sessions: Ses
         moved(bytes);
       }
     } catch (error) {
-      // The client would read an error message as a frame now. The missing end frame shows the error.
+      // Reset the stream, because the client would read an error message as session data. The missing end frame signals the
+      // failure.
       stream.abort(error instanceof Error ? error : new Error(String(error)));
     } finally {
       over.abort();

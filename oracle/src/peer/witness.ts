@@ -3,16 +3,19 @@ import type { Address } from "viem";
 import type { Caller } from "./peer.ts";
 import type { PeerNode } from "./peer-node.ts";
 
-/** Time for which a heartbeat shows that its sender is alive, in milliseconds. */
+/** A node counts as alive for this long after a heartbeat. */
 const HEARD_MS = 10_000;
 const PING_MS = 5_000;
-/** Time for which a node that has announced a restart does not count as gone, in milliseconds. */
+/** A node that has announced a restart is not reported as down for this long. */
 const RESTART_MS = 300_000;
 const FAREWELL_MS = 1_000;
 
 type Peer = Pick<PeerNode, "call" | "connectedNodes" | "lastHeardAt">;
 
-/** Tells consumers whether another node is gone, as the indirect probes of SWIM do. A client alone cannot tell that from a fault of its own line. */
+/**
+ * Probes another node on a consumer's behalf, like the indirect probes of the SWIM protocol. On its own, a client cannot
+ * tell a failed node from a fault in its own connection.
+ */
 export class Witness {
   private readonly peer: () => Peer;
   private readonly restartsAt = new Map<Address, number>();
@@ -21,12 +24,12 @@ export class Witness {
     this.peer = peer;
   }
 
-  /** Returns the nodes that clients can ask about this one. */
+  /** Returns the peers that clients can ask to probe this node. */
   own(): Address[] {
     return this.peer().connectedNodes().toSorted().slice(0, MAX_WITNESSES);
   }
 
-  /** Tells them that this daemon stops on purpose, as for an upgrade. */
+  /** Tells the peers that probe this node that it is stopping on purpose, such as for an upgrade. */
   async announceRestart(): Promise<void> {
     const signal = AbortSignal.timeout(FAREWELL_MS);
     await Promise.allSettled(

@@ -5,15 +5,18 @@ import { z } from "zod";
 import { diskError } from "../journal/database.ts";
 
 const drainSchema = z.object({
-  /** Unix time at which the commands that still run are ended. If missing, they run to their own end. */
+  /** The deadline at which running commands are stopped, as a Unix time. Without one, they run to completion. */
   by: z.int().min(0).optional(),
 });
-/** The owner's wish to sell nothing. It is a file in the state folder, so it outlasts restarts, and needs no open port. */
+/**
+ * The provider's request to stop taking orders. It is a file in the state folder, so it survives restarts and needs no
+ * open port.
+ */
 export type Drain = z.output<typeof drainSchema>;
 
 const pathIn = (stateDir: string): string => join(stateDir, "drain.json");
 
-/** A file that cannot be read ends no run. */
+/** Returns the drain request, if there is one. An unreadable file counts as a drain without a deadline, so it stops no run. */
 export function readDrain(stateDir: string): Drain | undefined {
   if (!existsSync(pathIn(stateDir))) return undefined;
   try {
@@ -23,7 +26,7 @@ export function readDrain(stateDir: string): Drain | undefined {
   }
 }
 
-/** Drains a node, or with undefined lets it sell again. Throws `NOT_FOUND` if the node has never run here. */
+/** Drains a node, or resumes selling if `drain` is undefined. Throws `NOT_FOUND` if the node has never run here. */
 export function writeDrain(stateDir: string, drain: Drain | undefined): void {
   if (!existsSync(stateDir))
     throw new DekuperError("NOT_FOUND", `The node has never run here: there is no ${stateDir}.`, {

@@ -3,7 +3,7 @@ import { systemClock } from "../chain/clock.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
-/** The settings that a running daemon takes over from its file. */
+/** The settings that take effect without a restart when the configuration file changes. */
 export const LIVE_SETTINGS: readonly (keyof OracleConfig)[] = [
   "provider",
   "region",
@@ -14,7 +14,7 @@ export const LIVE_SETTINGS: readonly (keyof OracleConfig)[] = [
   "maxDuration",
 ];
 
-/** Keeps the live settings true to the configuration's file. A file with a mistake changes nothing. */
+/** Applies changes to the configuration file while the daemon runs. An invalid file is ignored with a warning. */
 export class FollowedConfig {
   private readonly log: Pick<OracleLog, "info" | "warn">;
   private warned = "";
@@ -25,7 +25,7 @@ export class FollowedConfig {
     this.log = log;
   }
 
-  /** Reads the settings again and again, until `signal` fires. */
+  /** Polls the configuration until `signal` fires. */
   async follow(reload: (text?: string) => OracleConfig, signal: AbortSignal): Promise<void> {
     const { settingsSecret, kubeconfig, pollInterval } = this.current;
     const secret =

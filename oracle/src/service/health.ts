@@ -2,10 +2,13 @@ import { isDekuperError, refusalWords } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import type { Drain } from "./drain.ts";
 
-/** Time after which a full disk is tried again, in milliseconds. */
+/** How long the disk counts as full after a `DISK_FULL` error. */
 const DISK_RETRY_MS = 10_000;
 
-/** Every reason for which a node takes no orders, as `refusalWords` knows it, and what its owner can do. The first counts most. */
+/**
+ * The suggested fix for each reason why a node may not be taking orders, most important first. `refusalWords` uses the
+ * same keys.
+ */
 export const FIXES = {
   stopping: "Start the daemon again.",
   "another-daemon": "Stop the other daemon and restart this one. If it is not yours, retire the node.",
@@ -26,37 +29,40 @@ export type Reason = keyof typeof FIXES;
 /** Why a node could not pay for its transactions. */
 export type GasProblem = "no-gas" | "gas-too-dear";
 
-/** A reason for which a node takes no orders, for its owner. */
+/** A reason why the node is not taking orders, as shown to the provider. */
 export interface Problem {
   readonly reason: Reason;
-  /** As part of a sentence. */
+  /** A description of the problem, phrased to be embedded in a sentence. */
   readonly words: string;
   readonly hint: string;
 }
 
-/** Something that the owner should know of a node that may still take orders. */
+/** An issue that the provider should know about, but that does not stop the node from taking orders. */
 export type Warning = Omit<Problem, "reason">;
 
-/** The health of the node. Each part updates what it knows, and every part can read it. */
+/**
+ * The node's shared health state. Each component updates its own fields, and together they decide whether the node takes
+ * orders.
+ */
 export class Health {
   private readonly clock: Pick<Clock, "now">;
   private diskFullUntil = 0;
   isStopping = false;
   isRegistered = false;
-  /** The owner has retired the node: it cannot be hired any more. */
+  /** True once the owner has retired the node, after which nobody can order from it. */
   isRetired = false;
   isChainReadable = false;
   isClusterReachable = false;
   isTokenRefused = false;
-  /** The disk has no room for the data of another order. */
+  /** True if the disk has no space for another order's data. */
   isDiskLow = false;
-  /** False once another daemon was seen under this key: this one signs nothing any more. */
+  /** Whether this daemon may sign anything. It becomes false once a second daemon with the same key is detected. */
   maySign = true;
   gasProblem: GasProblem | undefined;
   testProblem: "untested" | "test-failed" | undefined;
   gpuWarnings: readonly Warning[] = [];
   drain: Drain | undefined;
-  /** Fixes that say more than those of `FIXES`. */
+  /** More specific advice that overrides the defaults in `FIXES`. */
   readonly hints: Partial<Record<Reason, string>> = {};
 
   constructor(clock: Pick<Clock, "now">) {
@@ -67,7 +73,7 @@ export class Health {
     return this.clock.now() < this.diskFullUntil;
   }
 
-  /** Why the node takes no order now. Undefined: it does. */
+  /** The most important reason why the node is not taking orders, or undefined if it is taking them. */
   get problem(): Reason | undefined {
     return this.problems[0]?.reason;
   }
@@ -90,7 +96,7 @@ export class Health {
     );
   }
 
-  /** Records the failure of a step. */
+  /** Marks the disk as full for a while if `error` is `DISK_FULL`. */
   note(error: unknown): void {
     if (isDekuperError(error, "DISK_FULL")) this.diskFullUntil = this.clock.now() + DISK_RETRY_MS;
   }

@@ -5,14 +5,14 @@ import { DekuperError } from "@dekuper/protocol";
 
 /** The data that the daemon serves over HTTP: whether it accepts orders, its metrics, and its state. */
 export interface StatusSource {
-  /** Why it takes no orders now, or undefined. */
+  /** Returns why the node is not taking orders, or undefined if it is ready. */
   notReady(): string | undefined;
-  /** In the format of Prometheus. */
+  /** Returns the metrics in Prometheus format, with their content type. */
   metrics(): Promise<{ readonly type: string; readonly body: string }>;
   status(): unknown;
 }
 
-/** Serves /healthz, /readyz, /metrics and /status. `PORT_TAKEN` names the port. */
+/** Serves /healthz, /readyz, /metrics and /status. Throws `PORT_TAKEN` if the port is in use. */
 export async function startHttpServer(
   host: string,
   port: number,

@@ -1,4 +1,4 @@
-/** Stops what was started, the newest first. */
+/** Collects the shutdown steps of the daemon's components, and runs them in reverse order of startup. */
 export class Lifetime {
   private readonly running = new AbortController();
   private readonly steps: (() => unknown)[] = [];
@@ -7,18 +7,18 @@ export class Lifetime {
   /** Fires when the daemon stops. */
   readonly signal: AbortSignal = this.running.signal;
 
-  /** Notes how to stop what was just started. */
+  /** Registers a step to run at shutdown. */
   onStop(step: () => unknown): void {
     this.steps.push(step);
   }
 
-  /** Runs a loop that ends with `signal`. The stop waits for it. */
+  /** Tracks a background loop that ends when `signal` fires. Shutdown waits for the loop. */
   run(loop: Promise<unknown>): void {
     const ended = loop.catch(() => undefined); // each loop logs its own errors
     this.onStop(() => ended);
   }
 
-  /** Fires `signal` and stops nothing yet: a part that is starting must first note how to stop it. */
+  /** Fires `signal` without running the shutdown steps, so that a component that is still starting can register its own first. */
   cancel(): void {
     this.running.abort();
   }

@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import { peerCounters } from "../peer/options.ts";
 
-/** Everything that /metrics shows. */
+/** Creates the Prometheus metrics that /metrics serves. */
 export function createMetrics() {
   const registry = new Registry();
   const registers = [registry];

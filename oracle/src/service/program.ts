@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { DekuperError } from "@dekuper/protocol";
 import type { OracleConfig } from "../config/schema.ts";
 
-/** The program `internet` that comes with this package. */
+/** Path of the Go binary named `internet` that ships with this package. */
 export const PACKED_PROGRAM: string = fileURLToPath(
   new URL(`../../agent/${process.arch === "x64" ? "amd64" : process.arch}/internet`, import.meta.url),
 );
@@ -14,8 +14,8 @@ export const PACKED_PROGRAM: string = fileURLToPath(
 const SOURCES = fileURLToPath(new URL("../../../agent", import.meta.url));
 
 /**
- * Returns the program of the chunk store. It must be of this release, so the package's own comes first. In a checkout, Go builds it.
- * Throws `PART_MISSING`.
+ * Returns the path of the chunk store's binary. It must match the daemon's version, so the bundled binary is preferred. In
+ * a source checkout, it is built with Go. Throws `PART_MISSING`.
  */
 export async function programOf({
   links,

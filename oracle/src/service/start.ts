@@ -7,10 +7,10 @@ import { systemClock } from "../chain/clock.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
-/** Interval between attempts to reach a missing service, in milliseconds. */
+/** Delay between attempts to reach the cluster or an RPC. */
 const WAIT_MS = 2_000;
 
-/** Repeats a call while the service is unreachable. Throws its refusals. */
+/** Retries a call while the cluster or the RPC is unreachable. Rethrows any other error. */
 export async function untilReachable<Result>(
   reach: () => Promise<Result>,
   log: Pick<OracleLog, "warn">,
@@ -39,7 +39,7 @@ export function nodeAddressOf({ keystore }: Pick<OracleConfig, "keystore">): Add
   }
 }
 
-/** Where the daemon tells its status to programs on its own machine. */
+/** Returns the URL at which programs on the same machine can read the daemon's status. */
 export function statusUrlOf({ httpHost, httpPort }: Pick<OracleConfig, "httpHost" | "httpPort">): string {
   const host = httpHost === "0.0.0.0" ? "127.0.0.1" : httpHost.includes(":") ? `[${httpHost}]` : httpHost;
   return `http://${host}:${httpPort}/status`;

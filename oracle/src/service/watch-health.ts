@@ -8,16 +8,16 @@ export interface HealthWatchDeps {
   readonly health: Health;
   readonly stateDir: string;
   readonly room: Pick<DiskRoom, "make">;
-  /** Interval between two looks, in milliseconds. */
+  /** Interval between health checks, in milliseconds. */
   readonly pollMs: number;
   readonly clock: Pick<Clock, "sleep">;
   readonly log: Pick<OracleLog, "info" | "warn">;
 }
 
-/** Reasons that every start has, or that the owner has chosen. */
+/** Reasons for not selling that are normal at startup or that the provider chose. They are logged as info, not as warnings. */
 const EXPECTED: ReadonlySet<Reason> = new Set(["stopping", "draining", "untested", "not-registered"]);
 
-/** Reads the drain and the disk until `signal` fires, and logs each new reason for which the node does not sell, with its fix. */
+/** Polls the drain file and the disk until `signal` fires. Logs each new reason why the node is not selling, with its fix. */
 export async function watchHealth(deps: HealthWatchDeps, signal: AbortSignal): Promise<void> {
   const { health, stateDir, room, clock, log } = deps;
   let told: ReadonlySet<Reason> = new Set();

@@ -1,3 +1,9 @@
+/**
+ * The node's content-addressed store for task data. It holds encrypted chunks, each named by the SHA-256 hash of its
+ * bytes. A chunk is retained as long as it belongs to a pin, which is a named set of chunks (see `pins.ts`). A separate Go
+ * process stores and transfers the chunks, which keeps bulk data off the daemon's event loop.
+ */
+
 import { randomBytes, randomUUID } from "node:crypto";
 import { readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,42 +21,39 @@ import {
 
 export interface BlobStoreOptions {
   readonly dir: string;
-  /** Path of the program `internet`. */
+  /** Path of the `internet` binary, which runs the store process. */
   readonly program: string;
-  /** What no part may take of the disk, so that journal and logs have room, in bytes [64 MiB]. */
+  /** Disk space that chunks must leave free for the state database and the logs. Default: 64 MiB. */
   readonly minFreeBytes?: number | undefined;
   readonly onProblem?: ((words: string) => void) | undefined;
 }
 
-/** Where a snapshot's parts go, and who hears of parts that move. */
+/** The pins to use when transferring chunks to or from pods, and a progress callback. */
 export interface Traffic {
-  /** Prefixes of the pins whose parts a pod need not send. */
+  /** Prefixes of the pins whose chunks the node already has, so that a pod need not send them. */
   readonly known?: readonly string[];
-  /** The pin of new parts. An interrupted snapshot need not send them again. */
+  /** The pin for newly received chunks, so that an interrupted snapshot need not send them again. */
   readonly arriving?: string;
-  /** This and its root are the pin of a whole tree. */
+  /** Prefix of the pins for complete trees. Each tree's root digest is appended to it. */
   readonly trees?: string;
   readonly onMoved: (parts: readonly StoredPart[]) => void;
 }
 
-/** Number of names in one call. It bounds the time for which the daemon's thread does nothing else. */
+/** Maximum number of digests in one call to the store process. It limits how long the event loop is blocked. */
 const PAGE = 8_192;
 
-/** Starts the store. Throws `COMPONENT_FAILED` if its program does not run. */
+/** Starts the store. Throws `COMPONENT_FAILED` if its process cannot be started. */
 export async function createBlobStore(options: BlobStoreOptions): Promise<BlobStore> {
   const store = new BlobStore(options);
   await store.lacks([]);
   return store;
 }
 
-/**
- * Sealed parts on disk, named by the sha-256 of their bytes. A part stays as long as a pin has it: see `pins.ts`. A program of its own
- * keeps and moves them, and is started again if it ends.
- */
+/** The daemon's client for the chunk store process. If the process exits, the next call restarts it. */
 export class BlobStore {
-  /** Folder for files that `adopt` will take. Files from before a crash are deleted. */
+  /** The staging folder for files that are passed to `adopt`. Files left over from a crash are deleted. */
   readonly inbox: string;
-  /** The keys of all tickets follow from it. */
+  /** The secret from which the keys of all access tickets are derived. */
   readonly secret: Buffer = randomBytes(32);
   private readonly options: BlobStoreOptions;
   private readonly transfers = new Map<number, Traffic["onMoved"]>();
@@ -74,7 +77,7 @@ export class BlobStore {
     return this.process?.pid;
   }
 
-  /** Reads a part that a pin of the scope has. Throws `BLOB_NOT_FOUND`. */
+  /** Reads a chunk, which must belong to a pin that matches `scope`. Throws `BLOB_NOT_FOUND`. */
   async read(name: Digest, scope: Scope = {}): Promise<Uint8Array> {
     return readFile(await this.work.find({ ...scope, name })).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "ENOENT") throw error;
@@ -82,12 +85,12 @@ export class BlobStore {
     });
   }
 
-  /** Returns the parts that are not here. */
+  /** Returns the chunks among `names` that the store does not have. */
   lacks(names: readonly Digest[]): Promise<Digest[]> {
     return inPages(names, (page) => this.work.lacks({ names: page }));
   }
 
-  /** Stores a part in a pin. Throws `BLOB_CORRUPT` if the name is wrong, or `DISK_FULL`. */
+  /** Stores a chunk and pins it. Throws `BLOB_CORRUPT` if `name` is not its digest, or `DISK_FULL`. */
   async put(pin: string, name: Digest, bytes: Uint8Array): Promise<void> {
     await this.requireDisk(bytes.length, this.minFreeBytes);
     const file = join(this.inbox, randomUUID());
@@ -100,27 +103,30 @@ export class BlobStore {
     }
   }
 
-  /** `put` for a file of the inbox. */
+  /** Moves a chunk from a file in the inbox folder into the store, and pins it. */
   adopt(pin: string, name: Digest, file: string): Promise<void> {
     return this.work.adopt({ pin, name, file });
   }
 
-  /** Adds to a pin those of the parts that are here, and all of the pins with the prefixes `from`. Returns the missing parts. */
+  /**
+   * Pins the stored chunks among `names`, plus all chunks of the pins with a prefix in `from`. Returns the names that are
+   * missing.
+   */
   add(pin: string, names: readonly Digest[], from: readonly string[] = []): Promise<Digest[]> {
     return inPages(names, (page) => this.work.add({ pin, names: page, from }));
   }
 
-  /** Adds to a pin those parts of the pins with the prefixes `from` that are sealed under a salt. */
+  /** Pins the chunks that were encrypted with `salt`, taking them from the pins with a prefix in `from`. */
   addSalted(pin: string, from: readonly string[], salt: Digest): Promise<void> {
     return this.work.salted({ pin, from, salt });
   }
 
-  /** Takes parts out of a pin. */
+  /** Removes chunks from a pin. */
   async remove(pin: string, names: readonly Digest[]): Promise<void> {
     await inPages(names, (page) => this.work.remove({ pin, names: page }).then(() => []));
   }
 
-  /** Removes pins. When it resolves, the parts that no other pin has are deleted. */
+  /** Removes pins, and resolves once the chunks that no other pin holds have been deleted. */
   async drop(pins: readonly (Pin | string)[]): Promise<void> {
     if (pins.length > 0) await this.work.drop(pins.map((pin) => (typeof pin === "string" ? pin : pin.name)));
   }
@@ -129,12 +135,12 @@ export class BlobStore {
     return this.work.pins({ prefix, suffix });
   }
 
-  /** Returns parts of a pin, in the order in which they came. */
+  /** Returns one page of a pin's chunks, in the order in which they were added. */
   page(pin: string, offset: number, limit: number = PAGE): Promise<StoredPart[]> {
     return this.work.page({ pin, offset, limit });
   }
 
-  /** Returns the sizes of all parts of the pins with these prefixes. */
+  /** Returns the size of every chunk in the pins with these prefixes. */
   async partsOf(prefixes: readonly string[]): Promise<Map<Digest, number>> {
     const sizes = new Map<Digest, number>();
     for (const prefix of prefixes)
@@ -144,12 +150,12 @@ export class BlobStore {
     return sizes;
   }
 
-  /** Returns the bytes of the pins with these prefixes. With `isAlone`, only those that no other pin has. */
+  /** Returns the total size of the pins with these prefixes. With `isAlone`, it counts only chunks that no other pin holds. */
   bytesOf(prefixes: readonly string[], isAlone = false): Promise<number> {
     return this.work.bytes({ from: prefixes, isAlone });
   }
 
-  /** Makes the pins with a prefix survive a power cut. Without that, they survive only the end of a process. */
+  /** Flushes the pins with this prefix to disk. Until then, they survive a process crash but not a power failure. */
   sync(prefix: string): Promise<void> {
     return this.work.sync({ prefix });
   }
@@ -159,40 +165,40 @@ export class BlobStore {
     return bavail * bsize;
   }
 
-  /** Throws `DISK_FULL` unless the disk has room for so many more bytes beside `spare` ones. */
+  /** Throws `DISK_FULL` unless `spare` bytes would remain free after writing `size` bytes. */
   async requireDisk(size: number, spare: number): Promise<void> {
     if ((await this.freeBytes()) - size < spare)
       throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
   }
 
-  /** Serves parts over HTTPS. Throws `PORT_TAKEN`. */
+  /** Serves chunks over HTTPS. Throws `PORT_TAKEN`. */
   async listen(served: NonNullable<BlobStore["served"]>): Promise<{ port: number; certificate: string }> {
     const listening = await this.listenIn(this.work, served);
     this.served = { ...served, port: listening.port };
     return listening;
   }
 
-  /** Gets the parts of an upload from another node's store. */
+  /** Copies an upload's chunks from another node's store. */
   copy(...order: Parameters<StoreWork["copy"]>): Promise<void> {
     return this.work.copy(...order);
   }
 
-  /** Writes parts into a file of a consumer's bucket. */
+  /** Uploads chunks as one object to a consumer's bucket. */
   push(...order: Parameters<StoreWork["push"]>): Promise<void> {
     return this.work.push(...order);
   }
 
-  /** Stores a part from such a file. */
+  /** Downloads a chunk from an object in a consumer's bucket, and stores it. */
   pull(...order: Parameters<StoreWork["pull"]>): Promise<void> {
     return this.work.pull(...order);
   }
 
-  /** Returns a TLS server name that leads one connection of a consumer from the HTTPS port to an agent's `HOST:PORT`. */
+  /** Returns a TLS server name (SNI) that routes one consumer connection from the HTTPS port to a pod agent's `HOST:PORT`. */
   route(consumer: string, address: string): Promise<string> {
     return this.work.route({ consumer, address });
   }
 
-  /** Returns the store as a driver uses it. */
+  /** Returns the interface through which a cluster driver transfers chunks to and from pods. */
   forPods({ known = [], arriving = "", trees = "", onMoved }: Traffic): Parts {
     const reported = async <Result>(move: (transfer: number) => Promise<Result>): Promise<Result> => {
       const transfer = ++this.lastTransfer;
@@ -245,7 +251,7 @@ export class BlobStore {
     this.process = process;
     void process.ended.then(({ message }) => {
       if (this.isClosed) return;
-      this.process = undefined; // the next call starts it again
+      this.process = undefined; // The next call restarts the process.
       onProblem(message);
     });
     if (this.served !== undefined)
@@ -254,7 +260,7 @@ export class BlobStore {
   }
 }
 
-/** Asks at least once, also without names. */
+/** Calls `ask` on batches of `names`, and joins the results. It makes one call even if `names` is empty. */
 async function inPages(
   names: readonly Digest[],
   ask: (page: readonly Digest[]) => Promise<Digest[]>,

@@ -26,8 +26,8 @@ interface Asked {
 }
 
 /**
- * Lets two sides call each other. Offers the functions in `own`, and returns those of the other side. A
- * `DekuperError` keeps its code. Once `gone` fires, all calls throw its reason.
+ * Sets up two-way remote calls over a message port. It serves the functions in `own`, and returns a proxy for the other
+ * side's functions. A `DekuperError` keeps its code across the port. Once `gone` fires, all calls reject with its reason.
  */
 export function connectCalls<Other extends Work>(port: CallPort, own: Work, gone?: AbortSignal): Other {
   const asked = new Map<number, Asked>();

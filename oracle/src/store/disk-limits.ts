@@ -2,21 +2,24 @@ import { existsSync, statfsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { OracleConfig } from "../config/schema.ts";
 
-/** The disk of the state folder. */
+/** The disk that holds the daemon's state folder. */
 export interface Disk {
   readonly sizeBytes: number;
   readonly freeBytes: number;
-  /** Whether the kubelet keeps pods' files or images on it too, and so evicts pods when it fills. */
+  /** Whether the kubelet also stores pod files or images on this disk, and so evicts pods when it fills up. */
   readonly isShared: boolean;
 }
 
 /** How the node divides its disk. */
 export interface DiskLimits extends Pick<Disk, "sizeBytes" | "isShared"> {
-  /** With less free, data that only saves time is deleted, and the node takes no orders. */
+  /** The space to keep free. Below it, the node deletes caches and takes no orders. */
   readonly reserveBytes: number;
   readonly volumeBytes: number;
   readonly downloadBytes: number;
-  /** How many times an order reserves its `storage`: for its save, the save that replaces it, and on a shared disk its pods' own files. */
+  /**
+   * The multiple of its `storage` that an order reserves: one for its snapshot, one for the snapshot that replaces it, and
+   * on a shared disk one for its pods' own files.
+   */
   readonly copies: number;
 }
 
@@ -24,7 +27,7 @@ export type DiskSettings = Pick<OracleConfig, "diskReserve" | "maxDownloadedByte
   readonly volumes: Pick<OracleConfig["volumes"], "maxBytes">;
 };
 
-/** By default a kubelet evicts pods below 15 % of its images' disk, and below 10 % of its own. That of k3s does below 5 %. */
+/** Stays above the kubelet's default eviction thresholds: 15% free for imagefs and 10% for nodefs (5% on k3s). */
 const SHARED_RESERVE = { share: 0.2 };
 const OWN_RESERVE = { bytes: 2 ** 30 };
 
@@ -40,7 +43,7 @@ export function diskLimitsOf(settings: DiskSettings, { sizeBytes, isShared }: Di
   };
 }
 
-/** In a pod, the root lies on the disk of the images, and `/etc/hosts` on the kubelet's. */
+/** Returns paths on the kubelet's disks. Inside a pod, `/` is on the image disk and `/etc/hosts` is on the kubelet's own. */
 const kubeletPaths = (): readonly string[] =>
   process.env.KUBERNETES_SERVICE_HOST ? ["/", "/etc/hosts"] : ["/var/lib/kubelet"];
 
@@ -49,7 +52,7 @@ export function readDisk(stateDir: string, ofKubelet: readonly string[] = kubele
   let folder = resolve(stateDir);
   while (!existsSync(folder)) folder = dirname(folder);
   const { blocks, bavail, bsize } = statfsSync(folder);
-  // An overlay has a device number of its own, but the size of the disk below it.
+  // Compare sizes, because an overlay file system has its own device number but reports the underlying disk's size.
   const isShared = ofKubelet.some((path) => existsSync(path) && statfsSync(path).blocks === blocks);
   return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize, isShared };
 }

@@ -1,3 +1,10 @@
+/**
+ * Accounts for the node's disk space, so that paid leases can save their results. Each active lease reserves its
+ * worst-case need, divided by `diskOvercommit`, and orders that do not fit are refused. When space runs short, data is
+ * deleted in this order: abandoned data, caches, downloads, uploads for unquoted orders, and finally leases' previous
+ * checkpoints.
+ */
+
 import {
   DekuperError,
   type Envelope,
@@ -17,27 +24,27 @@ import type { Grant, Pin } from "./store-process.ts";
 export interface DiskRoomDeps {
   readonly blobs: Pick<BlobStore, "freeBytes" | "bytesOf" | "pins" | "drop">;
   readonly journal: Pick<LeaseJournal, "live" | "find" | "recordSuperseded">;
-  /** Deletes caches and kept inputs of so many bytes. */
+  /** Frees `bytes` by deleting caches and inputs retained from earlier runs. */
   readonly freeCaches: (bytes: number) => Promise<void>;
-  /** Called for an order whose uploads were deleted for room. */
+  /** Called for an order whose uploads were deleted to free space. */
   readonly onEvicted: (lease: LeaseRef) => void;
-  /** How many times the node sells each byte of its disk. */
+  /** Returns the disk's overcommit factor. At 1, every reservation is fully backed by disk space. */
   readonly overcommit: () => number;
   readonly now: () => number;
-  /** A node with less free takes no orders, in bytes [1 GiB]. */
+  /** The free space below which the node takes no orders. Default: 1 GiB. */
   readonly minFreeBytes?: number | undefined;
-  /** How many times an order reserves its `storage` [2]: see `DiskLimits`. */
+  /** The multiple of its `storage` that an order reserves. Default: 2. See `DiskLimits`. */
   readonly copies?: number | undefined;
 }
 
-/** An upload asks again after so many bytes. */
+/** An upload must request a new grant after this many bytes. */
 const GRANT_BYTES = 256 * 2 ** 20;
-/** Specs, indexes and the chunks' own heads need room beside the files. */
+/** Extra upload quota for task manifests, indexes and chunk headers. */
 const BESIDE_BYTES = 64 * 2 ** 20;
-/** For how long the leases' use of the disk is not counted again, in milliseconds. */
+/** How long a lease's measured disk usage is cached. */
 const FRESH_MS = 1_000;
 
-/** Returns what a lease may need of the node's disk: its inputs, all that its workers can save, and the copy that replaces that. */
+/** Returns a lease's worst-case disk need: its inputs, plus `copies` times the storage of all its workers. */
 export function diskNeedOf(envelope: Envelope, copies = 2): number {
   return leaseInputBytes(envelope) + copies * envelope.workers * envelope.resources.storageMiB * 2 ** 20;
 }
@@ -46,7 +53,7 @@ const isHired = ({ steps }: LeaseRecord): boolean => steps.has("hired");
 const maySave = (record: LeaseRecord): boolean =>
   isHired(record) && ((record.result ?? record.left) === undefined || record.keepsUntil !== undefined);
 
-/** Reserves the node's disk for hired leases, and takes it back from all that only saves time. */
+/** Reserves disk space for active leases, and reclaims it from caches and other expendable data. */
 export class DiskRoom {
   private readonly deps: DiskRoomDeps;
   private readonly minFreeBytes: number;
@@ -59,7 +66,7 @@ export class DiskRoom {
     this.copies = deps.copies ?? 2;
   }
 
-  /** Returns why the disk cannot hold an order with so many workers, or undefined if it can. */
+  /** Returns a refusal if the disk cannot hold this order, or undefined if it can. */
   async refusalOf(envelope: Envelope): Promise<Refusal | undefined> {
     const { blobs, journal, overcommit } = this.deps;
     const needs = diskNeedOf(envelope, this.copies) / overcommit();
@@ -76,7 +83,10 @@ export class DiskRoom {
     return { reason: "disk", needs: wanted, has };
   }
 
-  /** Returns the storage in MiB with which an order leaves half of the unreserved disk to later ones. Undefined if its own does. */
+  /**
+   * Returns the largest storage per worker, in MiB, that leaves half of the unreserved disk for later orders. Returns
+   * undefined if the requested storage is already within that limit.
+   */
   async spareStorageOf(envelope: Envelope): Promise<number | undefined> {
     const { blobs, overcommit } = this.deps;
     const storageIn = (room: number) =>
@@ -89,7 +99,7 @@ export class DiskRoom {
     return spare < envelope.resources.storageMiB ? Math.max(0, spare) : undefined;
   }
 
-  /** Lets a consumer send `size` bytes for a lease, and perhaps more. Throws `NOT_FOUND`, `BLOB_QUOTA` or `DISK_FULL`. */
+  /** Authorizes a consumer to upload at least `size` bytes for a lease. Throws `NOT_FOUND`, `BLOB_QUOTA` or `DISK_FULL`. */
   async grant(
     consumer: Address,
     sent: LeaseRef & { readonly rank?: number | undefined },
@@ -107,7 +117,7 @@ export class DiskRoom {
     const has = (await blobs.pins(givenTo(record)))
       .filter(({ name }) => isUpload(name))
       .reduce((sum, { bytes }) => sum + bytes, 0);
-    // Each run on a kept machine brings inputs of its own.
+    // Each run on a kept (warm) machine uploads its own inputs, so the quota grows with the number of runs.
     const most = (diskNeedOf(record.envelope) + BESIDE_BYTES) * ((record.round?.number ?? 1) + 1);
     if (has + size > most)
       throw new DekuperError("BLOB_QUOTA", `The node takes at most ${formatBytes(most)} for this order.`);
@@ -117,22 +127,26 @@ export class DiskRoom {
     return { pin, bytes: Math.min(GRANT_BYTES, room - spoken, most - has) };
   }
 
-  /** Lets caches make room for a download's next bytes. Throws `DISK_FULL` if those would take the room of a hired lease. */
+  /**
+   * Evicts caches as needed to fit `size` downloaded bytes. Throws `DISK_FULL` if they would use space reserved for active
+   * leases.
+   */
   async requireSpare(size: number): Promise<void> {
     const bytes = (await this.owed()) + size;
     if ((await this.takeBack(bytes, [])) < bytes)
       throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
   }
 
-  /** Returns the bytes above the reserve that are free, or that only caches take. */
+  /** Returns the space above the reserve that is free or could be freed by evicting caches. */
   async availableBytes(): Promise<number> {
     const { blobs } = this.deps;
     return (await blobs.freeBytes()) - this.minFreeBytes + (await blobs.bytesOf([SPARE, CACHE], true));
   }
 
   /**
-   * Deletes what gives way until so many bytes are free, and returns how many are. `orderer` is the consumer of an order that is not
-   * paid yet: for it, hired leases give up nothing, and other orders only if their consumers hold more.
+   * Deletes expendable data until `bytes` are free above the reserve, and returns the free space. If the space is for an
+   * unpaid order, pass its consumer as `orderer`. Then active leases lose nothing, and other orders lose their uploads
+   * only if their consumer uses more space.
    */
   make(bytes: number, orderer?: Address): Promise<number> {
     return this.takeBack(bytes, [
@@ -141,7 +155,7 @@ export class DiskRoom {
     ]);
   }
 
-  /** Deletes abandoned data and caches, and then takes the `further` steps, until so many bytes are free. Returns how many are. */
+  /** Deletes abandoned data and caches, then runs the `further` steps, until `bytes` are free. Returns the free space. */
   private async takeBack(bytes: number, further: readonly (() => Promise<void>)[]): Promise<number> {
     const { blobs, freeCaches } = this.deps;
     const steps: readonly ((lacking: number) => Promise<void>)[] = [
@@ -158,7 +172,7 @@ export class DiskRoom {
     }
   }
 
-  /** Returns the bytes that hired leases have reserved and not used yet. */
+  /** Returns the bytes that active leases have reserved but not yet used. */
   private async owed(): Promise<number> {
     const { journal, blobs, overcommit, now } = this.deps;
     for (const [name, { at }] of this.used) if (now() - at > FRESH_MS) this.used.delete(name);
@@ -185,7 +199,7 @@ export class DiskRoom {
     return record !== undefined && isHired(record);
   }
 
-  /** Deletes the uploads of the consumer who holds most for orders that have no price yet. */
+  /** Finds the consumer with the most data uploaded for unquoted orders, and deletes that data unless it is `orderer`'s. */
   private async dropGreediestOrders(orderer: Address | undefined): Promise<void> {
     const { blobs } = this.deps;
     const unpaid = (await blobs.pins("given/")).filter((pin) => this.recordOf(pin)?.quote === undefined);

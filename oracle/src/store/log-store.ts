@@ -4,20 +4,20 @@ import { Database } from "../journal/database.ts";
 import { open, seal } from "../journal/sealed.ts";
 import type { Tables } from "../journal/tables.ts";
 
-/** The log of one worker of a lease. */
+/** Identifies the log of one worker of a lease. */
 export interface LogId extends LeaseRef {
   readonly rank: number;
 }
 
-/** The pod that writes a worker's log at present. Its own log begins at byte `base` of the worker's. */
+/** The pod that currently writes a worker's log. The pod's output starts at byte `base` of that log. */
 export interface LogSource {
   readonly pod: string;
   readonly base: number;
 }
 
-/** What is kept of a long log, in bytes. */
+/** How much of a long log is retained, in bytes. */
 export interface LogBounds {
-  /** Minimum number of bytes to keep from its beginning, and from its end. */
+  /** Minimum number of bytes to retain from the start (`first`) and the end (`last`) of a log. */
   readonly first: number;
   readonly last: number;
   /** Maximum size of a record. Records are kept or deleted as a whole. */
@@ -28,10 +28,13 @@ const MIB = 2 ** 20;
 const BOUNDS: LogBounds = { first: 8 * MIB, last: 56 * MIB, record: 64 * 1024 };
 /** How long to keep logs, in seconds: longer than any run and the time for fetching its result. */
 const KEPT_SECONDS = 60 * 86_400;
-/** Records that a reader takes at once. */
+/** Number of records that one query reads. */
 const AT_ONCE = 16;
 
-/** `bytes`: all that were appended. `pod`, `base`: see `LogSource`. Times in Unix seconds. `at`: offset of a record's first byte in its log. */
+/**
+ * `bytes` is the total ever appended, and `at` is a record's offset in its log. For `pod` and `base`, see `LogSource`.
+ * Times are in Unix seconds.
+ */
 const schema = `
   CREATE TABLE logs (
     id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, bytes INTEGER NOT NULL DEFAULT 0, written_at INTEGER, ended_at INTEGER,
@@ -62,8 +65,8 @@ interface Piece {
 }
 
 /**
- * Opens the logs in a folder. Each log has one writer, which makes its calls one after the other.
- * @param options.secret 32 bytes that only this node knows: all that lies on disk is sealed under them
+ * Opens the log store in a folder. Each log must have a single writer, whose calls do not overlap.
+ * @param options.secret A 32-byte key, known only to this node, that encrypts the logs on disk.
  */
 export function createLogStore(options: {
   readonly dir: string;
@@ -74,8 +77,8 @@ export function createLogStore(options: {
 }
 
 /**
- * Logs of workers, encrypted on disk. They survive the pods. Offsets count all appended bytes. Of a log above 64 MiB
- * at least the first 8 MiB and the last 56 MiB are kept.
+ * Stores workers' logs, encrypted on disk, so that they outlive the pods. A log above 64 MiB loses its middle, but retains
+ * at least its first 8 MiB and last 56 MiB. Offsets count all appended bytes, including those that were dropped.
  */
 export class LogStore {
   private readonly db: Database;
@@ -121,13 +124,13 @@ export class LogStore {
     return pod === null ? undefined : { pod, base };
   }
 
-  /** Deletes a log, so that the next run in the same pods has its own. */
+  /** Deletes a log, so that the next run in the same pods starts with an empty one. */
   remove(log: LogId): void {
     this.db.run("DELETE FROM logs WHERE name = ?", nameOf(log));
     this.db.sync();
   }
 
-  /** Marks the log as complete. Readers that follow it end. */
+  /** Marks the log as complete, which ends any reads that are following it. */
   async end(log: LogId): Promise<void> {
     this.db.run(
       "INSERT INTO logs (name, ended_at) VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET ended_at = excluded.ended_at",
@@ -138,7 +141,10 @@ export class LogStore {
     this.news.emit(nameOf(log));
   }
 
-  /** `bytes`: all that were appended. `writtenAt`: when the log last grew, Unix seconds. Undefined: there is no such log. */
+  /**
+   * Returns the total bytes appended to a log and the time of the last write (Unix seconds), or undefined if there is no
+   * such log.
+   */
   async size(log: LogId): Promise<{ bytes: number; ended: boolean; writtenAt?: number } | undefined> {
     const row = this.find(nameOf(log));
     if (row === undefined) return undefined;
@@ -147,8 +153,8 @@ export class LogStore {
   }
 
   /**
-   * Reads from a byte offset; with `follow` until the log has ended. The answer's `offset` tells where `bytes` begin: after the gap
-   * if the wanted offset lies in it. A read that reaches the gap ends there.
+   * Reads a log from a byte offset. With `follow`, it waits for more data until the log ends. If the offset falls in a gap
+   * of dropped bytes, the read starts after the gap, at the returned `offset`. A read that reaches a gap stops there.
    */
   async read(
     log: LogId,
@@ -158,7 +164,10 @@ export class LogStore {
     return { offset, bytes: this.bytesFrom(nameOf(log), { ...options, offset }) };
   }
 
-  /** Yields the kept parts of a log. A line between them says how many bytes are missing. Yields nothing if there is no such log. */
+  /**
+   * Yields all that is retained of a log, with a line at each gap that says how many bytes are missing. An unknown log
+   * yields nothing.
+   */
   async *whole(log: LogId): AsyncGenerator<Uint8Array, void, undefined> {
     for (let next = 0; ; ) {
       const pieces = this.piecesFrom(nameOf(log), next);
@@ -171,7 +180,10 @@ export class LogStore {
     }
   }
 
-  /** Deletes logs that have not grown for 60 days, but none that waits for its first byte. Returns how many. */
+  /**
+   * Deletes logs that have not grown for 60 days, except those still waiting for their first byte. Returns the number
+   * deleted.
+   */
   async sweep(now: number): Promise<number> {
     const deleted = this.db.run(
       "DELETE FROM logs WHERE max(coalesce(written_at, 0), coalesce(ended_at, 0)) BETWEEN 1 AND ?",
@@ -193,13 +205,13 @@ export class LogStore {
       signal.throwIfAborted();
       const pieces = this.piecesFrom(name, next);
       for (const { at, bytes } of pieces) {
-        if (at > next) return; // the gap
+        if (at > next) return; // Stop at a gap in the log.
         yield bytes;
         next += bytes.length;
       }
       if (pieces.length > 0) continue;
       if (!follow || this.find(name)?.ended_at != null) return;
-      await once(this.news, name, { signal }).catch(() => undefined); // An abort throws above.
+      await once(this.news, name, { signal }).catch(() => undefined); // An abort throws at the top of the loop.
     }
   }
 
@@ -227,7 +239,7 @@ export class LogStore {
     this.db.run("DELETE FROM records WHERE log = ? AND at >= ? AND at <= ?", id, first, end - last - record);
   }
 
-  /** Reads the next kept bytes from an offset on. */
+  /** Reads and decrypts the next retained records, starting at `offset`. */
   private piecesFrom(name: string, offset: number, most = AT_ONCE): Piece[] {
     const rows = this.db.all(
       `SELECT at, sealed FROM records WHERE log = (SELECT id FROM logs WHERE name = ?)

@@ -1,6 +1,9 @@
 /**
- * The names of pins: the sets of parts that the store keeps. A consumer may read what lies under `saved`. It may not read its own
- * uploads, because it chooses their names, and could name those of other consumers' parts.
+ * The naming scheme for pins. A pin is a named set of chunks that the store retains, and its prefix decides who may read
+ * it and whether it can be evicted.
+ *
+ * A consumer may read its own pins under `saved/`. It may not read its uploads under `given/`, because it supplies their
+ * digests, and could list those of other consumers' chunks.
  */
 import type { Digest, LeaseRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
@@ -10,51 +13,54 @@ export type Owned = LeaseRef & { readonly consumer: Address };
 
 const leaseOf = ({ consumer, taskId, index }: Owned): string => `${consumer}/${taskId}-${index}/`;
 
-/** Prefix of all that a consumer may read. */
+/** Returns the prefix of all pins that a consumer may read. */
 export const readableBy = (consumer: Address): string => `saved/${consumer}/`;
-/** Prefix of what a lease has produced, and of its specs. */
+/** Returns the prefix of the pins that hold a lease's outputs and task manifests. */
 export const savedBy = (lease: Owned): string => `saved/${leaseOf(lease)}`;
-/** Prefix of a lease's bundles and trees of one kind. Each has a pin that ends with its name. */
+/** Returns the prefix of a lease's saved pins of one kind. Each bundle or tree has a pin that ends with its digest. */
 export const savedAs = (lease: Owned, kind: "spec" | "checkpoint" | "output"): string =>
   `${savedBy(lease)}${kind}/`;
-/** Prefix of the logs and the bundle of the result of a lease's nth run. */
+/** Returns the prefix of the pins that hold the logs and the result bundle of a lease's nth run. */
 export const deliveryOf = (lease: Owned, round = 1): string => `${savedBy(lease)}delivery/${round}/`;
 
-/** Prefix of what a lease has been given. */
+/** Returns the prefix of the pins that hold a lease's input data. */
 export const givenTo = (lease: Owned): string => `given/${leaseOf(lease)}`;
-/** What its consumer has sent: for one worker, or for all. */
+/** Returns the pin for a consumer's uploads to one worker, or to all workers if `rank` is omitted. */
 export const uploadsOf = (lease: Owned, rank?: number): string => `${givenTo(lease)}${rank ?? "all"}`;
-/** What the node has downloaded for it. */
+/** Returns the pin for the remote inputs that the node has downloaded for a lease. */
 export const fetchedFor = (lease: Owned): string => `${givenTo(lease)}fetched`;
 
-/** Those of its uploads that stay for the project's next run. */
+/** Returns the pin for the uploads of a lease that are retained for the project's next run. */
 export const keptInputsOf = (lease: Owned): string => `${givenTo(lease)}kept`;
 
-/** What one of its volumes begins with, until the first save. Its uploads have these parts too. */
+/**
+ * Returns the pin that holds a volume's initial content until its first snapshot. The lease's upload pins hold these
+ * chunks too.
+ */
 export const startOfVolume = (lease: Owned, id: Hex): string => `${givenTo(lease)}volume-${id}`;
-/** Prefix of a volume's copies on their way from the pod. */
+/** Returns the prefix of the pins for volume copies that are still being received from the pod. */
 export const copiesOfVolume = (lease: Owned, id: Hex): string => `${givenTo(lease)}copy-${id.slice(2, 18)}/`;
 
-/** Tells whether a given pin has uploads, which go into the pods as they come. */
+/** Tells whether an input pin holds uploads, which are copied into the pods as they arrive. */
 export const isUpload = (pin: string): boolean => /\/(all|\d+)$/.test(pin);
 
-/** Returns the only worker that needs the parts of a given pin, or undefined if all do. */
+/** Returns the rank of the only worker that needs an input pin's chunks, or undefined if all workers do. */
 export function rankOf(pin: string): number | undefined {
   const [, rank] = /\/(\d+)$/.exec(pin) ?? [];
   return rank === undefined ? undefined : Number(rank);
 }
 
-/** Prefix of all that only saves time, and gives way when the disk is short. */
+/** Prefix of the pins for cached data, which is evicted when disk space runs low. */
 export const CACHE = "cache/";
 export const DOWNLOADS = `${CACHE}downloads`;
-/** Prefix of what nothing needs for long: unfinished downloads, and files that had no pin at the start. */
+/** Prefix of the pins for short-lived data: unfinished downloads, and chunks that had no pin at startup. */
 export const SPARE = "spare/";
 
-/** Prefix of a volume's trees. */
+/** Returns the prefix of the pins that hold a volume's content. */
 export const treesOfVolume = (volume: { consumer: Address; id: Hex; isNamed: boolean }): string =>
   `${volume.isNamed ? readableBy(volume.consumer) : `${CACHE}${volume.consumer}/`}volume-${volume.id}/`;
 
-/** Tells whose a pin is: a lease's, a volume's, or neither. */
+/** Parses a pin's name to find the consumer and the lease or volume that it belongs to, if any. */
 export function holderOf(pin: string): {
   readonly consumer?: Address;
   readonly lease?: LeaseRef;
@@ -66,5 +72,5 @@ export function holderOf(pin: string): {
   return second === "" ? {} : { consumer, lease: { taskId: first, index: Number(second) } };
 }
 
-/** Returns the last part of a pin's name: the tree or bundle that it holds. */
+/** Returns the digest of the tree or bundle that a pin holds, which is the last segment of its name. */
 export const heldBy = (pin: string): Digest => pin.slice(pin.lastIndexOf("/") + 1) as Digest;

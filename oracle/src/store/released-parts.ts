@@ -18,8 +18,8 @@ interface Released {
 }
 
 /**
- * Releases up to 0.2.0 had a row for each part of a lease or a volume. This makes pins of them, and deletes the rows afterwards, so it
- * is safe to repeat.
+ * Migrates from Dekuper 0.2.0 and older, which stored a database row for each chunk of a lease or volume. It converts the
+ * rows into pins and only then deletes them, so it is safe to run again.
  */
 export async function pinReleasedParts({ blobs, dir, leases, journal, volumes }: Released): Promise<void> {
   const pin = async (name: string, { digests }: Row): Promise<void> => {

@@ -7,7 +7,10 @@ import { proxyEnvOf } from "@dekuper/protocol/node";
 import type { PodWay } from "../cluster/driver.ts";
 import { type CallPort, connectCalls } from "./calls.ts";
 
-/** A named set of parts. Times in Unix milliseconds; `readAt` is 0 if nobody has read it since the store started. */
+/**
+ * A named set of chunks that the store retains. Times are in Unix milliseconds. `readAt` is 0 if the pin has not been read
+ * since the store started.
+ */
 export interface Pin {
   readonly name: string;
   readonly parts: number;
@@ -18,17 +21,17 @@ export interface Pin {
 
 export interface StoredPart {
   readonly name: Digest;
-  /** Sealed bytes. */
+  /** The chunk's encrypted size, in bytes. */
   readonly size: number;
 }
 
-/** Selects pins by the beginning and the end of their names. */
+/** Selects pins by the prefix and suffix of their names. */
 export interface Scope {
   readonly prefix?: string;
   readonly suffix?: string;
 }
 
-/** The lease for which a consumer sends parts. `rank`: the only worker that needs them, or -1. */
+/** The lease for which a consumer uploads chunks. `rank` is the only worker that needs them, or -1 for all workers. */
 export interface Upload {
   readonly consumer: string;
   readonly taskId: string;
@@ -36,7 +39,7 @@ export interface Upload {
   readonly rank: number;
 }
 
-/** Lets an upload store so many bytes in a pin. */
+/** Permission for an upload to store up to `bytes` under a pin. */
 export interface Grant {
   readonly pin: string;
   readonly bytes: number;
@@ -44,10 +47,10 @@ export interface Grant {
 
 type Call<Request, Answer = undefined> = (request: Request, signal?: AbortSignal) => Promise<Answer>;
 type Names = readonly Digest[];
-/** A consumer's URL, and the provider's own addresses, which it may not reach. */
+/** A URL supplied by a consumer, and the provider's own addresses, which the request must not reach. */
 type Link = { url: string; own: readonly string[] };
 
-/** The program's functions: see agent/internal/store/README.md. */
+/** The functions that the daemon can call on the store process. See agent/internal/store/README.md. */
 export type StoreWork = {
   adopt: Call<{ pin: string; name: Digest; file: string }>;
   find: Call<Scope & { name: Digest }, string>;
@@ -79,7 +82,7 @@ export type StoreWork = {
   route: Call<{ consumer: string; address: string }, string>;
 };
 
-/** The daemon's functions. */
+/** The functions that the store process can call on the daemon. */
 export type StoreRequests = {
   grant(request: { readonly upload: Upload; readonly size: number }): Promise<Grant>;
   moved(request: { readonly transfer: number; readonly parts: readonly StoredPart[] }): Promise<void>;
@@ -87,24 +90,24 @@ export type StoreRequests = {
   failed(words: string): Promise<void>;
 };
 
-/** Maximum length of the program's last error output, in characters. */
+/** Maximum number of characters of the process's stderr to keep for the error message. */
 const MOST_WORDS = 500;
 
-/** One run of `internet store`. It ends with the daemon, even if that is killed, because its stdin closes. */
+/** The chunk store's child process, `internet store`. It exits when its stdin closes, so it never outlives the daemon. */
 export class StoreProcess {
   readonly work: StoreWork;
-  /** Resolves with the error that its calls get from then on. */
+  /** Resolves when the process exits, with the error that all further calls fail with. */
   readonly ended: Promise<DekuperError>;
   private readonly child: ChildProcessWithoutNullStreams;
 
   constructor(program: string, dir: string, minFreeBytes: number, own: StoreRequests) {
-    // The daemon's own environment may hold secrets.
+    // Pass only the proxy variables, because the daemon's environment may contain secrets.
     const child = spawn(program, ["store", dir, `${minFreeBytes}`], {
       env: { ...proxyEnvOf() } as NodeJS.ProcessEnv,
     });
     this.child = child;
     let words = "";
-    child.stdin.on("error", () => undefined); // it has ended
+    child.stdin.on("error", () => undefined); // The process has exited, which `ended` reports.
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
       words = (words + text).slice(0, MOST_WORDS);
     });

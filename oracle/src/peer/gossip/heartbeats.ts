@@ -1,3 +1,9 @@
+/**
+ * Heartbeats tell the market that a node is alive and how busy it is. They use two gossipsub topics. On the `paced` topic,
+ * nodes send less often as the market grows. The `released` topic is the legacy one, on which Dekuper 0.1.0 expects a
+ * heartbeat every two seconds, and nodes send on it only while such a peer is listening.
+ */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type AnswerOf,
@@ -26,13 +32,13 @@ import { Roster } from "./roster.ts";
 import { createRouter, passOn, sendTo, subscribersOf } from "./router.ts";
 import { asMessage, type SignedHeartbeat, signHeartbeat } from "./signed-heartbeat.ts";
 
-/** Number of own heartbeats to remember, to distinguish them from those of a second daemon. */
+/** Number of sent heartbeats to remember, to tell them from those of a second daemon with the same key. */
 const REMEMBERED = 256;
-/** How long the market goes on with the released beat after its last listener has left, in milliseconds. */
+/** How long nodes keep sending legacy (Dekuper 0.1.0) heartbeats after the last legacy peer has left. */
 const RELEASED_FOR_MS = 60_000;
-/** Heartbeats of unknown nodes that may wait for the directory's next look-up, and for how many seconds. */
+/** How many heartbeats from unknown nodes may wait for a registry lookup, and for how long. */
 const HELD = { most: 256, seconds: 12 };
-/** Time for the last heartbeat to leave before the connections close, in milliseconds. */
+/** How long to wait at shutdown for the final heartbeat to be sent. */
 const FAREWELL_MS = 200;
 
 type GossipContext = Pick<
@@ -53,9 +59,9 @@ export class HeartbeatGossip {
   private firstSentAt: number | undefined;
   private lastSent: Uint8Array | undefined;
   private lastPaced: Uint8Array | undefined;
-  /** When a neighbour last listened to the released topic only. */
+  /** When a connected peer was last seen to subscribe only to the legacy topic. */
   private releasedPeerAt = Number.NEGATIVE_INFINITY;
-  /** Whether the market is too large for all its nodes to send the released beat. */
+  /** Whether the market has too many nodes for all of them to send legacy heartbeats. */
   private isLarge = false;
   private held = 0;
   /** Rate limit for heartbeats of unknown nodes: twice the usual rate of both topics. */
@@ -74,7 +80,7 @@ export class HeartbeatGossip {
     return createRouter(Object.values(this.topics), this.context.directory);
   }
 
-  /** Joins the topics once libp2p runs. */
+  /** Subscribes to the heartbeat topics. Call it after libp2p has started. */
   attach(service: GossipSub): void {
     service.addEventListener("gossipsub:message", ({ detail }) => passOn(service, detail));
     for (const topic of Object.values(this.topics)) {
@@ -83,7 +89,7 @@ export class HeartbeatGossip {
     }
   }
 
-  /** Takes the node's state every two seconds, and sends it to those for whom it is due. */
+  /** Publishes the heartbeat on each topic where one is due. Call it every two seconds. */
   async publish(service: GossipSub, heartbeat: Heartbeat): Promise<void> {
     const { key, clock, limits } = this.context;
     const { paced, released } = this.topics;
@@ -110,7 +116,7 @@ export class HeartbeatGossip {
     }
   }
 
-  /** Tells the market not to wait long for this node's next heartbeat. */
+  /** Sends a final heartbeat with a short interval, so that peers soon notice that this node has stopped. */
   async leave(service: GossipSub): Promise<void> {
     const last = this.pace.farewell(Date.now());
     if (last === undefined) return;
@@ -129,7 +135,7 @@ export class HeartbeatGossip {
     return times.length === 0 ? undefined : Math.max(...times);
   }
 
-  /** Returns the last heartbeats of these nodes, for a listener that has just come. */
+  /** Returns the latest heartbeats of these nodes, so that a new subscriber need not wait for the next ones. */
   async lastOf(nodes: readonly Address[]): Promise<AnswerOf<"heartbeats">> {
     const { self, key } = this.context;
     if (this.lastPaced !== undefined && nodes.includes(self) && this.roster.dataOf(self) !== this.lastPaced)
@@ -147,13 +153,13 @@ export class HeartbeatGossip {
     return () => this.twinListeners.delete(listener);
   }
 
-  /** Handles a heartbeat with this node's own key. If this daemon did not send it, another one did. */
+  /** Handles a heartbeat signed with this node's own key. If this daemon did not send it, a duplicate daemon is running. */
   seeOwn(data: Uint8Array): void {
     const heartbeat = decodeHeartbeat(data);
     if (heartbeat === undefined) return;
-    // Older ones may be from this node before a restart.
+    // Earlier heartbeats may be this daemon's own, from before a restart.
     if (this.firstSentAt === undefined || heartbeat.issuedAt <= this.firstSentAt) return;
-    // Ignore older ones that are no longer remembered. Otherwise anybody could replay them and stop an honest node.
+    // Ignore stale heartbeats, which may have dropped out of `sent`. Replaying one could otherwise stop an honest node.
     if (Math.abs(this.context.clock.now() - heartbeat.issuedAt) > MAX_HEARTBEAT_SKEW_MS) return;
     if (heartbeat.node !== this.context.self || this.sent.has(markOf(heartbeat))) return;
     this.context.count("twin_heartbeats");
@@ -202,7 +208,7 @@ export class HeartbeatGossip {
     return TopicValidatorResult.Accept;
   }
 
-  /** Tells whether the market hears this daemon on the paced topic. Then its released beat was meant for its neighbours alone. */
+  /** Tells whether the sender also publishes on the paced topic. If so, its legacy heartbeats are only for its direct peers. */
   private isPacing({ node, instanceId }: Heartbeat): boolean {
     return this.books.paced.find(node, this.context.clock.now())?.heartbeat.instanceId === instanceId;
   }
@@ -222,7 +228,7 @@ export class HeartbeatGossip {
   }
 }
 
-/** A message's fields are views of a network buffer, which they would keep in memory. */
+/** Copies a heartbeat. Its fields are views into a network buffer, and would otherwise keep the whole buffer in memory. */
 function copyOf({ data, sequenceNumber, signature }: SignedHeartbeat): SignedHeartbeat {
   return { data: new Uint8Array(data), sequenceNumber, signature: new Uint8Array(signature) };
 }

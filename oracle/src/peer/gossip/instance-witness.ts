@@ -4,7 +4,7 @@ import type { Address } from "viem";
 import { addressOfPeer } from "../remote.ts";
 import { isSignedBy, type SignedHeartbeat } from "./signed-heartbeat.ts";
 
-/** Maximum number of remembered daemons for one key. */
+/** Maximum number of daemon instances to track for each node key. */
 const MAX_INSTANCES = 2;
 
 /**
@@ -32,7 +32,7 @@ export class InstanceWitness {
     this.seen.set(heartbeat.node, instances);
   }
 
-  /** Records a heartbeat that a peer sends about itself. Ignores old ones and those of others. */
+  /** Records a heartbeat that a peer sent directly, unless it is stale or is not the peer's own. */
   async take(peer: PeerId, signed: SignedHeartbeat): Promise<void> {
     const heartbeat = decodeHeartbeat(signed.data);
     if (heartbeat === undefined || heartbeat.node !== addressOfPeer(peer)) return;
@@ -40,7 +40,7 @@ export class InstanceWitness {
     if (await isSignedBy(peer, this.topic, signed)) this.remember(heartbeat, signed);
   }
 
-  /** Returns the last heartbeat with a node's key, preferably from another daemon than the one that asks. */
+  /** Returns the latest heartbeat signed with a node's key, preferring one from a different daemon than the one asking. */
   tell(node: Address, asking: SignedHeartbeat | undefined): SignedHeartbeat | undefined {
     const instances = [...(this.seen.get(node) ?? [])].reverse();
     const own = asking && decodeHeartbeat(asking.data)?.instanceId;

@@ -9,21 +9,22 @@ const MAX_REMEMBERED = 4_096;
 const keys = new Map<string, KeyObject>();
 
 /**
- * Makes libp2p check secp256k1 signatures with OpenSSL instead of JavaScript, which takes four times as long.
- * An idle node spends most of its processor time on the signatures of heartbeats. `sample` is any key: its
- * prototype is that of all keys.
+ * Makes libp2p verify secp256k1 signatures with OpenSSL, which is four times as fast as its JavaScript code. An idle node
+ * spends most of its CPU time on heartbeat signatures. `sample` can be any key: this patches the prototype that all keys
+ * share.
  */
 export function checkSignaturesNatively(sample: PublicKey): void {
   if (sample.type !== "secp256k1") return;
   const shared = Object.getPrototypeOf(sample) as Secp256k1PublicKey;
   shared.verify = function (this: Secp256k1PublicKey, data, signature) {
     const bytes = data instanceof Uint8Array ? data : data.subarray();
-    // OpenSSL also takes a signature's mirror image, which anybody can compute. Clients refuse that, so no node may forward it.
+    // OpenSSL also accepts the high-S form of a signature, which anybody can derive. Clients reject it, so nodes must not
+    // forward it.
     return verify("sha256", bytes, keyOf(this), signature) && sOf(signature) <= CURVE_ORDER / 2n;
   };
 }
 
-/** Returns the second number of a valid signature in DER. */
+/** Extracts the `s` value from a valid DER-encoded ECDSA signature. */
 export const sOf = (der: Uint8Array): bigint => bytesToBigInt(der.subarray(6 + (der[3] ?? 0)));
 
 function keyOf({ raw }: Secp256k1PublicKey): KeyObject {

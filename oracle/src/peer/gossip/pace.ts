@@ -1,13 +1,13 @@
 import { HEARTBEAT_INTERVAL_MS, type Heartbeat, heartbeatIntervalMs } from "@dekuper/protocol";
 
-/** Decides which of a node's heartbeats go to the paced topic. The node offers one every two seconds. */
+/** Throttles a node's heartbeats. The node produces one every two seconds, and the larger the market, the fewer are published. */
 export class Pace {
   private last: (Heartbeat & { readonly intervalMs: number }) | undefined;
   private earlyAt = Number.NEGATIVE_INFINITY;
 
   /**
-   * Returns the heartbeat with its interval if it is due. News goes out early, but only once in an interval, so that a busy
-   * market costs at most twice as much as a calm one. `liveNodes` includes this node.
+   * Returns the heartbeat, with its interval added, if it is due. A change in load is published early, but only once per
+   * interval, so a busy market causes at most twice the traffic of an idle one. `liveNodes` includes this node.
    */
   next(heartbeat: Heartbeat, liveNodes: number): Heartbeat | undefined {
     const { last } = this;
@@ -24,7 +24,10 @@ export class Pace {
     return this.last;
   }
 
-  /** Returns a last heartbeat with the shortest interval, so that the market soon misses a node that stops. Undefined if it will anyway. */
+  /**
+   * Returns a final heartbeat with the shortest interval, so that peers soon notice the shutdown. Returns undefined if the
+   * interval is already that short, or nothing was sent yet.
+   */
   farewell(nowMs: number): Heartbeat | undefined {
     const { last } = this;
     if (last === undefined || last.intervalMs === HEARTBEAT_INTERVAL_MS) return undefined;

@@ -45,7 +45,7 @@ const signedHeartbeat = z
     }),
   );
 
-/** Asks a node for its peers, and for heartbeats with the caller's key. Contains the caller's own last heartbeat. */
+/** A request for a node's peers, and for a heartbeat signed with the caller's key. It carries the caller's latest heartbeat. */
 const requestSchema = z.object({ heartbeat: signedHeartbeat.optional() });
 const answerSchema = z.object({
   peers: z
@@ -57,10 +57,12 @@ const answerSchema = z.object({
 type PeersAnswer = z.output<typeof answerSchema>;
 
 /**
- * The `peers` channel, only for registered nodes. A node answers with other nodes' current addresses, because
- * registered ones may be outdated, and with the last heartbeat that it received with the asking node's key,
- * preferably from another daemon. This way two daemons with the same key learn of each other. Gossip cannot
- * do this, because a peer never sends a message back to the peer id that it came from.
+ * Implements the `peers` request, which only registered nodes may send. The response lists other nodes' current addresses,
+ * because those in the registry may be outdated.
+ *
+ * It also includes the latest heartbeat signed with the caller's key, preferably by a different daemon, so that two
+ * daemons with the same key discover each other. Gossip cannot do this, because it never sends a message back to the peer
+ * id that it came from.
  */
 export class PeerExchange {
   private readonly context: PeerContext;
@@ -74,7 +76,7 @@ export class PeerExchange {
     this.hints = new AddressHints(context.directory);
   }
 
-  /** Answers a node. */
+  /** Handles another node's `peers` request. */
   async serve(libp2p: Libp2p, frame: Uint8Array, { peer, stream }: Call): Promise<void> {
     const asking = registeredNode(peer, this.context.directory);
     if (asking === undefined) throw new DekuperError("NOT_ALLOWED", "Only registered nodes ask for others.");
@@ -91,7 +93,7 @@ export class PeerExchange {
     await stream.writeFrame(canonicalJson(answer));
   }
 
-  /** Asks one of these nodes, which are connected. */
+  /** Sends a `peers` request to one of these connected nodes, chosen at random. */
   async ask(libp2p: Libp2p, nodes: readonly DirectoryNode[]): Promise<void> {
     const node = nodes[Math.floor(Math.random() * nodes.length)];
     if (node === undefined) return;
@@ -110,7 +112,7 @@ export class PeerExchange {
     }
   }
 
-  /** Addresses of connected nodes, as they reported them. Updated every few seconds at most. */
+  /** Returns the addresses that connected nodes have reported for themselves. The result is cached for a few seconds. */
   private async peersSeen(libp2p: Libp2p): Promise<PeersAnswer["peers"]> {
     const now = performance.now();
     if (this.seen !== undefined && now - this.seen.at < SEEN_MS) return this.seen.peers;

@@ -3,10 +3,10 @@ import type { Address } from "viem";
 import type { SignedHeartbeat } from "./signed-heartbeat.ts";
 
 const MAX_NODES = 16_384;
-/** Room for heartbeats in an answer, in bytes. */
+/** Maximum total size of the heartbeats in one response. */
 const ANSWER_BYTES = MAX_HEADER_BYTES - 256;
 
-/** Keeps each node's last heartbeat of the paced topic with its signature, so that listeners need not wait for the next. */
+/** Caches each node's latest signed heartbeat from the paced topic, so that new subscribers need not wait for the next one. */
 export class Roster {
   private readonly last = new Map<Address, SignedHeartbeat>();
 
@@ -22,7 +22,7 @@ export class Roster {
     return this.last.get(node)?.data;
   }
 
-  /** If not all fit, it leaves out the longest, so that no node can push out others. */
+  /** Returns these nodes' heartbeats. If they do not all fit, it drops the largest, so that no node can crowd out others. */
   answer(nodes: readonly Address[]): AnswerOf<"heartbeats"> {
     const known = nodes.flatMap((node) => this.last.get(node) ?? []);
     const heartbeats = known

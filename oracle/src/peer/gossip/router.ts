@@ -7,7 +7,7 @@ import { registeredNode } from "../remote.ts";
 /** Maximum delay before a heartbeat is forwarded, in milliseconds. */
 export const PASS_ON_MS = 400;
 
-/** What gossipsub's type lacks. */
+/** Members of the gossipsub service that its public type does not declare. */
 interface Internals {
   /** The ids of each topic's subscribers. */
   readonly topics: ReadonlyMap<string, ReadonlySet<string>>;
@@ -16,8 +16,8 @@ interface Internals {
 }
 
 /**
- * Scores peers only by wrong messages: three within a few seconds greylist a stranger. Ignores delivery
- * rates, because the mesh is small.
+ * Scores peers only on invalid messages: three within a few seconds graylist an unregistered peer. Delivery rates are
+ * ignored, because the mesh is small.
  */
 const topicScore = createTopicScoreParams({
   topicWeight: 1,
@@ -29,17 +29,17 @@ const topicScore = createTopicScoreParams({
   invalidMessageDeliveriesDecay: 0.97,
 });
 
-/** Creates the libp2p service: a limited mesh that prefers registered peers. */
+/** Creates the gossipsub service, with a small mesh that prefers registered nodes. */
 export function createRouter(topics: readonly string[], directory: PeerDirectory) {
   return gossipsub({
     globalSignaturePolicy: "StrictSign",
     // Each neighbour sends a copy of each heartbeat. Identifying copies by the signature avoids checking it again.
     fastMsgIdFn: (message) => {
-      // `from` contains the same key. Parsing a key takes half as long as checking a signature.
+      // Skip parsing the key, which costs half as much as a signature check. `from` contains the same key.
       delete message.key;
       return message.signature == null ? "" : Buffer.from(message.signature).toString("latin1");
     },
-    asyncValidation: true, // see `passOn`
+    asyncValidation: true, // Lets `passOn` decide when a message is forwarded.
     allowPublishToZeroTopicPeers: true,
     allowedTopics: [...topics],
     emitSelf: false,
@@ -53,7 +53,7 @@ export function createRouter(topics: readonly string[], directory: PeerDirectory
     Dscore: 2,
     Dout: 1,
     Dlazy: 3,
-    gossipFactor: 0, // by default it announces to a quarter of all peers, every second
+    gossipFactor: 0, // The default would gossip to a quarter of all peers every second.
     maxInboundDataLength: 64 * 1024,
     maxOutboundBufferSize: 1024 * 1024,
     maxTopicBytesPerPeer: 16 * 1024,
@@ -70,7 +70,7 @@ export function createRouter(topics: readonly string[], directory: PeerDirectory
       topics: Object.fromEntries(topics.map((topic) => [topic, topicScore])),
       appSpecificScore: (peer) => (registeredNode(peer, directory) ? 20 : 0),
       appSpecificWeight: 1,
-      IPColocationFactorWeight: 0, // many nodes and clients stand behind one address
+      IPColocationFactorWeight: 0, // Many nodes and clients share one IP address.
       behaviourPenaltyWeight: -10,
       behaviourPenaltyThreshold: 6,
       behaviourPenaltyDecay: 0.9,
@@ -102,12 +102,12 @@ export function passOn(service: GossipSub, { msgId, propagationSource }: Gossips
   setTimeout(pass, Math.random() * PASS_ON_MS).unref();
 }
 
-/** Returns the ids of the neighbours that listen to a topic. */
+/** Returns the ids of the connected peers that subscribe to a topic. */
 export function subscribersOf(service: GossipSub, topic: string): ReadonlySet<string> {
   return (service as GossipSub & Internals).topics.get(topic) ?? new Set();
 }
 
-/** Sends a message to these neighbours only, and announces it to no others. */
+/** Sends a message directly to these peers, without gossiping it to any others. */
 export function sendTo(service: GossipSub, peers: Iterable<string>, message: RPC.Message): void {
   for (const peer of peers)
     (service as GossipSub & Internals).sendRpc(peer, { subscriptions: [], messages: [message] });

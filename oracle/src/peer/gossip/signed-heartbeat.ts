@@ -2,7 +2,7 @@ import { RPC } from "@libp2p/gossipsub/message";
 import type { PeerId, PrivateKey } from "@libp2p/interface";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 
-/** A heartbeat as gossipsub's StrictSign carried it. It proves who sent it. */
+/** A heartbeat with its gossipsub signature (StrictSign), which proves who sent it. */
 export interface SignedHeartbeat {
   readonly data: Uint8Array;
   readonly sequenceNumber: bigint;
@@ -11,7 +11,7 @@ export interface SignedHeartbeat {
 
 const PREFIX = new TextEncoder().encode("libp2p-pubsub:");
 
-/** Signs a heartbeat as gossipsub would, so that it can be handed over without gossip. */
+/** Signs a heartbeat in gossipsub's format, so that it can be sent directly to a peer. */
 export async function signHeartbeat(
   key: PrivateKey,
   topic: string,
@@ -30,7 +30,7 @@ export async function isSignedBy(peer: PeerId, topic: string, message: SignedHea
 
 type Unsigned = Omit<SignedHeartbeat, "signature">;
 
-/** Returns a heartbeat as a message of gossipsub. */
+/** Wraps a signed heartbeat in a gossipsub message. */
 export function asMessage(from: PeerId, topic: string, signed: SignedHeartbeat): RPC.Message {
   return { ...bodyOf(from, topic, signed), signature: signed.signature };
 }

@@ -5,12 +5,12 @@ import type { Place } from "./places.ts";
 import type { Pools, Standing } from "./pools.ts";
 import { TokenBuckets } from "./token-buckets.ts";
 
-/** Decides whose limits apply to a peer from a host. */
+/** Returns a peer's trust level, and the account or host that its usage is counted against. */
 export type Rank = (peer: PeerId, host: string) => { readonly standing: Standing; readonly owner: string };
 
 /**
- * Gives each inbound connection a place. If none is free, a new connection replaces the one that was idle for
- * longest. (Akash support 659: one tenant's 120,000 connections took a provider offline.)
+ * Limits inbound connections. At the limit, a new connection evicts the one that has been idle longest. (In Akash support
+ * issue 659, one tenant's 120,000 connections took a provider offline.)
  */
 export class ConnectionLimits {
   private readonly pools: Pools;
@@ -28,11 +28,12 @@ export class ConnectionLimits {
 
   gater(): ConnectionGater {
     return {
-      // Addresses come from the registry, and noise proves the key. So private addresses are right on a local network.
+      // Allow private addresses, which local networks need. They come from the registry, and the handshake verifies the peer's
+      // key.
       denyDialMultiaddr: () => false,
       denyInboundConnection: (raw) => !this.admit(raw),
       denyInboundEncryptedConnection: (peer, raw) => {
-        if (this.held.has(raw)) this.hold(raw, peer); // else it has closed meanwhile
+        if (this.held.has(raw)) this.hold(raw, peer); // Otherwise the connection has already closed.
         return false;
       },
       denyInboundRelayReservation: (peer) => this.rank(peer, "").standing !== "node",
@@ -40,7 +41,7 @@ export class ConnectionLimits {
     };
   }
 
-  /** Moves a peer's connections to another pool after its standing has changed. */
+  /** Moves a peer's connections to the pool for its new trust level. */
   regrade(peer: PeerId): void {
     for (const [raw, { peer: known }] of [...this.held])
       if (known?.equals(peer) === true) this.hold(raw, peer);

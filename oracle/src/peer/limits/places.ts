@@ -1,18 +1,18 @@
-/** A place that its owner keeps until `leave` or until it is taken away. */
+/** A slot in a bounded pool. Its owner holds it until it calls `leave` or is evicted. */
 export interface Place {
-  /** Marks the place as in use, because idle ones are taken away first. */
+  /** Marks the slot as recently used, because idle slots are evicted first. */
   touch(): void;
   leave(): void;
 }
 
 /**
- * A limited number of places for connections or streams. When all are taken, the owner with the most places
- * loses the one that was idle for longest. So a few addresses cannot block everybody else.
+ * A bounded pool of slots for connections or streams. When it is full, the owner with the most slots loses its least
+ * recently used one, so that a few addresses cannot lock everybody else out.
  */
 export class Places {
   private readonly most: number;
   private readonly mostOfOne: number;
-  /** Places by owner. Owners and places that were idle for longest come first. */
+  /** The slots of each owner. Both owners and slots are ordered from least to most recently used. */
   private readonly owners = new Map<string, Set<() => void>>();
   private count = 0;
 
@@ -25,12 +25,12 @@ export class Places {
     return this.count;
   }
 
-  /** Gives the owner a place at once. `evict` is called if the place is taken away again. */
+  /** Gives the owner a slot immediately, evicting another if necessary. `evict` is called if this slot is evicted later. */
   take(owner: string, evict: () => void): Place {
     const own = this.owners.get(owner)?.size ?? 0;
     if (own >= this.mostOfOne) this.evictFrom(owner);
     else if (this.count >= this.most) this.evictFrom(this.greediest(owner, own));
-    const taken = () => evict(); // unique for each place, because several may share one `evict`
+    const taken = () => evict(); // Gives each slot its own identity, because several may share one `evict`.
     this.add(owner, taken);
     return {
       touch: () => {
@@ -55,7 +55,7 @@ export class Places {
     return true;
   }
 
-  /** The owner with the most places, once the newcomer has got one more. */
+  /** Returns the owner with the most slots, counting the slot that `newcomer` is asking for. */
   private greediest(newcomer: string, own: number): string {
     let [most, greediest] = [own === 0 ? 0 : own + 1, newcomer];
     for (const [owner, { size }] of this.owners) if (size > most) [most, greediest] = [size, owner];

@@ -2,23 +2,23 @@ import { Places } from "./places.ts";
 import { TokenBuckets } from "./token-buckets.ts";
 
 /**
- * The standing of a peer with this node.
- * - `stranger`: anybody; limits go by host, because libp2p keys are free
- * - `customer`: the link of a consumer who has money in the escrow or a lease here; limits go by consumer
- * - `node`: a registered node
+ * How far this node trusts a peer.
+ * - `stranger`: anybody. Limits apply per host, because libp2p keys cost nothing to create.
+ * - `customer`: a signed-in consumer with an escrow balance or a lease here. Limits apply per consumer.
+ * - `node`: a registered node.
  */
 export type Standing = "stranger" | "customer" | "node";
 
-/** The limits that peers of one standing share. */
+/** The limits for the peers of one trust level. */
 export interface Allowance {
-  /** Connections, and channel streams, of all and of one owner. */
+  /** Maximum number of connections in total (`most`), and for each host, consumer or node (`mostOfOne`). */
   readonly connections: { readonly most: number; readonly mostOfOne: number };
   readonly streams: { readonly most: number; readonly mostOfOne: number };
-  /** Requests of one owner: at once, and then per second. */
+  /** The request rate limit for each host, consumer or node. */
   readonly requests: { readonly burst: number; readonly perSecond: number };
 }
 
-/** Each standing has places of its own: strangers cannot take those of customers and nodes. */
+/** A separate pool for each trust level, so that anonymous peers cannot use up the slots of customers and nodes. */
 export type Pools = ReturnType<typeof createPools>;
 
 export function createPools(allowances: Readonly<Record<Standing, Allowance>>) {

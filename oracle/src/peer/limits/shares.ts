@@ -6,8 +6,8 @@ interface Waiting {
 }
 
 /**
- * A limited number of places for work that needs much memory. An owner with a fair share of places waits
- * until one of them is free. An owner without any gets one at once, from the owner with the most.
+ * A bounded pool of slots for memory-heavy work. An owner that already has its fair share must wait. An owner with no slot
+ * gets one immediately, if necessary by evicting one from the owner with the most.
  */
 export class Shares {
   private readonly most: number;
@@ -20,7 +20,7 @@ export class Shares {
     this.places = new Places({ most, mostOfOne: most });
   }
 
-  /** Waits for a place. `evict` is called if the place is taken away again. */
+  /** Waits for a slot. `evict` is called if the slot is evicted later. */
   take(owner: string, evict: () => void, signal: AbortSignal): Promise<Place> {
     return new Promise((resolve, reject) => {
       const leave = () => {

@@ -1,4 +1,4 @@
-/** Token buckets by owner. At most `maxOwners` are remembered: the one that was unused for longest is forgotten first. */
+/** A rate limiter with one token bucket per owner. Beyond `maxOwners`, it drops the least recently used bucket. */
 export class TokenBuckets {
   private readonly buckets = new Map<string, { tokens: number; at: number }>();
   private readonly burst: number;
@@ -6,7 +6,7 @@ export class TokenBuckets {
   private readonly now: () => number;
   private readonly maxOwners: number;
 
-  /** `now` in milliseconds. */
+  /** `now` returns the current time, in milliseconds. */
   constructor(options: { burst: number; perSecond: number; now?: () => number; maxOwners?: number }) {
     this.burst = options.burst;
     this.perSecond = options.perSecond;
@@ -15,8 +15,8 @@ export class TokenBuckets {
   }
 
   /**
-   * Takes tokens in advance, and returns how long to wait for them, in milliseconds. Takes nothing and returns undefined if that
-   * is longer than `mostMs`.
+   * Reserves tokens, and returns how many milliseconds to wait before using them. If the wait would exceed `mostMs`, it
+   * reserves nothing and returns undefined.
    */
   take(owner: string, tokens = 1, mostMs = 0): number | undefined {
     const level = this.level(owner);

@@ -7,13 +7,13 @@ export const hostIn = (address: string): string => address.split("/")[2] ?? "";
 export const isLoopback = (address: string): boolean =>
   /^\/(ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(address);
 
-/** Tells whether anybody can dial a multiaddr. A name counts as public: its owner has chosen it. */
+/** Tells whether a multiaddr is publicly reachable. A DNS name is assumed to be, because the provider chose it. */
 export function isPublic(address: string): boolean {
   if (!/^\/(ip|dns)/.test(address) || isLoopback(address)) return false;
   return isIP(hostIn(address)) === 0 || isPublicAddress(hostIn(address));
 }
 
-/** Returns the listeners' multiaddrs at other IP addresses, such as a router's. */
+/** Rewrites the listening multiaddrs to use other IP addresses, such as a NAT router's. */
 export function movedTo(hosts: readonly string[], listening: readonly string[]): string[] {
   const moved = hosts.flatMap((host) => {
     const kind = `/ip${isIP(host)}/`;
@@ -23,7 +23,7 @@ export function movedTo(hosts: readonly string[], listening: readonly string[]):
   return [...new Set(moved)];
 }
 
-/** Returns the ports of multiaddrs. */
+/** Returns the distinct TCP and UDP ports of the IPv4 multiaddrs. */
 export function portsIn(
   addresses: readonly string[],
 ): { readonly protocol: "tcp" | "udp"; readonly port: number }[] {

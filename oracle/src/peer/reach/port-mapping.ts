@@ -5,10 +5,10 @@ import { isPublicAddress } from "@dekuper/protocol/node";
 
 const SEARCH_MS = 5_000;
 const ANSWER_MS = 20_000;
-/** The router closes the ports so long after it was last asked, in milliseconds. */
+/** The router removes a port mapping that has not been renewed for this long. */
 const LEASE_MS = 3_600_000;
 
-/** Asks the router by UPnP to pass these ports on to this machine. Returns its public address, or throws why it has not. */
+/** Asks the router by UPnP to forward these ports to this machine. Returns the router's public address, or throws on failure. */
 export async function mapPorts(
   ports: readonly { readonly protocol: "tcp" | "udp"; readonly port: number }[],
   stopped: AbortSignal,

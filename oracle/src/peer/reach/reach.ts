@@ -1,3 +1,9 @@
+/**
+ * Works out the addresses that the node announces, and keeps them working. It renews UPnP port mappings, resolves the
+ * announced DNS names, and reloads the TLS certificate. By default, a node that has no public address reserves slots on
+ * other nodes' relays, so that a provider behind NAT can still take orders.
+ */
+
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { Address } from "viem";
@@ -7,19 +13,19 @@ import { hostIn, isPublic, movedTo, portsIn } from "./addresses.ts";
 import { Reservations } from "./reservations.ts";
 import { readCertificate, securedBy, type TlsCertificate } from "./tls-certificate.ts";
 
-/** Interval between two looks at the router, the names and the certificate, in milliseconds. */
+/** How often to refresh the port mappings, the DNS names and the TLS certificate. */
 const LOOK_MS = 5 * 60_000;
 
 /** How others reach this node. */
 export interface Reachability {
-  /** Multiaddrs to announce. Empty: those on which the node listens. */
+  /** The multiaddrs to announce. If empty, the node announces the addresses it listens on. */
   readonly announce: readonly string[];
-  /** True if one of its addresses is public. Nobody has tried it. */
+  /** True if the node has a public address. Whether that address accepts connections is not tested. */
   readonly isPublic: boolean;
   readonly relays: readonly Address[];
 }
 
-/** Keeps the node reachable: at its own addresses, at ports of its router, or through relays. */
+/** Keeps the node reachable: directly, through ports that its router forwards, or through relays. */
 export class Reach {
   private readonly context: PeerContext;
   private readonly peer: DaemonLibp2p;
@@ -27,7 +33,7 @@ export class Reach {
   private readonly stopped = new AbortController();
   /** The public address of a router that has opened the ports. */
   private router: string | undefined;
-  /** The IPv4 addresses of announced names: WebRTC Direct takes no names. */
+  /** The IPv4 address of each announced DNS name, because WebRTC Direct does not accept names. */
   private readonly resolved = new Map<string, string>();
   private certificate: TlsCertificate | undefined;
   private lookedAt = Number.NEGATIVE_INFINITY;
@@ -63,12 +69,12 @@ export class Reach {
     return { announce, isPublic: (announce.length > 0 ? announce : listening).some(isPublic), relays };
   }
 
-  /** Starts from the relays of the offer on the chain, so that a restart does not change it. */
+  /** Reuses the relays that the on-chain offer lists, so that a restart does not change the offer. */
   resume(relays: readonly Address[]): void {
     if (this.needsRelays) this.reservations.resume(relays);
   }
 
-  /** Does what is due. Never throws. */
+  /** Refreshes the port mappings, DNS names, certificate and relay reservations that are due. Never throws. */
   tend(): Promise<void> {
     this.tending ??= this.work().finally(() => {
       this.tending = undefined;
@@ -119,7 +125,7 @@ export class Reach {
   private async resolveNames(): Promise<void> {
     if (!this.listening.some(isWebRtcDirect)) return;
     for (const name of new Set(this.context.announce?.map(hostIn).filter((host) => isIP(host) === 0))) {
-      const found = await lookup(name, { family: 4 }).catch(() => undefined); // the former address stays
+      const found = await lookup(name, { family: 4 }).catch(() => undefined); // On failure, keep the previous address.
       if (found !== undefined) this.resolved.set(name, found.address);
     }
   }

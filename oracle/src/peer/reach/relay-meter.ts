@@ -7,7 +7,7 @@ const FREE_SECONDS = 600;
 const DAY_SECONDS = 86_400;
 const EVERYBODY = "";
 
-/** Limits what this node relays: a little for each host, and beyond that the owner's daily amount, which all customers share. */
+/** Limits relayed traffic. Each host gets a small free quota, and customers also share a daily quota that the provider sets. */
 export class RelayMeter {
   private readonly free = new TokenBuckets({
     burst: FREE_RELAY_BYTES,
@@ -25,10 +25,10 @@ export class RelayMeter {
     return Math.floor(this.free.level(host) + (isCustomer ? this.offered.level(EVERYBODY) : 0));
   }
 
-  /** Counts both directions of a circuit, and ends it when nothing is left for its caller. */
+  /** Counts a relayed connection's traffic in both directions, and closes it when the caller's quota runs out. */
   watch(circuit: Stream, host: string, isCustomer: () => boolean): void {
     const charge = (bytes: number) => {
-      // The owner's amount goes first, so that files leave the free one to orders and logs.
+      // Charge the shared daily quota first, so that file transfers leave the free quota for orders and logs.
       const wait =
         (isCustomer() ? this.offered.take(EVERYBODY, bytes) : undefined) ?? this.free.take(host, bytes);
       if (wait !== undefined) return this.count("relayed_bytes", bytes);

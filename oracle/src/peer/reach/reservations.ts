@@ -5,25 +5,25 @@ import type { PeerContext } from "../options.ts";
 import { registeredNode } from "../remote.ts";
 import { isPublic } from "./addresses.ts";
 
-/** The reservations of libp2p's relay transport. It renews them, and forgets one when its connection closes. */
+/** libp2p's store of relay reservations. It renews them, and drops a reservation when its connection closes. */
 export interface ReservationStore {
   addRelay(relay: PeerId, type: "configured"): Promise<unknown>;
   hasReservation(relay: PeerId): boolean;
 }
 
-/** How long a lost relay stays in the offer, in milliseconds. It may only restart, and a new offer costs gas. */
+/** How long a lost relay stays in the offer. The relay may just be restarting, and changing the offer costs gas. */
 const GRACE_MS = 60_000;
-/** Time before a node that refused is asked again, in milliseconds. It may not have read this node's registration yet. */
+/** Delay before retrying a relay that refused a reservation. It may not have seen this node's registration yet. */
 const REFUSED_MS = 10_000;
 
 interface Candidate extends DirectoryNode {
   readonly peer: PeerId;
 }
 
-/** Keeps places at other nodes' relays. */
+/** Maintains reservations on other nodes' relays. */
 export class Reservations {
   private readonly context: PeerContext;
-  /** When each chosen relay last had a place for this node. */
+  /** When this node last held a reservation on each chosen relay. */
   private readonly heldAt = new Map<Address, number>();
   private readonly refusedAt = new Map<Address, number>();
 
@@ -35,7 +35,7 @@ export class Reservations {
     return [...this.heldAt.keys()].sort();
   }
 
-  /** Starts from the relays of the last offer. */
+  /** Adopts the relays that the previous offer listed, unless some are already chosen. */
   resume(relays: readonly Address[]): void {
     if (this.heldAt.size === 0) for (const relay of relays) this.heldAt.set(relay, this.context.clock.now());
   }
@@ -44,7 +44,10 @@ export class Reservations {
     this.heldAt.clear();
   }
 
-  /** Renews what has lapsed, and fills free places. A relay that carries files replaces one that does not. */
+  /**
+   * Renews lapsed reservations, and adds relays up to the limit. If no current relay carries files, one that does is
+   * swapped in.
+   */
   async tend(store: ReservationStore, connections: readonly Connection[]): Promise<void> {
     const { clock, log } = this.context;
     const candidates = this.candidatesAmong(connections);
@@ -66,7 +69,7 @@ export class Reservations {
     }
   }
 
-  /** Returns the nodes that this one has reached at an open port, those that carry most files first. */
+  /** Returns the directly reachable nodes that could act as relays, sorted by daily relay quota, largest first. */
   private candidatesAmong(connections: readonly Connection[]): Candidate[] {
     const { directory, relay } = this.context;
     const found = connections.flatMap(({ direct, direction, remoteAddr, remotePeer: peer }) => {

@@ -16,7 +16,7 @@ export interface TlsCertificate {
   readonly key: string;
 }
 
-/** Throws `CONFIG_INVALID` unless both files can be read and belong together. */
+/** Reads a certificate and its key. Throws `CONFIG_INVALID` if a file is unreadable or the two do not match. */
 export function readCertificate({ certFile, keyFile }: TlsFiles): TlsCertificate {
   try {
     const certificate = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
@@ -32,7 +32,7 @@ export function readCertificate({ certFile, keyFile }: TlsFiles): TlsCertificate
   }
 }
 
-/** Returns the `wss` addresses for those WebSocket addresses whose host the certificate names. Both share a port. */
+/** Returns a `wss` address, on the same port, for each WebSocket address whose host the certificate covers. */
 export function securedBy({ cert }: TlsCertificate, addresses: readonly string[]): string[] {
   const names = new X509Certificate(cert);
   const isNamed = (host: string) =>

@@ -11,8 +11,8 @@ const SHA_256 = Uint8Array.of(0x12, 32);
 const NEVER = new Date("9999-12-31T23:59:59Z");
 
 /**
- * Returns the certificate for WebRTC Direct, and makes it at the first start. Its hash is part of the node's address on the chain,
- * so it stays. It proves nothing: the handshake inside proves the node's key.
+ * Loads the WebRTC Direct certificate, creating it on the first start. It must not change, because its hash is part of the
+ * node's on-chain address. It does not authenticate the node: the libp2p handshake does.
  */
 export async function webRtcCertificateIn(file: string): Promise<TransportCertificate> {
   if (!existsSync(file)) {

@@ -3,10 +3,10 @@ import type { Libp2pOptions } from "libp2p";
 import { TokenBuckets } from "../limits/token-buckets.ts";
 import type { PeerContext } from "../options.ts";
 
-/** New WebRTC connections of all peers: each takes native memory before its sender is known. */
+/** A rate limit shared by all peers, because each WebRTC connection allocates native memory before its peer is identified. */
 const NEW_CONNECTIONS = { burst: 64, perSecond: 8 };
 
-/** Loads WebRTC, which is a native module. Where it is missing, the node runs without, and says so. */
+/** Loads the WebRTC transports, which need a native module. If that fails, it logs a warning and returns none. */
 export async function webRtcTransports({
   webRtc,
   log,
