@@ -1,5 +1,6 @@
 /**
- * Exports for threads that only move bytes. They import no schemas, because a small heap speeds up start and garbage collection.
+ * Exports for worker threads that only transfer data. They import no schemas, because a small heap speeds up startup and
+ * garbage collection.
  * @internal
  */
 export { DekuperError, type ErrorDetails, isDekuperError } from "./base/errors.ts";

@@ -26,7 +26,10 @@ export function tryParseJson<Value>(text: string): Value | undefined {
   }
 }
 
-/** Returns JSON for people and scripts. Amounts and block numbers are decimal strings, since JSON's numbers lose their last digits. */
+/**
+ * Formats a value as indented JSON. Bigints, such as amounts, become decimal strings, because JSON numbers would lose
+ * precision.
+ */
 export function toJson(value: unknown): string {
   const plain = (_: string, inner: unknown) =>
     typeof inner === "bigint" ? inner.toString() : inner instanceof Map ? Object.fromEntries(inner) : inner;

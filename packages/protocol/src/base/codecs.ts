@@ -1,7 +1,9 @@
+/** Zod building blocks for the protocol's schemas. A codec converts both ways between a JSON value and its TypeScript type. */
+
 import { type Address, getAddress, type Hex, isAddress } from "viem";
 import { z } from "zod";
 
-/** An address in any case; read back with its checksum. */
+/** An EVM address. Any letter case is accepted, and it decodes to the checksummed form. */
 export const address = z.codec(
   z.string().refine((text) => isAddress(text, { strict: false }), "expected an address"),
   z.custom<Address>(),
@@ -11,7 +13,7 @@ export const address = z.codec(
 /** 32 bytes as lower-case hex. */
 export const hex32 = hexOf(32);
 
-/** This number of bytes as lower-case hex. */
+/** Returns a codec for exactly `bytes` bytes in lower-case hex. */
 export function hexOf(bytes: number) {
   return z.codec(
     z.string().regex(new RegExp(`^0x[0-9a-f]{${bytes * 2}}$`), `expected 0x and ${bytes * 2} hex digits`),
@@ -20,7 +22,7 @@ export function hexOf(bytes: number) {
   );
 }
 
-/** An unsigned integer that JSON's numbers cannot hold, as decimal digits. */
+/** Returns a codec between a decimal string and a bigint, for unsigned integers that are too large for JSON numbers. */
 export function uint(bits: number) {
   return z.codec(
     z
@@ -49,7 +51,7 @@ export const printable = (most: number) =>
     .max(most)
     .regex(/^\P{C}*$/u, "expected no control characters");
 
-/** One of these names. Any other name, which a newer release may send, reads as `unknown`. */
+/** An extensible enum: a value that is not in `names`, which a newer Dekuper version may send, decodes to `unknown`. */
 export function openEnum<const Name extends string>(names: readonly Name[]) {
   return z.codec(z.string().max(64), z.custom<Name | "unknown">(), {
     decode: (text) => names.find((name) => name === text) ?? ("unknown" as const),
@@ -57,7 +59,7 @@ export function openEnum<const Name extends string>(names: readonly Name[]) {
   });
 }
 
-/** An object that keeps its unknown fields, because a digest covers them. Its type names only the known ones. */
+/** An object schema that preserves unknown fields, for data that is hashed. Its TypeScript type lists only the known fields. */
 export function keepingUnknown<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape> {
   return z.looseObject(shape) as unknown as z.ZodObject<Shape>;
 }

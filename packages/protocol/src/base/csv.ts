@@ -6,8 +6,8 @@ export function toCsv(rows: readonly (readonly CsvCell[])[]): string {
 }
 
 /**
- * Encodes one cell. If a spreadsheet would read the text as a formula, it adds an apostrophe (OWASP, CSV
- * injection), because strangers choose some texts. Leaves numbers unchanged.
+ * Encodes one cell. Some text is untrusted, so anything that a spreadsheet would read as a formula gets a leading
+ * apostrophe (OWASP, CSV injection). Numbers are left unchanged.
  */
 function csvCell(value: CsvCell): string {
   const text = String(value ?? "");

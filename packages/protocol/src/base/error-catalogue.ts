@@ -1,6 +1,9 @@
 import { inTaskFile, type Message, msg, option, plainText, setting } from "./message.ts";
 
-/** Every error code with what it means, what to do, and whether waiting may help. `docs/errors.md` is generated from it. */
+/**
+ * What an error code means, what to do about it, and whether a retry may help. `docs/errors.md` is generated from these
+ * entries.
+ */
 export interface ErrorEntry {
   readonly title: string;
   readonly hint: string;

@@ -5,8 +5,8 @@ import { type Message, plainText } from "./message.ts";
 export type ErrorDetails = Readonly<Record<string, string | number | boolean | bigint | null | undefined>>;
 
 /**
- * The only error type that Dekuper throws on purpose. It has a stable code with a heading in
- * `docs/errors.md`, one sentence, the values behind it, a hint, and whether the same call may succeed later.
+ * The only error type that Dekuper throws on purpose. It carries a stable code that `docs/errors.md` explains, a
+ * one-sentence message, the values that caused it, a hint, and whether a retry may succeed.
  */
 export class DekuperError extends Error {
   override readonly name = "DekuperError";
@@ -29,7 +29,7 @@ export class DekuperError extends Error {
     this.retryable = options.retryable ?? catalogue[code].retryable;
   }
 
-  /** @internal The message and the hint with their typed mentions of settings. */
+  /** @internal The message and the hint in structured form, so that a client can reword the settings that they mention. */
   get parts(): { readonly message: Message; readonly hint: Message } {
     return this.#parts;
   }
@@ -48,7 +48,7 @@ export class DekuperError extends Error {
 
 /** Tells whether a thrown value is a `DekuperError` with this code. */
 export function isDekuperError(error: unknown, code?: ErrorCode): error is DekuperError {
-  // By name, because a bundled command and the daemon beside it each have a copy of the class.
+  // Compare names instead of using `instanceof`, because the bundled CLI and the daemon each have their own copy of the class.
   const isOurs = error instanceof Error && error.name === "DekuperError";
   return isOurs && (code === undefined || (error as DekuperError).code === code);
 }

@@ -1,4 +1,4 @@
-/** Processes items, at most `most` at the same time. After a failure it starts no more, and throws the first error. */
+/** Runs `work` on each item, with up to `most` calls in flight. After a failure it starts no more, and throws the first error. */
 export async function inParallel<Item>(
   items: Iterable<Item>,
   most: number,

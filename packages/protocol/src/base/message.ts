@@ -1,11 +1,13 @@
 /**
- * Messages that each client can word for its own user.
+ * Structured messages that each client can reword for its own users.
  *
- * One setting is `storage` in a task file, `--storage` on the command line and `storage=` in Python. So a message that mentions a setting or
- * an option carries it as a typed value, and no client has to search our English for it. Each value also has a default `text`.
+ * The same setting is `storage` in a task file, `--storage` on the command line and `storage=` in Python. A message
+ * therefore carries each setting or option that it mentions as a typed value, so that no client has to search the English
+ * text for it. Each mention also has a default `text`.
  *
  * @example
- * new DekuperError("TASK_FILE_INVALID", msg`${subject("resources.storage")}got 1Gi.`, { hint: msg`Raise ${setting("storage")}.` });
+ * const hint = msg`Raise ${setting("storage")}.`;
+ * new DekuperError("TASK_FILE_INVALID", msg`${subject("resources.storage")}got 1Gi.`, { hint });
  */
 
 /** The settings that can be given outside of a task file. */
@@ -43,23 +45,23 @@ export const msg = (
     return [text, typeof value === "object" ? value : String(value)].flat();
   });
 
-/** Returns a message as text. `word` replaces the default text of its mentions. */
+/** Renders a message as a string. Pass `word` to override how each mention is rendered. */
 export const plainText = (message: Message, word = (mention: Mention): string => mention.text): string =>
   typeof message === "string"
     ? message
     : message.map((part) => (typeof part === "string" ? part : word(part))).join("");
 
-/** Begins a message with the task file's field that it is about, as in `inputs: `. */
+/** A message prefix that names the task file field concerned, as in `inputs: `. */
 export const subject = (field: string): Mention => ({ kind: "subject", field, text: `${field}: ` });
 
-/** Begins a message with where the problem is, such as a provider or a file's line. */
+/** A message prefix that says where the problem is, such as a provider or a line of a file. */
 export const locationPrefix = (location: string): Mention => ({ kind: "subject", text: `${location}: ` });
 
-/** Returns a message without these beginnings, for a client that already shows it next to the field or the provider. */
+/** Renders a message without its field or location prefix, for a client that already shows it next to that field or provider. */
 export const withoutSubject = (message: Message): string =>
   plainText(message, ({ kind, text }) => (kind === "subject" ? "" : text));
 
-/** Mentions a setting. `text` is how to say it to somebody who edits a task file. */
+/** Mentions a setting in a message. `text` is the wording for a user who edits a task file. */
 export const setting = (
   name: SettingName,
   text = `\`${name}\``,
@@ -68,5 +70,5 @@ export const setting = (
 
 export const option = (name: OptionName, text = `--${name}`): Mention => ({ kind: "option", name, text });
 
-/** Mentions something that only a task file can set, so that a client can tell a user without one how to get it. */
+/** Mentions something that only a task file can set, so that a client can tell users who have no task file how to get one. */
 export const inTaskFile = (text: string): Mention => ({ kind: "task-file", text });

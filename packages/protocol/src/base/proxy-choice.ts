@@ -1,9 +1,9 @@
-/** Which proxy the variables name for a host, and the words for its failures. */
+/** Chooses the HTTP proxy for a host from the environment variables, and describes proxy failures. */
 import { DekuperError } from "./errors.ts";
 
 export type Env = Readonly<Record<string, string | undefined>>;
 
-/** Returns the proxy variables of an environment, with this machine among the exceptions. Undefined if it names no proxy. */
+/** Returns the normalized proxy variables, with localhost added to `NO_PROXY`, or undefined if no proxy is set. */
 export function proxyVariablesOf(env: Env): Record<string, string> | undefined {
   const [secure, plain] = [env.https_proxy || env.HTTPS_PROXY, env.http_proxy || env.HTTP_PROXY];
   if (!secure && !plain) return undefined;
@@ -28,7 +28,7 @@ function urlOf(proxy: string, key: string): string {
   });
 }
 
-/** Returns the HTTP proxy for a host, or undefined for the direct way. `isPlain`: for a URL with `http://`. */
+/** Returns the HTTP proxy for a host, or undefined to connect directly. Set `isPlain` for an `http://` URL. */
 export function proxyFor(host: string, port: number, env: Env, isPlain = false): URL | undefined {
   const { HTTPS_PROXY, HTTP_PROXY, NO_PROXY = "" } = proxyVariablesOf(env) ?? {};
   const named = isPlain ? HTTP_PROXY : (HTTPS_PROXY ?? HTTP_PROXY);
@@ -37,7 +37,10 @@ export function proxyFor(host: string, port: number, env: Env, isPlain = false):
   return exceptions.some((entry) => covers(entry, host.toLowerCase(), port)) ? undefined : new URL(named);
 }
 
-/** An entry of `NO_PROXY` is `*`, a name with all below it, an address, either with a port, or a block of IPv4 addresses. */
+/**
+ * Matches a `NO_PROXY` entry: `*`, an IPv4 CIDR block, or a domain (including subdomains) or IP address with an optional
+ * port.
+ */
 function covers(entry: string, host: string, port: number): boolean {
   const [, block, length] = /^([\d.]+)\/(\d+)$/.exec(entry) ?? [];
   if (block !== undefined) {
@@ -52,7 +55,10 @@ function covers(entry: string, host: string, port: number): boolean {
   return entry === "*" || names.some((own) => own === name || own.endsWith(`.${name}`));
 }
 
-/** Says why a proxy gave no connection to `target`. `answer`: its status, with or without words, or what kept it from answering. */
+/**
+ * Describes why a proxy did not connect to `target`. `answer` is its HTTP status, with optional text, or the connection
+ * error.
+ */
 export function proxyWords(proxy: URL, target: string, answer: string): string {
   if (!/^\d{3}\b/.test(answer)) return `The proxy ${proxy.host} does not answer (${answer})`;
   if (!answer.startsWith("407")) return `The proxy ${proxy.host} refuses ${target} (${answer})`;

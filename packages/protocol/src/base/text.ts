@@ -5,7 +5,10 @@
 
 export type TextEncoding = "UTF-8" | `UTF-${16 | 32}${"LE" | "BE"}`;
 
-/** Detects the encoding from the byte order mark, or else from the zero bytes around a first character in ASCII. */
+/**
+ * Detects the encoding from the byte order mark. Without one, it assumes that the first character is ASCII and looks at
+ * the zero bytes.
+ */
 export function detectEncoding(bytes: Uint8Array): { encoding: TextEncoding; hasWideMark: boolean } {
   const shape = [...bytes.subarray(0, 4)]
     .map((byte) => (byte === 0 ? "0" : byte >= 0xfe ? "m" : "x"))

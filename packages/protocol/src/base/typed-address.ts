@@ -5,12 +5,12 @@ import { DekuperError } from "./errors.ts";
 export const ADDRESS = /^0x[0-9a-fA-F]{40}$/;
 export const RIGHT_CHECKSUM = "expected an address with a right checksum: this one is probably mistyped";
 
-/** Tells whether a text is an address in mixed case that does not follow EIP-55. An address in one case has no checksum. */
+/** Tells whether a mixed-case address fails its EIP-55 checksum. An all-lower-case or all-upper-case address has no checksum. */
 export function hasWrongChecksum(text: string): boolean {
   return ADDRESS.test(text) && /[a-f]/.test(text) && /[A-F]/.test(text) && text !== getAddress(text);
 }
 
-/** Returns an address that a person has given, with its checksum. Throws `USAGE` if it had a wrong one. `what` names the argument. */
+/** Returns a user-entered address in checksummed form. Throws `USAGE` if its checksum is wrong. `what` names the argument. */
 export function checksummed(text: string, what: string): Address {
   if (!hasWrongChecksum(text)) return getAddress(text);
   throw new DekuperError("USAGE", `${what}: ${text} has a wrong checksum, so it is probably mistyped.`, {
@@ -19,7 +19,7 @@ export function checksummed(text: string, what: string): Address {
   });
 }
 
-/** An address in a file that people edit; read back with its checksum. */
+/** An address in a hand-edited file. A wrong checksum is rejected, and the address decodes to the checksummed form. */
 export const typedAddress = z.codec(
   z
     .string()

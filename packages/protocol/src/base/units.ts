@@ -1,3 +1,8 @@
+/**
+ * Parses and formats the quantities that users write: sizes, durations, counts and amounts of money. The parsers accept
+ * the spellings of other tools, such as Kubernetes and Slurm, and throw `UNIT_INVALID` for anything that they cannot read.
+ */
+
 import { formatUnits, parseUnits } from "viem";
 import { MAX_LEASES } from "../chain/order.ts";
 import { DekuperError } from "./errors.ts";
@@ -12,22 +17,22 @@ const TIME =
   /(\d+(?:\.\d+)?)\s*(s|m|h|d|w|secs?|seconds?|mins?|minutes?|hrs?|hours?|days?|weeks?)(?![a-z])/gi;
 /** Slurm's `days-hours:minutes:seconds`. */
 const CLOCK = /^(?:(\d+)-)?(\d+):(\d\d):(\d\d)$/;
-/** An amount of money: a sign, digits, a symbol. */
+/** Matches an amount of money: an optional `$`, the number, and an optional currency symbol. */
 export const AMOUNT = /^(\$)?\s*(\d+(?:\.\d+)?)\s*(\$|[A-Za-z][A-Za-z0-9.]*)?$/;
 /** A number without a unit that is at least this large must be bytes. */
 const LEAST_COUNTED = 1e8;
 /** Maximum length of a quantity, in characters. */
 const MAX_LENGTH = 100;
 
-/** `64Gi`, `64GB` or `64g` -> MiB, rounded up: see `parseBytes`. */
+/** Parses a size such as `64Gi`, `64GB` or `64g` into MiB, rounded up. See `parseBytes`. */
 export function parseMiB(text: string): number {
   return Math.ceil(parseBytes(text) / 2 ** 20);
 }
 
 /**
- * `500Mi`, `500MB` or `500m` -> bytes. Every unit is a power of 1024, so that a task never gets less than it
- * asked for. Ignores a `+` at the end. Refuses a number without a unit, unless it is so large that it must be
- * bytes.
+ * Parses a size such as `500Mi`, `500MB` or `500m` into bytes. Every unit is a power of 1024, so that a task never gets
+ * less than it asked for. A trailing `+` is ignored. A number without a unit is rejected, unless it is so large that it
+ * must be bytes.
  */
 export function parseBytes(text: string): number {
   const got = text.trim();
@@ -40,7 +45,7 @@ export function parseBytes(text: string): number {
   throw unreadable(text, isBare(got) ? `a unit, such as ${got}Gi` : "a size such as 500Mi or 64Gi");
 }
 
-/** `90m`, `1h30m`, `1.5 hours`, `1 day` or `12:30:00` -> seconds, rounded up. */
+/** Parses a duration such as `90m`, `1h30m`, `1.5 hours`, `1 day` or `12:30:00` into seconds, rounded up. */
 export function parseSeconds(text: string): number {
   const got = text.trim();
   const seconds = got.length > MAX_LENGTH ? Number.NaN : (clockSeconds(got) ?? wordSeconds(got));
@@ -52,7 +57,7 @@ export function parseSeconds(text: string): number {
   );
 }
 
-/** `4` or `0.5` -> vCPUs, rounded up to whole ones. Takes Kubernetes' `500m` too. */
+/** Parses `4`, `0.5` or Kubernetes' `500m` into a whole number of vCPUs, rounded up. */
 export function parseVCpus(text: string | number): number {
   const [, digits, milli] = /^(\d{1,7}(?:\.\d+)?)(m?)\+?$/.exec(String(text).trim()) ?? [];
   const count = Math.ceil(Number(digits) / (milli ? 1000 : 1));
@@ -60,7 +65,7 @@ export function parseVCpus(text: string | number): number {
   throw unreadable(String(text), "a number of vCPUs from 1 to 4096, such as 4");
 }
 
-/** `4` or `2-8` -> the fewest and the most workers. */
+/** Parses `4` or `2-8` into the minimum and maximum number of workers. */
 export function parseWorkers(text: string | number): { fewest: number; most: number } {
   const [, first, last = first] = /^(\d{1,9})(?:\s*-\s*(\d{1,9}))?$/.exec(String(text).trim()) ?? [];
   const [fewest, most] = [Number(first), Number(last)];
@@ -68,7 +73,7 @@ export function parseWorkers(text: string | number): { fewest: number; most: num
   throw unreadable(String(text), `1 to ${MAX_WORKERS} workers, such as 4, or a range such as 2-8`);
 }
 
-/** `2`, `2-8` or `any` -> the fewest and the most providers. `most` is undefined for `any`. */
+/** Parses `2`, `2-8` or `any` into the minimum and maximum number of providers. `any` has no maximum. */
 export function parseProviders(text: string | number): { fewest: number; most?: number } {
   const got = String(text).trim();
   if (/^any$/i.test(got)) return { fewest: 1 };
@@ -79,8 +84,8 @@ export function parseProviders(text: string | number): { fewest: number; most?: 
 }
 
 /**
- * `40 USDC`, `40.25` -> base units of a token with these decimals. A symbol must be that of the token. `$40`
- * is accepted for dollar tokens.
+ * Parses `40 USDC` or `40.25` into the token's base units. A symbol, if given, must match the token. `$40` is accepted for
+ * dollar tokens.
  */
 export function parseAmount(text: string | number, token: { symbol: string; decimals: number }): bigint {
   const [, sign, digits, symbol = sign] = AMOUNT.exec(String(text).trim()) ?? [];
@@ -94,12 +99,12 @@ export function parseAmount(text: string | number, token: { symbol: string; deci
   return parseUnits(digits, token.decimals);
 }
 
-/** Base units -> `40.25 USDC`. */
+/** Formats an amount in token base units, such as `40.25 USDC`. */
 export function formatAmount(amount: bigint, token: { symbol: string; decimals: number }): string {
   return `${formatUnits(amount, token.decimals)} ${token.symbol}`;
 }
 
-/** Seconds -> `1h 30m`, the two largest units. */
+/** Formats a duration with its two largest units, such as `1h 30m`. */
 export function formatSeconds(seconds: number): string {
   const whole = Math.max(0, Math.round(seconds));
   const parts = (
@@ -118,7 +123,7 @@ export function formatSeconds(seconds: number): string {
         .join(" ");
 }
 
-/** MiB -> `64Gi` where it is whole, else `1536Mi`. */
+/** Formats MiB as `64Gi` if that is a whole number of GiB, and otherwise as `1536Mi`. */
 export function formatMiB(mib: number | bigint): string {
   const count = BigInt(mib);
   return count % 1024n === 0n && count > 0n ? `${count / 1024n}Gi` : `${count}Mi`;
@@ -131,7 +136,7 @@ function clockSeconds(text: string): number | undefined {
   return days * 86_400 + hours * 3600 + minutes * 60 + seconds;
 }
 
-/** Returns NaN if there is anything else between the parts. */
+/** Adds up terms such as `1h 30 min`, in seconds. Returns NaN if the text contains anything else. */
 function wordSeconds(text: string): number {
   if (text.replace(TIME, "").replace(/\band\b|[\s,]/gi, "") !== "") return Number.NaN;
   const parts = [...text.matchAll(TIME)];
@@ -141,7 +146,6 @@ function wordSeconds(text: string): number {
   return Math.ceil(seconds.reduce((sum, part) => sum + part, 0));
 }
 
-/** A number without a unit. */
 const isBare = (text: string) => /^\d+(\.\d+)?$/.test(text);
 
 /** The error for an unreadable quantity. `expected` completes "expected ...". */
@@ -151,7 +155,7 @@ export function unreadable(got: string, expected: string): DekuperError {
   });
 }
 
-/** Writes a number of bytes for people, such as `1.4 MiB`. */
+/** Formats a byte count for display, such as `1.4 MiB`. */
 export function formatBytes(bytes: bigint | number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   const power = units.findLastIndex((_, at) => at === 0 || bytes >= 1024 ** at);

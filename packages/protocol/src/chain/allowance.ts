@@ -1,6 +1,7 @@
 /**
- * How anybody can tell that an account is an open allowance of another. The market's contracts know nothing of allowances, so
- * the token's state carries both facts: see docs/design/allowances.md.
+ * Lets anyone verify that an account is an allowance (a sub-account) of another account, and that it is still open. The
+ * market's contracts know nothing about allowances, so both facts are recorded in the token's state. See
+ * docs/design/allowances.md.
  */
 import {
   type Address,
@@ -15,7 +16,7 @@ import {
 import { demoDollarAbi } from "../abi/demoDollar.ts";
 import type { Deployment } from "./deployment.ts";
 
-/** Calldata of one request, in bytes. A call without a contract can return only 24 KiB, which is about 150 numbers. */
+/** Calldata per multicall batch, in bytes. A deployless call can return only 24 KiB, which is about 150 numbers. */
 const CALL_BYTES = 3_600;
 const ADDRESSES = 2n ** 160n;
 
@@ -31,8 +32,9 @@ export async function readNumbers(
 }
 
 /**
- * Returns the address at which a parent vouches for an allowance. It is a hash, so nobody has its key. The parent's approval for
- * it is the address of the allowance's closer: the account whose first permit closes the allowance for ever.
+ * Returns the marker address through which a parent account vouches for an allowance. It is a hash, so nobody has its key.
+ * The token amount that the parent approves for it encodes the address of the "closer", an account whose first permit
+ * closes the allowance permanently.
  */
 export function voucherOf({ taskRegistry }: Pick<Deployment, "taskRegistry">, allowance: Address): Address {
   const types = [{ type: "string" }, { type: "address" }, { type: "address" }] as const;
@@ -40,7 +42,7 @@ export function voucherOf({ taskRegistry }: Pick<Deployment, "taskRegistry">, al
   return getAddress(slice(hash, 12));
 }
 
-/** Tells whether one of these parents vouches for an account, and the allowance is open. Throws viem's errors. */
+/** Tells whether `account` is an allowance of one of `parents` and has not been closed. Throws viem's errors. */
 export async function isOpenAllowance(
   client: PublicClient,
   deployment: Pick<Deployment, "taskRegistry" | "token">,

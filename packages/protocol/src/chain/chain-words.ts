@@ -1,4 +1,4 @@
-/** How messages name a market's chain, its coin, and a lack of that. */
+/** Formats chain names, native coin amounts and insufficient-gas errors for user-facing messages. */
 import { type Address, formatEther, type Hex } from "viem";
 import { DekuperError } from "../base/errors.ts";
 import { type Deployment, LOCAL_CHAIN_IDS, type Network } from "./deployment.ts";
@@ -6,34 +6,40 @@ import { type Deployment, LOCAL_CHAIN_IDS, type Network } from "./deployment.ts"
 /** The part of a network file that names its chain. */
 export type NamedChain = Pick<Network, "chain"> & { readonly deployment: Pick<Deployment, "chainId"> };
 
-/** `Sepolia`, or `chain 1337` if the file names none. */
+/** Returns the chain's name, such as `Sepolia`, or `chain 1337` if the network file gives no name. */
 export function chainName({ chain, deployment }: NamedChain): string {
   return chain?.name ?? `chain ${deployment.chainId}`;
 }
 
-/** `Sepolia (chain 11155111)`: a file can call its chain anything, so the id belongs wherever people choose a chain. */
+/**
+ * Returns a label such as `Sepolia (chain 11155111)`. A network file can claim any name, so use this wherever users choose
+ * a chain.
+ */
 export function chainNameAndId(network: NamedChain): string {
   const id = `chain ${network.deployment.chainId}`;
   return network.chain === undefined ? id : `${network.chain.name} (${id})`;
 }
 
-/** If the file names no coin, only a development chain's is known: another chain may have a token that is called ETH. */
+/**
+ * Returns the native coin's symbol. It defaults to ETH only on development chains, because on others ETH may be an
+ * ordinary token.
+ */
 export function coinSymbol({ chain, deployment }: NamedChain): string {
   return chain?.coin ?? (LOCAL_CHAIN_IDS.has(deployment.chainId) ? "ETH" : "native coin");
 }
 
-/** Returns the page of an address or a transaction in the chain's block explorer, if the file names one (EIP-3091). */
+/** Returns the block explorer URL (EIP-3091) of an address or a transaction, if the network file names an explorer. */
 export function explorerUrl({ chain }: NamedChain, kind: "address" | "tx", id: Hex): string | undefined {
   return chain?.explorer && `${chain.explorer.replace(/\/+$/, "")}/${kind}/${id}`;
 }
 
-/** A balance in wei as `9.9876 ETH`, rounded down. A small one shows its first two digits. */
+/** Formats a balance in wei as `9.9876 ETH`, rounded down. Small balances show two significant digits. */
 export function formatCoin(wei: bigint, network: NamedChain): string {
   const step = stepOf(wei) < 10n ** 14n ? stepOf(wei) : 10n ** 14n;
   return `${formatEther((wei / step) * step)} ${coinSymbol(network)}`;
 }
 
-/** An amount to send or to hold, in wei, rounded up to two digits. */
+/** Formats an amount in wei that the user must send or hold, rounded up to two significant digits. */
 export function formatCoinNeeded(wei: bigint, network: NamedChain): string {
   return `${formatEther(roundCoinUp(wei))} ${coinSymbol(network)}`;
 }
@@ -46,19 +52,22 @@ export function roundCoinUp(wei: bigint): bigint {
 
 const stepOf = (wei: bigint): bigint => 10n ** BigInt(Math.max(0, String(wei).length - 2));
 
-/** `Send 0.02 ETH to 0x… on Sepolia.` */
+/** Returns a hint such as `Send 0.02 ETH to 0x… on Sepolia.` */
 export function sendCoinWords(wei: bigint, to: Address, network: NamedChain): string {
   return `Send ${formatCoinNeeded(wei, network)} to ${to} on ${chainName(network)}.`;
 }
 
-/** An account's coin, and what it takes to do something. In wei. */
+/** An account's native coin balance and the amount that it needs, both in wei. */
 export interface CoinLack {
   readonly account: Address;
   readonly has: bigint;
   readonly needs: bigint;
 }
 
-/** Makes `INSUFFICIENT_GAS`. `what` completes "needs 1 ETH to ...". The hint asks for a quarter more, because fees move. */
+/**
+ * Creates an `INSUFFICIENT_GAS` error. `what` completes "needs 1 ETH to ...". The hint asks for 25% extra, because fees
+ * fluctuate.
+ */
 export function lacksCoin(network: NamedChain, what: string, lack: CoinLack, cause?: unknown): DekuperError {
   const { account, has, needs } = lack;
   const missing = (needs > has ? needs - has : 0n) + needs / 4n;

@@ -13,18 +13,21 @@ export const deploymentSchema = z.object({
   taskRegistry: typedAddress,
   paymentEscrow: typedAddress,
   token: typedAddress,
-  /** The block that deployed the contracts, and its hash. If a chain has another hash there, it is another chain. */
+  /** The number and hash of the block that deployed the contracts. A different hash at that height means a different chain. */
   deploymentBlock: z.int().nonnegative(),
   deploymentBlockHash: hex32,
 });
 export type Deployment = z.infer<typeof deploymentSchema>;
 
-/** A file's author chooses these words, and terminals and wallets show them. */
+/**
+ * The chain's display details. They are validated strictly, because the file's author chooses them and terminals and
+ * wallets show them.
+ */
 const chainSchema = z.object({
   name: z.string().regex(/^[^\p{C}`]{1,63}$/u, "expected a name of at most 63 characters, such as Sepolia"),
   /** The symbol of the coin that pays for gas. */
   coin: z.string().regex(/^[\p{L}\p{N}$._-]{1,16}$/u, "expected a symbol such as ETH"),
-  /** The address of a block explorer. */
+  /** The URL of a block explorer. */
   explorer: z
     .string()
     .regex(/^https?:\/\/[\w.:[\]-]+(\/[\w.~%/-]*)?$/, "expected an address such as https://etherscan.io")
@@ -36,24 +39,24 @@ export const networkSchema = z.object({
   name: z.string().min(1).max(63),
   /** True only for a network on a development chain: burner accounts and `localhost/` images are allowed there. */
   local: z.boolean(),
-  /** Set if the pods of a local market are processes of its user: whether they have Linux namespaces. */
+  /** Set if a local market runs its pods as ordinary user processes. The value says whether they get Linux namespaces. */
   light: z.enum(["namespaces", "processes"]).optional(),
   rpcUrls: z.array(z.url()).min(1),
   /** What people and wallets call the chain. Without it, messages name only the chain's id. */
   chain: chainSchema.optional(),
   deployment: deploymentSchema,
-  /** Short names to references by digest, such as `torch`. */
+  /** Maps short image names, such as `torch`, to references pinned by digest. */
   images: z.record(z.string(), z.string()),
-  /** The CUDA versions of those images that have one, by their short names. */
+  /** The CUDA version of each image in `images` that has CUDA, keyed by short name. */
   imageCuda: z.record(z.string(), z.string().regex(/^\d{1,3}\.\d{1,3}$/)).optional(),
   /** The Helm chart that the market's providers install, if its founder has published one. */
   chart: z
     .string()
     .regex(/^oci:\/\/[\w./:@+-]{1,256}$/)
     .optional(),
-  /** The nodes of a closed market: clients hire no others. Missing if the market is open. */
+  /** In a closed market, the only nodes that clients order from. Unset if the market is open. */
   providers: z.array(typedAddress).max(256).optional(),
-  /** As `HOST:PORT`. They tell peers behind NAT their public address: see `rtcConfigurationOf`. */
+  /** STUN servers as `HOST:PORT`, which tell peers behind NAT their public address. See `rtcConfigurationOf`. */
   stunServers: z.array(endpointSchema).max(4).optional(),
 });
 export type Network = z.infer<typeof networkSchema>;

@@ -4,9 +4,9 @@ import { hex32, unixSeconds } from "../base/codecs.ts";
 import { compactSignatureOf } from "./quote.ts";
 import { domainOf, type SigningDomain } from "./typed-data.ts";
 
-/** A node's signed consent to a later end of its lease: TaskRegistry's `Extension`, field by field. */
+/** A node's signed agreement to extend its lease. Mirrors TaskRegistry's `Extension` struct. */
 export const extensionSchema = z.object({
-  /** Unix time at which the lease is to end at the latest. */
+  /** The lease's new deadline, as Unix time. */
   endsAt: unixSeconds,
   /** Unix time until which the signature is valid. */
   expiry: unixSeconds,
@@ -18,11 +18,11 @@ export type Extension = z.output<typeof extensionSchema>;
 /** The content of an extension before it is signed. */
 export interface ExtensionTerms extends Pick<Extension, "endsAt" | "expiry"> {
   readonly taskId: Hex;
-  /** The lease's position in the task. */
+  /** The index of the lease among the task's leases. */
   readonly index: number;
 }
 
-/** What a node signs. */
+/** Returns the EIP-712 typed data that a node signs to extend a lease. */
 export function extensionTypedData(domain: SigningDomain, { index, ...terms }: ExtensionTerms) {
   return {
     domain: domainOf(domain),
@@ -39,7 +39,7 @@ export function extensionTypedData(domain: SigningDomain, { index, ...terms }: E
   } as const;
 }
 
-/** The extension with its signature. */
+/** Combines the terms and the node's signature into the form that the contract accepts. */
 export function signedExtension({ endsAt, expiry }: ExtensionTerms, signature: Hex): Extension {
   return { endsAt, expiry, ...compactSignatureOf(signature) };
 }

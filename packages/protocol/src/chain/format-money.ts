@@ -5,15 +5,15 @@ export interface Token {
   readonly decimals: number;
 }
 
-/** Digits after the point that people read; smaller amounts show their first two digits. */
+/** The number of decimal places to show. Amounts below one cent show this many significant digits instead. */
 const CENTS = 2;
 
-/** A balance in base units as `1,234.50 USDC`, rounded down. */
+/** Formats a balance in base units as `1,234.50 USDC`, rounded down. */
 export function formatMoney(amount: bigint, token: Token): string {
   return `${formatNumber(amount, token)} ${token.symbol}`;
 }
 
-/** What something costs, base units -> `1,234.51 USDC`: rounded up. */
+/** Formats a cost in base units as `1,234.51 USDC`, rounded up. */
 export function formatCost(amount: bigint, token: Token): string {
   const unit = unitShown(amount, token);
   return formatMoney(((amount + unit - 1n) / unit) * unit, token);
@@ -27,7 +27,7 @@ export function formatNumber(amount: bigint, token: Token): string {
   return `${grouped}.${fraction.padEnd(CENTS, "0")}`;
 }
 
-/** The smallest step that is shown, base units. */
+/** Returns the value of the last digit that is displayed, in base units. */
 function unitShown(amount: bigint, { decimals }: Token): bigint {
   const cent = 10n ** BigInt(Math.max(0, decimals - CENTS));
   const magnitude = amount < 0n ? -amount : amount;

@@ -1,4 +1,8 @@
-/** What transactions cost, by the chain's own estimates. docs/design/chain.md has the reasons. */
+/**
+ * Estimates what the market's transactions cost. An RPC cannot estimate a call on a lease that does not exist yet, so this
+ * module has the chain estimate one sample call, and scales the result by the number of new storage slots that each call
+ * writes. See docs/design/chain.md.
+ */
 import {
   type Address,
   bytesToHex,
@@ -16,36 +20,36 @@ import { PREPAID_SECONDS } from "./order.ts";
 
 /** What a chain charges now, in wei. */
 export interface Fees {
-  /** Base fee and tip, for one gas. */
+  /** The price per unit of gas, including base fee and tip. */
   readonly price: bigint;
-  /** What a rollup takes beside the gas, for publishing one transaction. */
+  /** The extra fee that a rollup charges to publish one transaction on its parent chain (L1). */
   readonly l1Fee: bigint;
 }
 
 export interface GasPrices extends Fees {
-  /** The gas of one new slot of storage, with its share of all else that a call does. */
+  /** The gas per new storage slot, including a share of the call's other work. */
   readonly slotGas: bigint;
 }
 
 /**
- * The most that each call does, counted in new slots of storage. No RPC can estimate a call whose lease does not exist yet, and new
- * slots decide its price. test/chain/gas.slow.test.ts holds these against receipts.
+ * An upper bound on the cost of each contract call, measured in new storage slots, which dominate its price.
+ * test/chain/gas.slow.test.ts checks these numbers against real receipts.
  */
 const SLOTS = {
-  /** With one lease, as the first order of market and consumer. */
+  /** Assumes one lease, and that this is the first order of both the market and the consumer. */
   createTask: 10n,
   stop: 2n,
-  /** With a permit, and with coin for a new account. */
+  /** Includes a token permit and sending gas money to a new account. */
   deposit: 6n,
-  /** With an offer of 1 KiB. */
+  /** Assumes that the node registers a 1 KiB offer. */
   register: 40n,
-  /** A node's first claim fills the slots that `complete` counts. */
+  /** A node's first claim writes additional slots, which are counted under `complete`. */
   claim: 3n,
   complete: 6n,
 } as const;
 export type MarketCall = keyof typeof SLOTS;
 
-/** The registration that the chain estimates: of a key that nobody can have, without an offer. */
+/** A public key that nobody owns. The sample call for gas estimates registers it as a node with an empty offer. */
 const SAMPLE_KEY: Hex = `0x${"01".repeat(64)}`;
 const SAMPLE_NODE: Address = slice(keccak256(SAMPLE_KEY), 12);
 const SAMPLE_SLOTS = 5n;
@@ -53,19 +57,19 @@ const SAMPLE_SLOTS = 5n;
 /** Every chain of the OP Stack, such as Base, has its `GasPriceOracle` here. Arbitrum's estimates include the L1 fee. */
 const L1_FEE_ORACLE: Address = "0x420000000000000000000000000000000000000F";
 const l1FeeAbi = parseAbi(["function getL1Fee(bytes data) view returns (uint256)"]);
-/** The size of an order with one lease, which is the longest call of a run. */
+/** The calldata size of an order with one lease, which is the largest call that a run makes. */
 const CALL_BYTES = 420;
 
-/** Number of short runs for which a node's owner is told to send coin. */
+/** Node owners are advised to fund enough gas for this many short runs. */
 export const ADVISED_RUNS = 100n;
-/** Number of orders for which a consumer or an allowance is given coin, or told to get some. */
+/** A consumer or an allowance is given, or advised to get, enough gas money for this many orders. */
 export const ADVISED_ORDERS = 20;
 
 type Reader = Pick<PublicClient, "call" | "estimateContractGas" | "getGasPrice">;
 
-/** Reads the fees of a transaction with this data, or of any call of a run, in one round trip. Throws viem's errors. */
+/** Reads the current fees in one round trip. Without `data`, it assumes the largest call of a run. Throws viem's errors. */
 export async function readFees(client: Reader, data?: Hex): Promise<Fees> {
-  // Rollups charge for compressed bytes, and random ones stay as long as they are.
+  // Rollups charge by compressed size, so incompressible random bytes give the worst case.
   const args = [data ?? bytesToHex(crypto.getRandomValues(new Uint8Array(CALL_BYTES)))] as const;
   const [price, { data: answer }] = await Promise.all([
     client.getGasPrice(),
@@ -92,14 +96,14 @@ export async function readGasPrices(
   return { ...fees, slotGas: sample / SAMPLE_SLOTS };
 }
 
-/** Returns the most gas that a call takes. */
+/** Returns an upper bound on the gas that a call uses. */
 export function gasOf(call: MarketCall, { slotGas }: GasPrices): bigint {
   return SLOTS[call] * slotGas;
 }
 
 /**
- * Returns the gas limit for a call with this estimate. A call may pay or lock nothing in the estimated second, and write several
- * balances in the next. Unused gas costs nothing.
+ * Adds headroom to a gas estimate. A call that moves no money at the moment of the estimate may have to write several
+ * balances a second later. Unused gas costs nothing.
  */
 export function gasLimitOf(estimate: bigint): bigint {
   return (estimate * 3n) / 2n + 20_000n;
@@ -110,12 +114,15 @@ export function coinSpentOn(gas: bigint, { price, l1Fee }: Fees): bigint {
   return gas * price + l1Fee;
 }
 
-/** Returns what a key must hold to send a call with this estimate, in wei: chains want the whole limit at the highest fee, which is twice today's. */
+/**
+ * Returns the balance needed to send a call, in wei. It must cover the whole gas limit at the maximum fee, which is twice
+ * the current fee.
+ */
 export function coinToSend(estimate: bigint, fees: Fees): bigint {
   return 2n * coinSpentOn(gasLimitOf(estimate), fees);
 }
 
-/** Returns how often a node claims its pay in this time, at most. */
+/** Returns the maximum number of claim transactions that a node sends for a lease of this length. */
 export function claimsIn(seconds: number): bigint {
   return BigInt(Math.floor(Math.max(0, seconds) / (PREPAID_SECONDS / 2)));
 }

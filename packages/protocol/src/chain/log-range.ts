@@ -1,14 +1,14 @@
-/** Limits on the blocks of one `eth_getLogs` that RPCs have, the largest first. */
+/** The limits that RPCs put on the block range of one `eth_getLogs` call, largest first. */
 const RANGES = [100_000, 10_000, 2_000, 1_000, 500, 100, 50, 10, 5, 1];
-/** A refusal may be due to many logs in few blocks, so a larger range is tried again after this many answers. */
+/** A range may be rejected only because it held many logs, so a larger range is tried again after this many successes. */
 const RETRY_AFTER = 50;
 
-/** Learns how many blocks of logs an RPC serves at once. */
+/** Learns by trial and error the largest block range that an RPC accepts for `eth_getLogs`. */
 export class LogRange {
   private step = 0;
   private answers = 0;
 
-  /** The most blocks to ask for. */
+  /** The maximum number of blocks to request in the next call. */
   get blocks(): number {
     return RANGES[this.step] ?? 1;
   }
@@ -19,7 +19,7 @@ export class LogRange {
     this.answers = 0;
   }
 
-  /** `blocks` must be more than 1. */
+  /** Shrinks the range after the RPC has rejected a request for this many blocks, which must be more than 1. */
   refused(blocks: number): void {
     this.step = RANGES.findIndex((range) => range < blocks);
     this.answers = 0;

@@ -1,6 +1,6 @@
 import type { Resources } from "../task/resources.ts";
 
-/** Decimals of the payment token; the contracts accept no other. */
+/** The number of decimals that the contracts require of the payment token. */
 export const TOKEN_DECIMALS = 6;
 
 const HOUR = 3600n;

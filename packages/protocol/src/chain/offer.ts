@@ -7,37 +7,40 @@ import { destinationSchema } from "../task/destinations.ts";
 import { isolationClasses, machineSchema } from "../task/resources.ts";
 import { linksOfferSchema } from "../wire/sites.ts";
 
-/** Longest offer that every revision of NodeRegistry stores, in bytes. Revision 2 stores twice as much. */
+/** The largest offer that all revisions of the NodeRegistry contract accept, in bytes. Revision 2 accepts twice as much. */
 export const MAX_OFFER_BYTES = 1024;
 
-/** Number of relays that a node names at most. */
+/** The maximum number of relays that a node lists in its offer. */
 export const MAX_RELAYS = 2;
 
 const ratesSchema = z.object({ gpuHour: uint(96), vCpuHour: uint(96) });
 
 /**
- * What a provider says about its node on the chain. Nobody checks it, and the node itself has newer
- * information. Readers ignore unknown fields.
+ * What a provider advertises about its node on the chain. It is unverified, and may be staler than what the node itself
+ * reports. Readers ignore unknown fields.
  */
 export const nodeOfferSchema = z.object({
-  /** The provider's name, for people. */
+  /** The provider's display name. */
   name: printable(40),
   /** Multiaddrs of the node, without the peer id, which follows from its public key. */
   addresses: z.array(z.string().max(255)).max(8),
-  /** Such as `Berlin, DE`. */
+  /** Where the node is located, such as `Berlin, DE`. */
   region: printable(40).optional(),
   isolation: z.enum(isolationClasses),
   /** The kinds of machines, the largest first, with the resources that tasks can use. */
   machines: z.array(machineSchema.extend({ gpuHour: uint(96).optional() })).max(8),
-  /** Token base units per hour. `gpuHour` is that of the cheapest model: see `workerRateOn`. */
+  /** Prices in token base units per hour. `gpuHour` is the price of the cheapest GPU model. See `workerRateOn`. */
   rates: ratesSchema,
-  /** Hosts on the Internet that tasks may connect to, and the provider's own sets of hosts. If missing, all hosts. */
+  /**
+   * The egress allowlist: the hosts, and provider-defined host sets, that tasks may connect to. If unset, all hosts are
+   * allowed.
+   */
   network: z.array(destinationSchema).optional(),
-  /** If missing, the node takes no part in runs with several providers. */
+  /** How the node connects to other providers. If unset, it does not join multi-provider runs. */
   links: linksOfferSchema.optional(),
-  /** The nodes through which this one is reached. Missing if it has an open port. */
+  /** The nodes that relay connections to this node. Unset if it has an open port. */
   relays: z.array(address).max(MAX_RELAYS).optional(),
-  /** Bytes of files that this node relays for others in a day. Missing if it relays only small amounts. */
+  /** How much file data this node relays for others per day, in bytes. Unset if it relays only small amounts. */
   relayBytesPerDay: z.int().min(0).optional(),
 });
 export type NodeOffer = z.output<typeof nodeOfferSchema>;
@@ -55,7 +58,10 @@ export function encodeNodeOffer(offer: NodeOffer, maxBytes = MAX_OFFER_BYTES): H
   return bytesToHex(bytes);
 }
 
-/** Reads values of a newer release as promising nothing: the weakest isolation, and no further hosts. */
+/**
+ * Tolerates offers from newer Dekuper versions: an unknown isolation class counts as the weakest, and unknown destinations
+ * are dropped.
+ */
 const readOfferSchema = nodeOfferSchema.extend({
   isolation: z.string().transform((name) => isolationClasses.find((known) => known === name) ?? "container"),
   network: z

@@ -1,3 +1,9 @@
+/**
+ * The order that a consumer places on the chain, and the time limits that clients and nodes agree on. The chain sees only
+ * the digest of the task spec, an encrypted name and two durations. The task id is derived from the order, so nodes can
+ * quote for a task before it is ordered.
+ */
+
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Address, bytesToHex, encodeAbiParameters, type Hex, hexToBytes, keccak256 } from "viem";
@@ -6,28 +12,28 @@ import { hex32, unixSeconds } from "../base/codecs.ts";
 
 /** Maximum number of leases of one task. */
 export const MAX_LEASES = 64;
-/** Minimum time that is paid if the consumer stops a lease or the node delivers a result, in seconds. */
+/** The minimum billed time if the consumer stops a lease or the node delivers a result, in seconds. */
 export const MIN_SECONDS = 60;
-/** Time that a node has to claim its pay once no more money is locked for it, seconds. */
+/** How long a node has to claim its earnings after the lease's prepaid time has ended, in seconds. */
 export const CLAIM_SECONDS = 86_400;
-/** Time after the command's time limit in which the node hands over the result, seconds. */
+/** Extra lease time after the command's time limit, for the node to deliver the result, in seconds. */
 export const HAND_OVER_SECONDS = 600;
-/** Time that nodes want to be paid in advance, in seconds. A shorter order is prepaid as a whole. */
+/** How far ahead nodes require payment, in seconds. A shorter order is prepaid in full. */
 export const PREPAID_SECONDS = 3_600;
 
-/** Time for which a node keeps a result that no client has fetched, in seconds. */
+/** How long a node retains a result that no client has fetched, in seconds. */
 export const KEPT_SECONDS = 7 * 86_400;
-/** Time for which a node keeps a result after a client has confirmed that it has saved all of it, in seconds. */
+/** How long a node retains a result after a client has confirmed the complete download, in seconds. */
 export const KEPT_FETCHED_SECONDS = 86_400;
 
-/** What a consumer orders on chain: TaskRegistry's `Order`, field by field. */
+/** What a consumer orders on the chain. Mirrors TaskRegistry's `Order` struct. */
 export const orderSchema = z.object({
   specDigest: hex32,
   /** The run's name, encrypted by `hideName`. */
   label: hex32,
-  /** Longest time that the leases can last, seconds: the command's time limit and `HAND_OVER_SECONDS`. */
+  /** The maximum lease duration in seconds: the command's time limit plus `HAND_OVER_SECONDS`. */
   duration: unixSeconds.min(1),
-  /** Time that each lease keeps paid ahead, seconds. */
+  /** How far in advance each lease is paid, in seconds. */
   prepaid: unixSeconds.min(1),
 });
 export type Order = z.output<typeof orderSchema>;
@@ -47,7 +53,7 @@ const taskIdParameters = [
   },
 ] as const;
 
-/** A task's id, before or after it is ordered: TaskRegistry's `taskIdOf`. */
+/** Computes a task's id exactly as TaskRegistry's `taskIdOf` does. The task need not have been ordered yet. */
 export function taskIdOf(
   { chainId, taskRegistry }: { readonly chainId: number; readonly taskRegistry: Address },
   consumer: Address,
@@ -68,7 +74,7 @@ export function hideName(name: string, key: Uint8Array, specDigest: Hex): Hex {
   return bytesToHex(mask(bytes, key, specDigest));
 }
 
-/** Decrypts a name that `hideName` encrypted. Another key gives nonsense. */
+/** Decrypts a name that `hideName` encrypted. A wrong key yields garbage instead of an error. */
 export function showName(label: Hex, key: Uint8Array, specDigest: Hex): string {
   const bytes = mask(hexToBytes(label), key, specDigest);
   const end = bytes.indexOf(0);

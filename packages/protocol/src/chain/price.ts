@@ -1,15 +1,16 @@
 import { type Machine, type Resources, roomFor } from "../task/resources.ts";
 import { type Rates, rateOf } from "./money.ts";
 
-/** A kind of machine in an offer. Nodes of release 0.1.0 name no price of its own. */
+/** A machine type in an offer. Nodes on Dekuper 0.1.0 do not publish per-machine prices. */
 export interface PricedMachine extends Machine {
-  /** Price of one of its GPUs, in token base units per hour. */
+  /** The price per GPU, in token base units per hour. */
   readonly gpuHour?: bigint | undefined;
 }
 
 /**
- * Price of one worker on a machine, in token base units per hour. Besides its vCPUs, it pays for the largest share that it
- * takes of the machine's GPUs, processors, memory or disk, because nobody else can use that share of the GPUs.
+ * Returns the price of one worker on a machine, in token base units per hour. The worker pays for its vCPUs, plus a
+ * fraction of all the machine's GPUs. That fraction is its largest share of any resource (GPUs, vCPUs, memory or disk),
+ * because nobody else can use that fraction of the GPUs.
  */
 export function workerRateOn(machine: PricedMachine, rates: Rates, need: Resources): bigint {
   if (machine.gpuHour === undefined) return rateOf(rates, need, 1);
@@ -20,7 +21,10 @@ export function workerRateOn(machine: PricedMachine, rates: Rates, need: Resourc
   return largest + rates.vCpuHour * BigInt(need.vCpus) || 1n;
 }
 
-/** The least that an offer asks for these workers, in token base units per hour. The node asks more if its cheapest machines are busy. */
+/**
+ * Returns an offer's lowest price for these workers, in token base units per hour. The node quotes more if its cheapest
+ * machines are busy.
+ */
 export function lowestRateOf(
   { rates, machines }: { readonly rates: Rates; readonly machines: readonly PricedMachine[] },
   need: Resources,

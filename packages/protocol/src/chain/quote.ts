@@ -15,13 +15,16 @@ import { domainOf, type SigningDomain } from "./typed-data.ts";
 /** How long a quote is valid, in seconds. */
 export const QUOTE_SECONDS = 60;
 
-/** A node's signed price for one lease of one order: TaskRegistry's `Quote`, field by field. */
+/** A node's signed price for one lease of one order. Mirrors TaskRegistry's `Quote` struct. */
 export const quoteSchema = z.object({
   /** Price of the whole lease, in token base units per hour. */
   ratePerHour: uint(96),
   /** Unix time until which the quote is valid. */
   expiry: unixSeconds,
-  /** One of the node's slots (upper 192 bits) and the slot's next number (lower 64 bits). */
+  /**
+   * The upper 192 bits select one of the node's nonce counters ("slots"), and the lower 64 bits are that counter's next
+   * value.
+   */
   nonce: uint(256),
   r: hex32,
   vs: hex32,
@@ -31,11 +34,11 @@ export type Quote = z.output<typeof quoteSchema>;
 /** The content of a quote before it is signed. */
 export interface QuoteTerms extends Pick<Quote, "ratePerHour" | "expiry" | "nonce"> {
   readonly taskId: Hex;
-  /** The lease's position in the task. */
+  /** The index of the lease among the task's leases. */
   readonly index: number;
 }
 
-/** What a node signs. */
+/** Returns the EIP-712 typed data that a node signs to issue a quote. */
 export function quoteTypedData(domain: SigningDomain, { index, ...terms }: QuoteTerms) {
   return {
     domain: domainOf(domain),
@@ -53,7 +56,7 @@ export function quoteTypedData(domain: SigningDomain, { index, ...terms }: Quote
   } as const;
 }
 
-/** The quote with its signature. */
+/** Combines the terms and the node's signature into the form that the contract accepts. */
 export function signedQuote({ ratePerHour, expiry, nonce }: QuoteTerms, signature: Hex): Quote {
   return { ratePerHour, expiry, nonce, ...compactSignatureOf(signature) };
 }

@@ -1,3 +1,8 @@
+/**
+ * The receipt that a node signs when a run ends. It ties the outcome to the digests of the image, the spec, the inputs and
+ * the outputs, so that a consumer can verify every downloaded byte against the chain.
+ */
+
 import { type Address, type Hex, recoverTypedDataAddress } from "viem";
 import { z } from "zod";
 import { canonicalJson } from "../base/canonical-json.ts";
@@ -7,8 +12,8 @@ import { MAX_LEASES } from "./order.ts";
 import { domainOf, type SigningDomain } from "./typed-data.ts";
 
 /**
- * How a command ended. `Stopped`: the consumer stopped it. `OutOfMoney`: the prepaid time was over. `CutOff`: the node
- * reached too few of the run's other providers for 10 minutes.
+ * How a command can end. `Stopped` means that the consumer stopped it, and `OutOfMoney` that the prepaid time ran out.
+ * `CutOff` is a network partition: for 10 minutes, the node could reach too few of the run's other providers.
  */
 export const outcomes = [
   "Success",
@@ -20,21 +25,21 @@ export const outcomes = [
   "CutOff",
 ] as const;
 export type KnownOutcome = (typeof outcomes)[number];
-/** A newer node may sign another name: see `isKnownOutcome`. */
+/** How a command ended. Nodes on a newer Dekuper version may report other values. See `isKnownOutcome`. */
 export type Outcome = KnownOutcome | (string & {});
 
-/** Tells whether this release knows an outcome. A newer node may sign others, and none of them is a success. */
+/** Tells whether this Dekuper version knows an outcome. An unknown outcome never means success. */
 export function isKnownOutcome(outcome: string): outcome is KnownOutcome {
   return (outcomes as readonly string[]).includes(outcome);
 }
 
 /**
- * A node's statement about a run that has ended. The chain stores its digest as the lease's `result`, so a reader
- * keeps unknown fields and outcomes as they arrived.
+ * A node's receipt for a finished run. The chain stores its digest as the lease's `result`, so parsing must preserve
+ * unknown fields and outcomes.
  */
 export const resultStatementSchema = keepingUnknown({
   taskId: hex32,
-  /** The lease's position in the task. */
+  /** The index of the lease among the task's leases. */
   index: count(MAX_LEASES - 1),
   outcome: z.string().regex(/^[A-Za-z][A-Za-z0-9]{0,63}$/) as z.ZodType<Outcome, string>,
   /** Exit code of the command, or of the first one that failed if there are several workers. After a signal, 128 plus its number. */
@@ -46,14 +51,14 @@ export const resultStatementSchema = keepingUnknown({
   image: hex32,
   /** The order's `specDigest`. */
   spec: hex32,
-  /** Root of the inputs' tree; zero if there were none. */
+  /** The root hash of the Merkle tree of input files, or zero if there were no inputs. */
   inputs: hex32,
-  /** Name of the bundle with the outputs and logs of all workers. It fixes every byte of them. */
+  /** The digest of the bundle with all workers' outputs and logs. It commits to every byte of them. */
   delivery: hex32,
 });
 export type ResultStatement = z.output<typeof resultStatementSchema>;
 
-/** What the node's operator signs. */
+/** Returns the EIP-712 typed data of a result, which the node signs with its operator key. */
 export function resultTypedData(domain: SigningDomain, statement: ResultStatement) {
   return {
     domain: domainOf(domain),

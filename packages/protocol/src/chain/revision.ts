@@ -3,7 +3,7 @@ import { taskRegistryAbi } from "../abi/taskRegistry.ts";
 import type { Deployment } from "./deployment.ts";
 import { rpcFaultOf } from "./rpc-faults.ts";
 
-/** Reads which revision of the contracts a deployment has. Those of release 0.1.0 are 1. Throws viem's errors. */
+/** Reads the revision of the deployed contracts. The contracts of Dekuper 0.1.0 are revision 1. Throws viem's errors. */
 export async function readRevision(
   client: Pick<PublicClient, "readContract">,
   { taskRegistry }: Pick<Deployment, "taskRegistry">,

@@ -17,17 +17,17 @@ import {
 export type RpcFault = "reverted" | "refused" | "busy" | "away";
 
 /**
- * Codes alone do not tell: Infura answers -32005 both for too many requests and for too many logs, and Base's -32016 means
- * "unauthorized" elsewhere.
+ * Rate limits are detected by message, because error codes are ambiguous: Infura returns -32005 both for too many requests
+ * and for too many logs, and Base's -32016 means "unauthorized" on other RPCs.
  */
 const RATE_LIMIT = /rate.?limit|too many requests|request (limit|rate|count)|per second|\/second|capacity/i;
-/** Behind a load balancer, one server may lack the block that another has just named. */
+/** Behind a load balancer, one server may not yet have the block that another has just reported. */
 const LAGGING = /header not found|unknown block|block not found|BlockOutOfRange|beyond current head/i;
 const TOO_MANY_REQUESTS = 429;
-/** With these, Alchemy and QuickNode refuse a range of logs. */
+/** The HTTP statuses with which Alchemy and QuickNode reject a block range for logs. */
 const BAD_REQUEST = [400, 413];
 
-/** Finds the RPC's fault in an error of viem. Returns undefined if the error has another cause. */
+/** Classifies a viem error as an RPC fault. Returns undefined if the RPC did not cause it. */
 export function rpcFaultOf(error: unknown): RpcFault | undefined {
   const causes = causesOf(error);
   if (causes.some(isRevert)) return "reverted";
@@ -45,7 +45,7 @@ export function rpcFaultOf(error: unknown): RpcFault | undefined {
   return undefined;
 }
 
-/** Returns what the RPC said, or why it said nothing, in one line. viem's own messages hold the URL, and so its key. */
+/** Returns a one-line description of an RPC failure. viem's own messages contain the URL, which would leak its API key. */
 export function rpcWordsOf(error: unknown): string {
   const causes = causesOf(error).filter((cause) => cause instanceof BaseError);
   const said = causes.find(({ details }) => details)?.details ?? causes[0]?.shortMessage;
@@ -53,7 +53,7 @@ export function rpcWordsOf(error: unknown): string {
   return line.replace(/\.$/, "");
 }
 
-/** viem takes every internal error of an RPC for a revert. Here the RPC must call it one, or send revert data. */
+/** viem treats every internal RPC error as a revert. This check requires the RPC to report a revert or to send revert data. */
 function isRevert(error: Error): boolean {
   return (
     error.name === "InsufficientFundsError" ||

@@ -4,9 +4,9 @@ import { rpcFaultOf, rpcWordsOf } from "./rpc-faults.ts";
 export interface RpcOptions {
   /** Time limit for one HTTP request, in milliseconds. */
   readonly timeoutMs: number;
-  /** How long a call waits in all while RPCs are busy, in milliseconds. */
+  /** The total time that a call may spend backing off while the RPCs are busy, in milliseconds. */
   readonly patienceMs: number;
-  /** How often a call asks each RPC while none answers. */
+  /** The number of attempts per RPC when none of them responds. */
   readonly tries: number;
 }
 
@@ -17,7 +17,7 @@ interface Call {
 
 interface Endpoint {
   request(call: Call): Promise<unknown>;
-  /** Until then, by `Date.now()`, the other RPCs are asked first. */
+  /** The end of the cooldown after a failure, as a `Date.now()` timestamp. Until then, other RPCs are tried first. */
   restsUntil: number;
 }
 
@@ -29,8 +29,8 @@ const REST_MS = 30_000;
 const KNOWN = /already known|already imported|known transaction|already exists/i;
 
 /**
- * Makes the transport of clients and daemons. A call goes to the first RPC that works, and then to the next ones. While all are
- * busy, it backs off and asks again. Calls of the same tick share requests.
+ * Creates the viem transport for clients and daemons. A call goes to the first healthy RPC and fails over to the others.
+ * While all are busy, it retries with backoff. Calls made in the same tick are batched.
  */
 export function rpcTransport(urls: readonly string[], options: RpcOptions): Transport {
   const batch = { batchSize: BATCH_SIZE };
@@ -54,7 +54,8 @@ async function ask(endpoints: readonly Endpoint[], call: Call, options: RpcOptio
       } catch (error) {
         const fault = rpcFaultOf(error) ?? "away";
         if (call.method === "eth_sendRawTransaction" && (fault === "refused" || fault === "reverted")) {
-          // "Nonce too low" may mean this very transaction. Only its receipt tells, so it must not be signed anew.
+          // "Nonce too low" may mean that this very transaction was mined. Only its receipt can tell, so it must not be signed
+          // again.
           if (mayHaveArrived || KNOWN.test(rpcWordsOf(error))) return keccak256((call.params as [Hex])[0]);
         }
         if (fault === "reverted") throw error;
@@ -64,7 +65,7 @@ async function ask(endpoints: readonly Endpoint[], call: Call, options: RpcOptio
       }
     }
     if (failed.refused !== undefined) throw failed.refused;
-    // At random, so that calls which were refused together do not return together.
+    // Add jitter, so that calls that were rejected together do not retry together.
     const pauseMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (round - 1)) * (0.5 + Math.random() / 2);
     waitedMs += pauseMs;
     const isOver = failed.busy === undefined ? round >= options.tries : waitedMs > options.patienceMs;
@@ -73,7 +74,7 @@ async function ask(endpoints: readonly Endpoint[], call: Call, options: RpcOptio
   }
 }
 
-/** Keeps the user's order, but puts RPCs last that have failed lately. */
+/** Keeps the configured order, but moves recently failed RPCs to the end. */
 function inOrder(endpoints: readonly Endpoint[]): readonly Endpoint[] {
   const now = Date.now();
   return endpoints.toSorted((a, b) => Number(a.restsUntil > now) - Number(b.restsUntil > now));

@@ -10,8 +10,8 @@ const mended = new WeakSet<PeerConnection>();
 let holders = 0;
 
 /**
- * Prepares node-datachannel, and returns a function to call when its user has stopped. After the last user it frees the library,
- * in which a channel that closes together with its connection can keep the process from ending.
+ * Patches node-datachannel, takes a reference to it, and returns a function that releases the reference. The last release
+ * cleans up the library, because a channel that closes together with its connection can prevent the process from exiting.
  */
 export function holdDataChannels(
   { cleanup }: { cleanup(): void },
@@ -23,12 +23,12 @@ export function holdDataChannels(
     try {
       if (--holders === 0) cleanup();
     } catch {
-      // Its threads did not end in time. They hold nothing.
+      // The library's threads did not exit in time. That is harmless, because they hold no resources.
     }
   };
 }
 
-/** In 0.33, a channel that never opened outlives its connection. */
+/** Works around node-datachannel 0.33, where a channel that never opened outlives its connection. */
 function closeChannelsWithConnection(prototype: PeerConnection): void {
   if (mended.has(prototype)) return;
   mended.add(prototype);

@@ -42,7 +42,7 @@ const withPbkdf2 = encrypted.extend({
     salt: hex,
   }),
 });
-/** Web3 Secret Storage, version 3. ox encrypts and decrypts, but checks no field. */
+/** The Web3 Secret Storage format, version 3. The `ox` library does the cryptography, but validates no fields. */
 const keystoreSchema = z.object({
   version: z.literal(3),
   id: z.string().optional(),
@@ -57,7 +57,7 @@ type Derivation =
   | Pick<z.infer<typeof withScrypt>, "kdf" | "kdfparams">
   | Pick<z.infer<typeof withPbkdf2>, "kdf" | "kdfparams">;
 
-/** Geth's own cost ("standard"); tests and burner keys of a local network may use less. */
+/** Geth's "standard" scrypt cost. Tests and throwaway keys on a local network may use a lower cost. */
 export const STANDARD_SCRYPT = { n: 262_144, r: 8, p: 1 } as const;
 export const LIGHT_SCRYPT = { n: 4096, r: 8, p: 6 } as const;
 
@@ -77,7 +77,7 @@ export async function encryptKeystore(
   return { version: 3, id, address, crypto: { ...crypto, ...derivation } };
 }
 
-/** Opens a keystore. Throws `KEYSTORE_INVALID` for another format or a wrong password. */
+/** Decrypts a keystore. Throws `KEYSTORE_INVALID` if the format is unsupported or the password is wrong. */
 export async function decryptKeystore(content: unknown, password: Secret): Promise<Secret> {
   const parsed = keystoreSchema.safeParse(lowerCrypto(content));
   if (!parsed.success) {
@@ -103,27 +103,27 @@ export async function writeKeystore(path: string, keystore: Keystore): Promise<v
   await writeFile(path, `${JSON.stringify(keystore, null, 2)}\n`, { flag: "wx", mode: 0o600, flush: true });
 }
 
-/** Reads and opens a keystore file. */
+/** Reads and decrypts a keystore file. */
 export async function readKeystore(path: string, password: Secret): Promise<Secret> {
   let content: unknown;
   try {
     content = JSON.parse(await readFile(path).then(decodeText));
   } catch (cause) {
-    // Without the cause: a JSON error would quote the file's content.
+    // Omit the cause, because a JSON parse error would quote the file's content.
     const code = (cause as NodeJS.ErrnoException).code ?? "not JSON";
     throw new DekuperError("KEYSTORE_INVALID", `The keystore ${path} cannot be read: ${code}.`);
   }
   return decryptKeystore(content, password);
 }
 
-/** Some writers say `Crypto`, as the first version of the format did. */
+/** Renames the `Crypto` field to `crypto`. Some tools capitalize it, as version 1 of the format did. */
 function lowerCrypto(content: unknown): unknown {
   if (typeof content !== "object" || content === null || !("Crypto" in content)) return content;
   const { Crypto, ...rest } = content;
   return { crypto: Crypto, ...rest };
 }
 
-/** Returns undefined if the MAC does not fit: the schema leaves ox no other reason to throw. */
+/** Returns undefined if the MAC does not match. After schema validation, `ox` has no other reason to throw. */
 function tryDecrypt(keystore: Ox.Keystore, derived: Ox.Key): Uint8Array | undefined {
   try {
     return Ox.decrypt(keystore, derived, { as: "Bytes" });
@@ -132,13 +132,16 @@ function tryDecrypt(keystore: Ox.Keystore, derived: Ox.Key): Uint8Array | undefi
   }
 }
 
-/** Derives the key with OpenSSL, off the main thread. ox's `toKey` blocks it, and `toKeyAsync` ignores the file's `r` and `p`. */
+/**
+ * Derives the key with OpenSSL, off the main thread. In `ox`, `toKey` blocks, and `toKeyAsync` ignores the file's `r` and
+ * `p`.
+ */
 async function derive(password: string, { kdf, kdfparams }: Derivation): Promise<Ox.Key> {
   const salt = Buffer.from(kdfparams.salt, "hex");
   if (kdf === "pbkdf2") return bytesToHex(await nativePbkdf2(password, salt, kdfparams.c, 32, "sha256"));
   const { n, r, p } = kdfparams;
   try {
-    // OpenSSL takes N only below 2^(16 r), which the format's own test vector (r = 1) is not.
+    // OpenSSL requires N < 2^(16 r), which the format's own test vector (r = 1) violates.
     if (n >= 2 ** (16 * r)) return Ox.scrypt({ password, salt, n, r, p })[0];
     const maxmem = 128 * r * (n + p) + 32 * 2 ** 20;
     return bytesToHex(await nativeScrypt(password, salt, 32, { N: n, r, p, maxmem }));

@@ -5,16 +5,16 @@ import type { LookupFunction } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { type Env, proxyFor, proxyVariablesOf, proxyWords } from "../base/proxy-choice.ts";
 
-/** Returns the proxy variables of an environment, with this machine among the exceptions. Undefined if it names no proxy. */
+/** Returns the normalized proxy variables, with localhost added to `NO_PROXY`, or undefined if no proxy is set. */
 export const proxyEnvOf = (env: Env = process.env): Record<string, string> | undefined =>
   proxyVariablesOf(env);
 
-/** The variables that this process follows. */
+/** The proxy variables that are in effect for this process. */
 let followed: Env | undefined;
 
 /**
- * Makes `fetch`, `WebSocket` and Node's own agents of this process follow `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. Does nothing
- * before Node 24.14. Throws `CONFIG_INVALID` if a variable is no address.
+ * Makes `fetch`, `WebSocket` and Node's global HTTP agents honour `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. Does nothing
+ * before Node 24.14. Throws `CONFIG_INVALID` if a proxy URL is invalid.
  */
 export function useProxy(env: Env = process.env): void {
   const proxyEnv = proxyEnvOf(env);
@@ -44,7 +44,7 @@ function namingProxy(error: Error, address: string): Error {
     const { code = "", message } = cause as NodeJS.ErrnoException;
     const answer = /^Proxy response \((\d+)\)/.exec(message)?.[1] ?? NO_CONNECTION.exec(code)?.[0];
     if (answer === undefined) continue;
-    // viem shows the message of the cause, and others that of the error.
+    // Set the message on both, because viem shows the cause's message while other callers show the error's.
     const words = proxyWords(proxy, `${url.hostname}:${port}`, answer);
     return new TypeError(words, {
       cause: Object.assign(new Error(words, { cause }), { code, proxy: proxy.host }),
@@ -62,8 +62,9 @@ export interface GuardedAgent {
 }
 
 /**
- * Makes an agent that reaches only what `guard` resolves. A proxy resolves names itself, so behind one `check` asks the guard
- * first. A name that this machine cannot resolve is left to the proxy and to the host's certificate.
+ * Creates an HTTPS agent that connects only to addresses that the `guard` DNS lookup allows. A proxy resolves names
+ * itself, so when a proxy is set, `check` runs the guard before the request. For a name that cannot be resolved locally,
+ * it relies on the proxy and on the host's certificate.
  */
 export function guardedAgent(
   guard: LookupFunction,

@@ -2,13 +2,14 @@ import { lookup } from "node:dns";
 import { BlockList, isIP, type LookupFunction } from "node:net";
 
 /**
- * Addresses where neither tasks nor untrusted input may lead, beside all IPv6 outside 2000::/3: IANA's
- * special-purpose registries (RFC 6890 and its updates) and one cloud's own. `agent/internal/net/gateway/closed.txt` has the same list.
+ * IP ranges that are blocked for tasks and for URLs from untrusted input, in addition to all IPv6 outside 2000::/3. They
+ * come from IANA's special-purpose registries (RFC 6890 and its updates), plus one Azure address.
+ * `agent/internal/net/gateway/closed.txt` has the same list.
  */
 export const closedAddresses = [
   "0.0.0.0/8", // this network
   "10.0.0.0/8", // private
-  "100.64.0.0/10", // carriers; Alibaba's metadata service
+  "100.64.0.0/10", // carrier-grade NAT; Alibaba's metadata service
   "127.0.0.0/8", // loopback
   "168.63.129.16/32", // Azure's host
   "169.254.0.0/16", // link-local; the metadata services of most clouds
@@ -21,23 +22,26 @@ export const closedAddresses = [
   "198.51.100.0/24", // documentation
   "203.0.113.0/24", // documentation
   "224.0.0.0/3", // multicast, reserved, broadcast
-  "2001::/23", // protocol assignments; Teredo, which holds IPv4 addresses
+  "2001::/23", // protocol assignments; Teredo, which embeds IPv4 addresses
   "2001:db8::/32", // documentation
-  "2002::/16", // 6to4, which holds IPv4 addresses
+  "2002::/16", // 6to4, which embeds IPv4 addresses
   "3fff::/20", // documentation
 ] as const;
 
 const closed = blocksOf(closedAddresses);
 const global = blocksOf(["2000::/3"]);
 
-/** Tells whether an address is public, so that untrusted input may lead there. */
+/** Tells whether an IP address is public, and therefore safe to connect to on behalf of untrusted input. */
 export function isPublicAddress(address: string): boolean {
   const family = isIP(address);
   if (family === 4) return !closed.check(address, "ipv4");
   return family === 6 && global.check(address, "ipv6") && !closed.check(address, "ipv6");
 }
 
-/** Makes a DNS lookup that gives only open addresses, so that no connection leads elsewhere. Fails with `refuse` if a host has none. */
+/**
+ * Creates a DNS lookup that returns only addresses that `isOpen` allows. If a host has none, it fails with the error from
+ * `refuse`.
+ */
 export function openLookup(
   isOpen: (address: string) => boolean,
   refuse: (host: string, address: string) => Error,

@@ -1,3 +1,9 @@
+/**
+ * A minimal client for OCI container registries. It resolves tags to digests, and reads an image's size and configuration
+ * without pulling it. Image references are untrusted, so by default it uses only HTTPS to public addresses, and limits the
+ * size of responses.
+ */
+
 import { createHash } from "node:crypto";
 import { request } from "node:https";
 import { isIP } from "node:net";
@@ -45,7 +51,7 @@ export async function resolveImage(
   login?: RegistryLogin,
 ): Promise<string> {
   if (reference.includes("@")) {
-    // Beside a digest, a tag is only a comment.
+    // When a reference has both a digest and a tag, the tag is ignored.
     const at = reference.indexOf("@");
     const named = isImageByDigest(reference) ? undefined : parseTag(reference.slice(0, at));
     const pinned = named ? `${named.host}/${named.name}${reference.slice(at)}` : reference;
@@ -97,9 +103,11 @@ const manifestSchema = z.union([
 type Manifest = z.infer<typeof manifestSchema>;
 
 /**
- * Asks an image's registry whether the image exists and how large it is. From an index it takes the image for
- * linux/amd64. Throws a retryable `IMAGE_NOT_FOUND` if the registry gives no valid answer. With `isHere` it only asks whether the image is
- * public, which Docker Hub does not count as a pull.
+ * Asks an image's registry whether the image exists and how large it is. For a multi-platform image it uses linux/amd64.
+ * Throws a retryable `IMAGE_NOT_FOUND` if the registry gives no valid response.
+ *
+ * Set `isHere` if the image is already pulled. A HEAD request then checks only that it is public, which Docker Hub does
+ * not count as a pull.
  */
 export async function findImage(
   reference: string,
@@ -131,7 +139,10 @@ export async function findImage(
   return { kind: "other-platform" };
 }
 
-/** An image without an index names its platform in its configuration. If that cannot be read, the pull decides. */
+/**
+ * Tells whether a single-platform image's configuration names a platform other than linux/amd64. If it is unreadable, the
+ * pull will find out.
+ */
 async function isOtherPlatform(
   config: URL,
   reference: string,
@@ -167,7 +178,7 @@ export async function readImageConfig(
 const isAmd64 = ({ platform }: z.infer<typeof descriptor>): boolean =>
   platform?.os === "linux" && platform.architecture === "amd64";
 
-/** Undefined if the image does not exist, or is not public. */
+/** Fetches a manifest and verifies its digest. Returns undefined if the image does not exist or is not public. */
 async function readManifest(
   url: URL,
   digest: string,
@@ -184,7 +195,7 @@ async function readManifest(
   }
   if (isRefusal(answer.status)) return undefined;
   if (answer.status !== 200) throw unreachable(url, `HTTP ${answer.status}`);
-  // Checked so that neither the registry nor a proxy can lie about the size.
+  // Verify the digest, so that neither the registry nor a proxy can lie about the image's size.
   if (`sha256:${createHash("sha256").update(answer.body).digest("hex")}` !== digest)
     throw unreachable(url, "its manifest has another digest");
   try {

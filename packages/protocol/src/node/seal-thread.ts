@@ -1,4 +1,4 @@
-/** Seals and opens parts in a thread. It gives the same parts as `TaskKey`, in memory that it uses again and again. */
+/** A worker thread that encrypts and decrypts chunks. Its output is identical to `TaskKey`'s, but it reuses its buffers. */
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
@@ -12,29 +12,29 @@ import {
   VERSION,
 } from "../sealed/part-format.ts";
 
-/** Pieces of files that are to become one part. */
+/** A request to read these file ranges and encrypt them as one chunk. */
 export interface SealWork {
   readonly seed: Uint8Array;
   readonly salt: Uint8Array;
   readonly pieces: readonly { readonly path: string; readonly offset: number; readonly length: number }[];
-  /** Where the sealed bytes go. */
+  /** The output buffer for the ciphertext. */
   readonly memory: Uint8Array;
 }
 
-/** A part that is to be opened where it lies. */
+/** A request to decrypt a chunk in place. */
 export interface OpenWork {
   readonly dataKey: Uint8Array;
   readonly sealed: Uint8Array;
 }
 
-/** Digests in hex without `0x`. */
+/** The thread's reply. `name` and `plain` are the digests of the ciphertext and the plaintext, in hex without `0x`. */
 export type Sealed =
   | { readonly kind: "sealed"; readonly name: string; readonly plain: string; readonly size: number }
   | { readonly kind: "opened" }
   | { readonly kind: "changed" }
   | { readonly kind: "failed"; readonly message: string };
 
-/** Bytes that are encrypted at once: they fit into the processor's cache. */
+/** How many bytes are encrypted per step, chosen to fit in the CPU cache. */
 const STEP_BYTES = 128 * 1024;
 const plainMemory = Buffer.allocUnsafeSlow(MAX_PART_BYTES);
 
@@ -54,7 +54,7 @@ function answerTo(work: SealWork | OpenWork): Sealed {
   }
 }
 
-/** Undefined: a file has become shorter. */
+/** Reads the file ranges into the reusable buffer. Returns undefined if a file has shrunk. */
 function read(pieces: SealWork["pieces"]): Buffer | undefined {
   let filled = 0;
   for (const { path, offset, length } of pieces) {

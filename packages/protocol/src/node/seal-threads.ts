@@ -7,10 +7,10 @@ import type { TaskKey } from "../sealed/task-key.ts";
 import type { OpenWork, Sealed, SealWork } from "./seal-thread.ts";
 import { Threads } from "./threads.ts";
 
-/** Smaller parts are sealed here. */
+/** Chunks smaller than this are encrypted and decrypted on the calling thread. */
 const LEAST_BYTES = 2 ** 20;
 
-/** Seals files on disk in threads of their own, and all others in this one. */
+/** Returns a chunk encryptor that uses worker threads for files on disk, and the calling thread for everything else. */
 export function threadSealer(key: TaskKey): SealPieces {
   const here = sealerOf(key);
   const [seed, salt] = [key.reveal(), hexToBytes(key.salt)];
@@ -26,7 +26,10 @@ export function threadSealer(key: TaskKey): SealPieces {
   };
 }
 
-/** Undefined: a file is not on a disk, or there is too little for a thread to start. */
+/**
+ * Returns the file ranges for a worker thread to read, or undefined if a file is not on disk or the chunk is too small for
+ * a thread.
+ */
 function onDisk(pieces: readonly Piece[]): SealWork["pieces"] | undefined {
   const paths = pieces.flatMap(({ file: { onDisk: path }, offset, length }) =>
     path === undefined ? [] : { path, offset, length },
@@ -35,7 +38,7 @@ function onDisk(pieces: readonly Piece[]): SealWork["pieces"] | undefined {
   return paths.length === pieces.length && size >= LEAST_BYTES ? paths : undefined;
 }
 
-/** Opens a part in a thread if it lies in memory that threads share. See `TaskKey.open`. */
+/** Decrypts a chunk, using a worker thread if the chunk is in shared memory. See `TaskKey.open`. */
 export async function openInThread(
   key: TaskKey,
   sealed: Uint8Array,

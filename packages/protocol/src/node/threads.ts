@@ -2,13 +2,13 @@ import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 
 const MAX_THREADS = 4;
-/** A thread without work ends after so many milliseconds. */
+/** An idle thread is terminated after this long. */
 const IDLE_MS = 10_000;
 
-/** A small heap is collected earlier, and with it the buffers that the thread has dropped. */
+/** A small heap triggers garbage collection sooner, which also frees the thread's discarded buffers. */
 const LIMITS = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
-/** A few threads that start when there is work and end when there is none. A thread without work keeps no process alive. */
+/** A small pool of worker threads that start on demand and exit when idle. Idle threads do not keep the process alive. */
 export class Threads<Work, Answer> {
   private readonly file: URL;
   private readonly workerData: unknown;
@@ -17,14 +17,14 @@ export class Threads<Work, Answer> {
   private readonly waiting: (() => void)[] = [];
   private busy = 0;
 
-  /** The thread's program answers each message with one message. `most`: threads at once [one for each core, at most 4]. */
+  /** The script in `file` must send one reply per message. `most` is the pool size, by default one thread per core, up to 4. */
   constructor(file: URL, workerData?: unknown, most = Math.min(MAX_THREADS, availableParallelism())) {
     this.file = file;
     this.workerData = workerData;
     this.most = most;
   }
 
-  /** Gives work to a thread. Callers wait in order for a free one. If `signal` aborts, the thread ends. */
+  /** Runs `work` on a thread, queueing until one is free. If `signal` aborts, the thread is terminated. */
   async do(work: Work, signal?: AbortSignal): Promise<Answer> {
     while (this.busy >= this.most) await new Promise<void>((resolve) => this.waiting.push(resolve));
     this.busy++;
@@ -48,7 +48,7 @@ export class Threads<Work, Answer> {
     }
   }
 
-  /** Ends all threads without work. */
+  /** Terminates all idle threads. */
   close(): void {
     for (const [thread, timer] of this.idle) {
       clearTimeout(timer);

@@ -1,7 +1,9 @@
 /**
- * The messages of release 0.1.0, field by field. Its readers refuse every other field, so this file never changes.
- * A shape names the fields of an object, or of each object in a list. `true`: the value goes as it is.
+ * The fields of every message in Dekuper 0.1.0. Peers on that version reject any other field, so these lists must never
+ * change.
  */
+
+/** The allowed fields of an object, or of each object in an array. `true` means that the value passes through unchanged. */
 export type Shape = true | { readonly [field: string]: Shape };
 
 const fields = (names: string, nested: Readonly<Record<string, Shape>> = {}): Shape => ({
@@ -32,7 +34,7 @@ const status = fields("phase startedAt attempt workers lastLogAt fundedUntil", {
   traffic: fields("sent received"),
   links: fields("site isUp since sent received bytesPerSecond movedAt roundTripMs problem"),
   output: bundle,
-  // The statement is signed, so it cannot be translated.
+  // The statement is signed, so no field can be removed from it.
   result: fields("statement signature deliveryBytes"),
   left: refusal,
 });

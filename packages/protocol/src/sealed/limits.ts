@@ -1,14 +1,17 @@
-/** The limits of one tree: see docs/inputs.md. agent/internal/sealed/listing.go has them as well. */
+/** Size limits for one encrypted file tree (see docs/inputs.md). Keep them in sync with agent/internal/sealed/listing.go. */
 
-/** Maximum number of files, links and folders. */
+/** Maximum number of files, symlinks and folders in a tree. */
 export const MAX_TREE_ENTRIES = 2 ** 22;
-/** Maximum length of all paths and links' targets together, in bytes. */
+/** Maximum total length of all paths and symlink targets, in bytes. */
 export const MAX_TREE_PATH_BYTES = 2 ** 29;
-/** Maximum number of parts of an index. It holds any tree within the limits above. */
+/** Maximum number of chunks in a tree's index. This is enough for any tree within the entry and path limits. */
 export const MAX_INDEX_PARTS = 256;
 
-/** Inputs with more entries than this need the feature `many-files`: a released agent has 192 MiB. */
+/**
+ * Inputs with more entries than this need the `many-files` feature, because the agent of older Dekuper versions has only
+ * 192 MiB of memory.
+ */
 export const MANY_ENTRIES = 250_000;
 
-/** Returns what an agent may need of the task's `memory` to open a tree, in bytes. */
+/** Estimates how much of the task's `memory` the in-pod agent needs to load a tree's file list, in bytes. */
 export const listBytesOf = (entries: number, pathBytes: number): number => 640 * entries + 3 * pathBytes;

@@ -1,6 +1,9 @@
-/** JSON that may be longer than the longest string, which has 512 MiB in V8. Its length lies in lists, which go in batches. */
+/**
+ * Reads and writes JSON that may exceed V8's 512 MiB string limit. The bulk of such JSON is in arrays, which are processed
+ * in batches.
+ */
 
-/** Size of a batch that is read, in bytes, and of one that is written, in items. */
+/** Arrays are parsed in batches of this many bytes, and serialized in batches of a fixed number of items. */
 const BATCH_BYTES = 2 ** 20;
 const BATCH_ITEMS = 4_096;
 const [QUOTE, COMMA, BACKSLASH, OPEN_LIST, CLOSE_LIST, OPEN, CLOSE] = [34, 44, 92, 91, 93, 123, 125];
@@ -23,11 +26,14 @@ export function* jsonPieces(value: unknown): Generator<string> {
   } else yield JSON.stringify(value);
 }
 
-/** Does what `JSON.parse` does. Throws if the bytes are no JSON in UTF-8, or if a list has more than `mostItems`. */
+/**
+ * Like `JSON.parse`, but without a size limit. Throws if the bytes are not UTF-8 JSON, or if an array has more than
+ * `mostItems` items.
+ */
 export function parseLongJson(bytes: Uint8Array, mostItems: number): unknown {
   const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const textOf = (from: number, to: number) => decoder.decode(bytes.subarray(from, to));
-  // In the outline, each outermost list has only its number.
+  // `outline` is the JSON text with each outermost array's content replaced by its index in `lists`.
   const lists: unknown[][] = [];
   let outline = "";
   let [from, depth] = [0, 0];

@@ -1,9 +1,9 @@
 import { HEAD_BYTES, KEY_BYTES, NONCE_BYTES, TAG_BYTES } from "./part-format.ts";
 
-/** Bytes that are decrypted at once: they fit into the processor's cache. */
+/** How many bytes are decrypted per step, chosen to fit in the CPU cache. */
 const STEP_BYTES = 128 * 1024;
 
-/** What is needed of Node's `createDecipheriv`. */
+/** The subset of Node's `createDecipheriv` that this module uses. */
 type CreateDecipher = (name: "aes-256-gcm", key: Uint8Array, nonce: Uint8Array) => Decipher;
 interface Decipher {
   setAAD(head: Uint8Array): Decipher;
@@ -13,8 +13,8 @@ interface Decipher {
 }
 
 /**
- * Decrypts a sealed part with Node's own functions. Throws if a byte was changed.
- * @param memory holds the result. It has room for the sealed bytes, and may be the same memory.
+ * Decrypts a chunk with Node's native crypto. Throws if the chunk has been altered.
+ * @param memory The output buffer. It must be at least as large as `sealed`, and may be the same buffer.
  */
 export function openPart(
   decipher: CreateDecipher,
@@ -32,7 +32,7 @@ export function openPart(
   return openedIn(memory.subarray(0, sealed.length));
 }
 
-/** Where a part's plain bytes are in the memory that it was opened in. */
+/** Returns the plaintext region of a buffer into which a chunk has been decrypted. */
 export function openedIn(memory: Uint8Array): Uint8Array {
   return memory.subarray(HEAD_BYTES, memory.length - TAG_BYTES);
 }

@@ -1,36 +1,39 @@
 import { MAX_PART_BYTES } from "./part-format.ts";
 import type { TreeFile } from "./tree.ts";
 
-/** Files of at least this size, in bytes, have their own parts. Smaller ones share parts. */
+/** Files of at least this size get chunks of their own. Smaller files are packed together. */
 export const OWN_PARTS_BYTES = 2 ** 20;
-/** A steady part has at least so many bytes, and about twice as many more. */
+/** The minimum chunk size with content-defined chunking. The average chunk is about three times as large. */
 const STEADY_BYTES = 2 ** 19;
 
-/** A file that can be read again, at any offset. */
+/** An input file that supports repeated random-access reads. */
 export interface SourceFile
   extends Pick<TreeFile, "path" | "mode" | "mtime" | "size" | "work" | "unfinished" | "rank"> {
-  /** At most `length` bytes from `offset` on; fewer only where the file ends. */
+  /** Reads `length` bytes at `offset`. It returns fewer only at the end of the file. */
   read(offset: number, length: number): Uint8Array | Promise<Uint8Array>;
-  /** Absolute path, if the file lies on a disk that other threads can read. */
+  /** The absolute path, if the file is on a disk that worker threads can read. */
   readonly onDisk?: string | undefined;
-  /** Changes whenever the content does. Missing if that cannot be told without reading the file. */
+  /** A value that changes whenever the content changes. Unset if changes can be detected only by reading the file. */
   readonly version?: string | undefined;
   /** Disk space of a sparse file, in bytes. Default: its size. */
   readonly room?: number | undefined;
   /** Tells whether a range of a sparse file holds only zeros. */
   isHole?(offset: number, length: number): Promise<boolean>;
-  /** Tells whether the file's old bytes may have changed since it was found. More bytes at its end do not count. */
+  /** Tells whether the file's existing bytes may have changed since it was listed. Appending does not count. */
   isRewritten?(): Promise<boolean>;
 }
 
-/** Bytes of a file that lie in one part. */
+/** A byte range of a file that is stored in a single chunk. */
 export interface Piece {
   readonly file: SourceFile;
   readonly offset: number;
   readonly length: number;
 }
 
-/** Divides files into parts. With `isSteady`, a new or changed file changes only the parts next to it. No part is for two ranks. */
+/**
+ * Splits files into chunks. With `isSteady`, boundaries are content-defined, so adding or changing a file affects only
+ * nearby chunks. Files for different worker ranks never share a chunk.
+ */
 export function* packed(files: readonly SourceFile[], isSteady: boolean): Generator<readonly Piece[]> {
   for (const share of Map.groupBy(files, ({ rank }) => rank).values()) yield* packedShare(share, isSteady);
 }
@@ -55,7 +58,10 @@ function* packedShare(files: readonly SourceFile[], isSteady: boolean): Generato
   if (shared.length > 0) yield shared;
 }
 
-/** Content-defined chunking: a file decides by its own path, with a chance that grows with its size. */
+/**
+ * Content-defined chunking: a hash of the file's path decides whether it starts a chunk, with a probability that grows
+ * with its size.
+ */
 function beginsPart({ path, size }: SourceFile): boolean {
   let hash = 0x811c9dc5; // FNV-1a
   for (let at = 0; at < path.length; at++) hash = Math.imul(hash ^ path.charCodeAt(at), 0x01000193);

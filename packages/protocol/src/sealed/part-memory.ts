@@ -1,13 +1,13 @@
 import { MAX_SEALED_BYTES } from "./part-format.ts";
 
-/** Memory for sealed parts, which threads share. Undefined in browsers that allow none. */
+/** A chunk buffer that threads can share. Undefined in browsers that do not allow `SharedArrayBuffer`. */
 export type SharedBytes = Uint8Array<SharedArrayBuffer> | undefined;
 
-/** Lends memory for parts again and again, because fresh memory for each part would take as long as its transfer. */
+/** A pool of reusable chunk buffers. Allocating a new buffer for each chunk would take as long as transferring it. */
 export class PartMemory {
   private readonly free: SharedBytes[] = [];
 
-  /** Gives `work` room for one sealed part until it has ended. */
+  /** Lends `work` a buffer that fits one encrypted chunk, and takes it back when `work` settles. */
   async lend<T>(work: (memory: SharedBytes) => Promise<T>): Promise<T> {
     const memory = this.free.pop() ?? newPartMemory();
     try {

@@ -26,7 +26,7 @@ export function byPath<Entry extends { readonly path: string }>(entries: readonl
   return entries.toSorted((one, other) => compareCodePoints(one.path, other.path));
 }
 
-/** Strings compare by UTF-16, in which surrogate pairs come before some other characters. In UTF-8 they come last. */
+/** Compares strings in UTF-8 byte order. JavaScript's own UTF-16 order differs, because it does not sort surrogate pairs last. */
 function compareCodePoints(one: string, other: string): number {
   let at = 0;
   while (at < one.length && one.charCodeAt(at) === other.charCodeAt(at)) at++;
@@ -34,8 +34,8 @@ function compareCodePoints(one: string, other: string): number {
 }
 
 /**
- * Tells whether a symbolic link leads to a place in its own tree. `..` may only stand at the target's
- * beginning: after a name, which can be a link itself, it could lead anywhere.
+ * Tells whether a symlink's target stays inside the tree. `..` is allowed only at the start of the target: after a name,
+ * which may itself be a symlink, it could lead anywhere.
  */
 export function staysInside(link: string, target: string): boolean {
   if (target === "" || target.startsWith("/")) return false;

@@ -1,3 +1,9 @@
+/**
+ * Encrypts ("seals") a folder into a Merkle tree of chunks ("parts"), each named by the digest of its ciphertext.
+ * Encryption is deterministic, so ciphertext need not be stored: a chunk is encrypted again whenever it is needed, and a
+ * different digest reveals that a file has changed. tree.ts defines the format.
+ */
+
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Address, bytesToHex } from "viem";
 import { type Digest, digestOf } from "../base/digest.ts";
@@ -13,72 +19,78 @@ import { encoded, joined, type TreeFile, type TreeIndex } from "./tree.ts";
 
 export type { Piece, SourceFile };
 
-/** Number of parts that are read and sealed at the same time. */
+/** The number of chunks that are read and encrypted concurrently. */
 const AT_ONCE = 4;
-/** File systems give files space in blocks of this size, in bytes. */
+/** The file system block size that disk usage estimates assume. */
 const BLOCK_BYTES = 4096;
 
-/** A folder that becomes a tree. */
+/** The contents of a folder that is to be encrypted. */
 export interface SourceFolder {
   readonly files: readonly SourceFile[];
   readonly links?: TreeIndex["links"];
   readonly folders?: TreeIndex["folders"];
 }
 
-/** A sealed part that can be sent. */
+/** An encrypted chunk whose digest is known, ready to upload. */
 export interface TreePart {
   readonly name: Digest;
-  /** Sealed bytes. */
+  /** The encrypted size, in bytes. */
   readonly size: number;
-  /** True if the part may have more bytes than `size`. Only `seal` tells. */
+  /** True if the chunk may be larger than `size`. The exact size is known only after calling `seal`. */
   readonly isEstimate?: boolean;
   /**
-   * Returns the sealed bytes. Throws `INPUT_CHANGED` if a file has changed.
-   * @param memory may hold the result
+   * Returns the encrypted bytes. Throws `INPUT_CHANGED` if a file has changed.
+   * @param memory An optional buffer that may be used for the result.
    */
   seal(memory?: SharedBytes): Promise<Uint8Array>;
-  /** A node that has the part in the output of an earlier run, and that output's tree. Other nodes can get it there. */
+  /**
+   * A node that stores this chunk in an earlier run's output, and the root digest of that output. Other nodes can copy it
+   * from there.
+   */
   readonly at?: { readonly node: Address; readonly tree: Digest };
-  /** The only worker of its lease that needs it before it starts. Default: all. */
+  /** The only worker of the lease that needs this chunk before starting. If unset, all workers need it. */
   readonly rank?: number | undefined;
-  /** Signs a link to the file of a bucket that has the part. Nodes can get it there. */
+  /** Presigns a URL for the bucket object that contains this chunk, so that nodes can download it from there. */
   readonly link?: () => Promise<{ readonly url: string; readonly offset: number; readonly size: number }>;
 }
 
-/** A part that gets its name when it is sealed for the first time. */
+/** A chunk whose name (its digest) is not known until it is first encrypted. */
 export interface UnnamedPart {
-  /** Sealed bytes. */
+  /** The encrypted size, in bytes. */
   readonly size: number;
-  /** Its name, if that is known without reading a file. */
+  /** The chunk's digest, if it is known without reading any file. */
   readonly knownName?: Digest | undefined;
-  /** The only worker of the run that gets its files. Default: all. */
+  /** The only worker of the run that receives this chunk's files. If unset, all workers do. */
   readonly rank?: number | undefined;
-  /** Seals the part, unless it has a name. `memory` may hold the bytes, and must stay as it is until they are sent. */
+  /**
+   * Encrypts the chunk, unless its digest is already known. `memory` may receive the ciphertext, so do not reuse it until
+   * that is sent.
+   */
   named(memory?: SharedBytes): Promise<TreePart>;
 }
 
 export interface SealedTree {
   readonly root: Digest;
-  /** All parts: first the contents, then the index, and last the root. */
+  /** All chunks, in order: file contents, then the index, then the root. */
   readonly parts: readonly TreePart[];
-  /** The last of `parts`: index and root. */
+  /** The metadata chunks at the end of `parts`: the index and the root. */
   readonly ends: readonly TreePart[];
-  /** Sealed bytes of all parts. */
+  /** The total encrypted size of all chunks, in bytes. */
   readonly size: number;
   /** A digest of the files' contents. It does not depend on the key or the files' dates. */
   readonly content: Digest;
 }
 
-/** Reads pieces of files and seals them as one part, for which `memory` has room. Throws `INPUT_CHANGED` if a file is shorter than it was. */
+/** Reads file ranges and encrypts them as one chunk, optionally into `memory`. Throws `INPUT_CHANGED` if a file has shrunk. */
 export type SealPieces = (pieces: readonly Piece[], memory?: SharedBytes) => Promise<SealedPart>;
 
-/** What identifies a sealed part, and its content. */
+/** The digests of a chunk's ciphertext (`name`) and plaintext (`plain`). */
 export type PartNames = Pick<SealedPart, "name" | "plain">;
 
 export interface TreeOptions {
-  /** See `packed`. Default: false. */
+  /** Use content-defined chunk boundaries, so that a changed file affects only nearby chunks. Default: false. */
   readonly isSteady?: boolean | undefined;
-  /** The names that parts got earlier under the same key, so that unchanged files are not read again. */
+  /** A cache of chunk digests computed with the same key, so that unchanged files are not read again. */
   readonly memo?:
     | {
         get(pieces: readonly Piece[]): PartNames | undefined;
@@ -88,13 +100,13 @@ export interface TreeOptions {
 }
 
 /**
- * A folder that becomes a tree while it is sent: each part is sealed when its turn comes, and only a few are in memory. The same
- * folder gives the same tree. It takes no memory until it is used.
+ * Encrypts a folder lazily while it is uploaded, so that only a few chunks are in memory at a time. The same folder always
+ * yields the same tree. Nothing is allocated until first use.
  */
 export class FolderTree {
-  /** Disk space that the files, links and empty folders take in the worker with the largest share, in bytes. */
+  /** The disk space needed by the worker that receives the most data, in bytes. It includes symlinks and empty folders. */
   readonly room: number;
-  /** What that share has of it. */
+  /** How much of `room` is taken by files that go to only that worker. */
   readonly shareRoom: number;
   private readonly key: TaskKey;
   readonly folder: SourceFolder;
@@ -104,7 +116,7 @@ export class FolderTree {
   private partsByFile: Map<SourceFile | undefined, Content[]> | undefined;
   private tree: Promise<SealedTree> | undefined;
 
-  /** `seal` seals the files' contents. Default: this thread. */
+  /** `seal` encrypts the file contents. By default, that happens on the calling thread. */
   constructor(
     key: TaskKey,
     folder: SourceFolder,
@@ -127,13 +139,13 @@ export class FolderTree {
     this.room = common * BLOCK_BYTES + this.shareRoom;
   }
 
-  /** Sorted by path. */
+  /** The folder's files, sorted by path. */
   get files(): readonly SourceFile[] {
     this.sorted ??= byPath(this.folder.files);
     return this.sorted;
   }
 
-  /** The files' contents, which are sent first. */
+  /** The chunks of file contents, which are uploaded before the index and the root. */
   get contents(): readonly UnnamedPart[] {
     return this.parts;
   }
@@ -143,16 +155,16 @@ export class FolderTree {
     return this.packed;
   }
 
-  /** Names the whole tree. Reads only files whose contents were not sealed before. */
+  /** Computes the digests of the whole tree. It reads only the files that have not been encrypted yet. */
   sealed(signal?: AbortSignal): Promise<SealedTree> {
     this.tree ??= this.seal(signal).catch((error: unknown) => {
-      this.tree = undefined; // the next call goes on where this one stopped
+      this.tree = undefined; // the next call resumes where this one stopped
       throw error;
     });
     return this.tree;
   }
 
-  /** Tells whether a file shares no part with others. Then `digestOf` does not read it again. */
+  /** Tells whether a file has chunks of its own, in which case `digestOf` need not read it again. */
   hasOwnParts(file: SourceFile): boolean {
     return file.size >= OWN_PARTS_BYTES;
   }
@@ -228,18 +240,18 @@ export class FolderTree {
   }
 }
 
-/** Seals a folder at once: see `FolderTree`. */
+/** Encrypts a whole folder in one call. See `FolderTree`. */
 export function sealTree(key: TaskKey, folder: SourceFolder, seal?: SealPieces): Promise<SealedTree> {
   return new FolderTree(key, folder, seal).sealed();
 }
 
-/** A part with contents of files. */
+/** A chunk that holds file contents, as opposed to the tree's index or root. */
 class Content implements UnnamedPart {
   readonly pieces: readonly Piece[];
   readonly size: number;
   names: PartNames | undefined;
   private readonly sealPieces: SealPieces;
-  /** Names of parts that hold only zeros, by length. A sparse file may have thousands of them, and all are the same. */
+  /** The digests of all-zero chunks, by size. A sparse file may have thousands of these identical chunks. */
   private readonly holes: Map<number, PartNames>;
   private readonly memo: TreeOptions["memo"];
 
@@ -287,7 +299,7 @@ class Content implements UnnamedPart {
   }
 }
 
-/** Seals the index of a tree whose contents are sealed already. `parts`: those of the index, and last the root. */
+/** Encrypts the index of a tree whose contents are already encrypted. Returns the index chunks, followed by the root chunk. */
 export async function sealIndex(
   key: TaskKey,
   index: TreeIndex,
@@ -299,12 +311,12 @@ export async function sealIndex(
   return { root: root.name, parts: [...parts, root] };
 }
 
-/** Seals bytes of any length as parts, in order. */
+/** Encrypts data of any length as a sequence of chunks. */
 export function sealAll(key: TaskKey, plain: Uint8Array): Promise<readonly SealedPart[]> {
   return sealJoined(key, [plain]);
 }
 
-/** `sealAll` for bytes that come piece by piece. Other work gets its turn after each part. */
+/** Like `sealAll`, for data that arrives in pieces. It yields to the event loop after each chunk. */
 async function sealJoined(key: TaskKey, pieces: Iterable<Uint8Array>): Promise<readonly SealedPart[]> {
   const parts: SealedPart[] = [];
   let waiting: Uint8Array[] = [];
@@ -325,7 +337,7 @@ function* bytesOf(value: unknown): Generator<Uint8Array> {
   for (const piece of jsonPieces(value)) yield text.encode(piece);
 }
 
-/** Seals in this thread, as browsers do. */
+/** Returns a chunk encryptor that runs on the calling thread, which is what browsers use. */
 export const sealerOf =
   (key: TaskKey): SealPieces =>
   async (pieces) =>
@@ -342,14 +354,14 @@ async function read(pieces: readonly Piece[]): Promise<Uint8Array> {
   return joined(plain);
 }
 
-/** Makes a part of bytes that are sealed already. */
+/** Wraps an already encrypted chunk as a `TreePart`. */
 export const partOf = ({ name, bytes }: SealedPart): TreePart => ({
   name,
   size: bytes.length,
   seal: async () => bytes,
 });
 
-/** The error for files that are not what they were when their part was named. */
+/** Creates the error for files that changed after their chunk's digest was computed. */
 export function inputChanged(pieces: readonly Pick<Piece, "file">[]): DekuperError {
   const paths = pieces.map(({ file }) => file.path).join(", ");
   return new DekuperError("INPUT_CHANGED", `${paths.slice(0, 200)} changed during its upload.`, {

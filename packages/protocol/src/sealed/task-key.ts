@@ -26,7 +26,7 @@ interface Subkeys {
   readonly labels: SubtleKey;
 }
 
-/** An encrypted part, as it is sent and stored. `name` is the sha-256 of `bytes`. */
+/** An encrypted chunk, as it is sent and stored. `name` is the SHA-256 of `bytes`. */
 export interface SealedPart {
   readonly name: Digest;
   readonly bytes: Uint8Array;
@@ -35,19 +35,20 @@ export interface SealedPart {
 }
 
 /**
- * The key of one task. It encrypts everything that a node stores for the task. The consumer derives it from
- * the spending key and hands it to the hired node. The salt is public: every sealed part begins with it.
+ * The key that encrypts everything a node stores for one task. The consumer derives it from the spending key, and gives it
+ * to the node that runs the task. The salt is public: it is in the header of every encrypted chunk.
  *
- * A sealed part is `0x01 || salt (32) || label (32) || AES-256-GCM || tag (16)`. The label is an HMAC of the content's sha-256, and
- * its first 12 bytes are the nonce. So the same data always gives the same part, which is stored and sent only once.
+ * An encrypted chunk is `0x01 || salt (32) || label (32) || AES-256-GCM || tag (16)`. The label is an HMAC of the
+ * plaintext's SHA-256, and its first 12 bytes are the nonce. The same data therefore always yields the same chunk, which
+ * is stored and sent only once.
  */
 export class TaskKey {
   readonly salt: Hex;
-  /** Private, so that neither logs nor JSON show it. */
+  /** The secret. It is a `#private` field, so that it appears neither in logs nor in JSON. */
   readonly #seed: Uint8Array;
   #subkeys: Promise<Subkeys> | undefined;
 
-  /** `seed` is 32 secret bytes, `salt` 32 public ones. */
+  /** `seed` is secret and `salt` is public. Both are 32 bytes long. */
   constructor(seed: Uint8Array, salt: Hex) {
     if (seed.length !== KEY_BYTES)
       throw new DekuperError("TASK_KEY_INVALID", `A task key has ${KEY_BYTES} bytes, got ${seed.length}.`);
@@ -60,7 +61,7 @@ export class TaskKey {
     return this.#seed.slice();
   }
 
-  /** Seals at most `MAX_PART_BYTES`. */
+  /** Encrypts one chunk of at most `MAX_PART_BYTES`. */
   async seal(plain: Uint8Array): Promise<SealedPart> {
     if (plain.length > MAX_PART_BYTES)
       throw new DekuperError(
@@ -83,8 +84,8 @@ export class TaskKey {
   }
 
   /**
-   * Decrypts a sealed part. Throws `BLOB_CORRUPT` if another key sealed it, or if it was changed.
-   * @param memory may hold the result. It has room for the sealed bytes, and may be the same memory.
+   * Decrypts a chunk. Throws `BLOB_CORRUPT` if it was encrypted with another key or has been altered.
+   * @param memory An optional output buffer. It must be at least as large as `sealed`, and may be the same buffer.
    */
   async open(sealed: Uint8Array, memory?: Uint8Array): Promise<Uint8Array> {
     if (sealed.length < OVERHEAD_BYTES) throw corrupt("it was cut");
@@ -106,7 +107,7 @@ export class TaskKey {
     }
   }
 
-  /** The secret that seals the data, for threads that open parts. */
+  /** Returns the raw AES key, for worker threads that decrypt chunks. */
   async dataKey(): Promise<Uint8Array> {
     return (await this.subkeys()).rawData;
   }
@@ -129,23 +130,22 @@ export class TaskKey {
   }
 }
 
-/** Returns the salt of the key that sealed a part, or undefined if the bytes are not a sealed part. */
+/** Returns the key salt from an encrypted chunk's header, or undefined if the bytes are not such a chunk. */
 export function sealedSalt(part: Uint8Array): Hex | undefined {
   if (part.length < HEAD_BYTES || part[0] !== VERSION) return undefined;
   return bytesToHex(part.subarray(1, 1 + KEY_BYTES));
 }
 
-/** Checks that bytes match the name of a part. Rejects with `BLOB_CORRUPT`. */
+/** Verifies that a chunk hashes to the digest `name`. Rejects with `BLOB_CORRUPT` otherwise. */
 export async function requireName(name: Digest, bytes: Uint8Array): Promise<void> {
   if ((await nameOf(bytes)) !== name) throw corrupt(`it is not ${name}`);
 }
 
-/** The name of a sealed part. */
 async function nameOf(bytes: Uint8Array): Promise<Digest> {
   return bytesToHex(await hashOf(bytes));
 }
 
-/** Node's own functions, if available. WebCrypto copies the bytes first, which takes as long as the work itself. */
+/** Node's crypto module, if available. WebCrypto copies its input first, which takes as long as the operation itself. */
 const native = globalThis.process?.getBuiltinModule?.("node:crypto");
 async function hashOf(bytes: Uint8Array): Promise<Uint8Array> {
   if (native !== undefined) return native.createHash("sha256").update(bytes).digest();

@@ -1,3 +1,9 @@
+/**
+ * The storage format of task data. A folder is a Merkle tree of encrypted chunks ("parts"), each named by its digest: the
+ * root lists the chunks of the index, and the index maps each file to ranges of content chunks. A bundle lists the tree
+ * and the log of every worker, so a single digest commits to a whole result or checkpoint.
+ */
+
 import { concatBytes } from "viem";
 import { z } from "zod";
 import { count, hex32 } from "../base/codecs.ts";
@@ -13,14 +19,14 @@ import { MAX_PART_BYTES, type TaskKey } from "./task-key.ts";
 const bytes = count(2 ** 53 - 1);
 const mode = count(0o777);
 const path = z.string().refine((text) => pathProblem(text) === undefined, "expected a relative path");
-/** In an output: the entry was in the working folder, and not in /output. */
+/** Marks an output entry that came from the task's working folder rather than from /output. */
 const work = z.literal(true).optional();
-/** In inputs: the only worker of the run that gets the entry. */
+/** For an input entry, the rank of the only worker that receives it. */
 const rank = count(MAX_WORKERS - 1).optional();
-/** In a volume: the stamp of the save that changed the entry last. */
+/** For a volume entry, the version stamp of the snapshot that last changed it. */
 const by = z.string().max(64).optional();
 
-/** A file of a tree. */
+/** A file's entry in a tree's index. */
 const fileSchema = z.object({
   path,
   /** Permission bits. */
@@ -28,19 +34,19 @@ const fileSchema = z.object({
   /** Unix time, milliseconds. */
   mtime: count(2 ** 53 - 1),
   size: bytes,
-  /** Position of its content, in order: number of the part, offset in the plain part, length. */
+  /** Where the content is stored, as an ordered list of [chunk index, offset in the plaintext, length]. */
   parts: z.array(z.tuple([count(2 ** 32), count(MAX_PART_BYTES), count(MAX_PART_BYTES)])),
   work,
   /** The file was open for writing when it was copied. */
   unfinished: z.literal(true).optional(),
   rank,
   by,
-  /** In a volume: a checksum of the content, which does not depend on the key. */
+  /** For a file in a volume, a content checksum that does not depend on the encryption key. */
   sum: z.string().max(64).optional(),
 });
 export type TreeFile = z.output<typeof fileSchema>;
 
-/** Why a tree does not contain an entry of its folder. */
+/** The reasons why a file or folder can be left out of a tree. */
 export const skipReasons = [
   "too-large",
   "name",
@@ -53,20 +59,23 @@ export const skipReasons = [
 const entriesSchema = z.object({
   files: z.array(fileSchema),
   links: z.array(z.object({ path, target: z.string().min(1).max(4096), work, rank, by })),
-  /** Empty folders, and those with a mode other than 0o755. The others follow from the files' paths. */
+  /** Empty folders, and folders with a mode other than 0o755. All other folders are implied by the file paths. */
   folders: z.array(z.object({ path, mode, work, by })),
 });
 export type TreeEntries = z.output<typeof entriesSchema>;
 
-/** The index of a folder. */
+/** A tree's index, which lists every entry of the folder and where its content is stored. */
 const indexSchema = z.object({
   version: z.literal(1),
-  /** Names of the sealed parts with the files' contents. */
+  /** The digests of the encrypted chunks that hold the file contents. */
   parts: z.array(hex32),
   ...entriesSchema.shape,
-  /** Entries of the working folder whose path /output has too. They are restored, but are not part of the result. */
+  /** Working folder entries whose path also exists in /output. They are restored, but are not part of the result. */
   shadowed: entriesSchema.partial().optional(),
-  /** Entries that are not delivered, at most 1,000. `unnamed` counts the rest. For reasons, see `skipReasons`; a newer agent may have more. */
+  /**
+   * Up to 1,000 entries that were left out; `unnamed` counts the rest. A newer agent may give reasons that are not in
+   * `skipReasons`.
+   */
   skipped: z.array(z.object({ path: z.string(), reason: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/) })),
   unnamed: count(2 ** 53 - 1),
 });
@@ -74,20 +83,20 @@ export type TreeIndex = z.output<typeof indexSchema>;
 
 const rootSchema = z.object({
   version: z.literal(1),
-  /** Sealed parts that hold the index. */
+  /** The digests of the encrypted chunks that hold the index. */
   index: z.array(hex32).min(1).max(MAX_INDEX_PARTS),
-  /** Number of files, and their plain bytes. */
+  /** The number of files. `size` is their total plaintext size in bytes. */
   files: count(2 ** 53 - 1),
   size: bytes,
 });
 export type TreeRoot = z.output<typeof rootSchema>;
 
-/** Maximum number of parts of a worker's log: nodes keep 65 MiB of it. */
+/** Maximum number of chunks in a worker's log, of which nodes retain 65 MiB. */
 const MAX_LOG_PARTS = 16;
 
 const bundleSchema = z.object({
   version: z.literal(1),
-  /** One entry for each worker, by rank. A worker that wrote nothing has no tree. `log`: the parts of its log, in order. */
+  /** One entry per worker, by rank. A worker that wrote no files has no `tree`. `log` lists the chunks of its log in order. */
   workers: z
     .array(z.object({ tree: hex32.optional(), log: z.array(hex32).max(MAX_LOG_PARTS).optional() }))
     .max(MAX_WORKERS),
@@ -95,10 +104,10 @@ const bundleSchema = z.object({
 /** The data of all workers of a run: a result, the output so far, or a checkpoint. */
 export type Bundle = z.output<typeof bundleSchema>;
 
-/** Returns a sealed part by its name, with verified bytes. `memory` has room for any part, and may hold the result. */
+/** Fetches an encrypted chunk by digest and verifies it. `memory` is an optional output buffer that fits any chunk. */
 export type ReadPart = (name: Digest, memory?: Uint8Array) => Promise<Uint8Array>;
 
-/** Time that a node may take to put so many bytes into a pod, or to open them there, in seconds. That is 10 MiB a second. */
+/** The time allowed for a node to copy this many bytes into a pod or decrypt them there, in seconds. It assumes 10 MiB/s. */
 export const loadingSeconds = (size: number): number => size / (10 * 2 ** 20);
 
 /** Reads a tree's root. Throws `BLOB_CORRUPT`. */
@@ -106,7 +115,7 @@ export async function openRoot(key: TaskKey, root: Digest, read: ReadPart): Prom
   return parsed(rootSchema, jsonOf(await key.open(await read(root))), "root of a tree");
 }
 
-/** Reads a tree's index. Throws `BLOB_CORRUPT`, also if a file refers to a part that the tree lacks. */
+/** Reads and decrypts a tree's index. Throws `BLOB_CORRUPT` if it is invalid or refers to a chunk that is not in the tree. */
 export async function openIndex(key: TaskKey, root: TreeRoot, read: ReadPart): Promise<TreeIndex> {
   const pieces: Uint8Array[] = [];
   for (const name of root.index) pieces.push(await key.open(await read(name)));
@@ -119,7 +128,7 @@ export async function openIndex(key: TaskKey, root: TreeRoot, read: ReadPart): P
   return index;
 }
 
-/** Checks the files one by one and in place, so that millions of them are in memory only once. */
+/** Validates an index. File entries are validated in place, so that a list of millions is not held in memory twice. */
 function indexOf(value: unknown): TreeIndex {
   const { files } = (value ?? {}) as { readonly files?: unknown };
   if (!Array.isArray(files)) return parsed(indexSchema, value, "index of a tree");
@@ -129,14 +138,14 @@ function indexOf(value: unknown): TreeIndex {
   return { ...index, files };
 }
 
-/** The names of all parts of a tree: root, index and contents. Throws `BLOB_CORRUPT`. */
+/** Returns the digests of all of a tree's chunks: root, index and contents. Throws `BLOB_CORRUPT`. */
 export async function partsOf(key: TaskKey, root: Digest, read: ReadPart): Promise<readonly Digest[]> {
   const opened = await openRoot(key, root, read);
   const { parts } = await openIndex(key, opened, read);
   return [root, ...opened.index, ...parts];
 }
 
-/** Seals a bundle as one part, whose name identifies all its data. */
+/** Encrypts a bundle as a single chunk, whose digest commits to all of the bundle's data. */
 export function sealBundle(key: TaskKey, workers: Bundle["workers"]) {
   return key.seal(encoded({ version: 1, workers } satisfies Bundle));
 }
@@ -164,7 +173,7 @@ function parsed<Schema extends z.ZodType>(
   throw corrupt(`${what}: ${[...place, ...(issue?.path ?? [])].join(".")}: ${issue?.message}`);
 }
 
-/** Returns undefined if the bytes are not JSON. A tree may have more parts than entries. */
+/** Returns undefined if the bytes are not JSON. The array limit is doubled because a tree may have more chunks than entries. */
 function jsonOf(bytes: Uint8Array): unknown {
   try {
     return parseLongJson(bytes, 2 * MAX_TREE_ENTRIES);
@@ -173,7 +182,7 @@ function jsonOf(bytes: Uint8Array): unknown {
   }
 }
 
-/** Returns the bytes of all pieces. Copies nothing if there is only one. */
+/** Concatenates byte arrays, without copying if there is only one. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   return pieces.length === 1 && pieces[0] !== undefined ? pieces[0] : concatBytes(pieces);
 }

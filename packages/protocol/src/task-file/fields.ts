@@ -19,7 +19,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   "resources.duration": ["timeout", "time", "time limit", "max duration", "walltime"],
 };
 
-/** Fields of other tools that we lack, and what to do instead. */
+/** Fields of other tools that Dekuper does not have, each with advice on what to do instead. */
 const elsewhere: Readonly<Record<string, string>> = {
   filemounts: "inputs: [data] uploads files, and the task finds them in /input",
   expose: "`dekuper forward RUN 8888` opens a port of the running task on your machine",
@@ -35,10 +35,10 @@ export const strangers: Readonly<Record<string, string>> = {
 const { resources, output } = taskFileSchema.shape;
 const sections = { resources: resources.shape, output: output.unwrap().shape } as const;
 
-/** Ignores case, `_` and `-`. */
+/** Normalizes a field name for comparison, ignoring case, whitespace, `_` and `-`. */
 const plain = (name: string) => name.toLowerCase().replace(/[-_\s]/g, "");
 
-/** The path of each field, by its simplified name. */
+/** Maps each normalized field name or synonym to the field's path. */
 const places = new Map<string, string>([
   ...Object.entries(synonyms).flatMap(([path, names]) => names.map((name) => [plain(name), path] as const)),
   ...Object.entries(sections).flatMap(([section, shape]) =>
@@ -55,10 +55,13 @@ export function fieldOf(name: string): string | undefined {
 /** The names of all top-level fields. */
 export const fieldNames: readonly string[] = Object.keys(taskFileSchema.shape);
 
-/** Maximum number of a section's fields to look at. With more, some are unknown, and the file is refused anyway. */
+/** Maximum number of fields to examine per section. A larger section must have unknown fields, so the file is rejected anyway. */
 const MAX_FIELDS = 100;
 
-/** Tells whether the command has a name under which other tools expect a list of lines. Call it before `placeFields`. */
+/**
+ * Tells whether the command is under a key such as `commands`, which in other tools holds script lines. Call it before
+ * `placeFields`.
+ */
 export function hasPluralCommand(root: YAMLMap): boolean {
   return root.items.some((pair) => ["commands", "run", "script"].includes(plain(nameOf(pair))));
 }
@@ -82,13 +85,13 @@ export function placeFields(root: YAMLMap): void {
   }
 }
 
-/** Reads a section. Also accepts a list such as `- gpu: 1` and `- cpu: 4`. */
+/** Returns a section as a map. A list such as `- gpu: 1`, `- cpu: 4` is merged into one map. */
 function joined(root: YAMLMap, name: string): unknown {
   const section = root.get(name);
   if (!isSeq(section) || !section.items.every((item) => isMap(item))) return section;
   const map = new YAMLMap();
   map.items = section.items.flatMap((item) => (isMap(item) ? item.items : []));
-  // Of a field that occurs twice, one value would be lost.
+  // Do not merge if a field occurs twice, because one value would be lost.
   if (new Set(map.items.map(nameOf)).size < map.items.length) return section;
   root.set(name, Object.assign(map, { range: section.range }));
   return map;
@@ -102,10 +105,13 @@ function sectionOf(root: YAMLMap, name: string): YAMLMap | undefined {
 
 const nameOf = ({ key }: Pair) => String(isScalar(key) ? key.value : key);
 
-/** A longer name is similar to no field's. */
+/** Names longer than this cannot resemble any field, so they get no spelling suggestion. */
 const MAX_NAME_LENGTH = 64;
 
-/** Returns the existing field that is most similar to an unknown one, or undefined if none is. */
+/**
+ * Returns advice for an unknown field: what to use instead, or the most similar field name. Returns undefined if there is
+ * none.
+ */
 export function adviceFor(name: string): string | undefined {
   const wanted = plain(name);
   if (Object.hasOwn(elsewhere, wanted)) return elsewhere[wanted];

@@ -12,7 +12,10 @@ export function tooLargeError(fileName: string): DekuperError {
   });
 }
 
-/** Tells whether a task can have a variable of this name. JavaScript's objects would lose `__proto__`. */
+/**
+ * Tells whether a name is valid for an environment variable. `__proto__` is rejected, because JavaScript objects would
+ * drop it.
+ */
 export function isVariableName(name: string): boolean {
   return /^[A-Za-z_][A-Za-z0-9_]{0,127}$/.test(name) && name !== "__proto__";
 }

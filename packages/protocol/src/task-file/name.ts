@@ -1,4 +1,4 @@
-/** Letters that Unicode does not take apart. */
+/** ASCII replacements for letters that Unicode normalization does not decompose. */
 const SPELLINGS: Readonly<Record<string, string>> = {
   ß: "ss",
   æ: "ae",

@@ -2,16 +2,16 @@ import { isAlias, isCollection, isMap, isPair, isScalar, isSeq, type Node, type 
 
 /** Maximum depth of lists and maps. A task needs three levels, and the functions that walk a document recurse. */
 const MAX_DEPTH = 32;
-/** Maximum number of aliases. The library searches all anchors for each. */
+/** Maximum number of YAML aliases. It is limited because the YAML library scans all anchors for each alias. */
 const MAX_ALIASES = 256;
 
-/** A node that a task file must not have. */
+/** A YAML node that is not allowed in a task file. */
 export interface BadNode {
   readonly node: Node;
   readonly expected: string;
 }
 
-/** Finds a key that occurs twice, or more depth or aliases than a task needs. The library's own check of keys takes quadratic time. */
+/** Finds a duplicate key, excessive nesting or too many aliases. The YAML library's own duplicate check takes quadratic time. */
 export function findBadNode(root: unknown): BadNode | undefined {
   let aliases = 0;
   const search = (node: unknown, depth: number): BadNode | undefined => {

@@ -10,8 +10,8 @@ export interface ParsedYaml {
 const OPTIONS = {
   merge: true,
   logLevel: "error",
-  // These take quadratic time: a copy of the line for each error, a comparison of each key with all others (see
-  // `findBadNode`), and the same in `!!omap`.
+  // These features are off because they take quadratic time: they copy the line for each error, compare each key with all
+  // others (see `findBadNode`), and do the same inside `!!omap`.
   prettyErrors: false,
   uniqueKeys: false,
   resolveKnownTags: false,
@@ -20,14 +20,14 @@ const OPTIONS = {
 /** Parses YAML in linear time, and never throws. */
 export function parseYaml(text: string): ParsedYaml {
   const lines = new LineCounter();
-  // A text can have an error for each character, and their stacks would fill a gigabyte.
+  // A file can have one error per character, and their stack traces would fill a gigabyte.
   const { stackTraceLimit } = Error;
   Reflect.set(Error, "stackTraceLimit", 0);
   try {
     const documents = [...parseAllDocuments(text, { ...OPTIONS, lineCounter: lines })];
     return { documents, lines, error: documents.find(({ errors }) => errors.length > 0)?.errors[0] };
   } catch (error) {
-    // The parser recurses once for each level.
+    // The parser recurses once per nesting level, so deep nesting overflows the stack.
     const at = lines.lineStarts.at(-2) ?? 0;
     return {
       documents: [],

@@ -4,7 +4,7 @@ import { DekuperError } from "../base/errors.ts";
 export interface TaskFileProblem {
   /** Line number, from 1. */
   readonly line: number;
-  /** Such as `resources.memory`. */
+  /** The field's path, such as `resources.memory`. */
   readonly field: string;
   /** The value as written in the file. */
   readonly got: string;
@@ -15,7 +15,7 @@ export interface TaskFileProblem {
 const SHOWN = 5;
 const problemsOfError = new WeakMap<Error, readonly TaskFileProblem[]>();
 
-/** `TASK_FILE_INVALID` with a line for each problem. */
+/** Creates a `TASK_FILE_INVALID` error whose message has one line per problem. */
 export function invalidFile(
   fileName: string,
   problems: readonly TaskFileProblem[],
@@ -35,7 +35,7 @@ export function invalidFile(
   return error;
 }
 
-/** Returns all mistakes behind an error of `parseTaskFile`, whose details hold only the first. */
+/** Returns all the problems behind a `parseTaskFile` error. The error's own `details` hold only the first. */
 export const taskFileProblemsOf = (error: Error): readonly TaskFileProblem[] | undefined =>
   problemsOfError.get(error);
 

@@ -1,3 +1,9 @@
+/**
+ * Parses task files leniently. It maps other tools' field names to Dekuper's, validates the result, and coerces values of
+ * the wrong type where the intent is clear. All of this is done on the YAML syntax tree, so that each remaining error can
+ * point to its line.
+ */
+
 import { isMap, isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml";
 import type { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
@@ -18,7 +24,7 @@ type Keys = readonly PropertyKey[];
 const TEXTS = ["name", "image", "command", "env", "setup", "only", "never", "region"];
 const GPU = ["resources", "gpu"];
 const TASK = "a task, such as { image: python:3.13, command: python3 train.py, duration: 6h }";
-/** Maximum number of repairs of one value: `inputs: a` becomes a list, and then a list of inputs. */
+/** Maximum rounds of type coercion. One value may need several: `inputs: a` first becomes a list, and then a list of inputs. */
 const REPAIRS = 4;
 /** Maximum number of problems to describe. An error shows the first few of them. */
 const DESCRIBED = 100;
@@ -39,13 +45,13 @@ export function parseTaskFile(
   if (tool === undefined) return withForeignVariables(readOwn(yaml, fileName, name, context));
   const { fields, translated } = translate(tool, yaml.text, fileName, context);
   const own = readYaml(JSON.stringify(fields), fileName);
-  // The lines of the translation are not those of the file.
+  // Report line numbers from the original file, not from its translation.
   return { ...readOwn({ ...own, lineOf: (keys) => yaml.lineOf(keys) }, fileName, name, {}), translated };
 }
 
 /**
- * Returns a task file as a document for editing, with each field under its own name and at its own place. Undefined for a file of
- * another tool. Throws `TASK_FILE_INVALID` if it is no YAML.
+ * Returns a task file as an editable YAML document, with field names and nesting normalized. Returns undefined for a
+ * SkyPilot or dstack file. Throws `TASK_FILE_INVALID` if the text is not YAML.
  */
 export function taskDocumentOf(text: string): YamlFile["document"] | undefined {
   const { document, root } = readYaml(text, "task.yaml");
@@ -94,14 +100,17 @@ function readOwn(yaml: YamlFile, fileName: string, name: string, { duration }: T
   }
 }
 
-/** Makes a script of a list that only the field's name, such as `commands`, shows to be lines. */
+/**
+ * Joins a command list into a script if only its key, such as `commands`, shows that the items are lines rather than
+ * arguments.
+ */
 function withLines<File extends Pick<TaskFile, "command">>(file: File): File {
   const { command } = file;
   if (!Array.isArray(command) || isListOfLines(command) || !isListOfLines(command, true)) return file;
   return { ...file, command: ["set -e", ...command].join("\n") };
 }
 
-/** An error about a field of a task file, with the field's line. */
+/** Adds the file name and line number to an error about a task file field. */
 export function withLine(error: DekuperError, text: string, fileName: string): DekuperError {
   const { field, line: known } = error.details;
   if (typeof field !== "string" || known !== undefined) return error;
@@ -167,7 +176,7 @@ function repair(document: YamlFile["document"], node: unknown, issue: z.core.$Zo
   return true;
 }
 
-/** The types that the schema accepts. */
+/** Returns the types that the schema would have accepted in place of the invalid value. */
 function typesIn(issue: z.core.$ZodIssue): string[] {
   if (issue.code === "invalid_type") return [issue.expected];
   if (issue.code !== "invalid_union") return [];
@@ -197,7 +206,7 @@ function problemsOf({ document, lineOf }: YamlFile, issue: z.core.$ZodIssue): Ta
 
 const isEmpty = (node: unknown) => isScalar(node) && node.value === null;
 
-/** Returns a value as written in the file, but hides variables, which may be secret. */
+/** Formats a value for an error message. Values under `env` are hidden, because they may be secret. */
 function wordsOf(node: unknown, [section]: Keys): string {
   if (node === undefined || isEmpty(node)) return "nothing";
   if (section === "env") return "something else";

@@ -23,7 +23,10 @@ import { inputSchema } from "./input.ts";
 export { isVariableName, MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
 export { isListOfLines } from "./lines.ts";
 
-/** A string that `parse` accepts. The error of `parse` says what it expected. Editors suggest the `examples`. */
+/**
+ * Restricts a schema to values that `parse` accepts, and reports what `parse` expected otherwise. Editors suggest the
+ * `examples`.
+ */
 const reads = <Schema extends z.ZodType>(
   schema: Schema,
   parse: (value: z.output<Schema>) => unknown,
@@ -326,26 +329,29 @@ export const taskFileSchema = z
   .describe("A Dekuper task.");
 
 export type TaskFile = z.infer<typeof taskFileSchema> & {
-  /** Set for a file of another tool: its command as written, and what is different here. */
+  /**
+   * Set if the task was translated from a SkyPilot or dstack file. It holds the original command and notes on what differs
+   * in Dekuper.
+   */
   translated?: {
     readonly tool: string;
     readonly commandText: string;
     readonly notes: readonly string[];
-    /** The `resources` that it does not name. */
+    /** The defaults used for `resources` that the original file does not specify. */
     readonly defaults?: Readonly<Record<string, string>>;
-    /** Variables whose values are part of its paths or its image. */
+    /** The names of the variables that were substituted into a path or the image name. */
     readonly expanded?: readonly string[];
   };
-  /** @internal Set for a trial of a sweep: the variables in which the trials differ. */
+  /** @internal For one trial of a parameter sweep, the names of the variables that vary between trials. */
   swept?: readonly string[];
-  /** Set for a task that `inferTask` has made. */
+  /** Details of how the task was inferred. Set only if `inferTask` generated it. */
   inferred?: {
-    /** False if no task file holds it. */
+    /** Whether the inferred task is stored in a task file. */
     readonly hasFile: boolean;
     readonly warnings: readonly { readonly kind: string; readonly message: string }[];
-    /** What to show in place of its command. */
+    /** The text to display instead of the generated command. */
     readonly commandText?: string;
-    /** The command line that runs it again. */
+    /** The command line that runs the same task again. */
     readonly again?: string;
   };
 };
@@ -353,7 +359,7 @@ export type TaskFile = z.infer<typeof taskFileSchema> & {
 /** The published JSON Schema of `task.yaml`, for editors. */
 export function taskFileJsonSchema(): Record<string, unknown> {
   const schema = z.toJSONSchema(taskFileSchema, { io: "input" });
-  // The file's name is used instead.
+  // `name` is not required, because it defaults to the file name.
   return {
     ...schema,
     required: schema.required?.filter((name) => name !== "name"),
@@ -362,9 +368,8 @@ export function taskFileJsonSchema(): Record<string, unknown> {
 }
 
 /**
- * Returns the task file's environment variables. A name without a value takes it from `own`, the environment
- * of the person who submits the task. Throws `ENV_MISSING` if it is not set there. `NAME:` in a map may be
- * empty.
+ * Returns the task file's environment variables. A name without a value takes its value from `own`, the submitting user's
+ * environment. If it is unset there, a list entry throws `ENV_MISSING`, and a map entry (`NAME:`) becomes empty.
  */
 export function environmentOf(
   file: Pick<TaskFile, "env">,

@@ -7,15 +7,15 @@ import type { TaskFileProblem } from "./problem.ts";
 const TEXTS: ReadonlySet<string | undefined> = new Set(["name", "command", "setup"]);
 const SCRIPTS: ReadonlySet<string> = new Set(["command", "setup"]);
 
-/** `A: 1` in a list of variables. */
+/** Matches the `A: ` of an `A: 1` item in a list of environment variables. */
 const NAMED = /^([A-Za-z_]\w*):(?:\s+|$)/;
 
 const QUOTED = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')/s;
 
-/** The anchors and aliases that a file may contain, each with its `&` or `*`. */
+/** Everything in the file that looks like a YAML anchor or alias, including its `&` or `*`. */
 type Marks = ReadonlySet<string>;
 
-/** Position of a string: the rest of its line, and the more deeply indented lines below it. */
+/** Where a string value starts. It spans the rest of that line and any more deeply indented lines below. */
 interface Place {
   readonly line: number;
   readonly column: number;
@@ -24,8 +24,8 @@ interface Place {
 }
 
 /**
- * Adds quotes to commands and variables without any, so that YAML reads `: `, ` #`, `*`, `{` or `3.10` in
- * them as plain text. Line numbers stay the same. Calls `refuse` for text with two possible meanings.
+ * Quotes unquoted commands and variable values before YAML parsing, so that `: `, ` #`, `*`, `{` or `3.10` in them are
+ * read as plain text. Line numbers are preserved. Calls `refuse` for ambiguous text.
  */
 export function quoteTexts(text: string, refuse: (problem: TaskFileProblem) => never): string {
   const lines = text.split("\n");
@@ -56,7 +56,7 @@ function addSpace(line: string, section: string | undefined): string {
   return isField && fieldOf(name) !== undefined ? `${before} ${line.slice(before.length)}` : line;
 }
 
-/** Finds the strings in a list, the values in a map if the field accepts one, or a string that begins on its own line. */
+/** Locates the values nested under a field: list items, map values if `isMap` is set, or a string that starts on its own line. */
 function entriesBelow(lines: readonly string[], parent: number, isMap: boolean): Place[] {
   const places: Place[] = [];
   let indent: number | undefined;
@@ -101,7 +101,7 @@ function quoteAt(
   const isListed = field === "env" && first.trimStart().startsWith("-");
   if (isListed && NAMED.test(value) && isYamlVariable(value, below)) return;
   if (isYaml([value, ...below].join("\n"), field, marks)) return;
-  // These are fields with a wrong indentation, or a map. YAML reports which.
+  // This is a nested map or a wrongly indented field, so leave it for the YAML parser to report.
   if ([column === indentOf(first) ? value : "", ...below].some((text) => isField(text, field))) return;
   const parts = [value, ...below].map(withoutComment).filter((part) => part !== "");
   if (parts.length === 0) return;
@@ -137,7 +137,7 @@ const isOutside = (text: string, indent: number) => text.trim() !== "" && text.s
 
 /** Tells whether a value needs no quotes: it is a block, a quoted string, a list of arguments, an alias or empty. */
 function isYaml(value: string, field: string, marks: Marks): boolean {
-  // YAML would make empty values of `>5` and `!!abc`.
+  // Without quotes, YAML would parse `>5` and `!!abc` as empty values.
   if (field === "env" && /^([|>]\d|!!\S+)\s*$/.test(value)) return false;
   if (/^([|>]|!!|(~|null)\s*$)/.test(value)) return true;
   const [, anchor] = /^[*&]([\w-]+)/.exec(value) ?? [];
@@ -150,12 +150,12 @@ function isYaml(value: string, field: string, marks: Marks): boolean {
   return (error === undefined && isSeq(documents[0]?.contents)) || !value.includes("]");
 }
 
-/** Tells whether a value is one text in quotes, apart from comments. */
+/** Tells whether a value is a single quoted string, ignoring comments. */
 function isQuoted(value: string): boolean {
   return QUOTED.test(value) && value.replace(QUOTED, "").split("\n").every(isBlank);
 }
 
-/** Tells whether `A: ...` in a list has YAML's quotes, a block or no value. */
+/** Tells whether an `A: ...` list item can be left as it is, because its value is quoted, a block scalar or empty. */
 function isYamlVariable(first: string, below: readonly string[]): boolean {
   const value = first.replace(NAMED, "");
   if (below.every(isBlank) && isBlank(value)) return true;

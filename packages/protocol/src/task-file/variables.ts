@@ -7,10 +7,10 @@ import { invalidFile, shortened } from "./problem.ts";
 import type { TaskFile } from "./task-file.ts";
 import type { YamlFile } from "./yaml.ts";
 
-/** An item of `env` in YAML's brackets. */
+/** An item of an `env` that is written in YAML flow style, inside `{ }` or `[ ]`. */
 interface Entry {
   readonly name: string;
-  /** Undefined for a bare name. Null if it is quoted or empty. */
+  /** The unquoted value. It is undefined for a bare name, and null if the value is quoted or empty. */
   readonly plainValue: string | null | undefined;
   readonly start: number;
   readonly end: number;
@@ -18,7 +18,7 @@ interface Entry {
 
 const textOf = (node: unknown): string => (isScalar(node) ? String(node.source ?? node.value) : "");
 
-/** Brings `env` into one of the schema's two forms. Throws if YAML has cut a value at a comma. */
+/** Normalizes `env` to a map or a list of `NAME=VALUE`. Throws if YAML has split an unquoted value at a comma. */
 export function readVariables(yaml: YamlFile, fileName: string): void {
   const env = yaml.root.get("env", true);
   if (!isMap(env) && !isSeq(env)) return;
@@ -27,7 +27,7 @@ export function readVariables(yaml: YamlFile, fileName: string): void {
     env.items = env.items.flatMap((item) =>
       isMap(item) ? listedVariables(item, env.flow === true) : [item],
     );
-  // YAML reads the names TRUE and NULL as values.
+  // YAML would parse variable names such as TRUE and NULL as a boolean or null.
   else
     for (const { key } of env.items)
       if (isScalar(key) && typeof key.value !== "symbol") key.value = textOf(key);
@@ -77,7 +77,10 @@ function refuseCutValues(entries: readonly Entry[], { lineAt }: YamlFile, fileNa
   }
 }
 
-/** Tells `v_proj` in `{ LAYERS: q_proj,v_proj }` from the variable in `{ EPOCHS: 3, HF_TOKEN }`. */
+/**
+ * Guesses whether a word after a comma continues the value, as in `{ LAYERS: q_proj,v_proj }`, or names a variable, as in
+ * `{ EPOCHS: 3, HF_TOKEN }`.
+ */
 function isRestOfValue(word: string, value: string, isTight: boolean): boolean {
   if (!isVariableName(word)) return true;
   if (/_(token|key|secret|password|proxy)$/i.test(word)) return false;
@@ -87,7 +90,7 @@ function isRestOfValue(word: string, value: string, isTight: boolean): boolean {
   return isTight || (/^[A-Za-z][\w-]*$/.test(value) && !/^(true|false)$/i.test(value));
 }
 
-/** Throws if a variable has a name that a task cannot have. */
+/** Throws if an environment variable's name is invalid or reserved. */
 export function requireVariableNames({ env = {} }: TaskFile, { lineOf }: YamlFile, fileName: string): void {
   const names = Array.isArray(env) ? env.map((item) => item.split("=", 1)[0] ?? "") : Object.keys(env);
   const index = names.findIndex((name) => RESERVED_ENV.test(name) || !isVariableName(name));

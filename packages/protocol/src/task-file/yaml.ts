@@ -15,15 +15,15 @@ import { type ParsedYaml, parseYaml } from "./parse.ts";
 import { invalidFile, shortened, type TaskFileProblem } from "./problem.ts";
 import { quoteTexts } from "./texts.ts";
 
-/** A task file's fields, each with its line. */
+/** A task file parsed as YAML, with line number lookups for error messages. */
 export interface YamlFile {
   readonly document: Document;
   readonly root: YAMLMap;
-  /** With plain line ends, and spaces for indentation. */
+  /** The source text, normalized to Unix line endings and indentation with spaces. */
   readonly text: string;
-  /** The line of a field, or of the nearest one above it. Call it after the last change of `root`. */
+  /** Returns the line of a field, or of its nearest existing parent. Do not modify `root` after calling it. */
   lineOf(keys: readonly PropertyKey[]): number;
-  /** The line of a position in the document. */
+  /** Returns the line number of a character offset. */
   lineAt(offset?: number): number;
 }
 

@@ -1,7 +1,10 @@
 import { z } from "zod";
 import type { Misfit } from "./resources.ts";
 
-/** Names that belong together, for tasks that say `network: [huggingface]`. A provider may have others, such as its package mirror. */
+/**
+ * Named sets of hosts for the egress allowlist, as in `network: [huggingface]`. A provider may define more, such as its
+ * package mirror.
+ */
 export const destinationSets = {
   conda: ["*.anaconda.org", "*.anaconda.com"],
   github: ["github.com", "*.github.com", "*.githubusercontent.com", "github-cloud.s3.amazonaws.com"],
@@ -11,22 +14,25 @@ export const destinationSets = {
   wandb: ["wandb.ai", "*.wandb.ai", "forge.coreweave.com", "*.forge.coreweave.com", "storage.googleapis.com"],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 
-/** The loopback address of a local market's machine, as its tasks name it and as their gateways dial it. */
+/**
+ * The host name by which tasks of a local market reach their host machine's loopback, and the IP address that their
+ * gateways dial for it.
+ */
 export const LOCAL_MARKET = { host: "market.dekuper.internal", address: "198.19.255.1" } as const;
 
-/** What people can write as `network`. */
+/** The validation message for an invalid `network` entry. */
 export const DESTINATIONS = `expected names such as example.org or "*.example.org", a set (${Object.keys(destinationSets).join(", ")}), or "*" for all`;
 
-/** A host name, `*.example.org` for every name below one, `*` for all, or the name of a set. */
+/** An egress allowlist entry: a host name, `*.example.org` for subdomains, `*` for all hosts, or the name of a host set. */
 export const destinationSchema = z
   .string()
   .max(253)
   .regex(/^(\*|[a-z][a-z0-9-]*|(\*\.)?([a-z0-9_-]+\.)+[a-z][a-z0-9-]*)$/, DESTINATIONS);
 
-/** Maximum number of destinations of a task. */
+/** Maximum number of entries in a task's egress allowlist. */
 export const MAX_DESTINATIONS = 32;
 
-/** What a task may reach on the Internet. Left out: nothing. */
+/** A task's egress allowlist. A task without one has no Internet access. */
 export const destinationsSchema = z.array(destinationSchema).min(1, DESTINATIONS).max(MAX_DESTINATIONS);
 
 /** Resolves sets to host names. `sets` are the provider's own. Unknown sets resolve to nothing. */

@@ -17,23 +17,23 @@ export function gpuModelOf(product: string): string {
 
 /** GPUs that a task asks for. */
 export interface GpuWish {
-  /** For each worker. */
+  /** The number of GPUs per worker. */
   readonly count: number;
-  /** Accepted models, such as `H100 or A100 80GB+`. Empty: any. See `isGpuWanted`. */
+  /** The acceptable models, such as `H100 or A100 80GB+`. An empty string accepts any. See `isGpuWanted`. */
   readonly model: string;
 }
 
 const EXAMPLES = "GPUs such as 1, H100, 8x H100, 24GB+ or [H100, A100]";
-/** Maximum length of a wish, in characters. */
+/** Maximum length of a GPU request, in characters. */
 const MAX_LENGTH = 2048;
 const OR = " or ";
 /** Maximum number of GPUs. A higher number is the name of a model, such as `4090`. */
 const MAX_GPUS = 1024;
-/** `8x H100`, `8 H100` or `8x`. */
+/** Matches a leading GPU count, as in `8x H100`, `8 H100` or `8x`. */
 const COUNT_FIRST = /^(\d{1,4})(?:\s*x\s*|\s+(?=[a-z]))/i;
-/** `H100:8` or `H100 x8`. */
+/** Matches a trailing GPU count, as in `H100:8` or `H100 x8`. */
 const COUNT_LAST = /(?::|\s+x)\s*(\d{1,4})$/i;
-/** `80GB`, `24GB+` or `24GB..`, alone or behind a name. */
+/** Matches GPU memory such as `80GB`, `24GB+` or `24GB..`, alone or after a model name. */
 const MEMORY = /(^|[-_\s:(])(\d{1,4})\s*gi?b?(?:\+|\.\.)?\)?(?=$|[-_\s:])/i;
 
 /**
@@ -62,7 +62,7 @@ function parseKind(text: string): { count?: number; model: string } | undefined 
   const isSlice = /-MIG-/i.test(kind);
   const [, , memory] = (!isSlice && MEMORY.exec(kind)) || [];
   const name = (isSlice ? kind : kind.replace(MEMORY, "$1")).replace(/^[-_\s:(]+|[-_\s:(]+$/g, "");
-  // Every product has a number, except for some of NVIDIA's TITANs.
+  // Every GPU model name contains a digit, except for some of NVIDIA's TITANs.
   const isProduct = name === "" || /^\d{3,4}$/.test(name) || /[a-z].*\d|\d.*[a-z]|titan/i.test(name);
   if (!isProduct || !(name === "" || /^(?!.*\.\.)[a-z0-9][a-z0-9 ._-]{0,62}$/i.test(name))) return undefined;
   const model = [gpuModelOf(name), memory && `${memory}GB+`].filter(Boolean).join(" ");
@@ -73,14 +73,13 @@ function parseKind(text: string): { count?: number; model: string } | undefined 
 export interface GpuKind {
   /** Short name, see `gpuModelOf`. */
   readonly gpuModel: string;
-  /** Memory of each GPU; undefined: the provider does not say. */
+  /** The memory of each GPU, if the provider reports it. */
   readonly gpuMemoryMiB?: number | undefined;
 }
 
 /**
- * Tells whether a task that asks for this `model` accepts these GPUs. Case and spaces in names do not matter,
- * and `4090` is an `RTX-4090`. `24GB` are 24 billion bytes, as in the GPUs' names. A task gets a slice of a
- * GPU only if it names the slice.
+ * Tells whether a GPU satisfies a task's requested `model`. Case and spaces are ignored, and `4090` matches `RTX-4090`.
+ * `24GB` means 24 billion bytes, as in product names. A MIG slice matches only if the task names it explicitly.
  */
 export function isGpuWanted(model: string, { gpuModel, gpuMemoryMiB = 0 }: GpuKind): boolean {
   return model.split(OR).some((kind) => {

@@ -9,7 +9,7 @@ export interface ImageReference {
   readonly digest: string;
 }
 
-/** What a registry asks for before it gives a private image. */
+/** Registry credentials for pulling a private image. */
 export interface RegistryLogin {
   readonly username: string;
   readonly password: string;
@@ -20,7 +20,7 @@ const HOST =
 const NAME = "[a-z0-9]+(?:[._-]+[a-z0-9]+)*(?:/[a-z0-9]+(?:[._-]+[a-z0-9]+)*)*";
 const BY_DIGEST = new RegExp(`^(${HOST})/(${NAME})@(sha256:[0-9a-f]{64})$`);
 
-/** Parses an image by digest; tags, missing hosts and address literals are refused with what was expected. */
+/** Parses an image reference pinned by digest. Throws `IMAGE_INVALID` for a tag, a missing host, or an IP address as the host. */
 export function parseImage(reference: string): ImageReference {
   const match = BY_DIGEST.exec(reference);
   const [, host, name, digest] = match ?? [];

@@ -2,7 +2,7 @@ import { type Curves, curvesOf, figuresIn, parsedOrEmpty } from "./curves/curves
 
 export type { MetricPoint } from "./curves/curves.ts";
 
-/** Where a job writes its figures, below /output: one JSON object a line, such as `{"step": 10, "loss": 1.25}`. */
+/** The file in /output to which a task writes its metrics, one JSON object per line, such as `{"step": 10, "loss": 1.25}`. */
 export const METRICS_FILE = "metrics.jsonl";
 
 /**

@@ -4,10 +4,10 @@ import { z } from "zod";
 export const MAX_VOLUMES = 8;
 
 const PLAIN = /^(\/[\w-][\w.-]*|\/\.[\w-][\w.-]*){1,8}$/;
-/** Folders that a pod has already, with all that is below them. */
+/** Folders that every pod already uses. No volume may be mounted at or below them. */
 const TAKEN =
   /^\/(input|workspace|output|checkpoint|dekuper|tmp|proc|sys|dev|etc|run|bin|sbin|lib|lib64)(\/|$)/;
-/** A volume would hide the image's own files there. */
+/** Folders where a mounted volume would hide the image's own files. */
 const OF_THE_IMAGE = /^\/(usr(\/(bin|lib|local))?|var(\/run)?|opt|root|home)$/;
 
 /** Returns what was expected of a volume's path, or undefined if it is fine. */
@@ -21,7 +21,7 @@ export function mountProblem(path: string): string | undefined {
 
 export const mountPathSchema = z.string().refine((path) => mountProblem(path) === undefined);
 
-/** Tells whether no path is another one, or lies in it. */
+/** Tells whether all paths are distinct and none is nested inside another. */
 export function areApart(paths: readonly string[]): boolean {
   return paths.every((path, at) =>
     paths.every((other, to) => at === to || !`${path}/`.startsWith(`${other}/`)),

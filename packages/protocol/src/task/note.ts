@@ -3,23 +3,24 @@ import { count, hex32 } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { resourcesSchema } from "./resources.ts";
 
-/** Maximum size of a note as JSON, in bytes. Sealed and in base64, it fits into an answer. */
+/** Maximum size of a run note as JSON, chosen so that it fits in one response after encryption and base64 encoding. */
 export const MAX_NOTE_BYTES = 11_000;
 
-/** A note as nodes get it. It is sealed with a key that they never have. */
+/** A run note as nodes store it, encrypted with a key that they never receive. */
 export const sealedNoteSchema = z.base64().max(15_000);
 
 /**
- * What a client leaves with each lease for the account's other machines: the run's settings, without any secret, and where the run
- * comes from. A spec cannot carry this. Nodes of release 0.1.0 refuse unknown fields in it, and all nodes delete it with the result.
+ * Run metadata that a client stores with each lease, so that the account's other machines can read it: the run's settings,
+ * without secrets, and which runs it continues. The task spec cannot carry this, because 0.1.0 nodes reject unknown spec
+ * fields, and all nodes delete the spec along with the result.
  */
 export const runNoteSchema = z.object({
   image: z.string(),
   command: z.string(),
   setup: z.string().optional(),
-  /** Null stands for a value that is secret, or may be. */
+  /** The environment variables as name and value. Values that may be secret are replaced by null. */
   env: z.array(z.tuple([z.string(), z.string().nullable()])),
-  /** Number of further variables, for which there was no room. */
+  /** The number of variables that were left out of `env` to fit the size limit. */
   moreEnv: count(2 ** 32).optional(),
   workers: count(MAX_WORKERS),
   resources: resourcesSchema,
@@ -27,11 +28,11 @@ export const runNoteSchema = z.object({
   trial: z
     .object({ sweepId: z.string(), sweep: z.string(), values: z.record(z.string(), z.string()) })
     .optional(),
-  /** An order of the run whose saved work this one began with. */
+  /** The id of an order of the earlier run whose saved files this run resumed from. */
   resumes: hex32.optional(),
-  /** The run's first order, if it has changed providers since. */
+  /** The id of the run's first order. Set only if the run has changed providers since. */
   first: hex32.optional(),
-  /** The orders in which the first worker ran before, the oldest first. */
+  /** The ids of the earlier orders that ran this run's first worker, oldest first. */
   former: z.array(hex32).optional(),
 });
 export type RunNote = z.output<typeof runNoteSchema>;

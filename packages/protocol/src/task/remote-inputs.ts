@@ -4,14 +4,15 @@ import { pathProblem } from "../sealed/path.ts";
 import { selectionSchema } from "./selection.ts";
 
 const HUB = /^hf:\/\/(datasets\/)?[\w.-]+(\/[\w.-]+)?@[0-9a-f]{40}$/;
-/** Without a user and password: every node that is asked for a price reads it. */
+/** The URL must not contain credentials, because every node that is asked for a price can read it. */
 const FILE = /^https?:\/\/[^\s#/?\\@]+([/?][^\s#]*)?#(sha256|listing)=[0-9a-f]{64}$/;
-/** Maximum size of the links in one request, in bytes. */
+/** Maximum total size of the presigned URLs in one request, in bytes. */
 export const MAX_LINK_BYTES = 96 * 1024;
 
 /**
- * Inputs that the provider fetches, before the hire unless they need a token: repositories of Hugging Face at a commit, files with their sha-256, and
- * folders of buckets with the sha-256 of their listing. The last are private: see `inputLinksSchema`.
+ * Inputs that the provider downloads itself: a Hugging Face repository at a commit, a file with its SHA-256, or a bucket
+ * folder with the SHA-256 of its listing. They are fetched before the order is placed, unless they need a token. Bucket
+ * folders are private. See `inputLinksSchema`.
  */
 export const remoteInputsSchema = z
   .array(
@@ -23,14 +24,17 @@ export const remoteInputsSchema = z
           (from) => HUB.test(from) || FILE.test(from),
           "expected hf://NAME@COMMIT or https://...#sha256=HEX",
         ),
-      /** Its path below /input. */
+      /** The destination path under /input. */
       to: z
         .string()
         .max(255)
         .refine((path) => pathProblem(path) === undefined),
-      /** The part of a repository that is wanted. If missing, all of it. */
+      /** Which files of the repository to download. If unset, all of them. */
       select: selectionSchema.optional(),
-      /** Size of a private or gated repository. The provider gets it after the hire, with the task's `HF_TOKEN`. */
+      /**
+       * The size of a private or gated repository. The provider downloads it after the order is placed, with the task's
+       * `HF_TOKEN`.
+       */
       privateBytes: count(2 ** 50).optional(),
     }),
   )
@@ -38,22 +42,22 @@ export const remoteInputsSchema = z
   .max(8);
 export type RemoteInput = z.output<typeof remoteInputsSchema>[number];
 
-/** What the provider needs for a folder of a bucket: links to some of its files, which expire within an hour. */
+/** A batch of presigned URLs that let the provider download files of a bucket folder. They expire within an hour. */
 export const inputLinksSchema = z.object({
-  /** Address of the remote input. A link begins with it, up to the `#`. */
+  /** The remote input's URL. Everything before its `#` is the prefix of each presigned URL. */
   from: z.string().max(512),
-  /** Number of the first of these files, from 0, and how many the input has. */
+  /** The zero-based index of this batch's first file, out of `total` files in the input. */
   first: count(2 ** 32),
   total: count(2 ** 32).min(1),
-  /** What the links have in common after their `?`. */
+  /** The query string that all the presigned URLs share. */
   query: z.string().max(8_192),
   files: z
     .array(
       z.object({
-        /** The path in the link, such as `/train/a%20b.bin`. Empty: `from` is the file. */
+        /** The URL-encoded path, such as `/train/a%20b.bin`. It is empty if `from` itself is the file. */
         path: z.string().max(4_096),
         size: count(2 ** 50),
-        /** Names the version. Buckets that do not encrypt with keys of their owner use the file's MD5. */
+        /** Identifies the object's version. It is the file's MD5, unless the bucket encrypts with customer-managed keys. */
         etag: z.string().regex(/^[\w./+=-]{1,128}$/),
         signature: z.string().regex(/^[0-9a-f]{64}$/),
       }),
@@ -63,8 +67,9 @@ export const inputLinksSchema = z.object({
 export type InputLinks = z.output<typeof inputLinksSchema>;
 
 /**
- * Returns the link to a file. `base`: the input's address up to the `#`. The signature's parameter has the prefix that the query's
- * algorithm has, such as `X-Goog` in `X-Goog-Algorithm`. Without one, and in release 0.1.0, the prefix is that of S3.
+ * Assembles a file's presigned URL. `base` is the input's URL up to the `#`. The signature parameter takes its prefix from
+ * the query's algorithm parameter, such as `X-Goog` from `X-Goog-Algorithm`. The default, which Dekuper 0.1.0 always uses,
+ * is S3's `X-Amz`.
  */
 export function linkTo(
   base: string,
@@ -75,17 +80,17 @@ export function linkTo(
   return `${base}${path}?${query}&${prefix}-Signature=${signature}`;
 }
 
-/** The links that a provider needs next: to the files of an input from number `first` on. */
+/** A provider's request for an input's next batch of presigned URLs, starting at file index `first`. */
 export const wantedLinksSchema = inputLinksSchema.pick({ from: true, first: true });
 export type WantedLinks = z.output<typeof wantedLinksSchema>;
 
-/** Whether only the consumer may read an input, so that the provider needs links to it. */
+/** Tells whether an input is in a private bucket, so that the provider needs presigned URLs for it. */
 export const needsLinks = ({ from }: RemoteInput): boolean => from.includes("#listing=");
 
-/** Whether the provider needs the consumer's token for an input, which it gets only when it is hired. */
+/** Tells whether an input needs the consumer's Hugging Face token, which the provider receives only after the order is placed. */
 export const needsToken = ({ privateBytes }: RemoteInput): boolean => privateBytes !== undefined;
 
-/** Returns the size of the inputs that a provider can download only on paid time, in bytes. */
+/** Returns the size of the inputs that a provider can download only after billing has started, in bytes. */
 export const privateBytesOf = (inputs: readonly RemoteInput[] = []): number =>
   inputs.reduce((sum, { privateBytes = 0 }) => sum + privateBytes, 0);
 

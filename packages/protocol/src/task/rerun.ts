@@ -1,7 +1,7 @@
 import { canonicalJson } from "../base/canonical-json.ts";
 import type { TaskSpec } from "./spec.ts";
 
-/** What pods get when they are made, by its name in the task file. */
+/** The settings that are fixed when a pod is created, keyed by task file field. */
 const OF_THE_PODS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
   image: ({ image }) => image,
   resources: ({ resources }) => resources,
@@ -10,11 +10,11 @@ const OF_THE_PODS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
   network: ({ network = [] }) => network.toSorted(),
   checkpoints: ({ checkpoints = "", bucketHost = "" }) => [checkpoints, bucketHost],
   volumes: ({ mounts = [], volumes = [] }) => [mounts, volumes],
-  // Without inputs, commands start in the image's own folder.
+  // Whether there are inputs matters, because without them commands start in the image's own working directory.
   inputs: ({ remoteInputs = [], runInputs = [], inputBytes }) => [remoteInputs, runInputs, inputBytes > 0],
 };
 
-/** Returns the field for which a task cannot run in the pods that were made for another, or undefined if it can. */
+/** Returns the task file field that prevents `next` from reusing the warm pods of `kept`, or undefined if it can reuse them. */
 export function rerunProblem(kept: TaskSpec, next: TaskSpec): string | undefined {
   const text = (value: unknown) => new TextDecoder().decode(canonicalJson(value));
   return Object.entries(OF_THE_PODS).find(([, of]) => text(of(kept)) !== text(of(next)))?.[0];

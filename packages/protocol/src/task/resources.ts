@@ -9,7 +9,7 @@ export type Isolation = (typeof isolationClasses)[number];
 /** A version of CUDA, such as `12.4`. */
 const cudaVersion = z.string().regex(/^\d{1,3}\.\d{1,3}$/);
 
-/** Tells whether a driver for CUDA `newest` runs programs that need CUDA `needed`. */
+/** Tells whether a driver that supports CUDA up to version `newest` can run programs that need version `needed`. */
 export function runsCuda(newest: string | undefined, needed: string | undefined): boolean {
   return needed === undefined || (newest ?? "").localeCompare(needed, "en", { numeric: true }) >= 0;
 }
@@ -17,18 +17,18 @@ export function runsCuda(newest: string | undefined, needed: string | undefined)
 /** What one worker of a task needs. */
 export const resourcesSchema = keepingUnknown({
   gpus: count(1024),
-  /** Accepted models, such as `H100 or 24GB+`. Empty: any. See `isGpuWanted`. */
+  /** The acceptable GPU models, such as `H100 or 24GB+`. An empty string accepts any. See `isGpuWanted`. */
   gpuModel: z.string().max(255),
   vCpus: count(4096).min(1),
   memoryMiB: count(64 * 1024 * 1024).min(16),
   storageMiB: count(1024 * 1024 * 1024).min(1),
-  /** Size of /dev/shm, which counts as memory; 0: half of the memory. */
+  /** The size of /dev/shm, which counts towards memory. 0 means half of the memory. */
   shmMiB: count(64 * 1024 * 1024),
   /** Minimum isolation. */
   isolation: z.enum(isolationClasses),
-  /** The machine's driver must run at least this CUDA. */
+  /** The minimum CUDA version that the machine's driver must support. */
   cuda: cudaVersion.optional(),
-  /** `rdma`: each worker takes a whole machine, and all of one provider share an InfiniBand or RoCE fabric. */
+  /** With `rdma`, each worker takes a whole machine, and all workers at one provider share an InfiniBand or RoCE fabric. */
   interconnect: z.string().max(40).optional(),
 }).refine(({ shmMiB, memoryMiB }) => shmMiB <= memoryMiB, {
   path: ["shmMiB"],
@@ -39,23 +39,23 @@ export type Resources = z.infer<typeof resourcesSchema>;
 /** The resources that tasks can use on one kind of a provider's machines. */
 export const machineSchema = z.object({
   gpus: count(1024),
-  /** Short name, see `gpuModelOf`; empty without GPUs. */
+  /** The GPU's short name (see `gpuModelOf`), or an empty string if the machine has no GPUs. */
   gpuModel: z.string().max(63),
   /** Memory of each GPU. */
   gpuMemoryMiB: count(2 ** 30).optional(),
-  /** The newest CUDA that its driver runs. */
+  /** The newest CUDA version that the machine's driver supports. */
   cuda: cudaVersion.optional(),
-  /** `rdma` if workers that take all its GPUs can have InfiniBand or RoCE. */
+  /** Set to `rdma` if InfiniBand or RoCE is available to workers that take all of the machine's GPUs. */
   interconnect: z.string().max(40).optional(),
   vCpus: count(4096),
   memoryMiB: count(64 * 1024 * 1024),
   storageMiB: count(1024 * 1024 * 1024),
-  /** Number of these machines. */
+  /** How many machines of this type the provider has. */
   count: count(65_536).min(1).default(1),
 });
 export type Machine = z.infer<typeof machineSchema>;
 
-/** Why a task does not fit, with the values behind the reason. */
+/** Why a provider cannot run a task, with the required and the available value. */
 export interface Misfit {
   readonly reason:
     | "isolation"
@@ -75,9 +75,8 @@ export interface Misfit {
 }
 
 /**
- * Returns why a provider's machines have no room for these workers, or undefined if they have. If there are
- * several reasons, it returns that of the machine that comes closest. Client and daemon both use this
- * function.
+ * Returns why these workers do not fit on a provider's machines, or undefined if they do. If no machine type fits, it
+ * reports on the closest match. Client and daemon both use this function.
  */
 export function misfitOf(
   need: Resources,
@@ -125,7 +124,7 @@ function machineMisfits(need: Resources, machine: Machine): Misfit[] {
 
 /** Describes GPUs as a task file would, such as `T4 16GB`. */
 function gpuWords({ gpuModel, gpuMemoryMiB }: Machine): string {
-  // A GPU that is sold with 80 GB has nearly 80 GiB, which are 85 GB.
+  // Round to the marketed size: an "80 GB" GPU has nearly 80 GiB, which is 85 GB.
   const gigabytes = (mib: number): number =>
     Math.min(Math.floor((mib * 2 ** 20) / 1e9), 8 * Math.ceil(mib / 8192));
   const memory = gpuMemoryMiB && `${gigabytes(gpuMemoryMiB)}GB`;

@@ -4,7 +4,7 @@ import { pathProblem } from "../sealed/path.ts";
 
 const patterns = z.array(z.string().min(1).max(128)).min(1).max(16).optional();
 
-/** A part of a repository: the file or folder at `path`, and there only the files that match `include` and not `exclude`. */
+/** Selects files of a repository: those at or under `path` that match `include` and do not match `exclude`. */
 export const selectionSchema = keepingUnknown({
   path: z
     .string()
@@ -15,7 +15,10 @@ export const selectionSchema = keepingUnknown({
 });
 export type Selection = z.output<typeof selectionSchema>;
 
-/** Returns a file's path below a selection, which is empty for the selected file itself. Undefined if it is left out. */
+/**
+ * Returns a file's path relative to the selection: empty if the selection is that very file, and undefined if the file is
+ * not selected.
+ */
 export function selectedPath(
   file: string,
   { path = "", include, exclude }: Partial<Selection> = {},
@@ -28,7 +31,10 @@ export function selectedPath(
   return (include?.some(isIn) ?? true) && !exclude?.some(isIn) ? below : undefined;
 }
 
-/** Matches as Hugging Face's `allow_patterns` do: `*` also stands for slashes. It never backtracks beyond the last `*`. */
+/**
+ * Matches a glob like Hugging Face's `allow_patterns`, where `*` also matches slashes. It never backtracks beyond the last
+ * `*`.
+ */
 function matches(pattern: string, text: string): boolean {
   const plain = pattern.replaceAll("**/", "*");
   let [at, star, retry] = [0, -1, 0];

@@ -1,3 +1,9 @@
+/**
+ * The task spec is the full description of what a node runs. It may contain secrets, so it is encrypted, and the order on
+ * the chain holds only its salted digest. To price and prepare a task before the order, a node gets the envelope, a
+ * plaintext subset of the spec. Once the node has the key, it checks that the two agree.
+ */
+
 import { bytesToHex } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson } from "../base/canonical-json.ts";
@@ -20,12 +26,12 @@ import { resourcesSchema } from "./resources.ts";
 export const MAX_SPEC_BYTES = 256 * 1024;
 /** Maximum time from SIGTERM to SIGKILL, in seconds. */
 export const MAX_GRACE_SECONDS = 120;
-/** The same at nodes with the feature `long-grace`. */
+/** Maximum time from SIGTERM to SIGKILL on nodes with the `long-grace` feature, in seconds. */
 export const MAX_LONG_GRACE_SECONDS = 6 * 3_600;
 /** Maximum time limit of a command, in seconds. */
 export const MAX_RUN_SECONDS = 30 * 86_400;
 
-/** Maximum time for which a node keeps pods without a command, in seconds. */
+/** Maximum time that a node keeps idle pods warm for the next run, in seconds. */
 export const MAX_KEEP_SECONDS = 86_400;
 
 /** Environment variables that the node sets. Tasks must not set them. */
@@ -37,21 +43,21 @@ const envName = z
   .regex(/^[A-Za-z_][A-Za-z0-9_]{0,127}$/, "expected a variable name")
   .refine((name) => !RESERVED_ENV.test(name), "is set by Dekuper");
 
-/** Files from the output of an earlier run. The parts are sealed with that run's key. */
+/** An input taken from an earlier run's output. Its chunks are encrypted with that run's key. */
 const runInput = keepingUnknown({
   tree: hex32,
-  /** Its path below /input. */
+  /** The destination path under /input. */
   to: z
     .string()
     .max(255)
     .refine((path) => pathProblem(path) === undefined),
-  /** The key's 32 secret bytes. */
+  /** The 32 secret bytes of the earlier run's key. */
   seed: hex32,
   salt: hex32,
 });
 export type RunInput = z.output<typeof runInput>;
 
-/** The fields of a spec that its envelope repeats. */
+/** The spec fields that are also sent unencrypted, in the envelope. */
 const openFields = {
   image: z.string().max(512).refine(isImageByDigest, "expected host/name@sha256:<64 hex>"),
   /** What each worker needs. */
@@ -64,31 +70,37 @@ const openFields = {
   minProviders: count(MAX_LEASES).min(1).optional(),
   /** The command's time limit, seconds. */
   duration: count(MAX_RUN_SECONDS).min(1),
-  /** Disk space that the files in a worker's /input take, in bytes. 0: none are sent. */
+  /** The disk space that each worker's /input takes, in bytes. 0 means that no files are uploaded. */
   inputBytes: count(2 ** 50),
-  /** What of that differs from worker to worker. If missing, all get the same. */
+  /** How much of `inputBytes` is specific to one worker. If unset, all workers get the same files. */
   shareBytes: count(2 ** 50).optional(),
-  /** Number of entries in /input. Missing up to `MANY_ENTRIES`. */
+  /** The number of entries in /input. Set only if it exceeds `MANY_ENTRIES`. */
   inputFiles: count(MAX_TREE_ENTRIES).optional(),
   /** Hosts on the Internet that the task may connect to. If missing, none. */
   network: destinationsSchema.optional(),
-  /** What the node fetches into /input before it is hired. */
+  /** The inputs that the node downloads into /input itself, before the order is placed. */
   remoteInputs: remoteInputsSchema.optional(),
-  /** Where the task's volumes lie in its pods. If missing, it has none. */
+  /** The mount paths of the task's volumes, if it has any. */
   mounts: z.array(mountPathSchema).min(1).max(MAX_VOLUMES).optional(),
-  /** Time for which the node keeps the pods after the command's end, in seconds. If missing, none. */
+  /** How long the node keeps the pods warm after the command ends, in seconds. If unset, they are not kept. */
   keep: count(MAX_KEEP_SECONDS).min(1).optional(),
   /** The host of the bucket for `checkpoints`. */
   bucketHost: z.string().min(1).max(255).optional(),
-  /** A grace period above `MAX_GRACE_SECONDS`. It takes the place of `grace`, and ends early if the commands write nothing for that long. */
+  /**
+   * A grace period longer than `MAX_GRACE_SECONDS`, which overrides `grace`. It ends early if the commands write nothing
+   * for `MAX_GRACE_SECONDS`.
+   */
   longGrace: count(MAX_LONG_GRACE_SECONDS)
     .min(MAX_GRACE_SECONDS + 1)
     .optional(),
-  /** Features without which the task would run wrongly. A node that lacks one declines. If missing, none. */
+  /** The protocol features that the task needs to run correctly, if any. A node that lacks one declines the task. */
   needs: featuresSchema.min(1).optional(),
 };
 
-/** Everything about a task. Only the consumer and the hired node can read it. The order contains its salted digest. */
+/**
+ * All fields of a task spec. Only the consumer and the node that runs the task can read them. The order contains their
+ * salted digest.
+ */
 const taskFields = keepingUnknown({
   ...openFields,
   version: z.literal(1),
@@ -98,7 +110,7 @@ const taskFields = keepingUnknown({
   command: z.array(z.string().max(65_536)).min(1).max(256),
   /** Takes the place of `command` if the workers start with saved files. */
   restartCommand: z.array(z.string().max(65_536)).min(1).max(256).optional(),
-  /** At a restart, no worker gets the other workers' shards of the checkpoint. */
+  /** If set, a restarted worker does not receive the other workers' checkpoint shards. */
   ownShards: z.literal(true).optional(),
   /** Names of the volumes at `mounts`, in the same order. */
   volumes: z.array(z.string().min(1).max(63)).min(1).max(MAX_VOLUMES).optional(),
@@ -107,19 +119,22 @@ const taskFields = keepingUnknown({
   env: z.record(envName, z.string().max(32_768)),
   /** Registry login for a private image. */
   login: keepingUnknown({ username: z.string().max(1024), password: z.string().max(16_384) }).optional(),
-  /** All workers, at all providers. */
+  /** The total number of workers across all providers. */
   workers: count(MAX_WORKERS).min(1),
-  /** The site that the task's only lease replaces: see `siteOf`. */
+  /** If this task replaces a lost provider of a multi-provider run, that provider's site index. See `siteOf`. */
   site: count(MAX_LEASES - 1).optional(),
   /** Time from SIGTERM to SIGKILL, in seconds. */
   grace: count(MAX_GRACE_SECONDS).min(1),
-  /** The node and a client that follows the run stop it if its log is silent for this long, in seconds. 0: never. */
+  /**
+   * The idle timeout in seconds, or 0 for none. If the log is silent for this long, the node or a watching client stops
+   * the run.
+   */
   idle: count(MAX_RUN_SECONDS),
   /** Maximum size of the output of each worker, in bytes. */
   output: keepingUnknown({ maxBytes: count(2 ** 50).min(1) }),
   /** The folder of a bucket that gets the checkpoints, as `s3://bucket/folder`. */
   checkpoints: z.string().max(1024).optional(),
-  /** Outputs of earlier runs in /input. */
+  /** Outputs of earlier runs that are placed in /input. */
   runInputs: z.array(runInput).min(1).max(8).optional(),
   /** The run that this one replaces because its provider was lost. Both have the same salt, and so the same key. */
   after: hex32.optional(),
@@ -136,14 +151,17 @@ export const taskSpecSchema = taskFields.check(({ value, issues }) => {
 });
 export type TaskSpec = z.output<typeof taskSpecSchema>;
 
-/** What a node must know about a task before it is hired, unencrypted. If the decrypted spec differs, the node ends the lease. */
+/**
+ * The unencrypted task details that a node needs before the order is placed. If the decrypted spec differs, the node ends
+ * the lease.
+ */
 export const envelopeSchema = z.object({
   ...openFields,
-  /** The workers of this node's lease. */
+  /** The number of workers that this node runs. */
   workers: count(MAX_WORKERS).min(1),
   /** Maximum size of the output of each worker, in bytes. */
   outputBytes: count(2 ** 50).min(1),
-  /** True if the image needs the login in the spec. Then the node pulls it only after it is hired. */
+  /** True if the image needs the spec's registry login, so the node can pull it only after the order is placed. */
   isPrivate: z.literal(true).optional(),
 });
 export type Envelope = z.output<typeof envelopeSchema>;
@@ -158,7 +176,7 @@ export function specDigest(spec: TaskSpec): Digest {
   return saltedDigest(spec.salt, encodeSpec(spec));
 }
 
-/** The part of a spec that nodes read before they are hired. */
+/** Extracts the unencrypted subset of a spec that nodes see before the order is placed. */
 export function envelopeOf(spec: TaskSpec): Envelope {
   const open = Object.entries(spec).filter(
     ([name, value]) => Object.hasOwn(openFields, name) && value !== undefined,
@@ -192,10 +210,13 @@ export function fewestOf({
 export const graceOf = ({ grace, longGrace }: Pick<TaskSpec, "grace" | "longGrace">): number =>
   longGrace ?? grace;
 
-/** Returns what a long grace period adds to the end of a lease, in seconds: once for the commands' save, and once for its copy. */
+/**
+ * Returns the extra lease time for a long grace period, in seconds. It counts twice: once to save a checkpoint, and once
+ * to copy it.
+ */
 export const savingSeconds = ({ longGrace = 0 }: Pick<TaskSpec, "longGrace">): number => 2 * longGrace;
 
-/** Returns the most that a node may take from SIGTERM to the result, in seconds. */
+/** Returns the maximum time that a node may take from SIGTERM to delivering the result, in seconds. */
 export const handOverSeconds = (spec: Pick<TaskSpec, "longGrace">): number =>
   HAND_OVER_SECONDS + savingSeconds(spec);
 
@@ -204,7 +225,10 @@ export function leaseSeconds(spec: Pick<TaskSpec, "duration" | "keep" | "longGra
   return spec.duration + (spec.keep ?? 0) + handOverSeconds(spec);
 }
 
-/** Parses a spec, and checks its bytes against the digest in the order. Fields that this release does not know mean nothing to it: see `needs`. */
+/**
+ * Parses a spec and verifies it against the order's digest. Unknown fields have no effect, so a task lists required
+ * features in `needs`.
+ */
 export function decodeSpec(bytes: Uint8Array, expected: Digest): TaskSpec {
   if (bytes.length > MAX_SPEC_BYTES)
     throw invalid(`it has ${bytes.length} bytes, at most ${MAX_SPEC_BYTES} are allowed`);

@@ -1,28 +1,39 @@
-/** Checkpoints in a consumer's bucket: see docs/design/moves.md. A lease has numbered files there, its *slots*. */
+/**
+ * The format of checkpoints in a consumer's bucket (see docs/design/moves.md). The node has no bucket credentials, only
+ * presigned URLs for a fixed set of numbered objects, called *slots*. It fills them with *packs* of encrypted chunks, and
+ * then writes a manifest that says where each chunk is.
+ */
+
 import { z } from "zod";
 import { count, hex32 } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { bundle, snapshot } from "./run-status.ts";
 
 export const BUCKET_SLOTS = 512;
-/** A node with the feature `large-checkpoints` takes up to so many. */
+/** The maximum number of slots (numbered bucket objects) on nodes with the `large-checkpoints` feature. */
 export const MAX_BUCKET_SLOTS = 8_192;
-/** The first slots take the manifests in turn. The others hold packs: sealed parts, one after the other. */
+/** Manifests alternate between the first two slots. The other slots hold packs, which are concatenated encrypted chunks. */
 export const MANIFEST_SLOTS = 2;
-/** S3 takes 5 GB in one request. */
+/** Maximum size of a pack of chunks. S3 accepts at most 5 GB in one request. */
 export const MAX_PACK_BYTES = 4 * 2 ** 30;
-/** A manifest's file is its sealed parts, one after the other. So many name three million parts. Released clients read one. */
+/**
+ * Maximum number of encrypted chunks in a manifest, enough to list three million data chunks. Older clients read only
+ * single-chunk manifests.
+ */
 export const MAX_MANIFEST_PARTS = 32;
-/** Slots for each full pack of a checkpoint: four in the one before the last, whose packs may be a quarter full, and one in each later one. */
+/**
+ * The slots to reserve per full pack of checkpoint data: four for the second-to-last checkpoint, whose packs may be only a
+ * quarter full, and one for each later checkpoint.
+ */
 const SLOTS_PER_PACK = 6;
-/** For the manifests, and because packs end a part before their limit. */
+/** Extra slots for the manifests, and because a pack can end up to one chunk short of its size limit. */
 const SPARE_SLOTS = 64;
 
-/** Returns the size of the checkpoints for which so many slots are always enough, in bytes. */
+/** Returns the largest checkpoint size that is guaranteed to fit in this many slots, in bytes. */
 export const bucketBytesOf = (slots: number): number =>
   Math.floor((slots - SPARE_SLOTS) / SLOTS_PER_PACK) * MAX_PACK_BYTES;
 
-/** Returns the number of slots for checkpoints of up to so many bytes. */
+/** Returns how many slots (numbered bucket objects) are needed for checkpoints of up to this size. */
 export function slotsFor(bytes: number): number {
   const slots = SPARE_SLOTS + SLOTS_PER_PACK * Math.ceil(bytes / MAX_PACK_BYTES);
   return Math.min(MAX_BUCKET_SLOTS, Math.max(BUCKET_SLOTS, slots));
@@ -31,14 +42,14 @@ export function slotsFor(bytes: number): number {
 export const bucketUrl = z.url({ protocol: /^https?$/ }).max(12_288);
 
 /**
- * A header that a link's signature may cover. MinIO, unlike AWS, turns a presigned PUT into a copy of any other file if its sender
- * adds `x-amz-copy-source`. No file meets this condition.
+ * A header that a presigned URL can require in order to block server-side copies. MinIO, unlike AWS, turns a presigned PUT
+ * into a copy of any other object if the sender adds `x-amz-copy-source`. No object meets this header's condition.
  */
 export const NO_COPY = { name: "x-amz-copy-source-if-match", value: "none" } as const;
 
-/** A presigned PUT for each slot: see `linkTo`. */
+/** The presigned PUT URLs for all of a lease's slots, in compact form. `linkTo` assembles them. */
 export const bucketGrantSchema = z.object({
-  /** A slot's address is this, and its number. */
+  /** The URL prefix, to which the slot number is appended. */
   base: bucketUrl,
   query: z.string().max(8_192),
   signatures: z
@@ -48,14 +59,14 @@ export const bucketGrantSchema = z.object({
 });
 export type BucketGrant = z.output<typeof bucketGrantSchema>;
 
-/** Says where the parts of a checkpoint lie. It is sealed with the task's key, and written after its packs. */
+/** Lists where a checkpoint's chunks are in the bucket. It is encrypted with the task's key, and written after the chunks. */
 export const manifestSchema = z.object({
   version: z.literal(1),
-  /** Counts the lease's manifests, from 0. */
+  /** The manifest's sequence number within the lease, starting at 0. */
   sequence: count(2 ** 32),
-  /** A bundle without trees if the snapshot has only output. */
+  /** The checkpoint's bundle. It is empty if the snapshot contains only output files. */
   checkpoint: bundle,
-  /** Missing from a node of release 0.3.0, which uploads only the checkpoint. */
+  /** The whole snapshot, including the output. Nodes on Dekuper 0.3.0 omit it, because they upload only the checkpoint. */
   snapshot: snapshot.optional(),
   packs: z.array(
     z.object({

@@ -1,3 +1,9 @@
+/**
+ * Encodes, sends and validates the requests and responses that channels.ts defines. Everything from a peer is checked
+ * against its schema, and a peer's failure is rethrown as a `DekuperError`. Messages to peers on Dekuper 0.1.0 are
+ * downgraded here.
+ */
+
 import { z } from "zod";
 import { canonicalJson, parseJson } from "../base/canonical-json.ts";
 import type { Digest } from "../base/digest.ts";
@@ -17,14 +23,14 @@ import type { FramedStream } from "./framed-stream.ts";
 /** Maximum size of one frame of a log, in bytes. */
 export const MAX_LOG_FRAME_BYTES = 64 * 1024;
 
-/** Bytes of a part that are sent between two progress reports. */
+/** A chunk upload reports its progress each time it has sent this many bytes. */
 const STEP_BYTES = 256 * 1024;
 
 const failureSchema = z.object({
   failure: z.object({ code: z.string().max(64), message: z.string().max(512) }),
 });
 
-/** The stream that a message is for. Its protocol tells which release the peer runs. */
+/** The stream that a message will be sent on. Its negotiated protocol shows whether the peer needs the legacy format. */
 type Recipient = Pick<FramedStream, "protocol">;
 
 /** Encodes a request for its channel. Throws `VERSION_UNSUPPORTED` if the node at the end of `to` is too old for it. */
@@ -43,8 +49,8 @@ export function decodeRequest<Kind extends ChannelKind>(kind: Kind, bytes: Uint8
 }
 
 /**
- * Checks a request that is already parsed. Throws `MESSAGE_INVALID`, which names the wrong field, or
- * `VERSION_UNSUPPORTED` if its task needs a feature that this release lacks.
+ * Validates an already parsed request. Throws `MESSAGE_INVALID` with the invalid field, or `VERSION_UNSUPPORTED` if the
+ * task needs a feature that this Dekuper version lacks.
  */
 export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknown): RequestOf<Kind> {
   const missing = missingFeatures(neededBy(value), FEATURES);
@@ -58,7 +64,7 @@ export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknow
   );
 }
 
-/** The header of a successful answer. */
+/** Encodes the JSON header of a successful response. */
 export function encodeAnswer<Kind extends ChannelKind>(
   kind: Kind,
   answer: AnswerOf<Kind>,
@@ -68,7 +74,7 @@ export function encodeAnswer<Kind extends ChannelKind>(
   return canonicalJson({ answer: to && isReleasedPeer(to) ? toReleasedAnswer(kind, json) : json });
 }
 
-/** The answer to a failed request. It tells the peer the reason only if that is a `DekuperError`. */
+/** Encodes an error response. The reason is revealed to the peer only if the error is a `DekuperError`. */
 export function encodeFailure(error: unknown, to?: Recipient): Uint8Array {
   const { code, message } =
     error instanceof DekuperError
@@ -112,7 +118,7 @@ async function* logFrames(
   }
 }
 
-/** Downloads a sealed part. Throws `BLOB_CORRUPT` if the peer sends other bytes. */
+/** Downloads an encrypted chunk. Throws `BLOB_CORRUPT` if it does not match its digest. */
 export async function callGet(stream: FramedStream, name: Digest, signal?: AbortSignal): Promise<Uint8Array> {
   const { size } = await ask(stream, "get", { digest: name }, signal);
   await stream.end();
@@ -122,8 +128,8 @@ export async function callGet(stream: FramedStream, name: Digest, signal?: Abort
 }
 
 /**
- * Uploads a sealed part, unless the peer already has it. Calls `read` only if the peer wants the bytes, and
- * `onSent` with the number of bytes sent so far.
+ * Uploads an encrypted chunk, unless the peer already has it. Calls `read` only if the peer wants the bytes, and `onSent`
+ * with the number of bytes sent so far.
  */
 export async function callPut(
   stream: FramedStream,
@@ -141,7 +147,7 @@ export async function callPut(
         onSent(Math.min(part.length, at + STEP_BYTES));
       }
     } catch (error) {
-      if (isDekuperError(error, "PEER_UNREACHABLE")) await readAnswer(stream, "put", signal); // it may have said why
+      if (isDekuperError(error, "PEER_UNREACHABLE")) await readAnswer(stream, "put", signal); // the peer may have sent a reason
       throw error;
     }
     await readAnswer(stream, "put", signal);
@@ -159,7 +165,10 @@ async function readAnswer<Kind extends ChannelKind>(
   return decodeAnswer(kind, frame);
 }
 
-/** Reads an answer's header. Throws the peer's error, or `MESSAGE_INVALID`. Neither means that the peer is silent. */
+/**
+ * Decodes a response header. Throws the peer's error or `MESSAGE_INVALID`, neither of which means that the peer is
+ * unreachable.
+ */
 export function decodeAnswer<Kind extends ChannelKind>(kind: Kind, frame: Uint8Array): AnswerOf<Kind> {
   const json = parseJson(frame, "answer");
   const failure = failureSchema.safeParse(json).data?.failure;

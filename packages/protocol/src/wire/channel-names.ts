@@ -1,7 +1,10 @@
 import type { Address } from "viem";
 import type { ChannelKind } from "./channels.ts";
 
-/** The versions of all channels, the preferred one first. Readers of 2 ignore unknown fields; 1 is that of release 0.1.0. */
+/**
+ * The supported protocol versions, preferred first. Version 2 ignores unknown fields, and version 1 is what Dekuper 0.1.0
+ * speaks.
+ */
 export const CHANNEL_VERSIONS = [2, 1] as const;
 
 interface MarketId {
@@ -24,8 +27,8 @@ export function channelNames(kind: ChannelKind, market: MarketId): string[] {
 }
 
 /**
- * Tells who is too old if a node serves no version of a channel that the caller knows. `protocols`: those that the
- * node serves. Returns undefined if it serves no channel of this market.
+ * Tells which side must upgrade when caller and node share no version of a channel. `protocols` lists what the node
+ * serves. Returns undefined if the node serves no channel of this market.
  */
 export function whoMustUpgrade(
   kind: ChannelKind,

@@ -1,3 +1,11 @@
+/**
+ * The API that a node serves over libp2p. Each *channel* is one request type.
+ *
+ * To launch a task, a client signs in with `hello`, compares prices with `offer`, has the pods created with `prepare`,
+ * uploads encrypted data with `put`, and gets a signed price with `quote`. It then places the order on the chain, and
+ * hands over the task's key with `start`.
+ */
+
 import { z } from "zod";
 import { address, count, hex32, hexOf, printable, uint, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
@@ -18,23 +26,26 @@ import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./si
 import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
 
-/** Maximum size of an answer's header, and of a request unless its channel says otherwise, in bytes. */
+/** Maximum size of a response header, and the default limit for a request, in bytes. */
 export const MAX_HEADER_BYTES = 16 * 1024;
 
 /** Maximum number of variables that are masked in a run's log. */
 export const MAX_SECRETS = 256;
 
-/** `rank`: from 0 at each provider. */
+/** Identifies one worker of a lease. `rank` starts at 0 at each provider. */
 const worker = z.object({ ...lease.shape, rank: count(MAX_WORKERS - 1) });
 
 const refused = z.object({ refused: refusal });
 
-/** Maximum number of nodes that an answer to `offer` calls alive. */
+/** Maximum number of online nodes that an `offer` response lists. */
 export const MAX_ALIVE = 200;
-/** Nodes whose heartbeats the node hears. A search asks them before mere registrations. */
+/** The nodes from which this node receives heartbeats. A client's search asks them before nodes that are merely registered. */
 const alive = z.array(address).max(MAX_ALIVE).optional();
 
-/** Set if the node would rather give each worker only this storage, because it reserves its own disk for that. */
+/**
+ * A smaller per-worker storage size that the node would prefer, because it has to reserve its own disk space for that
+ * storage.
+ */
 const spareStorageMiB = count(2 ** 30).optional();
 
 /** What a node needs to start a task's command. */
@@ -44,33 +55,36 @@ const handOver = {
   key: hex32,
   /** The spec's salt. */
   salt: hex32,
-  /** Name of the sealed spec, which the node already has. */
+  /** The digest of the encrypted spec, which has already been uploaded. */
   spec: hex32,
-  /** Root of the inputs' tree. The node already has all its parts. */
+  /** The root digest of the input tree, whose chunks have all been uploaded. */
   inputs: hex32.optional(),
   /** Names of the variables whose values must not appear in the log. */
   secrets: z.array(z.string().max(128)).max(MAX_SECRETS).optional(),
-  /** Keys of the volumes that the run uses. */
+  /** The encryption keys of the volumes that the run uses. */
   volumes: volumeKeysSchema.optional(),
-  /** See the channel `note`. */
+  /** Encrypted run metadata, which the node stores and returns on the `note` channel. */
   note: sealedNoteSchema.optional(),
 };
 
 /** Who may send a request. */
 type Caller =
   | "anybody"
-  /** A client whose spending key signed its link (`hello`). */
+  /** A client that has signed in on this connection with its spending key. See `hello`. */
   | "consumer"
   /** A registered node. */
   | "node";
 
-/** How to reach a node's part server. */
+/** The port and credentials of a node's chunk server. */
 const partAccess = z.object({
-  /** TCP port, on the host that the link connects to. */
+  /** The TCP port, on the same host as the libp2p connection. */
   port: count(65_535).min(1),
   identity: printable(128),
   key: hex32,
-  /** The server's certificate, as DER in base64. Identity and key are then a bearer ticket. Without it, they are the TLS key of release 0.2.0. */
+  /**
+   * The server's certificate, as DER in base64. If it is set, `identity` and `key` are a bearer ticket. Otherwise they are
+   * a TLS pre-shared key, as in Dekuper 0.2.0.
+   */
   certificate: z.base64().max(1024).optional(),
 });
 
@@ -79,7 +93,7 @@ interface ChannelDefinition {
   /** Maximum size of a request, in bytes. Default: `MAX_HEADER_BYTES`. */
   readonly requestBytes?: number;
   readonly request: z.ZodType;
-  /** The header of a successful answer. */
+  /** The schema of a successful response's JSON header. */
   readonly answer: z.ZodType;
   /** What follows the answer's header, if anything: bytes, or for a `session` frames in both directions (`WorkerSession`). */
   readonly stream?: "to-client" | "to-node" | "session";
@@ -92,8 +106,8 @@ interface ChannelDefinition {
  */
 export const channels = {
   /**
-   * Proves which consumer a client acts for: see `linkTypedData`. Clients send it once for each connection. Both sides
-   * say what they can do.
+   * Signs in: proves which consumer a client acts for (see `linkTypedData`). Clients send it once per connection. Both
+   * sides also list the features that they support.
    */
   hello: {
     caller: "anybody",
@@ -107,26 +121,26 @@ export const channels = {
       envelope: envelopeSchema,
       /** Ids of the volumes that the task would use at this node. */
       volumes: z.array(hex32).max(MAX_VOLUME_IDS).optional(),
-      /** Hosts that the task will probably connect to. The node looks up those that its `network` includes. */
+      /** Hosts that the task is likely to contact. The node looks up the ones that the `network` allowlist covers. */
       hosts: destinationsSchema.optional(),
     }),
     answer: z.union([
       z.object({
         /** Token base units per hour. */
         ratePerHour: uint(96),
-        /** Number of workers: fewer than requested if the task allows that and the node has no room for more. */
+        /** The number of workers offered. It is less than requested if the node lacks capacity and the task accepts fewer. */
         workers: count(MAX_WORKERS).min(1),
         /** True if the node's machines already have the image. */
         hasImage: z.boolean(),
-        /** If missing, the node takes no part in runs with several providers. */
+        /** How the node connects to other providers. If unset, it does not join multi-provider runs. */
         links: linksOfferSchema.optional(),
-        /** What the node can do. */
+        /** The protocol features that the node supports. */
         features: featuresSchema.optional(),
-        /** Sealed bytes of the request's `volumes` that the node has. */
+        /** How much of the requested `volumes` the node already stores, in encrypted bytes. */
         keptBytes: bytes.optional(),
-        /** How long it keeps a volume after its last use, in seconds. */
+        /** How long the node retains a volume after its last use, in seconds. */
         volumeSeconds: unixSeconds.optional(),
-        /** Those of the request's `hosts` that the task could not reach. Missing if the node does not know. */
+        /** The requested `hosts` that the task would not be able to reach. Unset if the node does not know. */
         unreachable: z.array(destinationSchema).max(MAX_DESTINATIONS).optional(),
         alive,
         spareStorageMiB,
@@ -135,8 +149,8 @@ export const channels = {
     ]),
   },
   /**
-   * Asks the node to create the order's pods, in which agents wait. The client repeats this about every
-   * second until it sends the order: a node deletes waiting pods if their client is silent for
+   * Asks the node to create an order's pods in advance, with only the agent running in them. The client repeats this about
+   * every second until it places the order, because a node deletes these pods if the client is silent for
    * `PREPARED_SECONDS`.
    */
   prepare: {
@@ -146,23 +160,26 @@ export const channels = {
       order: orderSchema,
       index: lease.shape.index,
       envelope: envelopeSchema,
-      /** The links that the last answer asked for. */
+      /** The presigned URLs that the previous response asked for. */
       inputLinks: inputLinksSchema.optional(),
     }),
     answer: z.union([
       z.object({
         isReady: z.boolean(),
-        /** What the node is doing or waiting for, as a sentence for people. */
+        /** A human-readable sentence about what the node is doing or waiting for. */
         doing: printable(200),
-        /** True while this order waits for others of the same account. The node accepts no data for this one yet. */
+        /** True while this order is queued behind the account's other orders. The node accepts no data for it yet. */
         isQueued: z.boolean().optional(),
         /** True while the node puts the data into the pods. */
         isLoading: z.boolean().optional(),
-        /** What the node needs next to download inputs that only the consumer may read. */
+        /** The next batch of presigned URLs that the node needs to download private inputs. */
         wantsLinks: wantedLinksSchema.optional(),
-        /** True if the node has none of the order's data. The client sends it, again if it has done so before. */
+        /** True if the node has none of the order's data. The client must then upload it, even if it has done so before. */
         lacksData: z.boolean().optional(),
-        /** What the node can do with the agents in this order's pods. Missing until they have said so. */
+        /**
+         * The features that both the node and the agents in this order's pods support. Unset until the agents have
+         * reported theirs.
+         */
         features: featuresSchema.optional(),
         ratePerHour: uint(96),
       }),
@@ -181,15 +198,18 @@ export const channels = {
     requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
       ...handOver,
-      /** Name of the checkpoint bundle to continue from. The node already has all its parts. */
+      /** The digest of the checkpoint bundle to resume from, whose chunks have all been uploaded. */
       checkpoint: hex32.optional(),
-      /** Name of the output bundle whose files return to their places. The node already has all its parts. */
+      /** The digest of an output bundle whose files are restored to their original paths. Its chunks have all been uploaded. */
       output: hex32.optional(),
-      /** How far the run had come when it saved these: see `status.earlier`. */
+      /** The run's progress when `checkpoint` and `output` were saved. See `status.earlier`. */
       reached: reached.optional(),
-      /** Set if these are of a forced snapshot: the bundles to take instead if the commands fail with them. */
+      /**
+       * The bundles to restore instead if the commands fail. Set when resuming from a forced snapshot, which may hold
+       * half-written files.
+       */
       fallback: z.object({ checkpoint: hex32.optional(), output: hex32.optional() }).optional(),
-      /** The run's other sites. After one was replaced, the client sends `start` again with the new members. */
+      /** The run's other providers. When one is replaced, the client sends `start` again with the new list. */
       members: z
         .array(memberSchema)
         .max(MAX_LEASES - 1)
@@ -198,15 +218,15 @@ export const channels = {
     answer: runStatus,
   },
   /**
-   * Starts another task in the pods that a node keeps, without an order: see `rerunProblem`. It replaces the lease's log and
-   * result. Safe to repeat.
+   * Starts another task in a lease's warm pods, without a new order (see `rerunProblem`). It replaces the lease's log and
+   * result. The request is idempotent.
    */
   rerun: {
     caller: "consumer",
     requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
       ...handOver,
-      /** One more than the lease's `round`. */
+      /** The new run's number on this lease, which must be the current `round` plus one. */
       round: count(2 ** 32).min(2),
       specDigest: hex32,
       /** True if the setup must run again although it has succeeded in these pods. */
@@ -216,9 +236,12 @@ export const channels = {
   },
   /** Asks for the state of a run. */
   status: { caller: "consumer", request: lease, answer: runStatus },
-  /** Asks for the names of a lease's sealed specs, which the node keeps as long as the result. A kept machine has several. */
+  /**
+   * Lists the digests of a lease's encrypted specs, which the node retains as long as the result. Reused warm pods have
+   * several.
+   */
   spec: { caller: "consumer", request: lease, answer: z.object({ digests: z.array(hex32) }) },
-  /** Asks for the digest of a public image's tag, because registries do not answer browsers. */
+  /** Resolves a public image's tag to a digest, for browsers, which cannot query registries directly. */
   resolve: {
     caller: "anybody",
     request: z.object({ image: z.string().max(440) }),
@@ -230,7 +253,7 @@ export const channels = {
     request: z.object({ ...lease.shape, why: endReason.optional() }),
     answer: runStatus,
   },
-  /** Asks the node to sign a later end of a running lease. `endsAt` is Unix time. */
+  /** Asks the node to sign an extension of a running lease. `endsAt` is the new deadline, as Unix time. */
   extend: {
     caller: "consumer",
     request: z.object({ ...lease.shape, endsAt: unixSeconds }),
@@ -239,8 +262,9 @@ export const channels = {
   /** Asks a node how many bytes it would relay for the caller now. */
   allowance: { caller: "consumer", request: z.object({}), answer: z.object({ bytes }) },
   /**
-   * Confirms that the client has a copy of a bundle. If `checkpoint` names the newest checkpoint, the node names it on the chain. If it names
-   * the result's `delivery`, the node keeps the result only for `KEPT_FETCHED_SECONDS` more. A node ignores every other name.
+   * Acknowledges that the client has downloaded the bundle whose digest is `checkpoint`. If that is the newest checkpoint,
+   * the node records it on the chain. If it is the result's `delivery`, the node retains the result for only another
+   * `KEPT_FETCHED_SECONDS`. Any other digest is ignored.
    */
   kept: {
     caller: "consumer",
@@ -259,23 +283,23 @@ export const channels = {
       offset: bytes,
       follow: z.boolean(),
     }),
-    /** Where the bytes begin. */
+    /** The log offset of the first byte that follows. */
     answer: z.object({ offset: bytes }),
     stream: "to-client",
   },
   /**
-   * Asks for a ticket for the node's part server, which moves parts over TLS instead of libp2p. The answer names the server's
-   * certificate, so both ends are authenticated as reliably as on this link.
+   * Requests a ticket for the node's chunk server, which transfers chunks over TLS instead of libp2p. The response
+   * includes the server's certificate, so both ends are authenticated as strongly as on the libp2p connection.
    */
   parts: {
     caller: "consumer",
-    /** `tree`: the key only lets another node read this output or checkpoint of a run of the consumer's. */
+    /** With `tree`, the ticket is for another node, and grants only read access to that output or checkpoint of the consumer. */
     request: z.object({ tree: hex32.optional() }),
     answer: partAccess,
   },
   /**
-   * Makes the node copy parts of a run's inputs from another node, with a key from that node. Answers when
-   * they have arrived.
+   * Makes the node copy a run's input chunks from another node, using a ticket that the other node issued. It responds
+   * once they have arrived.
    */
   copy: {
     caller: "consumer",
@@ -287,14 +311,14 @@ export const channels = {
     }),
     answer: z.object({}),
   },
-  /** Runs another command in a worker's container, with the variables, folder and user of the task's own. */
+  /** Runs a command in a worker's container, with the same environment, working directory and user as the task's command. */
   shell: {
     caller: "consumer",
     request: z.object({
       ...worker.shape,
       /** Program and arguments. If empty, the image's own shell. */
       command: z.array(z.string()),
-      /** Gives the command a terminal; without it, stdin, stdout and stderr are pipes. `type` is its TERM. */
+      /** Allocates a terminal, with `type` as its TERM. Without it, stdin, stdout and stderr are pipes. */
       terminal: z.object({ columns: count(1000), rows: count(1000), type: z.string().max(64) }).optional(),
       /** Names the session, so that the client can reconnect within two minutes after the connection broke. */
       session: hexOf(16),
@@ -304,7 +328,7 @@ export const channels = {
     answer: z.object({}),
     stream: "session",
   },
-  /** Connects to a TCP port on a worker's own loopback. `PORT_CLOSED` while nothing listens there. */
+  /** Connects to a TCP port on a worker's loopback interface. Fails with `PORT_CLOSED` if nothing listens there. */
   dial: {
     caller: "consumer",
     request: z.object({ ...worker.shape, port: count(65_535).min(1) }),
@@ -312,27 +336,28 @@ export const channels = {
     stream: "session",
   },
   /**
-   * Asks for one TLS connection to an sshd in a worker, which the node's part server passes on unread. It must begin within 30
-   * seconds. `PORT_CLOSED` if there is no such way; `shell` can start the same sshd.
+   * Requests one TLS connection to a worker's sshd, which the node's chunk server forwards without decrypting. The client
+   * must connect within 30 seconds. Fails with `PORT_CLOSED` if this route is unavailable, in which case `shell` can start
+   * the same sshd.
    */
   ssh: {
     caller: "consumer",
     request: worker,
     answer: z.object({
       port: partAccess.shape.port,
-      /** The server name in the TLS hello, by which the part server finds the pod. It is not secret, and opens nothing there. */
+      /** The TLS server name (SNI) by which the chunk server routes to the pod. It is not secret, and grants no access. */
       serverName: z.string().regex(/^[A-Za-z0-9]{1,63}$/),
       /** The pod's certificate, as DER in base64. The client accepts no other. */
       certificate: z.base64().max(1024),
-      /** The client's first bytes within TLS. SSH follows. */
+      /** The token that the client sends first inside the TLS connection, before any SSH traffic. */
       token: printable(128),
     }),
   },
   /** Reports how much processor time, memory, disk and GPU one worker uses now. */
   stats: { caller: "consumer", request: worker, answer: workerStatsSchema },
   /**
-   * Measures the direct connection to another node of the market, which must be registered with a door. The
-   * node answers from memory if the last measurement is younger than 10 minutes.
+   * Measures the direct connection to another node, which must have a mesh relay in its registration. Measurements are
+   * cached for 10 minutes.
    */
   measure: {
     caller: "consumer",
@@ -340,8 +365,8 @@ export const channels = {
     answer: z.union([measuredSchema, refused]),
   },
   /**
-   * Asks a node that runs another part of the same run how to reach its workers. `taskId` and `index` name its
-   * lease, `from` the caller's own.
+   * Asks another node of the same multi-provider run how to reach its workers. `taskId` and `index` identify that node's
+   * lease, and `from` the caller's.
    */
   link: {
     caller: "node",
@@ -350,7 +375,7 @@ export const channels = {
       /** Ed25519 public key of the lease's workers. */
       key: hex32,
       door: doorSchema,
-      /** Opens the door for this one link. */
+      /** The token that authorizes this one connection at the node's mesh relay. */
       token: hex32,
       /** The lease's commands have succeeded, so the caller need not wait for them. */
       hasFinished: z.boolean(),
@@ -358,14 +383,17 @@ export const channels = {
       silentSeconds: count(2 ** 32).optional(),
     }),
   },
-  /** Uploads a sealed part of a run's data. If the node lacks it, the bytes follow, and then a second answer. */
+  /**
+   * Uploads an encrypted chunk. If the node responds that it lacks the chunk, the client sends the bytes and gets a second
+   * response.
+   */
   put: {
     caller: "consumer",
     request: z.object({ ...lease.shape, digest: hex32, size: count(MAX_SEALED_BYTES).min(1), rank: onlyFor }),
     answer: z.object({ isThere: z.boolean() }),
     stream: "to-node",
   },
-  /** Downloads a sealed part of the consumer's own runs. */
+  /** Downloads an encrypted chunk that belongs to one of the consumer's runs. */
   get: {
     caller: "consumer",
     request: z.object({ digest: hex32 }),
@@ -389,5 +417,5 @@ export function requestBytesOf(kind: ChannelKind): number {
 export type RequestOf<Kind extends ChannelKind> = z.output<(typeof channels)[Kind]["request"]>;
 export type AnswerOf<Kind extends ChannelKind> = z.output<(typeof channels)[Kind]["answer"]>;
 
-/** How long a node keeps a waiting pod whose client is silent, seconds. */
+/** How long a node keeps prepared pods after it last heard from the client, in seconds. */
 export const PREPARED_SECONDS = 60;

@@ -1,9 +1,9 @@
 import type { Address, Hex } from "viem";
 import type { LinksOffer } from "./sites.ts";
 
-/** The registry as the peer layer needs it: which nodes may be talked to, and where. */
+/** The peer-to-peer layer's view of the node registry: which nodes are valid peers, and their addresses. */
 export interface PeerDirectory {
-  /** Undefined if the node is not registered or has been retired. */
+  /** Looks up a node. Returns undefined if it is not registered or has been retired. */
   find(node: Address): DirectoryNode | undefined;
   /** Every node that announced itself on the chain recently. */
   all(): readonly DirectoryNode[];
@@ -11,12 +11,12 @@ export interface PeerDirectory {
 
 export interface DirectoryNode {
   readonly node: Address;
-  /** 64 bytes. */
+  /** The node's uncompressed secp256k1 public key, 64 bytes. */
   readonly publicKey: Hex;
   readonly multiaddrs: readonly string[];
-  /** Missing if the node has no links to other providers. */
+  /** How the node connects to other providers. Unset if it does not. */
   readonly links?: LinksOffer | undefined;
-  /** As in its offer. */
+  /** The nodes that relay connections to this node, as listed in its offer. */
   readonly relays?: readonly Address[] | undefined;
   readonly relayBytesPerDay?: number | undefined;
 }

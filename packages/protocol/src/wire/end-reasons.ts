@@ -1,6 +1,7 @@
 /**
- * The reasons for an end that this release gives. On the wire a reason is any string, because newer releases add their own.
- * Our code builds them with `endedBecause`, so a new reason does not compile until the client's table of ends has a row for it.
+ * The reasons that this Dekuper version gives for ending a run. On the wire a reason can be any string, because newer
+ * versions add their own. Build reasons with `endedBecause`, so that a new one does not compile until the client's table
+ * of end reasons handles it.
  */
 import type { EndReason } from "./run-status.ts";
 
@@ -20,6 +21,6 @@ export type KnownEndReason =
 
 export type KnownStopper = "command" | "app" | "program" | "follower" | "node";
 
-/** `by` names who ended the run. A user's program may give any name. */
+/** Builds a type-checked end reason. `by` says who ended the run, and programs that use the SDK may pass any name. */
 export const endedBecause = (reason: KnownEndReason, by?: KnownStopper | (string & {})): EndReason =>
   by === undefined ? { reason } : { reason, by };

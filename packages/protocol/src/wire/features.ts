@@ -1,62 +1,74 @@
+/**
+ * Feature negotiation between Dekuper versions. Peers ignore fields that they do not know, so an older node could silently
+ * run a newer task incorrectly. To prevent that, a task lists the features that it needs, and a node that lacks one
+ * declines it.
+ */
+
 import { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
 
 /**
- * What a release can do beyond 0.1.0, with the words for it. Clients, daemons, agents and mesh relays name their
- * features to each other. A feature's name and meaning never change.
+ * Every protocol feature added since Dekuper 0.1.0, with its description for error messages. Clients, daemons, agents and
+ * mesh relays advertise their features to each other. A feature's name and meaning never change.
  */
 export const featureWords = {
-  /** `start.output`: saved files return to the working folder and /output, where they were written. */
+  /** Adds `start.output`, which restores saved files to their original paths in the working folder and /output. */
   restore: "restoring saved files",
-  /** `start.secrets`: the agent masks the values of these variables in the log. */
+  /** Adds `start.secrets`, the variables whose values the agent masks in the log. */
   "mask-secrets": "masking secrets in logs",
-  /** `stop.why` and `status.ended`. */
+  /** Adds the fields `stop.why` and `status.ended`. */
   "end-reason": "recording why a run ended",
-  /** `status.previousCheckpoint`. */
+  /** Adds the field `status.previousCheckpoint`. */
   "previous-checkpoint": "keeping the checkpoint before the last",
-  /** The channel `extend` and `status.extendedSeconds`. */
+  /** Adds the `extend` channel and the field `status.extendedSeconds`. */
   extend: "extending a run",
-  /** `resources.cuda` and `resources.interconnect`. */
+  /** `cuda` adds the spec field `resources.cuda`, and `rdma` adds `resources.interconnect`. */
   cuda: "choosing machines by their CUDA version",
   rdma: "RDMA between workers",
-  /** The channels of `volumeChannels`, `start.volumes`, and the spec's `mounts`. */
+  /** Adds the channels in `volumeChannels`, the field `start.volumes` and the spec field `mounts`. */
   volumes: "volumes",
-  /** `parents` and `from.keys` of `start.volumes`, also in `rerun`, and `reuse.isStart`. */
+  /** Adds `parents` and `from.keys` to the volumes in `start` and `rerun` requests, and the field `reuse.isStart`. */
   saves: "merging the saves of a volume",
-  /** The spec's `keep`, the channel `rerun`, `status.round` and `status.keepsUntil`. */
+  /** Adds warm pods: the spec field `keep`, the `rerun` channel, `status.round` and `status.keepsUntil`. */
   keep: "keeping a machine",
-  /** `remoteInputs[].select`. */
+  /** Adds the spec field `remoteInputs[].select`. */
   "hub-paths": "parts of a repository of Hugging Face",
   /** Commands can import `dekuper.torch`. */
   torch: "dekuper.torch",
-  /** Its processes sync and save their own shares: protocol 2 between providers, and checkpoints in folders. */
+  /**
+   * Each `dekuper.torch` process syncs and saves its own shard, using protocol 2 between providers and folders as
+   * checkpoints.
+   */
   "torch-shards": "the dekuper.torch of release 0.3",
-  /** The channel `pause`, `status.pause`, and `parts` for a checkpoint's tree. */
+  /** Adds the `pause` channel, the field `status.pause`, and chunk server tickets (`parts`) for checkpoints. */
   move: "moving a run",
-  /** The spec's `bucketHost`, the channels `grant` and `pull`, and `status.bucket`. */
+  /** Adds the spec field `bucketHost`, the `grant` and `pull` channels, and the field `status.bucket`. */
   bucket: "checkpoints in a bucket",
-  /** The spec's `ownShards`. A checkpoint has one save of all workers. */
+  /** Adds the spec field `ownShards`. All workers' files in a checkpoint come from the same save. */
   shards: "workers with only their own shards",
-  /** The spec's `longGrace`. */
+  /** Adds the spec field `longGrace`. */
   "long-grace": "a grace period of more than two minutes",
-  /** The spec's `restartCommand`. */
+  /** Adds the spec field `restartCommand`. */
   "on-restart": "arguments for a restart",
-  /** The spec's `shareBytes`, `rank` in the index of the inputs, and `reuse.rank`. */
+  /** Adds the spec field `shareBytes`, a `rank` on entries of the input index, and the field `reuse.rank`. */
   split: "inputs that are split among the workers",
-  /** The spec's `inputFiles`. The agent's memory follows the task's. */
+  /** Adds the spec field `inputFiles`. The agent's memory scales with the task's memory. */
   "many-files": "inputs of more than 250,000 files",
-  /** More than `BUCKET_SLOTS` links in a `grant`, manifests of several parts, and any size of saved files that the disk holds. */
+  /**
+   * Allows more than `BUCKET_SLOTS` presigned URLs per `grant`, multi-chunk manifests, and saved files limited only by
+   * disk space.
+   */
   "large-checkpoints": "checkpoints of more than 512 GiB",
 } as const;
 export type Feature = keyof typeof featureWords;
 
-/** The features of this release. */
+/** The features that this Dekuper version supports. */
 export const FEATURES = Object.keys(featureWords) as readonly Feature[];
 
-/** Names of features. A newer peer may name some that this release does not know. */
+/** A list of feature names. A newer peer may include names that this version does not know. */
 export const featuresSchema = z.array(z.string().regex(/^[a-z][a-z0-9-]{0,39}$/)).max(128);
 
-/** Returns the needed features that a peer lacks. A peer that names none is of release 0.1.0. */
+/** Returns the required features that a peer lacks. A peer that advertises none runs Dekuper 0.1.0. */
 export function missingFeatures(needs: readonly string[] = [], has: readonly string[] = []): string[] {
   return needs.filter((feature) => !has.includes(feature));
 }
@@ -73,7 +85,7 @@ const PROVIDER_HINT = "Choose another provider, or ask this one to upgrade Dekup
 
 const needsSchema = z.object({ envelope: z.object({ needs: featuresSchema }) });
 
-/** Returns the features that the task in a request needs. The rest of the request may be unreadable. */
+/** Returns the features that a request's task needs, even if this version cannot parse the rest of the request. */
 export function neededBy(request: unknown): readonly string[] {
   return needsSchema.safeParse(request).data?.envelope.needs ?? [];
 }
@@ -99,7 +111,7 @@ export function nodeTooOld(what: string): DekuperError {
   });
 }
 
-/** Makes the error for a message or a file that only a newer release can read. `what` begins a sentence. */
+/** Creates the error for a message or file that needs a newer Dekuper version. `what` is the subject of the sentence. */
 export function newerThanThis(what: string): DekuperError {
   return new DekuperError("VERSION_UNSUPPORTED", `${what} is of a newer release: upgrade Dekuper here.`, {
     details: { upgrade: "this" },
@@ -107,7 +119,7 @@ export function newerThanThis(what: string): DekuperError {
   });
 }
 
-/** Tells whether a peer has named features that this release does not know. */
+/** Tells whether a peer advertises features that this Dekuper version does not know. */
 export function isNewerRelease(features: readonly string[] | undefined): boolean {
   return missingFeatures(features, FEATURES).length > 0;
 }

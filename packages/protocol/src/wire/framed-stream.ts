@@ -27,13 +27,13 @@ export const YAMUX_OPTIONS = { streamOptions: { maxStreamWindowSize: 2 * 2 ** 20
 
 /** Number of unread bytes above which the remote is asked to wait. */
 const HIGH_WATER_BYTES = 512 * 1024;
-/** Bytes handed to the stream at once. */
+/** Maximum number of bytes per write to the underlying stream. */
 const WRITE_BYTES = 64 * 1024;
 const MAX_LENGTH_BYTES = 4;
 
 /**
- * Frames and raw bytes over one stream, with back-pressure both ways and a limit on silence.
- * libp2p 3.3's own iterator has an unbounded queue, and its `onDrain` resolves only the first time, so this class uses neither.
+ * Sends and receives frames and raw bytes over one stream, with back-pressure in both directions and an idle timeout. It
+ * avoids libp2p 3.3's own iterator, which has an unbounded queue, and its `onDrain`, which resolves only the first time.
  */
 export class FramedStream {
   private readonly stream: ByteStream;
@@ -150,7 +150,7 @@ export class FramedStream {
     await this.write(encodeFrame(bytes), signal);
   }
 
-  /** Closes this direction. Bytes that were already sent still arrive. */
+  /** Closes the sending side of the stream. Bytes that were already sent still arrive. */
   async end(): Promise<void> {
     try {
       await this.stream.close({ signal: AbortSignal.timeout(Math.min(this.idleMs, 60_000)) });

@@ -29,7 +29,7 @@ interface Host {
 
 /** The part of gossipsub that is used here. Its public type lacks these fields, so they are checked at run time. */
 interface Router {
-  /** Streams that it writes to, by peer id. */
+  /** The outbound gossip streams, by peer id. */
   readonly streamsOutbound: Map<string, { readonly rawStream: { readonly status: string } }>;
   addPeer(peer: Peer, direction: string, address: object): void;
   /** Opens a stream over the connection if gossipsub knows the peer but has no stream to it. Never throws. */
@@ -37,31 +37,31 @@ interface Router {
   addEventListener(type: "gossipsub:heartbeat", listener: () => void): void;
 }
 
-/** Time for gossipsub to open its stream after a peer was identified or it was asked again, in milliseconds. */
+/** How long to wait for gossipsub to open its stream, first after a peer is identified and then after each retry. */
 const PATIENCE_MS = { identified: 2_000, asked: 10_000 };
 
 /**
- * Makes sure that connected peers hear each other. gossipsub 17.1 opens its stream to a peer only when a
- * connection opens. It opens one stream after another, and each may take ten seconds. So this class repairs
- * two cases:
- * - It forgets dead streams. A stream is dead if it was opened just when its connection ended.
- * - It opens missing streams in parallel. A stream is missing if it ended alone or with one of two
- * connections, or if it is still waiting behind peers that do not answer.
+ * Makes sure that connected peers receive each other's gossip. gossipsub 17.1 opens its stream to a peer only when a
+ * connection opens. It opens streams one at a time, and each may take ten seconds. So at each gossipsub heartbeat, once a
+ * second, this function repairs two cases.
  *
- * It checks at each heartbeat of gossipsub, once a second.
+ * It drops dead streams, which were opened just as their connection closed.
+ *
+ * It opens missing streams in parallel. A stream is missing if it closed by itself or with one of two connections, or if
+ * it is still queued behind unresponsive peers.
  */
 export function keepGossiping(libp2p: Host, gossipsub: object): void {
   const router = asRouter(gossipsub);
-  /** Time at which to ask for a missing stream, in milliseconds, for each connection to a peer that gossips. */
+  /** For each connection to a gossiping peer, the earliest time to reopen a missing stream, in Unix milliseconds. */
   const askFrom = new WeakMap<Connection, number>();
 
   libp2p.addEventListener("connection:open", ({ detail: { id, remotePeer } }) => {
     const others = libp2p.getConnections(remotePeer).filter((connection) => connection.id !== id);
-    // Its connection is gone, so the stream is dead even if it does not know yet.
+    // If the peer has no other open connection, any existing stream is dead, even if its status does not say so yet.
     if (!others.some(isOpen)) router.streamsOutbound.delete(remotePeer.toString());
   });
   libp2p.addEventListener("peer:identify", ({ detail: { protocols, connection } }) => {
-    if (connection.limits !== undefined) return; // gossipsub uses no relay
+    if (connection.limits !== undefined) return; // gossipsub does not use relayed connections
     if (protocols.some((protocol) => protocol.startsWith("/meshsub/")))
       askFrom.set(connection, Date.now() + PATIENCE_MS.identified);
   });

@@ -10,19 +10,19 @@ import {
 } from "./heartbeat.ts";
 import { addressOfPublicKey } from "./node-key.ts";
 
-/** The last sign of life of another node. */
+/** The latest heartbeat received from a node. */
 export interface Presence {
   readonly heartbeat: Heartbeat;
-  /** By this node's clock, milliseconds. */
+  /** When the heartbeat arrived, in Unix milliseconds by the local clock. */
   readonly receivedAt: number;
 }
 
-/** Minimum time between two forwarded heartbeats of one node, in milliseconds. So a flood stops at the sender's neighbours. */
+/** Minimum time between two forwarded heartbeats of one node, so that a flood spreads no further than the sender's neighbours. */
 export const MIN_HEARTBEAT_GAP_MS = 250;
 
 export type HeartbeatVerdict =
   | { readonly kind: "accepted"; readonly heartbeat: Heartbeat }
-  /** Dropped, but not the sender's fault: clocks differ, messages overtake each other, directories lag behind. */
+  /** Dropped without blaming the sender. The cause may be clock skew, reordered messages or a stale view of the registry. */
   | { readonly kind: "ignored"; readonly reason: string }
   /** Dropped, and the sender is to blame: honest peers never forward such a message. */
   | { readonly kind: "rejected"; readonly reason: string };
@@ -37,8 +37,8 @@ export class HeartbeatBook {
   }
 
   /**
-   * `signer` is the public key that signed the message, or its address. `direct` is true if the message came
-   * from its signer and not from another peer.
+   * Validates a heartbeat, and stores it if it is accepted. `signer` is the public key that signed the message, or its
+   * address. `direct` is true if the message came straight from its signer.
    */
   judge(data: Uint8Array, signer: Uint8Array | Address, direct: boolean, nowMs: number): HeartbeatVerdict {
     const heartbeat = decodeHeartbeat(data);
@@ -52,7 +52,7 @@ export class HeartbeatBook {
     const last = this.entries.get(sender);
     const problem = heartbeat && heartbeatProblem(heartbeat, { nowMs, sender, last: last?.heartbeat });
     if (problem === "other-sender") return { kind: "rejected", reason: problem };
-    // A neighbour whose directory is a block ahead may pass on a node that is unknown here: only the node itself is blamed.
+    // A peer that is one block ahead may forward the heartbeat of a newly registered node, so blame only a direct sender.
     if (this.directory.find(sender) === undefined)
       return { kind: direct ? "rejected" : "ignored", reason: "unregistered" };
     if (heartbeat === undefined) return { kind: "ignored", reason: "newer-version" };

@@ -1,3 +1,9 @@
+/**
+ * Nodes gossip signed heartbeats to show that they are online and how many GPUs are free. There are two topics. On the
+ * `paced` topic, the interval grows with the number of nodes, which bounds the traffic. The `released` topic serves peers
+ * on Dekuper 0.1.0, and has a fixed interval.
+ */
+
 import type { Address } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson, tryParseJson } from "../base/canonical-json.ts";
@@ -8,20 +14,23 @@ import { toReleasedHeartbeat } from "../released/translate.ts";
 export const MAX_HEARTBEAT_BYTES = 1024;
 /** Largest difference between `issuedAt` and the receiver's clock, milliseconds. */
 export const MAX_HEARTBEAT_SKEW_MS = 30_000;
-/** How often a node of a small market sends one, milliseconds. */
+/** The interval between a node's heartbeats in a small market. */
 export const HEARTBEAT_INTERVAL_MS = 2_000;
-/** In a small market, a node whose last heartbeat is older counts as offline, milliseconds. */
+/** In a small market, a node counts as offline after this long without a heartbeat. */
 export const PRESENCE_TIMEOUT_MS = 15_000;
-/** Heartbeats that all nodes of a market send in a minute, besides those with news. */
+/** The target heartbeat rate of a whole market, not counting extra heartbeats that announce a change. */
 const HEARTBEATS_A_MINUTE = 600;
 const MAX_INTERVAL_MS = 10 * 60_000;
 
 const schema = z.object({
   version: z.literal(1),
   node: address,
-  /** Random id of the state folder. If a node hears another id under its own key, a second daemon uses the key. */
+  /**
+   * A random id of the daemon's state folder. If a node sees a different id under its own key, a second daemon is using
+   * that key.
+   */
   instanceId: z.string().regex(/^[0-9a-f]{32}$/),
-  /** Strictly increasing for each instance. */
+  /** A sequence number that strictly increases for each `instanceId`. */
   seq: count(2 ** 53 - 1),
   /** Unix milliseconds. */
   issuedAt: count(2 ** 53 - 1),
@@ -30,7 +39,7 @@ const schema = z.object({
   leases: count(1_000_000),
   /** Longest time until the node's next heartbeat, in milliseconds. Default: `HEARTBEAT_INTERVAL_MS`. */
   intervalMs: count(2 ** 53 - 1).optional(),
-  /** A neighbour of the node listens to the released topic only, so all nodes should send there too. */
+  /** True if one of the node's peers listens only to the legacy 0.1.0 topic, so all nodes should publish there too. */
   hasReleasedPeer: z.boolean().optional(),
 });
 /** A node's sign of life on the peer network. Gossipsub's StrictSign signs it with the node's own key. */
@@ -41,21 +50,30 @@ export function heartbeatTopic(chainId: number, nodeRegistry: Address): string {
   return `/dekuper/${chainId}/${nodeRegistry.toLowerCase()}/heartbeat/1`;
 }
 
-/** `released` is that of release 0.1.0, where nodes send every two seconds however many they are. */
+/**
+ * The two heartbeat topics. `released` is the legacy 0.1.0 topic, on which nodes send every two seconds regardless of
+ * market size.
+ */
 export type HeartbeatTopics = Readonly<Record<"paced" | "released", string>>;
 
-/** Returns a market's topics. Join them in this order: a peer that has joined only the second counts as one of release 0.1.0. */
+/**
+ * Returns a market's heartbeat topics. Subscribe to `paced` first, because a peer with only `released` is assumed to run
+ * Dekuper 0.1.0.
+ */
 export function heartbeatTopics(market: { chainId: number; nodeRegistry: Address }): HeartbeatTopics {
   const released = heartbeatTopic(market.chainId, market.nodeRegistry);
   return { paced: released.replace(/1$/, "2"), released };
 }
 
-/** Returns the time between a node's heartbeats on the paced topic. It grows with the market, so that a listener's cost does not. */
+/**
+ * Returns the heartbeat interval for the `paced` topic. It grows with the number of nodes, so that total traffic stays
+ * constant.
+ */
 export function heartbeatIntervalMs(liveNodes: number): number {
   return withinLimits(Math.round((liveNodes * 60_000) / HEARTBEATS_A_MINUTE));
 }
 
-/** Returns how long a node counts as online after a heartbeat, in milliseconds. The next one may get lost. */
+/** Returns how long a node counts as online after a heartbeat, in milliseconds. It allows for the next heartbeat being lost. */
 export function presenceTimeoutMs({ intervalMs = 0 }: Heartbeat): number {
   return PRESENCE_TIMEOUT_MS + 2 * (withinLimits(intervalMs) - HEARTBEAT_INTERVAL_MS);
 }
@@ -67,7 +85,7 @@ export function encodePacedHeartbeat(heartbeat: Heartbeat): Uint8Array {
   return canonicalJson(heartbeat);
 }
 
-/** Encodes a heartbeat for the released topic, whose readers refuse new fields. */
+/** Encodes a heartbeat for the legacy 0.1.0 topic, whose readers reject newer fields. */
 export function encodeHeartbeat(heartbeat: Heartbeat): Uint8Array {
   return canonicalJson(toReleasedHeartbeat(heartbeat));
 }
@@ -82,7 +100,7 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat | undefined {
   }
 }
 
-/** Tells whether a message is a heartbeat of a version after this one. */
+/** Tells whether a message is a heartbeat in a newer format version. */
 export function isNewerHeartbeat(bytes: Uint8Array): boolean {
   if (bytes.length > MAX_HEARTBEAT_BYTES) return false;
   return z.object({ version: z.int().min(2) }).safeParse(tryParseJson(new TextDecoder().decode(bytes)))

@@ -4,7 +4,10 @@ import { address } from "../base/codecs.ts";
 /** Maximum number of nodes in one `heartbeats` request. */
 export const MAX_ASKED_HEARTBEATS = 32;
 
-/** Asks a node for the last heartbeats that it has of these nodes from the paced topic. Each has its signature of gossipsub. */
+/**
+ * Asks a node for the latest heartbeats that it has received from these nodes on the `paced` topic, with their gossipsub
+ * signatures.
+ */
 export const heartbeatsChannel = {
   caller: "anybody",
   request: z.object({ nodes: z.array(address).max(MAX_ASKED_HEARTBEATS) }),

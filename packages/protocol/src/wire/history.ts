@@ -3,10 +3,13 @@ import { sealedNoteSchema } from "../task/note.ts";
 import { lease } from "./run-status.ts";
 import { usageSchema } from "./usage.ts";
 
-/** The channels for what a node remembers of a lease as long as its log. On a kept machine, that is of the newest run. */
+/**
+ * Channels for run metadata that a node retains as long as the lease's log. If warm pods were reused, it describes the
+ * latest run.
+ */
 export const historyChannels = {
-  /** Returns the sealed note that came with the task's key: see `runNoteSchema`. */
+  /** Returns the encrypted run metadata that the client sent along with the task's key. See `runNoteSchema`. */
   note: { caller: "consumer", request: lease, answer: z.object({ note: sealedNoteSchema.optional() }) },
-  /** Returns what the lease's first worker has used since its start. */
+  /** Returns the GPU and memory usage history of the lease's first worker. */
   usage: { caller: "consumer", request: lease, answer: usageSchema },
 } as const;

@@ -1,47 +1,51 @@
 /**
- * Which saves of a volume come from which. A *replica* is a volume's life at one node. It numbers the runs that use the volume, its
- * *lines*, and each line numbers its saves.
+ * Tracks the ancestry of a volume's snapshots ("saves"), much like a version vector, because clocks cannot order snapshots
+ * across providers. A *replica* is a volume's copy at one node. Each run that uses the replica gets a *line* number, and
+ * the snapshots within a line are numbered too. See docs/design/volumes.md.
  */
 import { z } from "zod";
 import { count, unixSeconds } from "../base/codecs.ts";
 
 const number = count(2 ** 53 - 1);
 
-/** The first four bytes of the volume's id, and four random ones. */
+/** The id of a volume's copy at one node: the first four bytes of the volume's id, followed by four random bytes. */
 export const replicaSchema = z.string().regex(/^[0-9a-f]{16}$/);
-/** Names a save: `REPLICA.LINE.NUMBER`. */
+/**
+ * Identifies a volume snapshot as `REPLICA.LINE.NUMBER`: the node's copy, the run that used it, and that run's snapshot
+ * number.
+ */
 export const stampSchema = z.string().regex(/^[0-9a-f]{16}\.\d{1,15}\.\d{1,15}$/);
 
 const seenAtReplica = z.object({
-  /** All saves of the lines up to this one, except for those in `counts`. */
+  /** The set includes every snapshot of the runs ("lines") up to this number, except for the runs listed in `counts`. */
   lines: number,
-  /** For lines that were still running, the number of their saves. */
+  /** For each run ("line") that was still active, how many of its snapshots are included. */
   counts: z.record(z.string().regex(/^\d{1,15}$/), number),
-  /** The consumer's runs at the replica's node were over, up to those ordered at this time. */
+  /** All runs that the consumer ordered at the replica's node up to this Unix time had finished. */
   over: unixSeconds.optional(),
 });
 
-/** Maximum size of a lineage as JSON, in bytes: about 100 replicas, or 800 runs at once. A header has room for it. */
+/** Maximum size of a lineage as JSON. It fits in a message header, and covers about 100 replicas or 800 concurrent runs. */
 const MAX_LINEAGE_BYTES = 8 * 1024;
 const fits = (lineage: object): boolean => JSON.stringify(lineage).length <= MAX_LINEAGE_BYTES;
 
-/** A set of saves, by replica. */
+/** A set of volume snapshots, stored compactly as a version vector keyed by replica. */
 export const lineageSchema = z.record(replicaSchema, seenAtReplica).refine(fits);
 export type Lineage = z.output<typeof lineageSchema>;
 
-/** What a save knows of its origin. */
+/** A volume snapshot's identity and ancestry. */
 export interface Descent {
   readonly replica: string;
   readonly line: number;
   readonly number: number;
-  /** The saves that its run began with, and all that those come from. */
+  /** The snapshots that this snapshot's run started from, and all their ancestors. */
   readonly parents: Lineage;
 }
 
 export const stampOf = ({ replica, line, number }: Omit<Descent, "parents">): string =>
   `${replica}.${line}.${number}`;
 
-/** Returns the replica of a volume's id. That of a release up to 0.2.0 has no random part. */
+/** Builds a replica id from a volume id. Replicas created by Dekuper 0.2.0 or older have no random suffix. */
 export const replicaOfVolume = (id: string, random = "00000000"): string => id.slice(2, 10) + random;
 
 const countOf = (seen: Lineage[string] | undefined, line: string): number =>
@@ -52,7 +56,7 @@ export function hasStamp(lineage: Lineage, stamp: string): boolean {
   return Number(number) <= countOf(lineage[replica], line);
 }
 
-/** Returns the saves that any of the lineages has. */
+/** Returns the union of several sets of snapshots. */
 export function joinLineages(lineages: readonly Lineage[]): Lineage {
   const joined: Lineage = {};
   for (const [replica, seen] of lineages.flatMap((lineage) => Object.entries(lineage))) {
@@ -70,18 +74,21 @@ export function joinLineages(lineages: readonly Lineage[]): Lineage {
   return joined;
 }
 
-/** Returns a save and all that it comes from. */
+/** Returns the set that contains a snapshot and all its ancestors. */
 export const lineageOf = ({ replica, line, number, parents }: Descent): Lineage =>
   joinLineages([parents, { [replica]: { lines: 0, counts: { [line]: number } } }]);
 
-/** Returns the saves that no other comes from. Several are the sides of a merge. */
+/** Returns the heads: the snapshots that are not an ancestor of any other. Several heads need a merge. */
 export function newestSaves<Save extends Descent>(saves: readonly Save[]): Save[] {
   return saves.filter(
     (save) => !saves.some((other) => other !== save && hasStamp(other.parents, stampOf(save))),
   );
 }
 
-/** Forgets the replicas of the oldest runs until a lineage fits into a message. That can bring a deleted file back, but loses none. */
+/**
+ * Drops the replicas with the oldest runs until a lineage fits in a message. A merge may then restore a deleted file, but
+ * never loses a file.
+ */
 export function fittedLineage(lineage: Lineage): Lineage {
   const replicas = Object.entries(lineage).sort(([, one], [, other]) => (other.over ?? 0) - (one.over ?? 0));
   while (!fits(Object.fromEntries(replicas))) replicas.pop();

@@ -1,4 +1,4 @@
-/** The part of a libp2p connection below its muxer that is used here. */
+/** The subset of libp2p's raw connection, underneath the stream multiplexer, that this module uses. */
 interface Wire {
   addEventListener(type: "message" | "close", listener: () => void): void;
   abort(error: Error): void;
@@ -10,20 +10,20 @@ interface MuxerFactory {
 
 /** How long the answer to a ping may take on an idle connection, in milliseconds. */
 const ANSWER_MS = 5_000;
-/** Silence passes in ticks, so that a stall of this process does not count as the peer's. In milliseconds. */
+/** Idle time is counted in timer ticks of this length, so that a stall in this process is not blamed on the peer. */
 const TICK_MS = 2_500;
 
 /**
- * Returns the options with which libp2p pings each connection every `pingMs` milliseconds, and ends one on which nothing arrives.
- * By itself it ends one whose ping is late, and on a slow line every ping waits behind the bytes of a transfer.
- * WebRTC has its own muxer, and its own test of the peer.
+ * Returns libp2p options that ping each connection every `pingMs`, and close it only if no data arrives at all. By default
+ * libp2p closes a connection whose ping is late, but with low bandwidth every ping queues behind a transfer. WebRTC has
+ * its own multiplexer and liveness check.
  */
 export function livenessOptions<Factory extends MuxerFactory>(muxer: () => Factory, pingMs: number) {
   const watched = (): Factory => {
     const factory = muxer();
     const create = factory.createStreamMuxer.bind(factory);
     factory.createStreamMuxer = (wire) => {
-      const made = create(wire); // first, because the first listener gets what has arrived so far
+      const made = create(wire); // must come first, because the first listener gets the buffered data
       endAfterSilence(wire, pingMs + ANSWER_MS);
       return made;
     };

@@ -8,14 +8,15 @@ import { bytes, lease, onlyFor, runStatus } from "./run-status.ts";
 /** Longest time for which one request pauses a run, in seconds. */
 export const MAX_PAUSE_SECONDS = 600;
 
-/** Maximum number of parts in an answer to `saving`. So many fit into its header. */
+/** Maximum number of chunks that one `saving` response lists, chosen to fit the header size limit. */
 export const MAX_SAVING_PARTS = 80;
 
-/** The channels with which a run outlives its provider. */
+/** The channels that let a run move to another provider or survive the loss of one. */
 export const longRunChannels = {
   /**
-   * Ends the commands as `stop` does and copies what they saved, but keeps the lease. They start again after `seconds`, unless the
-   * client asks again. With `isFinal`, a run that has saved ends then instead, because another provider may be running it.
+   * Stops the commands as `stop` does and copies their saved files, but keeps the lease. The commands restart after
+   * `seconds`, unless the client renews the pause. With `isFinal`, a run that has saved ends at that point instead,
+   * because another provider may have taken it over.
    */
   pause: {
     caller: "consumer",
@@ -23,8 +24,9 @@ export const longRunChannels = {
     answer: runStatus,
   },
   /**
-   * Lists the parts that have come from a paused lease's pods, from the one at `offset` on, so that another node can get them while the
-   * rest is still being saved. `parts` gives a ticket for their `tree` until the save is complete.
+   * Lists the chunks copied so far from a paused lease's pods, starting at index `offset`, so that another node can fetch
+   * them while the rest is still being saved. Until the save is complete, the `parts` channel issues tickets for their
+   * `tree`.
    */
   saving: {
     caller: "consumer",
@@ -33,14 +35,14 @@ export const longRunChannels = {
       parts: z.array(z.object({ name: hex32, tree: hex32, rank: onlyFor.unwrap() })).max(MAX_SAVING_PARTS),
     }),
   },
-  /** Gives the node the links with which it writes checkpoints into the consumer's bucket, or newer ones. */
+  /** Gives the node new or renewed presigned URLs for writing checkpoints to the consumer's bucket. */
   grant: {
     caller: "consumer",
     requestBytes: MAX_LINK_BYTES + 67 * MAX_BUCKET_SLOTS,
     request: z.object({ ...lease.shape, links: bucketGrantSchema }),
     answer: z.object({}),
   },
-  /** Makes the node read a part of a prepared order's data from a file in the consumer's bucket. */
+  /** Makes the node download one chunk of a prepared order's data from an object in the consumer's bucket. */
   pull: {
     caller: "consumer",
     request: z.object({
@@ -59,7 +61,10 @@ export const longRunChannels = {
     request: z.object({ node: address }),
     answer: z.object({ isGone: z.boolean() }),
   },
-  /** Shows that a node answers. With `isRestarting`, the caller's daemon is about to stop, and its pods go on. */
+  /**
+   * A liveness check between nodes. `isRestarting` announces that the caller's daemon is about to stop while its pods keep
+   * running.
+   */
   ping: {
     caller: "node",
     request: z.object({ isRestarting: z.boolean().optional() }),

@@ -3,20 +3,20 @@ import { type Address, bytesToHex, getAddress, type Hex, hexToBytes, keccak256 }
 import { DekuperError } from "../base/errors.ts";
 
 /**
- * The node's chain address is its network address: one secp256k1 key is both. libp2p holds it compressed (33 bytes),
- * the registry uncompressed without its 0x04 (64 bytes).
+ * Derives a node's chain address from its public key. One secp256k1 key identifies the node both on the chain and in
+ * libp2p, which stores it compressed (33 bytes). The registry stores it uncompressed, without the 0x04 prefix (64 bytes).
  */
 export function addressOfPublicKey(key: Uint8Array | Hex): Address {
   const hash = keccak256(uncompressed(key));
   return getAddress(`0x${hash.slice(-40)}`);
 }
 
-/** 64 bytes, as the registry takes it. */
+/** Converts a public key to the 64-byte uncompressed form that the node registry uses. */
 export function registryPublicKey(key: Uint8Array | Hex): Hex {
   return bytesToHex(uncompressed(key));
 }
 
-/** 33 bytes, as libp2p takes it. */
+/** Converts a public key to the 33-byte compressed form that libp2p uses. */
 export function compressedPublicKey(key: Uint8Array | Hex): Uint8Array {
   return secp256k1.Point.fromBytes(sec1(key)).toBytes(true);
 }

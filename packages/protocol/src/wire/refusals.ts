@@ -1,10 +1,13 @@
 import { type Message, msg, plainText, setting } from "../base/message.ts";
 import type { Refusal } from "./run-status.ts";
 
-/** Why a node refuses an order, or ended a lease without a result. `needs` and `has` are the values that decided. */
+/**
+ * The message for each reason why a node refuses an order or aborts a lease. `needs` and `has` are the required and the
+ * actual value.
+ */
 const messagesWith = (needs: string, has: string) =>
   ({
-    // What the task needs
+    // The node cannot meet the task's requirements
     isolation: `needs ${needs} isolation, the node has ${has}`,
     "gpu-model": `needs ${needs} GPUs, the node has ${has}`,
     gpus: `needs ${needs} GPUs, its largest machine has ${has}`,
@@ -30,7 +33,7 @@ const messagesWith = (needs: string, has: string) =>
     "image-too-large": `the image has ${needs}, the node takes ${has}`,
     "image-unfit": msg`the image's torch needs ${needs}, the node has ${has}; name another ${setting("image")}`,
     "image-unchecked": "the image's registry does not answer",
-    // The order
+    // The order is not acceptable
     duration: `the order lasts ${needs} s, the task takes up to ${has} s`,
     prepaid: `${has} s are prepaid, the node wants ${needs} s`,
     balance: `the account's free balance is ${has}, the prepaid time costs ${needs}`,
@@ -39,17 +42,17 @@ const messagesWith = (needs: string, has: string) =>
     "no-links": "the node does not connect its workers to those of other providers",
     "busy-measuring": "the node has too many connections to measure",
     "no-direct-way": `the node cannot connect to ${needs}: ${has}`,
-    // An extension
+    // The lease cannot be extended
     "not-for-sale": "the run's machines are no longer for sale",
     "not-ready": "the run's pods are not ready yet",
     "not-running": "the run has ended, or is about to",
     "price-risen": "its price has risen since the order",
     "too-long": `the run would go on for ${needs}, and ${has} is the most`,
-    // A kept machine
+    // The warm pods cannot be reused
     "not-kept": "the machine is no longer kept",
     "other-pods": `the task's ${has} differs from that of the kept machine`,
     "too-short": `the task needs ${needs}, and the lease has ${has} left`,
-    // The node
+    // The node is unavailable
     "another-daemon": "the node signs nothing: another daemon uses its key",
     "chain-unreadable": "the node cannot read the chain",
     "cluster-unreachable": "the node cannot reach its cluster",

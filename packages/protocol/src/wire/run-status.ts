@@ -1,3 +1,8 @@
+/**
+ * The status that a node reports for a run, and the small schemas that several channels share. Clients and nodes may run
+ * different Dekuper versions, so most fields are optional, and unrecognized phases and states decode to `unknown`.
+ */
+
 import { z } from "zod";
 import { address, count, hex32, hexOf, openEnum, printable, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
@@ -8,15 +13,15 @@ import { siteLinkSchema } from "./sites.ts";
 export const bytes = count(2 ** 53 - 1);
 export const lease = z.object({
   taskId: hex32,
-  /** The lease's position in the task. */
+  /** The index of the lease among the task's leases. */
   index: count(MAX_LEASES - 1),
 });
 export type LeaseRef = z.output<typeof lease>;
 
-/** The only worker of a lease that needs a part before it starts. If missing, all do. */
+/** The rank of the only worker in a lease that needs a chunk before starting. If unset, all workers need it. */
 export const onlyFor = count(MAX_WORKERS - 1).optional();
 
-/** Why a node refuses an order: a reason for `refusalWords`, and the values behind it. */
+/** Why a node refuses an order: a reason code, with the required and the actual value. `refusalWords` turns it into a message. */
 export const refusal = z.object({
   reason: z.string().regex(/^[a-z][a-z0-9-]{0,63}$/),
   needs: printable(128).optional(),
@@ -25,40 +30,44 @@ export const refusal = z.object({
 export type Refusal = z.output<typeof refusal>;
 
 /**
- * Why a run ended, where its outcome does not say it, such as `idle` or `task-disk-full`. `by` names who ended it,
- * such as `command` or `app`. Readers show values that they do not know as text.
+ * Why a run ended, in more detail than its outcome, such as `idle` or `task-disk-full`. `by` says who ended it, such as
+ * `command` or `app`. Clients display unknown values as plain text.
  */
 export const endReason = z.object({ reason: refusal.shape.reason, by: printable(64).optional() });
 export type EndReason = z.output<typeof endReason>;
 
-/** A bundle on the node: its name, its total sealed size in bytes, and when it was created. */
+/** A bundle stored on the node: its digest, its total encrypted size in bytes, and when it was created. */
 export const bundle = z.object({ digest: hex32, size: bytes, takenAt: unixSeconds });
 export type BundleInfo = z.output<typeof bundle>;
 
-/** The state of a worker. `lost`: its pod is gone, and a new one is being created. */
+/** The states of a worker. `lost` means that its pod is gone and a new one is being created. */
 export const workerStates = ["pending", "waiting", "running", "ended", "failed", "lost"] as const;
-/** `unknown`: a state of a newer release. */
+/** A worker's state. `unknown` stands for any state that a newer Dekuper version has added. */
 export type WorkerState = (typeof workerStates)[number] | "unknown";
 
-/** Whether a worker cannot run a command now. */
+/** Tells whether a worker is unable to run a command because its pod is pending or lost. */
 export const isAbsent = ({ state }: { readonly state: WorkerState }): boolean =>
   state === "pending" || state === "lost";
 
-/** The state of a run at its node.
- * - `waiting`: the node has not seen the hire on chain, or has no key
- * - `starting`: the inputs enter the pod
- * - `running`: the command runs
- * - `ending`: the command has ended, and its result is being sealed
- * - `over`: the result can be fetched, or the node left without one
+/**
+ * The phases of a run at its node.
+ * - `waiting`: the node has not yet seen the order on the chain, or lacks the task's key
+ * - `starting`: the inputs are being loaded into the pod
+ * - `running`: the command is running
+ * - `ending`: the command has ended, and its result is being encrypted
+ * - `over`: the result can be fetched, or the node aborted the lease without one
  */
 export const runPhases = ["waiting", "starting", "running", "ending", "over"] as const;
-/** `unknown`: a phase of a newer release. The run is not over. */
+/** A run's phase. `unknown` stands for any phase that a newer Dekuper version has added, and means that the run is not over. */
 export type RunPhase = (typeof runPhases)[number] | "unknown";
 
 export const MAX_WITNESSES = 3;
 export const MAX_ATTEMPT_TIMES = 24;
 
-/** The first and the last step in an attempt's log, and their Unix times. `stalled`: seconds between them in which no steps came. */
+/**
+ * The first and last training step in an attempt's log, with their Unix times. `stalled` counts the seconds between them
+ * without progress.
+ */
 const attemptSteps = z.object({
   first: bytes,
   firstAt: unixSeconds,
@@ -68,7 +77,10 @@ const attemptSteps = z.object({
 });
 export type AttemptSteps = z.output<typeof attemptSteps>;
 
-/** When an attempt's commands ran. `to` is missing while they do, and `steps` if the first worker's log names no rising ones. */
+/**
+ * When an attempt's commands ran. `to` is unset while they are running. `steps` is unset if the first worker logs no
+ * increasing step numbers.
+ */
 const attemptTime = z.object({
   attempt: count(2 ** 32),
   from: unixSeconds,
@@ -77,24 +89,24 @@ const attemptTime = z.object({
 });
 export type AttemptTime = z.output<typeof attemptTime>;
 
-/** How far commands had come when they saved: the last step in their log, and for how many seconds they had run. */
+/** A run's progress when it saved its files: the last training step in its log, and how many seconds it had run. */
 export const reached = z.object({ step: bytes.optional(), seconds: unixSeconds });
 export type Reached = z.output<typeof reached>;
 
 /**
- * How the instant of a snapshot was chosen. No restart takes the last two.
- * - `start`: the lease was started from it
- * - `commit`: the script asked for it
- * - `end`: the commands had succeeded, or had saved on SIGTERM
- * - `preferred`: no save seemed to be under way
- * - `forced`: it may hold half of a save
- * - `cut`: the commands ended in the middle of a save
- * - `unsaved`: they ended in the setup, without a worker, or some time after their last commit
+ * What triggered a snapshot. Restarts never use `cut` or `unsaved` snapshots.
+ * - `start`: the lease was started from this snapshot
+ * - `commit`: the script requested it
+ * - `end`: the commands succeeded, or saved on SIGTERM
+ * - `preferred`: it was taken while the script did not appear to be saving
+ * - `forced`: it was taken regardless, and may contain half-written files
+ * - `cut`: the commands ended while they were saving
+ * - `unsaved`: the commands ended during setup, with a worker missing, or some time after their last commit
  */
 const snapshotKinds = ["start", "commit", "end", "preferred", "forced", "cut", "unsaved"] as const;
 export type SnapshotKind = (typeof snapshotKinds)[number];
 
-/** `step` is the last one in the log by then. */
+/** Why and when a snapshot was taken. `step` is the last training step that had been logged by then. */
 const instant = z.object({ kind: openEnum(snapshotKinds), takenAt: unixSeconds, step: bytes.optional() });
 export const snapshot = instant.extend({ checkpoint: bundle.optional(), output: bundle.optional() });
 export type SnapshotInfo = z.output<typeof snapshot>;
@@ -105,32 +117,38 @@ export const runStatus = z.object({
   startedAt: unixSeconds.optional(),
   /** Number of times that the command was started. */
   attempt: count(2 ** 32),
-  /** By rank. */
+  /** The state of each worker, indexed by rank. */
   workers: z.array(openEnum(workerStates)).max(MAX_WORKERS),
   /** When a worker last wrote to its log, Unix time. */
   lastLogAt: unixSeconds.optional(),
   /** Unix time up to which the node is paid in advance. */
   fundedUntil: unixSeconds.optional(),
-  /** Time by which the node has moved the command's time limit, in seconds. Missing without an extension. */
+  /** How many seconds have been added to the command's time limit. Unset if the run has not been extended. */
   extendedSeconds: unixSeconds.optional(),
   /** Unix time at which the provider will end the commands, because it drains its machines. */
   drainAt: unixSeconds.optional(),
-  /** The snapshot that a restart takes. `checkpoint` and `output` are its bundles. A node of release 0.3.0 copies those apart. */
+  /**
+   * The snapshot that a restart would restore, consisting of `checkpoint` and `output`. Nodes on Dekuper 0.3.0 copy those
+   * two independently.
+   */
   snapshot: instant.optional(),
-  /** The last good snapshot before a forced one. */
+  /** The last consistent snapshot, kept as a fallback when the latest one was forced and may contain half-written files. */
   fallback: snapshot.optional(),
-  /** Files that no restart takes. `isAtEnd`: the newest attempt has left them, so a result has their output. */
+  /**
+   * A newer snapshot that restarts do not use. `isAtEnd` means that the latest attempt ended with these files, so the
+   * result contains their output.
+   */
   newer: snapshot.extend({ isAtEnd: z.boolean() }).optional(),
-  /** Unix time since which the workers' files have waited for a snapshot, if that is too long. */
+  /** The Unix time since which the workers' files have been waiting for a snapshot. Set only when the snapshot is overdue. */
   overdueSince: unixSeconds.optional(),
   /** The newest checkpoint that the node has taken. */
   checkpoint: bundle.optional(),
   /** The checkpoint before `checkpoint`. */
   previousCheckpoint: bundle.optional(),
   /**
-   * What an attempt had saved before the commands started again, and the last step in its log. The node keeps it until a later attempt has
-   * come further, because a script may start from zero and overwrite its files. `attempt` is 0 for what the lease was started from. The
-   * size of its first bundle then counts both.
+   * The files that an earlier attempt saved before a restart, and the last step in its log. The node retains them until a
+   * later attempt gets further, because a script may start from scratch and overwrite its files. `attempt` is 0 for the
+   * files that the lease started from, and the first bundle's size then covers both bundles.
    */
   earlier: z
     .object({
@@ -140,13 +158,13 @@ export const runStatus = z.object({
       step: bytes.optional(),
     })
     .optional(),
-  /** Sealed bytes that have come from the pods since the daemon started. It grows while a copy makes progress. */
+  /** The encrypted bytes copied from the pods since the daemon started. A growing value shows that a copy is making progress. */
   copiedBytes: bytes.optional(),
-  /** True while the node's disk takes no copy. The pods keep their files. */
+  /** True while the node's disk is too full to copy files from the pods. The files remain in the pods. */
   isDiskFull: z.boolean().optional(),
   /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
   traffic: z.object({ sent: bytes, received: bytes }).optional(),
-  /** The links to the run's other providers. Missing if there are none. */
+  /** The state of the connections to the run's other providers, if it has any. */
   links: z
     .array(siteLinkSchema)
     .max(MAX_LEASES - 1)
@@ -158,25 +176,31 @@ export const runStatus = z.object({
     .optional(),
   /** Unix time from which the node may delete the result and the saved files. Set once the run is over. */
   deletesAt: unixSeconds.optional(),
-  /** Why the node left without a result. */
+  /** Why the node aborted the lease without a result. */
   left: refusal.optional(),
-  /** What the consumer gave with `stop`, or why the node ended the commands. */
+  /** Why the run ended: either the reason in the consumer's `stop` request, or the node's own. */
   ended: endReason.optional(),
-  /** Number of this run among those of a kept machine: see the channel `rerun`. Missing for the first. */
+  /** This run's number among the runs that have reused the same warm pods (see the `rerun` channel). Unset for the first run. */
   round: count(2 ** 32)
     .min(2)
     .optional(),
-  /** Unix time until which the node keeps the pods after the result, and is paid: see the spec's `keep`. */
+  /** The Unix time until which the node keeps the pods warm after the result, and bills for them. See the spec's `keep`. */
   keepsUntil: unixSeconds.optional(),
-  /** Set once the commands were told to pause. `isSaved`: `checkpoint` and `output` are what they left. `wasKilled`: their grace was too short. */
+  /**
+   * The state of a requested pause. `isSaved` means that `checkpoint` and `output` hold the commands' final files.
+   * `wasKilled` means that the commands outlasted their grace period.
+   */
   pause: z.object({ isSaved: z.boolean(), wasKilled: z.boolean().optional() }).optional(),
-  /** Set if checkpoints go to the consumer's bucket: when the node got its links (0: it needs none any more), what is there, and why nothing newer is. */
+  /**
+   * The state of checkpoint uploads, if they go to the consumer's bucket: when the node received its presigned URLs (0
+   * once it needs no more), the latest uploaded checkpoint, and what is blocking a newer one.
+   */
   bucket: z
     .object({ grantedAt: unixSeconds, checkpoint: bundle.optional(), problem: printable(200).optional() })
     .optional(),
-  /** Nodes that are connected to this one: see the channel `probe`. */
+  /** Peers of this node, which a client can ask whether the node is gone. See the `probe` channel. */
   witnesses: z.array(address).max(MAX_WITNESSES).optional(),
-  /** The newest attempts, the oldest first. */
+  /** The timing of the most recent attempts, in chronological order. */
   attempts: z.array(attemptTime).max(MAX_ATTEMPT_TIMES).optional(),
 });
 export type RunStatus = z.output<typeof runStatus>;

@@ -7,11 +7,11 @@ import { MAX_LEASES } from "../chain/order.ts";
  * *site*. Sites are numbered from 0.
  */
 interface Spread {
-  /** Number of all workers. */
+  /** The total number of workers across all sites. */
   readonly workers: number;
   /** Number of sites. Default: 1. */
   readonly providers?: number | undefined;
-  /** The site of the task's only lease, if it replaces a lost one. */
+  /** If this task replaces a lost provider, the site index that its single lease takes over. */
   readonly site?: number | undefined;
 }
 
@@ -47,42 +47,42 @@ export const endpointSchema = z
   .regex(/^(\[[0-9a-f:.]+\]|[a-z0-9.-]+):\d{1,5}$/i, "expected HOST:PORT");
 
 /**
- * Where other nodes reach a node's door, the program that connects workers of different providers. Empty if
- * the node can only dial others.
+ * The endpoints of a node's mesh relay ("door"), which connects workers of different providers. The list is empty if the
+ * node can make only outbound connections.
  */
 export const doorSchema = z.array(endpointSchema).max(4);
 
-/** What a node says about its links to other providers. */
+/** What a node advertises about its connectivity to other providers. */
 export const linksOfferSchema = z.object({
   door: doorSchema,
-  /** The highest rate at which the node has lately sent to another one. Missing if it has not measured any. */
+  /** The highest upload rate that the node has recently reached to another node. Unset if it has no measurement. */
   uploadBytesPerSecond: count(2 ** 53 - 1).optional(),
 });
 export type LinksOffer = z.output<typeof linksOfferSchema>;
 
-/** The link from one site of a run to another, as its node sees it. */
+/** The state of the connection from one site (provider) of a run to another, as the reporting node sees it. */
 export const siteLinkSchema = z.object({
-  /** The other site. */
+  /** The index of the remote site. */
   site: count(MAX_LEASES - 1),
   isUp: z.boolean(),
-  /** Since when it is up or down, Unix time. */
+  /** When the connection last went up or down, as Unix time. */
   since: unixSeconds,
-  /** Bytes of the workers' connections so far. */
+  /** The total bytes that the workers have sent over this connection. */
   sent: count(2 ** 53 - 1),
   received: count(2 ** 53 - 1),
-  /** Highest rate of the newest exchange, in both directions together. */
+  /** The peak throughput of the latest transfer, summed over both directions. */
   bytesPerSecond: count(2 ** 53 - 1),
-  /** When bytes last moved, Unix time. Missing: never. */
+  /** When data was last transferred, as Unix time. Unset if there has been no traffic. */
   movedAt: unixSeconds.optional(),
   roundTripMs: count(2 ** 31).optional(),
-  /** Why it is down. */
+  /** Why the connection is down. */
   problem: printable(200).optional(),
 });
 export type SiteLink = z.output<typeof siteLinkSchema>;
 
-/** The measured connection between two nodes. */
+/** The measured bandwidth and latency between two nodes. */
 export const measuredSchema = z.object({
-  /** The slower of the two directions. 0: the nodes reach each other, but one was too busy to be measured. */
+  /** The bandwidth of the slower direction. 0 means that the nodes can connect, but one was too busy for a measurement. */
   bytesPerSecond: count(2 ** 53 - 1),
   roundTripMs: count(2 ** 31),
 });

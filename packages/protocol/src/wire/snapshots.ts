@@ -2,17 +2,23 @@ import type { Digest } from "../base/digest.ts";
 import { formatSeconds } from "../base/units.ts";
 import type { RunStatus } from "./run-status.ts";
 
-/** A good snapshot of up to this age beats a forced one that cannot bring it along. In seconds. */
+/** A consistent snapshot is preferred over a forced one that is less than this much newer, when only one of them can be kept. */
 const RECENT_SECONDS = 900;
 
-/** Returns the bundle with the working folder and /output that a restart takes. A result's bundle has the logs too. */
+/**
+ * Returns the bundle from which a restart restores the working folder and /output. If it is the result's bundle, it also
+ * contains the logs.
+ */
 export function restartOutputOf({ newer, result, output }: RunStatus): Digest | undefined {
   return (newer?.isAtEnd ? undefined : result?.statement.delivery) ?? output?.digest;
 }
 
 type Instant = NonNullable<RunStatus["snapshot"]>;
 
-/** Tells whether a forced snapshot adds too little to its fallback to be worth the risk. */
+/**
+ * Tells whether a forced snapshot, which may be inconsistent, gains too little progress over its fallback to be worth the
+ * risk.
+ */
 export function isFallbackBetter(snapshot: Instant | undefined, fallback: Instant | undefined): boolean {
   if (snapshot?.kind !== "forced" || fallback === undefined || fallback.kind === "start") return false;
   return snapshot.takenAt - fallback.takenAt < RECENT_SECONDS;

@@ -1,4 +1,4 @@
-/** libp2p gives each connection half a second to close. */
+/** How long to wait for libp2p to stop. It gives each connection half a second to close. */
 const STOP_MS = 2_000;
 
 /**

@@ -2,16 +2,16 @@ import { z } from "zod";
 import { count, printable, unixSeconds } from "../base/codecs.ts";
 import type { WorkerStats } from "./worker-stats.ts";
 
-/** So many samples fit into an answer. */
+/** Maximum length of a usage history, chosen to fit in one response. */
 export const MAX_USAGE_SAMPLES = 280;
-/** The newest samples are never merged. */
+/** This many of the newest samples keep their full resolution when the history is compacted. */
 const FRESH_SAMPLES = 40;
-/** After a longer pause between two samples, nobody knows what the worker did. In seconds. */
+/** If two samples are more than this many seconds apart, the usage between them counts as unknown. */
 export const USAGE_GAP_SECONDS = 150;
 const MAX_MIB = 2 ** 30;
 
 const mib = count(MAX_MIB).nullable();
-/** What a worker used in the `seconds` up to the Unix time `at`: the mean load of its GPUs, and the peaks of memory. Null: unknown. */
+/** A worker's mean GPU utilisation and peak memory during the `seconds` before the Unix time `at`. Null means unknown. */
 const sample = z.tuple([unixSeconds, unixSeconds, z.number().min(0).max(100).nullable(), mib, mib]);
 export type UsageSample = [
   at: number,
@@ -21,11 +21,11 @@ export type UsageSample = [
   memoryMiB: number | null,
 ];
 
-/** What a lease's first worker has used over time. Of several GPUs, the memory is that of the fullest. */
+/** The usage history of a lease's first worker. With several GPUs, it records the memory of the one that uses the most. */
 export const usageSchema = z.object({
-  /** As its driver names it. */
+  /** The GPU's name and total memory, as its driver reports them. */
   gpu: z.object({ name: printable(64), memoryMiB: count(MAX_MIB) }).optional(),
-  /** The oldest first. */
+  /** The samples in chronological order. */
   samples: z.array(sample).max(MAX_USAGE_SAMPLES),
 });
 export type Usage = z.output<typeof usageSchema>;
@@ -33,7 +33,7 @@ export type Usage = z.output<typeof usageSchema>;
 const mibOf = (bytes: number): number => Math.min(MAX_MIB, Math.round(bytes / 2 ** 20));
 const tenths = (percent: number): number => Math.round(10 * percent) / 10;
 
-/** Adds a measurement at a Unix time. A history that is full gets coarser, evenly over its whole time. */
+/** Appends a measurement taken at Unix time `at`. A full history is downsampled evenly over its whole time span. */
 export function withStats(
   usage: Usage | undefined,
   { gpus = [], memoryBytes }: WorkerStats,
@@ -54,7 +54,7 @@ export function withStats(
   return { ...(gpu && { gpu }), samples: fitted([...before, newest]) };
 }
 
-/** Merges the two neighbours that cover the least time. */
+/** If there are too many samples, merges the adjacent pair that spans the least time. */
 function fitted(samples: UsageSample[]): UsageSample[] {
   if (samples.length <= MAX_USAGE_SAMPLES) return samples;
   const spans = samples.slice(1, -FRESH_SAMPLES).map(([at], before) => {

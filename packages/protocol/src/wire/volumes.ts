@@ -1,3 +1,9 @@
+/**
+ * The messages for volumes, which are encrypted file trees that a node stores for a consumer between runs. Named volumes,
+ * download caches and cached inputs all use this mechanism. The node only stores snapshots ("saves"), and the client
+ * merges them. See docs/design/volumes.md.
+ */
+
 import { z } from "zod";
 import { count, hex32, unixSeconds } from "../base/codecs.ts";
 import { MAX_VOLUMES } from "../task/mounts.ts";
@@ -5,51 +11,57 @@ import type { Resources } from "../task/resources.ts";
 import { lineageSchema, replicaSchema, stampSchema } from "./lineage.ts";
 import { bytes, lease, onlyFor } from "./run-status.ts";
 
-/** The caches that nodes keep for a project, in the order in which they get room. */
+/** The download caches that nodes keep for a project, in order of priority for disk space. */
 export const CACHES = ["uv", "pip", "huggingface"] as const;
-/** Maximum number of a run's volumes: named ones, caches, the inputs, and those of later releases. */
+/** Maximum number of volumes per run, counting named volumes, caches, cached inputs, and kinds that future versions may add. */
 export const MAX_VOLUME_IDS = 4 * MAX_VOLUMES;
-/** Maximum number of parts in a `reuse` request. */
+/** Maximum number of chunks in a `reuse` request. */
 export const MAX_REUSED = 1_024;
-/** Maximum number of further keys of a merged tree. */
+/** Maximum number of additional encryption keys for a volume that was merged from several snapshots. */
 export const MAX_MERGED_KEYS = 64;
 const MAX_CACHE_BYTES = 16 * 2 ** 30;
 
-/** Returns the room for a worker's caches beside its storage, in bytes. */
+/** Returns the disk space that a worker gets for caches in addition to its storage, in bytes. */
 export const cacheBytesOf = ({ storageMiB }: Pick<Resources, "storageMiB">): number =>
   Math.min(storageMiB * 2 ** 20, MAX_CACHE_BYTES);
 
-/** The names of project and volume, sealed with the volume's key. */
+/** The project and volume names, encrypted with the volume's key. */
 const label = z.string().regex(/^0x(?:[0-9a-f]{2}){1,768}$/) as z.ZodType<`0x${string}`, string>;
 
 const number = count(2 ** 53 - 1);
 const secret = z.object({ seed: hex32, salt: hex32 });
-/** True if the tree may have both sides of a conflict. */
+/** True if the volume may contain both versions of a file from a merge conflict. */
 const hasConflicts = z.boolean().optional();
 
 /**
- * A volume is a tree that a node keeps for a consumer between runs. Each has a key of its own at each node, and that
- * key's salt is its id.
+ * A volume's encryption key and initial contents for a run. A volume has a separate key at each node, and that key's salt
+ * is the volume's id.
  */
 const volumeKey = z.object({
   id: hex32,
   /** The key's 32 secret bytes. */
   seed: hex32,
   label,
-  /** `inputs`: it seals `start.inputs`. `cache/NAME`: see `CACHES`. `volume/N`: it lies at the spec's mount N. Nodes ignore others. */
+  /**
+   * What the volume holds: `inputs` for `start.inputs`, `cache/NAME` for one of `CACHES`, or `volume/N` for the spec's
+   * mount N. Nodes ignore other values.
+   */
   folder: z.string().max(64),
-  /** The tree that the run begins with, and its key. The node has all its parts. */
+  /** The file tree that the run starts with, and its key. The node already has all its chunks. */
   from: z
     .object({
       root: hex32,
       ...secret.shape,
-      /** The other keys of a merged tree's parts. */
+      /** Additional keys, for a merged tree whose chunks were encrypted with different keys. */
       keys: z.array(secret).max(MAX_MERGED_KEYS).optional(),
-      /** The stamp of entries that have none. */
+      /** The default version stamp for entries that have none. */
       by: stampSchema.optional(),
     })
     .optional(),
-  /** The saves that `from` stands for; without `from`, the volume is empty. If missing, the node's last save stands in for `from`. */
+  /**
+   * The snapshots that `from` incorporates. If this is set without `from`, the volume starts empty. If it is unset, `from`
+   * defaults to the node's latest snapshot.
+   */
   parents: lineageSchema.optional(),
   hasConflicts,
 });
@@ -59,28 +71,28 @@ export const volumeKeysSchema = z.array(volumeKey).max(MAX_VOLUME_IDS);
 const keptVolume = z.object({
   id: hex32,
   label,
-  /** Missing if it is empty, or has the inputs of several runs. */
+  /** The root digest of the volume's file tree. Unset if the volume is empty, or caches the inputs of several runs. */
   root: hex32.optional(),
-  /** Sealed bytes. */
+  /** The volume's encrypted size. */
   bytes,
-  /** The run that wrote it last, and when. Unix time. */
+  /** The run that last wrote to the volume. `savedAt` is when, as Unix time. */
   taskId: hex32,
   savedAt: unixSeconds,
   keptUntil: unixSeconds,
-  /** Set if the channel `saves` tells more. */
+  /** The id of this node's copy of the volume. If it is set, the `saves` channel lists its snapshots. */
   replica: replicaSchema.optional(),
 });
 export type KeptVolume = z.output<typeof keptVolume>;
 
-/** The last save of a run: see `lineage.ts`. Its `number` is 0 if there is none yet. */
+/** A run's latest snapshot of a volume (see `lineage.ts`). `number` is 0 if the run has not saved yet. */
 const keptSave = keptVolume.pick({ root: true, bytes: true, taskId: true, savedAt: true }).extend({
   line: number,
   number,
   parents: lineageSchema,
-  /** True if a release up to 0.2.0 has chosen what the run began with. Then `parents` lacks the saves of other nodes. */
+  /** True if Dekuper 0.2.0 or older chose the run's initial contents, in which case `parents` omits snapshots on other nodes. */
   isBlind: z.boolean().optional(),
   hasConflicts,
-  /** True if the run can still save. */
+  /** True if the run may still write more snapshots. */
   isOpen: z.boolean().optional(),
 });
 export type KeptSave = z.output<typeof keptSave>;
@@ -88,22 +100,28 @@ export type KeptSave = z.output<typeof keptSave>;
 const ids = z.array(hex32).max(MAX_VOLUME_IDS);
 
 export const volumeChannels = {
-  /** Lists the consumer's volumes by id, from the one after `after` on. An answer with `hasMore` is one page. */
+  /** Lists the consumer's volumes in id order. `after` is the pagination cursor, and `hasMore` signals another page. */
   volumes: {
     caller: "consumer",
     request: z.object({ ids: ids.optional(), after: hex32.optional() }),
     answer: z.object({ volumes: z.array(keptVolume), hasMore: z.boolean() }),
   },
-  /** Lists the newest saves of a named volume and the runs that use it, by line, from the one after `after` on. */
+  /**
+   * Lists a named volume's newest snapshots and the runs that use it, ordered by run number (`line`). `after` is the
+   * pagination cursor.
+   */
   saves: {
     caller: "consumer",
     request: z.object({ id: hex32, after: number.optional() }),
-    /** `lines`: the number of the volume's last line. */
+    /** `lines` is the number of the latest run that has used the volume. */
     answer: z.object({ lines: number, saves: z.array(keptSave), hasMore: z.boolean() }),
   },
-  /** Deletes volumes of the consumer's. Throws `WRONG_STATE` if a run uses one. */
+  /** Deletes the given volumes of the consumer. Fails with `WRONG_STATE` if a run is using one of them. */
   discard: { caller: "consumer", request: z.object({ ids }), answer: z.object({}) },
-  /** Gives a prepared order these parts of a volume, as far as the node has them. Without `parts`, all that it has. */
+  /**
+   * Lets a prepared order reuse those of a volume's chunks (`parts`) that the node already stores. Without `parts`, it
+   * reuses all of them.
+   */
   reuse: {
     caller: "consumer",
     requestBytes: 80 * MAX_REUSED,
@@ -112,11 +130,14 @@ export const volumeChannels = {
       id: hex32,
       parts: z.array(hex32).max(MAX_REUSED).optional(),
       rank: onlyFor,
-      /** True for what a named volume begins with: `parts`, or the whole save with this `root`. It stays until the run's first save. */
+      /**
+       * True if `parts`, or the whole snapshot at `root`, is a named volume's initial content. The node retains it until
+       * the run's first snapshot.
+       */
       isStart: z.boolean().optional(),
       root: hex32.optional(),
     }),
-    /** A digit for each of `parts`, or for `root`: 1 if the node has it. */
+    /** One digit for each requested chunk, or for `root`: 1 if the node has it, and 0 if not. */
     answer: z.object({ has: z.string().regex(/^[01]*$/) }),
   },
 } as const;

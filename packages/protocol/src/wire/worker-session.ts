@@ -2,22 +2,25 @@ import { DekuperError } from "../base/errors.ts";
 import type { FramedStream } from "./framed-stream.ts";
 
 /**
- * The streams of a session, with the number at the beginning of each frame. `stdin` and `size` go to the
- * worker. `got` confirms how many bytes of the other side's frames have arrived, without those of `got`
- * frames. A client's `end` ends the command.
+ * The stream ids that start each frame of a session. `stdin` and `size` (the terminal size) go to the worker. `got`
+ * acknowledges how many bytes of the other side's frames have arrived, not counting `got` frames. An `end` from the client
+ * terminates the command.
  */
 export const sessionStreams = { stdin: 0, stdout: 1, stderr: 2, end: 3, size: 4, got: 5 } as const;
 
-/** Stream (1 byte) and length (4 bytes, big endian). */
+/** A frame header is the stream id (1 byte) and the payload length (4 bytes, big endian). */
 const HEAD_BYTES = 5;
-/** Maximum size of a frame to a worker, in bytes. The stream sends this much at once, so frames of several writers do not mix. */
+/**
+ * Maximum payload of a frame to a worker. A whole frame then fits in one write, so frames from concurrent writers do not
+ * interleave.
+ */
 const MOST_BYTES = 64 * 1024 - HEAD_BYTES;
 const MOST_END_BYTES = 1024;
 
 /** The stream that carries a session's frames. */
 export type SessionStream = Pick<FramedStream, "write" | "bytes" | "abort">;
 
-/** A frame of a session: stream, length and bytes. */
+/** Encodes a session frame: the stream id, the length and the payload. */
 export function sessionFrame(stream: number, bytes: Uint8Array): Uint8Array {
   const frame = new Uint8Array(HEAD_BYTES + bytes.length);
   frame[0] = stream;
@@ -32,20 +35,20 @@ export interface TerminalSize {
   readonly rows: number;
 }
 
-/** Output of a worker. Empty `bytes` end their stream; `exitCode` comes last. */
+/** One output event from a worker. Empty `bytes` signal the end of that stream, and `exitCode` is the last event. */
 export type SessionPiece =
   | { readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array }
   | { readonly exitCode: number };
 
 /**
- * A command in a worker, or a connection to one of its TCP ports, whose bytes are then `stdin` and `stdout`.
- * The node forwards the frames unchanged to the agent in the pod. A slow reader slows down the sender.
+ * An exec session in a worker, or a forwarded connection to one of its TCP ports, whose data is carried as `stdin` and
+ * `stdout`. The node forwards the frames unchanged to the agent in the pod. A slow reader slows down the sender.
  */
 export class WorkerSession {
   readonly #stream: SessionStream;
   #written: Promise<void> = Promise.resolve();
 
-  /** `stream`: after the answer to `shell` or `dial`. */
+  /** `stream` is a `shell` or `dial` stream whose response header has already been read. */
   constructor(stream: SessionStream) {
     this.#stream = stream;
   }
@@ -56,7 +59,7 @@ export class WorkerSession {
       await this.#send(sessionStreams.stdin, bytes.subarray(at, at + MOST_BYTES));
   }
 
-  /** Ends stdin. The worker may still answer. */
+  /** Closes stdin. The worker may still send output. */
   end(): Promise<void> {
     return this.#send(sessionStreams.stdin, new Uint8Array());
   }
@@ -74,7 +77,7 @@ export class WorkerSession {
         return yield { exitCode: Number(exitCode) };
       }
       if (number !== sessionStreams.stdout && number !== sessionStreams.stderr) {
-        for await (const _ of this.#stream.bytes(length)); // a stream of a newer release
+        for await (const _ of this.#stream.bytes(length)); // skip streams that newer versions have added
         continue;
       }
       const stream = number === sessionStreams.stderr ? "stderr" : "stdout";

@@ -35,7 +35,7 @@ const TASK = {
 const GPU = { read: "vendor name count memory total_memory", ignored: "compute_capability" };
 const KINDS: Readonly<Record<string, string>> = { service: "service", "dev-environment": "dev environment" };
 
-/** Translates a configuration of dstack. */
+/** Translates a dstack configuration into the fields of a Dekuper task file. */
 export function fromDstack(task: Fields, to: Translation): Fields {
   if (task.type !== "task")
     to.refuse("type", `runs tasks that end, and no ${KINDS[String(task.type)] ?? task.type}`);
@@ -93,10 +93,10 @@ export function fromDstack(task: Fields, to: Translation): Fields {
     : [];
   const repo = repos[0]?.[1];
   const repoDir = repo === undefined ? "" : ` DSTACK_REPO_DIR="$(cd ${shellPath(repo)} 2>/dev/null && pwd)"`;
-  // dstack joins them with `&&`: a command fails by its last line.
+  // dstack joins commands with `&&`, so a multi-line command fails only if its last line does.
   const run = [...folder, `export DSTACK_WORKING_DIR="$PWD"${repoDir}`, lines.join("\n(exit $?) || exit\n")];
   const name = plainName(String(task.name ?? "task"));
-  // dstack's price is that of one machine.
+  // dstack's `max_price` is per machine, whereas `rate` covers the whole run.
   const total = Number(task.max_price) * Number(task.nodes);
   const rate = total > 0 ? `${Number(total.toFixed(6))}` : task.max_price;
   const variables = `${DSTACK_VARIABLES.replace("=GPUS", `=${kinds[0]?.count ?? 0}`)} DSTACK_RUN_NAME=${name}`;
@@ -136,7 +136,7 @@ function gpusOf(given: unknown): Accelerator[] {
     total_memory,
     vendor,
   } = isFields(given) ? given : gpuFieldsOf(String(given));
-  // Without a lower end, one GPU is enough.
+  // A range without a lower bound needs only one GPU.
   const count = Number(leastOf(isFields(range) ? range.min : range?.toString().replace(/^\.\..*/, "1")) ?? 1);
   const gib = (size: unknown): number => parseMiB(leastOf(size)?.replace(/^[\d.]+$/, "$&GB") ?? "1MB") / 1024;
   const least = Math.max(gib(memory), gib(total_memory) / Math.max(1, count));

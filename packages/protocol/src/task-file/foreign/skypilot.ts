@@ -29,11 +29,14 @@ const RESOURCES = {
   refused: { accelerator_args: "has no TPUs" },
 };
 
-/** Translates a task of SkyPilot. `local` turns its paths, which begin where the user is, into ours. */
+/**
+ * Translates a SkyPilot task. Its paths are relative to the current directory, and `local` makes them relative to the task
+ * file.
+ */
 export function fromSkyPilot(task: Fields, to: Translation, local: (path: string) => string): Fields {
   to.check(task, TASK);
   to.addVariables(task.envs);
-  // SkyPilot's server keeps `secrets:NAME`. Here the user gives it.
+  // `secrets:NAME` refers to a secret on SkyPilot's server. In Dekuper, the user supplies the value.
   const named = (name: unknown): string => String(name).replace(/^secrets:(\w+\.)?/, "");
   const { secrets } = task;
   to.addVariables(
@@ -92,7 +95,7 @@ export function fromSkyPilot(task: Fields, to: Translation, local: (path: string
   };
 }
 
-/** Reads `H100`, `H100:8`, `{H100: 8}`, and lists and sets of them. A part of a GPU is a whole one. */
+/** Parses `H100`, `H100:8`, `{H100: 8}`, and lists and sets of them. Fractional GPUs are rounded up. */
 function acceleratorsOf(given: unknown): Accelerator[] {
   const texts = isFields(given)
     ? Object.entries(given).map(([name, count]) => (count == null ? name : `${name}:${count}`))
@@ -103,7 +106,10 @@ function acceleratorsOf(given: unknown): Accelerator[] {
   });
 }
 
-/** SkyPilot's own images stand for the usual one. */
+/**
+ * Returns the container image for an `image_id`. For SkyPilot's own images it returns undefined, which selects the default
+ * image.
+ */
 function imageOf(id: unknown, to: Translation): string | undefined {
   if (id == null || /^skypilot:/.test(String(id))) return undefined;
   if (typeof id !== "string" || !/^docker:|^[\w.-]+\.\w+\//.test(id))

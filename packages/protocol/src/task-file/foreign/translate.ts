@@ -1,3 +1,8 @@
+/**
+ * Detects SkyPilot and dstack files, and translates them into Dekuper task files. A setting that Dekuper cannot honour is
+ * rejected with a reason, or, if the task can run without it, reported in a note.
+ */
+
 import { isMap, isScalar, parseDocument, type YAMLMap } from "yaml";
 import { DekuperError } from "../../base/errors.ts";
 import { parseGpu } from "../../task/gpu.ts";
@@ -7,20 +12,26 @@ import { DSTACK_VARIABLES, fromDstack } from "./dstack.ts";
 import { fromSkyPilot, SKYPILOT_VARIABLES } from "./skypilot.ts";
 import { type Fields, listOf, Translation } from "./translation.ts";
 
-/** What the reader of a task file knows beside its text. */
+/** Settings from outside a task file that affect how it is parsed. */
 export interface TaskFileContext {
   /** Replaces the file's time limit. */
   readonly duration?: string | undefined;
-  /** The folder in which the user is, from that of the file. SkyPilot's paths begin there. Default: the same. */
+  /**
+   * The user's current directory, relative to the task file. SkyPilot paths are resolved against it. Default: the file's
+   * folder.
+   */
   readonly workingFolder?: string | undefined;
   /** Values for the variables in the paths and the image of a SkyPilot file, which take precedence over the file's. */
   readonly env?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Our fields that another tool's file may have too. */
+/** Dekuper fields that users may add to a SkyPilot or dstack file. */
 const OURS = ["budget", "rate", "prepaid", "idle", "only", "never", "login", "network", "notify", "output"];
 
-/** Tells whose file this is. One in SkyPilot's words with a time limit, an image or a command of ours is ours, as it was in 0.1.0. */
+/**
+ * Detects which other tool a file was written for. For compatibility with 0.1.0, a file with SkyPilot's field names counts
+ * as a Dekuper file if it also has a time limit or Dekuper's `image`, `template` or `command`.
+ */
 export function toolOf(root: YAMLMap): "SkyPilot" | "dstack" | undefined {
   if (root.has("type")) return "dstack";
   const resources = root.get("resources");
@@ -33,7 +44,10 @@ export function toolOf(root: YAMLMap): "SkyPilot" | "dstack" | undefined {
   return !isOurs && (root.has("run") || root.has("service")) ? "SkyPilot" : undefined;
 }
 
-/** Returns our fields for another tool's file, and what its user should know. Throws `TASK_FILE_INVALID` for what Dekuper cannot do. */
+/**
+ * Translates another tool's file into Dekuper fields, with notes for the user. Throws `TASK_FILE_INVALID` for unsupported
+ * features.
+ */
 export function translate(
   tool: "SkyPilot" | "dstack",
   text: string,
@@ -71,7 +85,7 @@ export function translate(
   };
 }
 
-/** Keeps each value as it is written, so that `3.10` does not become a number. But SkyPilot spells truth values as Python does. */
+/** Parses YAML values as strings, so that `3.10` stays `3.10`. Booleans in `envs` become `True` or `False`, as in SkyPilot. */
 function readTexts(text: string, to: Translation): Fields {
   try {
     const document = parseDocument(text, {
@@ -93,7 +107,7 @@ function readTexts(text: string, to: Translation): Fields {
   }
 }
 
-/** Sets another tool's variables in a script of ours that uses them. */
+/** If a Dekuper task's script uses `SKYPILOT_*` or `DSTACK_*` variables, prepends the lines that export them. */
 export function withForeignVariables(file: TaskFile): TaskFile {
   const { command, resources } = file;
   if (typeof command !== "string" || /^\s*#!(?!.*sh\b)/.test(command)) return file;

@@ -2,7 +2,7 @@ import { DekuperError } from "../../base/errors.ts";
 import { parseMiB } from "../../base/units.ts";
 import { RESERVED_ENV } from "../../task/spec.ts";
 
-/** A YAML map whose values are texts, lists, maps or null. */
+/** A YAML map whose values are strings, lists, maps or null. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 export const isFields = (value: unknown): value is Fields =>
@@ -10,30 +10,30 @@ export const isFields = (value: unknown): value is Fields =>
 export const listOf = (value: unknown): readonly unknown[] => [value ?? []].flat();
 const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
 
-/** One kind of GPU that a task accepts. An empty `model` is any. */
+/** One kind of GPU that a task accepts. An empty `model` matches any GPU. */
 export interface Accelerator {
   readonly model: string;
   readonly count: number;
 }
 
 const OTHER_CHIPS = /^(amd|intel|google|tenstorrent|tpu|tt-|v\d\w*-\d|mi\d|gaudi|inferentia|trainium)/i;
-/** Both tools give a task the whole machine, so their files often name only GPUs. */
+/** Default resources per GPU. SkyPilot and dstack give a task the whole machine, so their files often specify only GPUs. */
 const FOR_EACH_GPU = { cpu: 4, memoryGiB: 16 };
 
-/** Lines for scripts that expect these programs. */
+/** Shell shims for `sudo`, `conda` and `uv`. Each is prepended to scripts that match its pattern. */
 const STAND_INS: readonly (readonly [RegExp, string])[] = [
   [/\bsudo\b/, 'sudo() { while case $1 in -*) shift ;; *) false ;; esac; do :; done; env "$@"; }'],
   [/\bconda (de)?activate\b/, 'if command -v conda >/dev/null; then eval "$(conda shell.bash hook)"; fi'],
   [/\buvx? /, "command -v uv >/dev/null || python3 -m pip install --quiet uv"],
 ];
 
-/** Collects what another tool's task means here. */
+/** Accumulates the inputs, variables, setup commands and user notes while a SkyPilot or dstack task is translated. */
 export class Translation {
   readonly inputs: { from: string; to: string }[] = [];
   readonly notes: string[] = [];
-  /** The resources that the task does not name. With GPUs, it gets more where a machine has more. */
+  /** Defaults for the resources that the file does not specify. A GPU task gets more than these if the machine has more. */
   readonly defaults: Record<string, string> = {};
-  /** Variables whose values are part of a path or of the image. */
+  /** The names of the variables that were substituted into a path or the image name. */
   readonly expanded = new Set<string>();
   private readonly flags: ReadonlyMap<string, string>;
   private readonly tool: string;
@@ -44,14 +44,14 @@ export class Translation {
   private readonly ignored: string[] = [];
   private savesCheckpoint = false;
 
-  /** `flags`: the variables that the user gives beside the file. */
+  /** `flags` holds the variables that the user passes with `--env`. */
   constructor(tool: string, fileName: string, flags: Readonly<Record<string, string>> = {}) {
     this.flags = new Map(Object.entries(flags));
     this.tool = tool;
     this.fileName = fileName;
   }
 
-  /** Throws `TASK_FILE_INVALID`. `why` follows "Dekuper". */
+  /** Throws `TASK_FILE_INVALID`. `why` completes the sentence "Dekuper ...". */
   refuse(field: string, why: string): never {
     throw new DekuperError("TASK_FILE_INVALID", `${this.fileName}: ${field}: Dekuper ${why}.`, {
       details: { tool: this.tool, got: field },
@@ -59,7 +59,7 @@ export class Translation {
     });
   }
 
-  /** Refuses fields that are in no list. `refused` has the reasons for some. */
+  /** Rejects any field that is listed in neither `read` nor `ignored`. `refused` gives specific reasons for some fields. */
   check(
     fields: Fields,
     {
@@ -77,7 +77,7 @@ export class Translation {
     }
   }
 
-  /** Adds variables from a map, or from a list of `NAME=VALUE`. One without a value must come from the user. */
+  /** Adds environment variables from a map or a list of `NAME=VALUE`. The user must supply any value that is missing. */
   addVariables(given: unknown): void {
     const entries = isFields(given)
       ? Object.entries(given)
@@ -86,7 +86,7 @@ export class Translation {
       this.env.set(String(name), value == null ? undefined : String(value));
   }
 
-  /** Replaces the task's variables in a field. Other names stay as they are. */
+  /** Substitutes the task's variables into a field's text. Unknown variables are left unchanged. */
   expand(field: string, text: string): string {
     return text.replace(/\$\{?(\w+)\}?/g, (whole, name: string) => {
       const value = this.flags.get(name) ?? this.env.get(name);
@@ -129,7 +129,10 @@ export class Translation {
     );
   }
 
-  /** Shows the inputs with relative paths in another folder. If the image has that folder, each input gets a link of its own. */
+  /**
+   * Symlinks the inputs that have relative paths into another folder. If the image already has that folder, each input is
+   * linked separately.
+   */
   showInputsIn(path: string): void {
     if (this.inputs.every(({ to }) => to.startsWith("mounts/")) || /^\/input\/*$/.test(path)) return;
     const place = shellPath(path);
@@ -139,7 +142,10 @@ export class Translation {
     );
   }
 
-  /** Returns resources for the first kind of GPU, and those others of which as many are asked for. Sizes without a unit are in GB. */
+  /**
+   * Builds the `resources` section. It keeps the first GPU type and any alternatives with the same count. Sizes without a
+   * unit are in GB.
+   */
   resources(
     field: string,
     kinds: readonly Accelerator[],
@@ -155,7 +161,7 @@ export class Translation {
     const [cpu, memory, storage, shm] = [sizes.cpu, sizes.memory, sizes.storage, sizes.shm].map(leastOf);
     const withUnit = (size?: string) => size?.replace(/^[\d.]+$/, "$&GB");
     const mib = (size?: string) => (size === undefined ? 0 : parseMiB(withUnit(size) ?? ""));
-    // Here, shared memory is part of the memory.
+    // In Dekuper, shared memory counts towards the memory limit.
     const memoryMiB = Math.max(mib(memory ?? `${Math.max(8, count * FOR_EACH_GPU.memoryGiB)}`), 2 * mib(shm));
     const amounts = {
       cpu: cpu ?? Math.max(2, count * FOR_EACH_GPU.cpu),
@@ -167,7 +173,7 @@ export class Translation {
     return { ...(count > 0 && { gpu: gpu.length === 1 ? gpu[0] : gpu }), ...amounts, shm: withUnit(shm) };
   }
 
-  /** Returns the fields of a task file. `variables`: the tool's own, as shell text. */
+  /** Returns the translated task file fields. `variables` is shell code that exports the other tool's built-in variables. */
   finish(task: {
     variables: string;
     setup?: string | undefined;
@@ -175,10 +181,10 @@ export class Translation {
     image?: string | undefined;
   }): Fields {
     const { variables, setup = "", run, image } = task;
-    // Dekuper sets some variables itself, and a task file may not. A script may.
+    // A task file's `env` may not override Dekuper's reserved variables, so those are exported in the script instead.
     const own = [...this.env].filter(([name]) => RESERVED_ENV.test(name));
     const env = [...this.env].filter(([name]) => !RESERVED_ENV.test(name));
-    // Both tools have an active environment, into which uv installs.
+    // SkyPilot and dstack provide an active Python environment for uv to install into. Use the system Python in its place.
     if (/\buv pip\b/.test(setup + run) && !/\buv (venv|sync)\b|\bactivate\b/.test(setup + run))
       env.push(["UV_SYSTEM_PYTHON", "1"]);
     const scriptOf = (text: string, first: readonly string[]) =>
@@ -203,7 +209,7 @@ export class Translation {
   }
 }
 
-/** Returns the input for a repository, whose address may have the form `git@host:name`. */
+/** Returns the `git+` input URL for a repository. It also accepts the `git@host:name` form. */
 export const gitAddress = (url: unknown, version: unknown): string =>
   `git+${String(url).replace(/^([\w.-]+@[\w.-]+):/, "ssh://$1/")}${version ? `@${version}` : ""}`;
 
@@ -213,7 +219,7 @@ export const shellPath = (path: string): string =>
     .replace(/(?<=[^/])\/+$/, "")
     .replace(/^(~(?:\/|$))?(.*)$/s, (_, home = "", rest) => home + (rest && quoted(rest)));
 
-/** Returns the lower end of `4+`, `24GB..`, `1..8` or `{ min: 1 }`, and the upper one of `..8`. */
+/** Returns the lower bound of `4+`, `24GB..`, `1..8` or `{ min: 1 }`, or the upper bound if there is no other, as in `..8`. */
 export function leastOf(range: unknown): string | undefined {
   if (isFields(range)) return leastOf(range.min ?? range.max);
   return range == null ? undefined : String(range).replace(/\+$/, "").split("..").find(Boolean)?.trim();

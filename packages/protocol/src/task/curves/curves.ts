@@ -1,20 +1,23 @@
-/** A measured value at a step of the training. That of a training which has diverged is NaN or infinite. */
+/** A metric's value at one training step. It can be NaN or infinite if the training has diverged. */
 export interface MetricPoint {
   readonly step: number;
   readonly value: number;
 }
 
-/** Curves by their names. */
+/** Training curves, keyed by metric name. */
 export type Curves = ReadonlyMap<string, readonly MetricPoint[]>;
 
 export type Figure = readonly [name: string, step: unknown, value: unknown];
 
-/** Sorts figures into curves, in order of appearance. Of a step that occurs twice, the later counts. Leaves out values of other types. */
+/**
+ * Groups samples into curves, in order of first appearance. If a step repeats, the later value wins. Non-numeric samples
+ * are dropped.
+ */
 export function curvesOf(figures: Iterable<Figure>): Curves {
   const curves = new Map<string, Map<number, number>>();
   for (const [name, step, given] of figures) {
     const value = typeof given === "string" ? nonFinite(given) : given;
-    // Names end up on terminals.
+    // Reject control characters, because metric names are printed to terminals.
     if (!Number.isFinite(step) || typeof value !== "number" || !/^\P{C}*$/u.test(name)) continue;
     curves.set(name, (curves.get(name) ?? new Map()).set(step, value));
   }
@@ -26,7 +29,7 @@ export function curvesOf(figures: Iterable<Figure>): Curves {
   );
 }
 
-/** Leaves about `most` points: both ends, and the lowest and the highest of each equal stretch of steps. */
+/** Downsamples a curve to about `most` points. It keeps both ends, and the minimum and maximum of each equal range of steps. */
 export function thinned<Point extends MetricPoint>(points: readonly Point[], most: number): readonly Point[] {
   const [first, last] = [points[0], points.at(-1)];
   if (points.length <= most || first === undefined || last === undefined) return points;
@@ -45,7 +48,7 @@ export function thinned<Point extends MetricPoint>(points: readonly Point[], mos
   return points.filter((point) => kept.has(point));
 }
 
-/** Returns the figures of an object that has a `step`. */
+/** Turns a row such as `{ step: 10, loss: 1.25 }` into one sample per metric. */
 export function figuresIn(row: unknown): Figure[] {
   const { step, ...values } = Object(row) as Record<string, unknown>;
   return Object.entries(values).map(([name, value]) => [name, step, value]);
@@ -63,7 +66,7 @@ export function numberOf(text = ""): number | undefined {
   return Number.isNaN(number) ? nonFinite(text.trim()) : number;
 }
 
-/** Python writes NaN and Infinity into JSON without quotes. They become texts. */
+/** Parses JSON written by Python, whose unquoted NaN and Infinity become strings. Returns `{}` for invalid JSON. */
 export function parsedOrEmpty(json: string): unknown {
   const quoted = (word: string): string => (word.startsWith('"') ? word : `"${word}"`);
   try {

@@ -4,7 +4,10 @@ import { tensorBoardFigures } from "./tensorboard.ts";
 
 const textOf = (file: Uint8Array) => new TextDecoder().decode(file);
 
-/** Files in which libraries keep their curves, the most telling first. Each of Trainer's checkpoints has all curves so far. */
+/**
+ * The metric files that training libraries write, most informative first. Each Hugging Face Trainer checkpoint holds the
+ * full history so far.
+ */
 const SOURCES: readonly { readonly name: RegExp; readonly read: (file: Uint8Array) => Iterable<Figure> }[] = [
   {
     name: /(^|\/)trainer_state\.json$/,
@@ -14,10 +17,13 @@ const SOURCES: readonly { readonly name: RegExp; readonly read: (file: Uint8Arra
   { name: /(^|\/)events\.out\.tfevents\.[^/]*$/, read: tensorBoardFigures },
 ];
 
-/** Tells whether `findCurves` may read a file. */
+/** Tells whether a path is one of the metric files that `findCurves` understands. */
 export const isCurveFile = (path: string): boolean => SOURCES.some(({ name }) => name.test(path));
 
-/** Finds the curve that a user means: by its name, else in another case, else the only one that ends so, as `val/acc` does for `acc`. */
+/**
+ * Finds the curve that a user means: by exact name, then ignoring case, then by a unique suffix, so that `acc` finds
+ * `val/acc`.
+ */
 export function curveNamed(names: Iterable<string>, wanted: string): string | undefined {
   const all = [...names];
   if (all.includes(wanted)) return wanted;
@@ -27,8 +33,9 @@ export function curveNamed(names: Iterable<string>, wanted: string): string | un
 }
 
 /**
- * Returns a run's curves: `own`, those that libraries have written into its output, and those in its log. It reads these in turn,
- * until it has a loss and each metric in `wanted`. `read` gets one of `paths`, and may give no bytes for a file that is too large.
+ * Collects a run's training curves from `own`, then from library metric files in its output, then from its log. It stops
+ * once it has a loss and every metric in `wanted`. `read` is called with one of `paths`, and may return no bytes if the
+ * file is too large.
  */
 export async function findCurves(
   paths: readonly string[],
@@ -52,12 +59,12 @@ export async function findCurves(
   if (isComplete()) return curves;
   const log = await readLog();
   add(logFigures(log, missing()));
-  // Whoever has named a metric that is not there wants to know which are.
+  // A requested metric is missing, so collect all metrics to show the user what is available.
   if (missing().length > 0) add(logFigures(log));
   return curves;
 }
 
-/** Lightning leaves empty what a row has not measured. */
+/** Parses Lightning's metrics.csv, in which a cell is empty if that row did not log the metric. */
 function csvFigures(text: string): Figure[] {
   const [names = [], ...rows] = text.split(/\r?\n/).map((line) => line.split(","));
   return rows.flatMap((cells) =>
@@ -65,7 +72,10 @@ function csvFigures(text: string): Figure[] {
   );
 }
 
-/** Trainer leaves losses that are no number out of its mean, and writes 0. The norm of the gradient shows it. */
+/**
+ * Hugging Face Trainer filters NaN losses out of its mean and logs 0. This restores the NaN wherever the gradient norm is
+ * not finite.
+ */
 function withHiddenLosses(figures: readonly Figure[]): readonly Figure[] {
   const broken = new Set(
     figures.flatMap(([name, step, value]) =>
@@ -79,13 +89,13 @@ function withHiddenLosses(figures: readonly Figure[]): readonly Figure[] {
   ]);
 }
 
-/** Sorts figures into curves, the losses first. */
+/** Groups metric samples into curves for display, with the losses first. */
 export function tidyCurves(figures: readonly Figure[]): Curves {
   const rankOf = (name: string) => (/^(train\W?_?)?loss$/i.test(name) ? 0 : /loss/i.test(name) ? 1 : 2);
   const curves = [...curvesOf(withHiddenLosses(figures))].filter(
     ([name]) => !/(^|\/)(epoch|hp_metric|global_step)$/.test(name),
   );
-  // Trainer ends with a single mean, which is no curve.
+  // Sort single points last, such as the overall mean that Hugging Face Trainer logs at the end.
   const isPoint = (points: readonly unknown[]) => Number(points.length === 1);
   return new Map(
     curves.sort(

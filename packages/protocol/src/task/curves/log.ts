@@ -2,30 +2,33 @@ import { type Figure, type MetricPoint, numberOf, thinned } from "./curves.ts";
 
 const DECIMAL = String.raw`\d+\.\d+(?:e[-+]?\d+)?|\d+e[-+]?\d+|(?:nan|inf(?:inity)?)\b`;
 const DATA_SET = "(train|val|eval|test)[a-z]{0,8}";
-/** Its second group is the number of all steps, as in `step 10/5000`. */
+/** Matches a step counter such as `step 10/5000`, capturing the current step and the optional total. */
 const STEP =
   /(?<![a-z])(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d+)(?![.\d])(?: ?(?:\/|of) ?(\d+)(?![.,\d]))?/i;
-/** Trainer leaves losses that are no number out of its mean, and prints 0. */
+/** Hugging Face Trainer filters out NaN losses and prints 0, so only the gradient norm reveals them. */
 const BROKEN_GRADIENT = /grad_norm['"]? ?[:=] ?['"]?(nan|inf)/i;
-/** Characters to search in each line. */
+/** Only this many characters of each log line are searched. */
 const MAX_LINE_LENGTH = 1_000;
 
-/** A line that reports on the training. Other lines, such as those of an installer, have numbers too. */
+/** Matches lines that report training progress, to exclude other lines with numbers, such as an installer's. */
 const REPORT = /loss|epoch|step|iter/i;
-/** Any name with a number. A whole number needs `:` or `=` before it. Dates, versions and `3/10` are none. */
+/** Matches a name followed by a number. Integers need a `:` or `=` before them. Dates, versions and `3/10` do not match. */
 const PAIR = new RegExp(
   String.raw`(?<![\w/.@-])(?:${DATA_SET} )?([a-z][\w/@.-]{0,39})['"]?(?: ?[:=] {0,4}['"[]?(?:tensor\()?(-?(?:${DECIMAL}|\d+))| {1,5}(-?(?:${DECIMAL})))(?![\d/-]|[.,:]\d)`,
   "gi",
 );
-/** Losses have their own pattern, counters are no metrics, and the rest is prose. */
+/** Names to skip when discovering metrics: losses (which have their own pattern), counters and common English words. */
 const NO_METRIC = new RegExp(
   `^((${DATA_SET}[_/])?loss|(global_)?(step|iter(ation)?)s?|it|epochs?|batch|rank|worker|in|at|to|of|is|for|from|by|after|with|and|than)$`,
   "i",
 );
-/** Maximum number of curves that nobody has asked for by name. */
+/** Maximum number of automatically discovered curves. */
 const MAX_FOUND = 64;
 
-/** Matches `acc 0.9`, `'val_acc': 0.9` or `acc=tensor(0.9)`. Its groups are the data set and the value. */
+/**
+ * Builds a pattern for one metric, as in `acc 0.9`, `'val_acc': 0.9` or `acc=tensor(0.9)`. It captures the data split and
+ * the value.
+ */
 function patternOf(name: string, value: string): RegExp {
   const words = name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/[ _/]/g, "[ _/]");
   return new RegExp(
@@ -38,9 +41,9 @@ const LOSS = patternOf("loss", DECIMAL);
 const nameOf = (dataSet: string | undefined, metric: string): string =>
   dataSet === undefined ? metric : `${dataSet.toLowerCase()}_${metric}`;
 
-/** One metric of a log. */
+/** Accumulates the values of one metric from log lines. */
 class Curve {
-  /** `step` counts the values, and `named` is the last step that their lines have named. */
+  /** In each point, `step` is a running count of the values, and `named` is the latest step number printed with them. */
   #points: (MetricPoint & { readonly named: number })[] = [];
   #withSteps = 0;
   #stride = 1;
@@ -49,7 +52,7 @@ class Curve {
   add(value: number, named: number | undefined, most: number): void {
     const { step: count = 0, named: before = 0 } = this.#points.at(-1) ?? {};
     if (named !== undefined && ++this.#withSteps === 2) this.#stride = Math.max(1, named - before);
-    // After a restart, steps fall back to a checkpoint. Those of each epoch fall back to the beginning.
+    // Detect per-epoch counters, which reset to the beginning. A restart only goes back to a checkpoint.
     this.#beginsAgain ||= named !== undefined && named < before && named <= this.#stride;
     this.#points.push({ step: count + 1, named: named ?? before, value });
     if (this.#points.length > 2 * most) this.#points = [...thinned(this.#points, most)];
@@ -65,22 +68,28 @@ class Curve {
   }
 }
 
-/** Finds metrics in the lines of a log, such as `iter 10: loss 3.25, lr=3e-4`. If the lines name no rising steps, it counts them. */
+/**
+ * Extracts metrics from log lines such as `iter 10: loss 3.25, lr=3e-4`. If the lines have no increasing step numbers, it
+ * numbers the values itself.
+ */
 export class LogCurves {
-  /** The newest line with a loss that names its step and the number of all steps. */
+  /** The training progress, from the latest line that has a loss, a step and a step total. */
   progress: { readonly step: number; readonly total: number } | undefined;
   readonly #patterns: readonly (readonly [metric: string, RegExp])[] | undefined;
   readonly #most: number;
   readonly #losses = new Map<string, Curve>();
   readonly #others = new Map<string, Curve>();
 
-  /** `wanted`: the metrics besides the losses. Default: all. Beyond twice `most` points, a curve is thinned. */
+  /**
+   * `wanted` lists the metrics to extract besides losses, by default all. A curve with over twice `most` points is
+   * downsampled.
+   */
   constructor(wanted?: readonly string[], most = Number.POSITIVE_INFINITY) {
     this.#patterns = wanted?.map((name) => [name, patternOf(name, `${DECIMAL}|\\d+`)]);
     this.#most = most;
   }
 
-  /** Takes the next line, which has no colours. */
+  /** Processes the next log line, which must be free of ANSI colour codes. */
   read(whole: string): void {
     const line = whole.slice(0, MAX_LINE_LENGTH);
     if (this.#patterns === undefined && !REPORT.test(line)) return;
@@ -103,7 +112,7 @@ export class LogCurves {
     for (const [name, text] of this.#othersIn(line)) add(this.#others, name, numberOf(text) as number);
   }
 
-  /** A name that nobody has asked for needs two values, because a script prints its settings once. */
+  /** Returns all samples. A discovered metric needs at least two values, because a number printed once is probably a setting. */
   figures(): Figure[] {
     const others = [...this.#others]
       .filter(([name]) => !this.#losses.has(name.toLowerCase()))
@@ -122,7 +131,7 @@ export class LogCurves {
     }
   }
 
-  /** Names that have come only once make room. */
+  /** Tells whether a metric can be tracked. At the limit, it evicts a metric that has appeared only once. */
   #hasRoomFor(name: string): boolean {
     if (this.#others.has(name) || this.#others.size < MAX_FOUND) return true;
     for (const [other, curve] of this.#others) if (curve.isPoint) return this.#others.delete(other);
@@ -130,7 +139,7 @@ export class LogCurves {
   }
 }
 
-/** Finds the losses in a log, and the metrics in `wanted`. Default: all. */
+/** Extracts the losses and the `wanted` metrics from a log. Without `wanted`, it extracts all metrics. */
 export function logFigures(log: string, wanted?: readonly string[]): Figure[] {
   const curves = new LogCurves(wanted);
   for (const line of log.split(/[\r\n]/)) curves.read(line);

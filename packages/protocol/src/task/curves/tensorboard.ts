@@ -1,10 +1,10 @@
 import type { Figure } from "./curves.ts";
 
-/** A record has its length and a checksum before it, and a checksum behind it. */
+/** TFRecord framing: a length and a checksum precede each record, and another checksum follows it. */
 const [HEAD_BYTES, TAIL_BYTES] = [12, 4];
 const [FLOAT, DOUBLE] = [1, 2];
 
-/** Reads the scalars of a file of TensorBoard events. It may end in the middle of one. */
+/** Reads the scalars from a TensorBoard event file. A truncated last record is ignored. */
 export function* tensorBoardFigures(file: Uint8Array): Generator<Figure> {
   for (let at = 0; at + HEAD_BYTES <= file.length; ) {
     const end = at + HEAD_BYTES + viewOf(file).getUint32(at, true);
@@ -18,7 +18,7 @@ export function* tensorBoardFigures(file: Uint8Array): Generator<Figure> {
   }
 }
 
-/** TensorProto { 1: dtype, 4: tensor_content, 5: float_val, 6: double_val } */
+/** Reads a summary's `simple_value`, or else its TensorProto { 1: dtype, 4: tensor_content, 5: float_val, 6: double_val }. */
 function scalarOf(value: Fields): number | undefined {
   const [tensor = []] = messagesAt(value, 8);
   const type = numberAt(tensor, 1) ?? FLOAT;
@@ -27,7 +27,7 @@ function scalarOf(value: Fields): number | undefined {
   return type === DOUBLE && bytes?.length === 8 ? viewOf(bytes).getFloat64(0, true) : undefined;
 }
 
-/** The fields of a protobuf message, with their numbers. */
+/** A protobuf message as pairs of field number and value. */
 type Fields = readonly (readonly [number, number | Uint8Array])[];
 
 function fieldsOf(message: Uint8Array): Fields {
