@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { jsonPieces, parseLongJson } from "../src/sealed/long-json.ts";
+import { parseLongJson, stringifyInPieces } from "../src/sealed/long-json.ts";
 import { byPath } from "../src/sealed/path.ts";
 
 const parse = (text: string, most = 1e6) => parseLongJson(Buffer.from(text), most);
@@ -22,7 +22,7 @@ describe("long JSON", () => {
       "]",
     ]) {
       const text = JSON.stringify(value);
-      assert.equal([...jsonPieces(value)].join(""), text);
+      assert.equal([...stringifyInPieces(value)].join(""), text);
       assert.deepEqual(parse(text), JSON.parse(text));
       assert.deepEqual(parse(JSON.stringify(value, null, 1)), JSON.parse(text));
     }

@@ -31,7 +31,7 @@ import {
   WorkerSession,
   whoMustUpgrade,
 } from "../src/index.ts";
-import { releasedChannels, releasedErrorCodes } from "../src/released/shapes.ts";
+import { legacyChannelShapes, legacyErrorCodes } from "../src/released/shapes.ts";
 import { deployment, spec } from "./builders.ts";
 
 const account = privateKeyToAccount(`0x${"42".repeat(32)}`);
@@ -185,16 +185,16 @@ describe("a peer of release 0.1.0", () => {
     for (const code of Object.keys(catalogue) as (keyof typeof catalogue)[]) {
       const { failure } = json(encodeFailure(new DekuperError(code, "Why."), released));
       assert.deepEqual(failure, {
-        code: releasedErrorCodes.has(code) ? code : "WRONG_STATE",
+        code: legacyErrorCodes.has(code) ? code : "WRONG_STATE",
         message: "Why.",
       });
     }
-    assert.equal(releasedErrorCodes.size, 51);
+    assert.equal(legacyErrorCodes.size, 51);
   });
 
   it("finds all of its channels", () => {
     assert.deepEqual(
-      Object.keys(releasedChannels).filter((kind) => !(kind in channels)),
+      Object.keys(legacyChannelShapes).filter((kind) => !(kind in channels)),
       [],
     );
   });

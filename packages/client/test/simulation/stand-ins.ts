@@ -3,9 +3,13 @@ import { hash } from "node:crypto";
 import type { Order, Quote, SealedPart } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { DekuperError } from "../../../protocol/src/base/errors.ts";
-import { HEAD_BYTES, OVERHEAD_BYTES, VERSION } from "../../../protocol/src/sealed/part-format.ts";
+import {
+  CHUNK_FORMAT_VERSION,
+  HEADER_BYTES,
+  OVERHEAD_BYTES,
+} from "../../../protocol/src/sealed/part-format.ts";
 
-const TAG = new Uint8Array(OVERHEAD_BYTES - HEAD_BYTES);
+const TAG = new Uint8Array(OVERHEAD_BYTES - HEADER_BYTES);
 
 const digestOf = (data: string | Uint8Array): Hex => `0x${hash("sha256", data)}`;
 
@@ -36,7 +40,11 @@ export class TaskKey {
 
   constructor(seed: Uint8Array, salt: Hex) {
     [this.#seed, this.salt] = [seed, salt];
-    this.#head = Buffer.concat([Uint8Array.of(VERSION), Buffer.from(salt.slice(2), "hex"), seed]);
+    this.#head = Buffer.concat([
+      Uint8Array.of(CHUNK_FORMAT_VERSION),
+      Buffer.from(salt.slice(2), "hex"),
+      seed,
+    ]);
   }
 
   reveal(): Uint8Array {
@@ -57,7 +65,8 @@ export class TaskKey {
   }
 
   openNow(sealed: Uint8Array): Uint8Array {
-    if (this.#head.equals(sealed.subarray(0, HEAD_BYTES))) return sealed.subarray(HEAD_BYTES, -TAG.length);
+    if (this.#head.equals(sealed.subarray(0, HEADER_BYTES)))
+      return sealed.subarray(HEADER_BYTES, -TAG.length);
     throw new DekuperError("BLOB_CORRUPT", "A sealed part cannot be used: another key has sealed it.");
   }
 }

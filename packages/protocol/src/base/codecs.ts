@@ -11,10 +11,10 @@ export const address = z.codec(
 );
 
 /** 32 bytes as lower-case hex. */
-export const hex32 = hexOf(32);
+export const hex32 = hexBytes(32);
 
 /** Returns a codec for exactly `bytes` bytes in lower-case hex. */
-export function hexOf(bytes: number) {
+export function hexBytes(bytes: number) {
   return z.codec(
     z.string().regex(new RegExp(`^0x[0-9a-f]{${bytes * 2}}$`), `expected 0x and ${bytes * 2} hex digits`),
     z.custom<Hex>(),
@@ -60,6 +60,6 @@ export function openEnum<const Name extends string>(names: readonly Name[]) {
 }
 
 /** An object schema that preserves unknown fields, for data that is hashed. Its TypeScript type lists only the known fields. */
-export function keepingUnknown<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape> {
+export function passthroughObject<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape> {
   return z.looseObject(shape) as unknown as z.ZodObject<Shape>;
 }

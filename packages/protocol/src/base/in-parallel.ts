@@ -4,7 +4,7 @@ export async function inParallel<Item>(
   most: number,
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
-  const left = each(items); // a failing loop closes this iterator, which ends the other loops
+  const left = toGenerator(items); // a failing loop closes this iterator, which ends the other loops
   const lane = async () => {
     for (const item of left) await work(item);
   };
@@ -13,6 +13,6 @@ export async function inParallel<Item>(
   if (failure !== undefined) throw failure.reason;
 }
 
-function* each<Item>(items: Iterable<Item>): Generator<Item> {
+function* toGenerator<Item>(items: Iterable<Item>): Generator<Item> {
   yield* items;
 }

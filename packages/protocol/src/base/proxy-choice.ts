@@ -9,8 +9,8 @@ export function proxyVariablesOf(env: Env): Record<string, string> | undefined {
   if (!secure && !plain) return undefined;
   const others = env.no_proxy || env.NO_PROXY || "";
   return {
-    ...(secure && { HTTPS_PROXY: urlOf(secure, "HTTPS_PROXY") }),
-    ...(plain && { HTTP_PROXY: urlOf(plain, "HTTP_PROXY") }),
+    ...(secure && { HTTPS_PROXY: normalizeProxyUrl(secure, "HTTPS_PROXY") }),
+    ...(plain && { HTTP_PROXY: normalizeProxyUrl(plain, "HTTP_PROXY") }),
     NO_PROXY:
       others.trim() === "*"
         ? "*"
@@ -18,7 +18,7 @@ export function proxyVariablesOf(env: Env): Record<string, string> | undefined {
   };
 }
 
-function urlOf(proxy: string, key: string): string {
+function normalizeProxyUrl(proxy: string, key: string): string {
   const url = proxy.includes("://") ? proxy : `http://${proxy}`;
   if (URL.canParse(url) && !/%(?![0-9a-f]{2})/i.test(url)) return url;
   // The message leaves the value out, because it may hold a password.
@@ -34,14 +34,16 @@ export function proxyFor(host: string, port: number, env: Env, isPlain = false):
   const named = isPlain ? HTTP_PROXY : (HTTPS_PROXY ?? HTTP_PROXY);
   if (named === undefined || !/^https?:/i.test(named)) return undefined;
   const exceptions = NO_PROXY.toLowerCase().split(/[,\s]+/);
-  return exceptions.some((entry) => covers(entry, host.toLowerCase(), port)) ? undefined : new URL(named);
+  return exceptions.some((entry) => matchesNoProxyEntry(entry, host.toLowerCase(), port))
+    ? undefined
+    : new URL(named);
 }
 
 /**
  * Matches a `NO_PROXY` entry: `*`, an IPv4 CIDR block, or a domain (including subdomains) or IP address with an optional
  * port.
  */
-function covers(entry: string, host: string, port: number): boolean {
+function matchesNoProxyEntry(entry: string, host: string, port: number): boolean {
   const [, block, length] = /^([\d.]+)\/(\d+)$/.exec(entry) ?? [];
   if (block !== undefined) {
     const networkOf = (address: string) =>

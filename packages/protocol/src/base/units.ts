@@ -10,19 +10,19 @@ import { DekuperError } from "./errors.ts";
 /** Maximum number of workers of a task. */
 export const MAX_WORKERS = 512;
 
-const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
-const SIZES = "kmgt";
-const SIZE = /^(\d+(?:\.\d+)?)\s*([kmgt])i?(?:b|bytes?)?\s*(?:\+|\.\.)?$/i;
-const TIME =
+const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
+const SIZE_UNIT_LETTERS = "kmgt";
+const SIZE_PATTERN = /^(\d+(?:\.\d+)?)\s*([kmgt])i?(?:b|bytes?)?\s*(?:\+|\.\.)?$/i;
+const DURATION_TERM_PATTERN =
   /(\d+(?:\.\d+)?)\s*(s|m|h|d|w|secs?|seconds?|mins?|minutes?|hrs?|hours?|days?|weeks?)(?![a-z])/gi;
 /** Slurm's `days-hours:minutes:seconds`. */
-const CLOCK = /^(?:(\d+)-)?(\d+):(\d\d):(\d\d)$/;
+const SLURM_DURATION_PATTERN = /^(?:(\d+)-)?(\d+):(\d\d):(\d\d)$/;
 /** Matches an amount of money: an optional `$`, the number, and an optional currency symbol. */
 export const AMOUNT = /^(\$)?\s*(\d+(?:\.\d+)?)\s*(\$|[A-Za-z][A-Za-z0-9.]*)?$/;
 /** A number without a unit that is at least this large must be bytes. */
-const LEAST_COUNTED = 1e8;
+const MIN_UNITLESS_BYTES = 1e8;
 /** Maximum length of a quantity, in characters. */
-const MAX_LENGTH = 100;
+const MAX_QUANTITY_LENGTH = 100;
 
 /** Parses a size such as `64Gi`, `64GB` or `64g` into MiB, rounded up. See `parseBytes`. */
 export function parseMiB(text: string): number {
@@ -36,21 +36,22 @@ export function parseMiB(text: string): number {
  */
 export function parseBytes(text: string): number {
   const got = text.trim();
-  const [, digits, unit = ""] = (got.length <= MAX_LENGTH && SIZE.exec(got)) || [];
-  const isCounted = isBare(got) && Number(got) >= LEAST_COUNTED;
+  const [, digits, unit = ""] = (got.length <= MAX_QUANTITY_LENGTH && SIZE_PATTERN.exec(got)) || [];
+  const isCounted = isUnitlessNumber(got) && Number(got) >= MIN_UNITLESS_BYTES;
   const bytes = isCounted
     ? Number(got)
-    : Math.ceil(Number(digits) * 1024 ** (SIZES.indexOf(unit.toLowerCase()) + 1));
+    : Math.ceil(Number(digits) * 1024 ** (SIZE_UNIT_LETTERS.indexOf(unit.toLowerCase()) + 1));
   if (Number.isSafeInteger(bytes) && bytes > 0) return bytes;
-  throw unreadable(text, isBare(got) ? `a unit, such as ${got}Gi` : "a size such as 500Mi or 64Gi");
+  throw unreadable(text, isUnitlessNumber(got) ? `a unit, such as ${got}Gi` : "a size such as 500Mi or 64Gi");
 }
 
 /** Parses a duration such as `90m`, `1h30m`, `1.5 hours`, `1 day` or `12:30:00` into seconds, rounded up. */
 export function parseSeconds(text: string): number {
   const got = text.trim();
-  const seconds = got.length > MAX_LENGTH ? Number.NaN : (clockSeconds(got) ?? wordSeconds(got));
+  const seconds =
+    got.length > MAX_QUANTITY_LENGTH ? Number.NaN : (parseSlurmDuration(got) ?? parseDurationTerms(got));
   if (Number.isSafeInteger(seconds) && seconds > 0) return seconds;
-  const isTime = isBare(got) && Number(got) > 0;
+  const isTime = isUnitlessNumber(got) && Number(got) > 0;
   throw unreadable(
     text,
     isTime ? `a unit: ${got}s, ${got}m or ${got}h` : "a duration such as 90s, 30m, 6h or 1h30m",
@@ -89,7 +90,7 @@ export function parseProviders(text: string | number): { fewest: number; most?: 
  */
 export function parseAmount(text: string | number, token: { symbol: string; decimals: number }): bigint {
   const [, sign, digits, symbol = sign] = AMOUNT.exec(String(text).trim()) ?? [];
-  if (digits === undefined || digits.length > MAX_LENGTH)
+  if (digits === undefined || digits.length > MAX_QUANTITY_LENGTH)
     throw unreadable(String(text), `an amount such as 40 ${token.symbol}`);
   const isDollars = /^(\$|usd|dollars?)$/i.test(symbol ?? "") && /usd/i.test(token.symbol);
   if (symbol !== undefined && !isDollars && symbol.toLowerCase() !== token.symbol.toLowerCase())
@@ -129,24 +130,24 @@ export function formatMiB(mib: number | bigint): string {
   return count % 1024n === 0n && count > 0n ? `${count / 1024n}Gi` : `${count}Mi`;
 }
 
-function clockSeconds(text: string): number | undefined {
-  const match = CLOCK.exec(text);
+function parseSlurmDuration(text: string): number | undefined {
+  const match = SLURM_DURATION_PATTERN.exec(text);
   if (match === null) return undefined;
   const [days = 0, hours = 0, minutes = 0, seconds = 0] = match.slice(1).map((part) => Number(part ?? 0));
   return days * 86_400 + hours * 3600 + minutes * 60 + seconds;
 }
 
 /** Adds up terms such as `1h 30 min`, in seconds. Returns NaN if the text contains anything else. */
-function wordSeconds(text: string): number {
-  if (text.replace(TIME, "").replace(/\band\b|[\s,]/gi, "") !== "") return Number.NaN;
-  const parts = [...text.matchAll(TIME)];
+function parseDurationTerms(text: string): number {
+  if (text.replace(DURATION_TERM_PATTERN, "").replace(/\band\b|[\s,]/gi, "") !== "") return Number.NaN;
+  const parts = [...text.matchAll(DURATION_TERM_PATTERN)];
   const seconds = parts.map(
-    ([, digits, unit = ""]) => Number(digits) * (SECONDS[unit.charAt(0).toLowerCase()] ?? 0),
+    ([, digits, unit = ""]) => Number(digits) * (SECONDS_PER_UNIT[unit.charAt(0).toLowerCase()] ?? 0),
   );
   return Math.ceil(seconds.reduce((sum, part) => sum + part, 0));
 }
 
-const isBare = (text: string) => /^\d+(\.\d+)?$/.test(text);
+const isUnitlessNumber = (text: string) => /^\d+(\.\d+)?$/.test(text);
 
 /** The error for an unreadable quantity. `expected` completes "expected ...". */
 export function unreadable(got: string, expected: string): DekuperError {

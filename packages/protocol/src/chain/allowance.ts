@@ -17,8 +17,8 @@ import { demoDollarAbi } from "../abi/demoDollar.ts";
 import type { Deployment } from "./deployment.ts";
 
 /** Calldata per multicall batch, in bytes. A deployless call can return only 24 KiB, which is about 150 numbers. */
-const CALL_BYTES = 3_600;
-const ADDRESSES = 2n ** 160n;
+const MULTICALL_BATCH_BYTES = 3_600;
+const ADDRESS_SPACE_SIZE = 2n ** 160n;
 
 /** Reads many numbers from contracts, about a hundred with each `eth_call`. Throws viem's errors. */
 export async function readNumbers(
@@ -27,7 +27,12 @@ export async function readNumbers(
   blockNumber?: bigint,
 ): Promise<bigint[]> {
   if (contracts.length === 0) return [];
-  const how = { deployless: true, allowFailure: false, batchSize: CALL_BYTES, blockNumber } as const;
+  const how = {
+    deployless: true,
+    allowFailure: false,
+    batchSize: MULTICALL_BATCH_BYTES,
+    blockNumber,
+  } as const;
   return (await client.multicall({ contracts, ...how })) as bigint[];
 }
 
@@ -55,7 +60,7 @@ export async function isOpenAllowance(
     client,
     parents.map((parent) => ({ ...token, functionName: "allowance", args: [parent, voucher] })),
   );
-  const closers = approvals.filter((value) => value > 0n && value < ADDRESSES);
+  const closers = approvals.filter((value) => value > 0n && value < ADDRESS_SPACE_SIZE);
   const permits = await readNumbers(
     client,
     closers.map((closer) => ({

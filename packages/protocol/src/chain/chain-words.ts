@@ -35,7 +35,7 @@ export function explorerUrl({ chain }: NamedChain, kind: "address" | "tx", id: H
 
 /** Formats a balance in wei as `9.9876 ETH`, rounded down. Small balances show two significant digits. */
 export function formatCoin(wei: bigint, network: NamedChain): string {
-  const step = stepOf(wei) < 10n ** 14n ? stepOf(wei) : 10n ** 14n;
+  const step = roundingStepOf(wei) < 10n ** 14n ? roundingStepOf(wei) : 10n ** 14n;
   return `${formatEther((wei / step) * step)} ${coinSymbol(network)}`;
 }
 
@@ -46,11 +46,11 @@ export function formatCoinNeeded(wei: bigint, network: NamedChain): string {
 
 /** Returns the amount that `formatCoinNeeded` shows, in wei. */
 export function roundCoinUp(wei: bigint): bigint {
-  const step = stepOf(wei);
+  const step = roundingStepOf(wei);
   return ((wei + step - 1n) / step) * step;
 }
 
-const stepOf = (wei: bigint): bigint => 10n ** BigInt(Math.max(0, String(wei).length - 2));
+const roundingStepOf = (wei: bigint): bigint => 10n ** BigInt(Math.max(0, String(wei).length - 2));
 
 /** Returns a hint such as `Send 0.02 ETH to 0x… on Sepolia.` */
 export function sendCoinWords(wei: bigint, to: Address, network: NamedChain): string {
@@ -58,7 +58,7 @@ export function sendCoinWords(wei: bigint, to: Address, network: NamedChain): st
 }
 
 /** An account's native coin balance and the amount that it needs, both in wei. */
-export interface CoinLack {
+export interface GasShortfall {
   readonly account: Address;
   readonly has: bigint;
   readonly needs: bigint;
@@ -68,7 +68,12 @@ export interface CoinLack {
  * Creates an `INSUFFICIENT_GAS` error. `what` completes "needs 1 ETH to ...". The hint asks for 25% extra, because fees
  * fluctuate.
  */
-export function lacksCoin(network: NamedChain, what: string, lack: CoinLack, cause?: unknown): DekuperError {
+export function lacksCoin(
+  network: NamedChain,
+  what: string,
+  lack: GasShortfall,
+  cause?: unknown,
+): DekuperError {
   const { account, has, needs } = lack;
   const missing = (needs > has ? needs - has : 0n) + needs / 4n;
   return new DekuperError(

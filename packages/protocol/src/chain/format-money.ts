@@ -6,7 +6,7 @@ export interface Token {
 }
 
 /** The number of decimal places to show. Amounts below one cent show this many significant digits instead. */
-const CENTS = 2;
+const DISPLAY_DECIMALS = 2;
 
 /** Formats a balance in base units as `1,234.50 USDC`, rounded down. */
 export function formatMoney(amount: bigint, token: Token): string {
@@ -15,22 +15,22 @@ export function formatMoney(amount: bigint, token: Token): string {
 
 /** Formats a cost in base units as `1,234.51 USDC`, rounded up. */
 export function formatCost(amount: bigint, token: Token): string {
-  const unit = unitShown(amount, token);
+  const unit = roundingStepOf(amount, token);
   return formatMoney(((amount + unit - 1n) / unit) * unit, token);
 }
 
 /** As `formatMoney`, without the symbol. */
 export function formatNumber(amount: bigint, token: Token): string {
-  const unit = unitShown(amount, token);
+  const unit = roundingStepOf(amount, token);
   const [whole = "0", fraction = ""] = formatUnits((amount / unit) * unit, token.decimals).split(".");
   const grouped = whole.replaceAll(/\B(?=(\d{3})+$)/g, ",");
-  return `${grouped}.${fraction.padEnd(CENTS, "0")}`;
+  return `${grouped}.${fraction.padEnd(DISPLAY_DECIMALS, "0")}`;
 }
 
 /** Returns the value of the last digit that is displayed, in base units. */
-function unitShown(amount: bigint, { decimals }: Token): bigint {
-  const cent = 10n ** BigInt(Math.max(0, decimals - CENTS));
+function roundingStepOf(amount: bigint, { decimals }: Token): bigint {
+  const cent = 10n ** BigInt(Math.max(0, decimals - DISPLAY_DECIMALS));
   const magnitude = amount < 0n ? -amount : amount;
   if (magnitude === 0n || magnitude >= cent) return cent;
-  return 10n ** BigInt(Math.max(0, magnitude.toString().length - CENTS));
+  return 10n ** BigInt(Math.max(0, magnitude.toString().length - DISPLAY_DECIMALS));
 }

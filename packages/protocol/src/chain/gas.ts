@@ -35,7 +35,7 @@ export interface GasPrices extends Fees {
  * An upper bound on the cost of each contract call, measured in new storage slots, which dominate its price.
  * test/chain/gas.slow.test.ts checks these numbers against real receipts.
  */
-const SLOTS = {
+const STORAGE_SLOTS_PER_CALL = {
   /** Assumes one lease, and that this is the first order of both the market and the consumer. */
   createTask: 10n,
   stop: 2n,
@@ -47,30 +47,30 @@ const SLOTS = {
   claim: 3n,
   complete: 6n,
 } as const;
-export type MarketCall = keyof typeof SLOTS;
+export type MarketCall = keyof typeof STORAGE_SLOTS_PER_CALL;
 
 /** A public key that nobody owns. The sample call for gas estimates registers it as a node with an empty offer. */
-const SAMPLE_KEY: Hex = `0x${"01".repeat(64)}`;
-const SAMPLE_NODE: Address = slice(keccak256(SAMPLE_KEY), 12);
-const SAMPLE_SLOTS = 5n;
+const SAMPLE_PUBLIC_KEY: Hex = `0x${"01".repeat(64)}`;
+const SAMPLE_NODE_ADDRESS: Address = slice(keccak256(SAMPLE_PUBLIC_KEY), 12);
+const SAMPLE_CALL_STORAGE_SLOTS = 5n;
 
 /** Every chain of the OP Stack, such as Base, has its `GasPriceOracle` here. Arbitrum's estimates include the L1 fee. */
 const L1_FEE_ORACLE: Address = "0x420000000000000000000000000000000000000F";
 const l1FeeAbi = parseAbi(["function getL1Fee(bytes data) view returns (uint256)"]);
 /** The calldata size of an order with one lease, which is the largest call that a run makes. */
-const CALL_BYTES = 420;
+const ORDER_CALLDATA_BYTES = 420;
 
 /** Node owners are advised to fund enough gas for this many short runs. */
 export const ADVISED_RUNS = 100n;
 /** A consumer or an allowance is given, or advised to get, enough gas money for this many orders. */
 export const ADVISED_ORDERS = 20;
 
-type Reader = Pick<PublicClient, "call" | "estimateContractGas" | "getGasPrice">;
+type GasRpcClient = Pick<PublicClient, "call" | "estimateContractGas" | "getGasPrice">;
 
 /** Reads the current fees in one round trip. Without `data`, it assumes the largest call of a run. Throws viem's errors. */
-export async function readFees(client: Reader, data?: Hex): Promise<Fees> {
+export async function readFees(client: GasRpcClient, data?: Hex): Promise<Fees> {
   // Rollups charge by compressed size, so incompressible random bytes give the worst case.
-  const args = [data ?? bytesToHex(crypto.getRandomValues(new Uint8Array(CALL_BYTES)))] as const;
+  const args = [data ?? bytesToHex(crypto.getRandomValues(new Uint8Array(ORDER_CALLDATA_BYTES)))] as const;
   const [price, { data: answer }] = await Promise.all([
     client.getGasPrice(),
     client.call({ to: L1_FEE_ORACLE, data: encodeFunctionData({ abi: l1FeeAbi, args }) }),
@@ -80,7 +80,7 @@ export async function readFees(client: Reader, data?: Hex): Promise<Fees> {
 
 /** Reads what a market's calls cost, in one round trip. It needs no account. Throws viem's errors. */
 export async function readGasPrices(
-  client: Reader,
+  client: GasRpcClient,
   { nodeRegistry }: Pick<Deployment, "nodeRegistry">,
 ): Promise<GasPrices> {
   const [fees, sample] = await Promise.all([
@@ -89,16 +89,16 @@ export async function readGasPrices(
       address: nodeRegistry,
       abi: nodeRegistryAbi,
       functionName: "register",
-      args: [SAMPLE_KEY, SAMPLE_NODE, "0x"],
-      account: SAMPLE_NODE,
+      args: [SAMPLE_PUBLIC_KEY, SAMPLE_NODE_ADDRESS, "0x"],
+      account: SAMPLE_NODE_ADDRESS,
     }),
   ]);
-  return { ...fees, slotGas: sample / SAMPLE_SLOTS };
+  return { ...fees, slotGas: sample / SAMPLE_CALL_STORAGE_SLOTS };
 }
 
 /** Returns an upper bound on the gas that a call uses. */
 export function gasOf(call: MarketCall, { slotGas }: GasPrices): bigint {
-  return SLOTS[call] * slotGas;
+  return STORAGE_SLOTS_PER_CALL[call] * slotGas;
 }
 
 /**

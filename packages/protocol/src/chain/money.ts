@@ -3,7 +3,7 @@ import type { Resources } from "../task/resources.ts";
 /** The number of decimals that the contracts require of the payment token. */
 export const TOKEN_DECIMALS = 6;
 
-const HOUR = 3600n;
+const SECONDS_PER_HOUR = 3600n;
 
 /** A provider's prices, in token base units per hour. */
 export interface Rates {
@@ -23,10 +23,10 @@ export function rateOf(rates: Rates, need: Pick<Resources, "gpus" | "vCpus">, wo
  * prices of two consecutive periods add up to the price of both together.
  */
 export function worth(ratePerHour: bigint, from: number | bigint, until: number | bigint): bigint {
-  return (ratePerHour * BigInt(until)) / HOUR - (ratePerHour * BigInt(from)) / HOUR;
+  return (ratePerHour * BigInt(until)) / SECONDS_PER_HOUR - (ratePerHour * BigInt(from)) / SECONDS_PER_HOUR;
 }
 
 /** Maximum price of this number of seconds, whenever they begin, in token base units. */
 export function costOf(ratePerHour: bigint, seconds: number): bigint {
-  return (ratePerHour * BigInt(seconds) + HOUR - 1n) / HOUR;
+  return (ratePerHour * BigInt(seconds) + SECONDS_PER_HOUR - 1n) / SECONDS_PER_HOUR;
 }

@@ -62,7 +62,7 @@ export function encodeNodeOffer(offer: NodeOffer, maxBytes = MAX_OFFER_BYTES): H
  * Tolerates offers from newer Dekuper versions: an unknown isolation class counts as the weakest, and unknown destinations
  * are dropped.
  */
-const readOfferSchema = nodeOfferSchema.extend({
+const lenientOfferSchema = nodeOfferSchema.extend({
   isolation: z.string().transform((name) => isolationClasses.find((known) => known === name) ?? "container"),
   network: z
     .array(z.unknown())
@@ -73,7 +73,7 @@ const readOfferSchema = nodeOfferSchema.extend({
 /** Parses an untrusted offer. Returns undefined if it is not valid. */
 export function decodeNodeOffer(offer: Hex): NodeOffer | undefined {
   try {
-    return readOfferSchema.safeParse(parseJson(hexToBytes(offer), "offer")).data;
+    return lenientOfferSchema.safeParse(parseJson(hexToBytes(offer), "offer")).data;
   } catch {
     return undefined;
   }

@@ -71,17 +71,17 @@ const LABEL_BYTES = 32;
 export function hideName(name: string, key: Uint8Array, specDigest: Hex): Hex {
   const bytes = new Uint8Array(LABEL_BYTES);
   new TextEncoder().encodeInto(name, bytes);
-  return bytesToHex(mask(bytes, key, specDigest));
+  return bytesToHex(xorWithKeystream(bytes, key, specDigest));
 }
 
 /** Decrypts a name that `hideName` encrypted. A wrong key yields garbage instead of an error. */
 export function showName(label: Hex, key: Uint8Array, specDigest: Hex): string {
-  const bytes = mask(hexToBytes(label), key, specDigest);
+  const bytes = xorWithKeystream(hexToBytes(label), key, specDigest);
   const end = bytes.indexOf(0);
   return new TextDecoder().decode(end < 0 ? bytes : bytes.subarray(0, end));
 }
 
-function mask(bytes: Uint8Array, key: Uint8Array, specDigest: Hex): Uint8Array {
+function xorWithKeystream(bytes: Uint8Array, key: Uint8Array, specDigest: Hex): Uint8Array {
   const info = new TextEncoder().encode("dekuper label");
   const stream = hkdf(sha256, key, hexToBytes(specDigest), info, LABEL_BYTES);
   return bytes.map((byte, index) => byte ^ (stream[index] ?? 0));

@@ -6,7 +6,7 @@
 import { type Address, type Hex, recoverTypedDataAddress } from "viem";
 import { z } from "zod";
 import { canonicalJson } from "../base/canonical-json.ts";
-import { count, hex32, keepingUnknown, unixSeconds } from "../base/codecs.ts";
+import { count, hex32, passthroughObject, unixSeconds } from "../base/codecs.ts";
 import { type Digest, digestOf } from "../base/digest.ts";
 import { MAX_LEASES } from "./order.ts";
 import { domainOf, type SigningDomain } from "./typed-data.ts";
@@ -37,7 +37,7 @@ export function isKnownOutcome(outcome: string): outcome is KnownOutcome {
  * A node's receipt for a finished run. The chain stores its digest as the lease's `result`, so parsing must preserve
  * unknown fields and outcomes.
  */
-export const resultStatementSchema = keepingUnknown({
+export const resultStatementSchema = passthroughObject({
   taskId: hex32,
   /** The index of the lease among the task's leases. */
   index: count(MAX_LEASES - 1),

@@ -20,12 +20,14 @@ export type RpcFault = "reverted" | "refused" | "busy" | "away";
  * Rate limits are detected by message, because error codes are ambiguous: Infura returns -32005 both for too many requests
  * and for too many logs, and Base's -32016 means "unauthorized" on other RPCs.
  */
-const RATE_LIMIT = /rate.?limit|too many requests|request (limit|rate|count)|per second|\/second|capacity/i;
+const RATE_LIMIT_PATTERN =
+  /rate.?limit|too many requests|request (limit|rate|count)|per second|\/second|capacity/i;
 /** Behind a load balancer, one server may not yet have the block that another has just reported. */
-const LAGGING = /header not found|unknown block|block not found|BlockOutOfRange|beyond current head/i;
+const MISSING_BLOCK_PATTERN =
+  /header not found|unknown block|block not found|BlockOutOfRange|beyond current head/i;
 const TOO_MANY_REQUESTS = 429;
 /** The HTTP statuses with which Alchemy and QuickNode reject a block range for logs. */
-const BAD_REQUEST = [400, 413];
+const BAD_REQUEST_STATUSES = [400, 413];
 
 /** Classifies a viem error as an RPC fault. Returns undefined if the RPC did not cause it. */
 export function rpcFaultOf(error: unknown): RpcFault | undefined {
@@ -33,12 +35,12 @@ export function rpcFaultOf(error: unknown): RpcFault | undefined {
   if (causes.some(isRevert)) return "reverted";
   for (const cause of causes) {
     if (cause instanceof RpcRequestError) {
-      const isLimit = cause.code === TOO_MANY_REQUESTS || RATE_LIMIT.test(cause.details);
-      return isLimit || LAGGING.test(cause.details) ? "busy" : "refused";
+      const isLimit = cause.code === TOO_MANY_REQUESTS || RATE_LIMIT_PATTERN.test(cause.details);
+      return isLimit || MISSING_BLOCK_PATTERN.test(cause.details) ? "busy" : "refused";
     }
     if (cause instanceof HttpRequestError) {
       if (cause.status === TOO_MANY_REQUESTS) return "busy";
-      return BAD_REQUEST.includes(cause.status ?? 0) ? "refused" : "away";
+      return BAD_REQUEST_STATUSES.includes(cause.status ?? 0) ? "refused" : "away";
     }
     if (cause instanceof TimeoutError) return "away";
   }

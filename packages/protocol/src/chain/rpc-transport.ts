@@ -10,23 +10,23 @@ export interface RpcOptions {
   readonly tries: number;
 }
 
-interface Call {
+interface RpcCall {
   readonly method: string;
   readonly params?: unknown;
 }
 
-interface Endpoint {
-  request(call: Call): Promise<unknown>;
+interface RpcEndpoint {
+  request(call: RpcCall): Promise<unknown>;
   /** The end of the cooldown after a failure, as a `Date.now()` timestamp. Until then, other RPCs are tried first. */
   restsUntil: number;
 }
 
 /** Base's and Optimism's public RPCs refuse larger batches. */
 const BATCH_SIZE = 10;
-const FIRST_PAUSE_MS = 200;
-const LONGEST_PAUSE_MS = 4_000;
-const REST_MS = 30_000;
-const KNOWN = /already known|already imported|known transaction|already exists/i;
+const INITIAL_BACKOFF_MS = 200;
+const MAX_BACKOFF_MS = 4_000;
+const FAILURE_COOLDOWN_MS = 30_000;
+const DUPLICATE_TRANSACTION_PATTERN = /already known|already imported|known transaction|already exists/i;
 
 /**
  * Creates the viem transport for clients and daemons. A call goes to the first healthy RPC and fails over to the others.
@@ -34,21 +34,25 @@ const KNOWN = /already known|already imported|known transaction|already exists/i
  */
 export function rpcTransport(urls: readonly string[], options: RpcOptions): Transport {
   const batch = { batchSize: BATCH_SIZE };
-  const endpoints = urls.map((url): Endpoint => {
+  const endpoints = urls.map((url): RpcEndpoint => {
     const { request } = http(url, { batch, retryCount: 0, timeout: options.timeoutMs })({});
     return { request, restsUntil: 0 };
   });
-  const request = (call: Call) => ask(endpoints, call, options);
+  const request = (call: RpcCall) => callWithFailover(endpoints, call, options);
   return () =>
     createTransport({ key: "rpc", name: "RPC", type: "rpc", request: request as never, retryCount: 0 });
 }
 
-async function ask(endpoints: readonly Endpoint[], call: Call, options: RpcOptions): Promise<unknown> {
+async function callWithFailover(
+  endpoints: readonly RpcEndpoint[],
+  call: RpcCall,
+  options: RpcOptions,
+): Promise<unknown> {
   let mayHaveArrived = false;
   let waitedMs = 0;
   for (let round = 1; ; round++) {
     const failed: Partial<Record<"refused" | "busy" | "away", unknown>> = {};
-    for (const endpoint of inOrder(endpoints)) {
+    for (const endpoint of sortHealthyFirst(endpoints)) {
       try {
         return await endpoint.request(call);
       } catch (error) {
@@ -56,17 +60,19 @@ async function ask(endpoints: readonly Endpoint[], call: Call, options: RpcOptio
         if (call.method === "eth_sendRawTransaction" && (fault === "refused" || fault === "reverted")) {
           // "Nonce too low" may mean that this very transaction was mined. Only its receipt can tell, so it must not be signed
           // again.
-          if (mayHaveArrived || KNOWN.test(rpcWordsOf(error))) return keccak256((call.params as [Hex])[0]);
+          if (mayHaveArrived || DUPLICATE_TRANSACTION_PATTERN.test(rpcWordsOf(error)))
+            return keccak256((call.params as [Hex])[0]);
         }
         if (fault === "reverted") throw error;
-        if (fault !== "refused") endpoint.restsUntil = Date.now() + REST_MS;
+        if (fault !== "refused") endpoint.restsUntil = Date.now() + FAILURE_COOLDOWN_MS;
         mayHaveArrived ||= fault === "away";
         failed[fault] ??= error;
       }
     }
     if (failed.refused !== undefined) throw failed.refused;
     // Add jitter, so that calls that were rejected together do not retry together.
-    const pauseMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (round - 1)) * (0.5 + Math.random() / 2);
+    const pauseMs =
+      Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (round - 1)) * (0.5 + Math.random() / 2);
     waitedMs += pauseMs;
     const isOver = failed.busy === undefined ? round >= options.tries : waitedMs > options.patienceMs;
     if (isOver) throw failed.busy ?? failed.away;
@@ -75,7 +81,7 @@ async function ask(endpoints: readonly Endpoint[], call: Call, options: RpcOptio
 }
 
 /** Keeps the configured order, but moves recently failed RPCs to the end. */
-function inOrder(endpoints: readonly Endpoint[]): readonly Endpoint[] {
+function sortHealthyFirst(endpoints: readonly RpcEndpoint[]): readonly RpcEndpoint[] {
   const now = Date.now();
   return endpoints.toSorted((a, b) => Number(a.restsUntil > now) - Number(b.restsUntil > now));
 }

@@ -6,8 +6,8 @@ interface PeerConnection {
   close(): void;
 }
 
-const mended = new WeakSet<PeerConnection>();
-let holders = 0;
+const patchedPrototypes = new WeakSet<PeerConnection>();
+let referenceCount = 0;
 
 /**
  * Patches node-datachannel, takes a reference to it, and returns a function that releases the reference. The last release
@@ -18,10 +18,10 @@ export function holdDataChannels(
   { RTCPeerConnection }: { readonly RTCPeerConnection: { readonly prototype: PeerConnection } },
 ): () => void {
   closeChannelsWithConnection(RTCPeerConnection.prototype);
-  holders++;
+  referenceCount++;
   return () => {
     try {
-      if (--holders === 0) cleanup();
+      if (--referenceCount === 0) cleanup();
     } catch {
       // The library's threads did not exit in time. That is harmless, because they hold no resources.
     }
@@ -30,8 +30,8 @@ export function holdDataChannels(
 
 /** Works around node-datachannel 0.33, where a channel that never opened outlives its connection. */
 function closeChannelsWithConnection(prototype: PeerConnection): void {
-  if (mended.has(prototype)) return;
-  mended.add(prototype);
+  if (patchedPrototypes.has(prototype)) return;
+  patchedPrototypes.add(prototype);
   const { createDataChannel, close } = prototype;
   const channels = new WeakMap<PeerConnection, Set<{ close(): void }>>();
   prototype.createDataChannel = function (label, options) {

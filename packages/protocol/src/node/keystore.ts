@@ -12,14 +12,14 @@ import { Secret } from "./secret.ts";
 const nativeScrypt = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt);
 const nativePbkdf2 = promisify(pbkdf2);
 
-const hex = z.string().regex(/^(?:[0-9a-fA-F]{2})+$/);
-const encrypted = z.object({
+const hexSchema = z.string().regex(/^(?:[0-9a-fA-F]{2})+$/);
+const cipherSchema = z.object({
   cipher: z.literal("aes-128-ctr"),
-  ciphertext: hex,
-  cipherparams: z.object({ iv: hex.length(32) }),
-  mac: hex.length(64),
+  ciphertext: hexSchema,
+  cipherparams: z.object({ iv: hexSchema.length(32) }),
+  mac: hexSchema.length(64),
 });
-const withScrypt = encrypted.extend({
+const scryptCipherSchema = cipherSchema.extend({
   kdf: z.literal("scrypt"),
   // These limits keep a malicious file from using up the memory: it takes n x r x 128 bytes, at most 1 GiB.
   kdfparams: z.object({
@@ -30,16 +30,16 @@ const withScrypt = encrypted.extend({
     r: z.int().min(1).max(8),
     p: z.int().min(1).max(8),
     dklen: z.literal(32),
-    salt: hex,
+    salt: hexSchema,
   }),
 });
-const withPbkdf2 = encrypted.extend({
+const pbkdf2CipherSchema = cipherSchema.extend({
   kdf: z.literal("pbkdf2"),
   kdfparams: z.object({
     c: z.int().min(1).max(10_000_000),
     prf: z.literal("hmac-sha256"),
     dklen: z.literal(32),
-    salt: hex,
+    salt: hexSchema,
   }),
 });
 /** The Web3 Secret Storage format, version 3. The `ox` library does the cryptography, but validates no fields. */
@@ -47,15 +47,15 @@ const keystoreSchema = z.object({
   version: z.literal(3),
   id: z.string().optional(),
   address: z.string().optional(),
-  crypto: z.discriminatedUnion("kdf", [withScrypt, withPbkdf2]),
+  crypto: z.discriminatedUnion("kdf", [scryptCipherSchema, pbkdf2CipherSchema]),
 });
 /** A keystore as Geth and `encryptKeystore` write it. */
 export type Keystore = Omit<z.infer<typeof keystoreSchema>, "crypto"> & {
-  crypto: z.infer<typeof withScrypt>;
+  crypto: z.infer<typeof scryptCipherSchema>;
 };
-type Derivation =
-  | Pick<z.infer<typeof withScrypt>, "kdf" | "kdfparams">
-  | Pick<z.infer<typeof withPbkdf2>, "kdf" | "kdfparams">;
+type KeyDerivation =
+  | Pick<z.infer<typeof scryptCipherSchema>, "kdf" | "kdfparams">
+  | Pick<z.infer<typeof pbkdf2CipherSchema>, "kdf" | "kdfparams">;
 
 /** Geth's "standard" scrypt cost. Tests and throwaway keys on a local network may use a lower cost. */
 export const STANDARD_SCRYPT = { n: 262_144, r: 8, p: 1 } as const;
@@ -70,7 +70,7 @@ export async function encryptKeystore(
   const key = hexToBytes(privateKey.reveal() as Hex, { size: 32 });
   const salt = randomBytes(32).toString("hex");
   const derivation = { kdf: "scrypt", kdfparams: { ...cost, dklen: 32, salt } } as const;
-  const derived = await derive(password.reveal(), derivation);
+  const derived = await deriveKey(password.reveal(), derivation);
   const { id, crypto } = Ox.encrypt(key, derived, { ...derivation, iv: randomBytes(16) });
   // Tools that list keys, and `dekuper node status`, read the address without the password.
   const address = privateKeyToAddress(bytesToHex(key)).slice(2).toLowerCase();
@@ -79,7 +79,7 @@ export async function encryptKeystore(
 
 /** Decrypts a keystore. Throws `KEYSTORE_INVALID` if the format is unsupported or the password is wrong. */
 export async function decryptKeystore(content: unknown, password: Secret): Promise<Secret> {
-  const parsed = keystoreSchema.safeParse(lowerCrypto(content));
+  const parsed = keystoreSchema.safeParse(lowercaseCryptoField(content));
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
     throw new DekuperError("KEYSTORE_INVALID", `The keystore's ${issue?.path.join(".")}: ${issue?.message}.`);
@@ -87,7 +87,7 @@ export async function decryptKeystore(content: unknown, password: Secret): Promi
   const { crypto, id = "" } = parsed.data;
   // Geth takes a password's bytes as they are, and ethers normalises them first.
   for (const spelling of new Set([password.reveal(), password.reveal().normalize("NFKC")])) {
-    const key = tryDecrypt({ version: 3, id, crypto }, await derive(spelling, crypto));
+    const key = tryDecrypt({ version: 3, id, crypto }, await deriveKey(spelling, crypto));
     if (key?.length === 32) return new Secret(bytesToHex(key));
     if (key !== undefined)
       throw new DekuperError(
@@ -117,7 +117,7 @@ export async function readKeystore(path: string, password: Secret): Promise<Secr
 }
 
 /** Renames the `Crypto` field to `crypto`. Some tools capitalize it, as version 1 of the format did. */
-function lowerCrypto(content: unknown): unknown {
+function lowercaseCryptoField(content: unknown): unknown {
   if (typeof content !== "object" || content === null || !("Crypto" in content)) return content;
   const { Crypto, ...rest } = content;
   return { crypto: Crypto, ...rest };
@@ -136,7 +136,7 @@ function tryDecrypt(keystore: Ox.Keystore, derived: Ox.Key): Uint8Array | undefi
  * Derives the key with OpenSSL, off the main thread. In `ox`, `toKey` blocks, and `toKeyAsync` ignores the file's `r` and
  * `p`.
  */
-async function derive(password: string, { kdf, kdfparams }: Derivation): Promise<Ox.Key> {
+async function deriveKey(password: string, { kdf, kdfparams }: KeyDerivation): Promise<Ox.Key> {
   const salt = Buffer.from(kdfparams.salt, "hex");
   if (kdf === "pbkdf2") return bytesToHex(await nativePbkdf2(password, salt, kdfparams.c, 32, "sha256"));
   const { n, r, p } = kdfparams;

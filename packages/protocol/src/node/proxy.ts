@@ -10,7 +10,7 @@ export const proxyEnvOf = (env: Env = process.env): Record<string, string> | und
   proxyVariablesOf(env);
 
 /** The proxy variables that are in effect for this process. */
-let followed: Env | undefined;
+let activeProxyEnv: Env | undefined;
 
 /**
  * Makes `fetch`, `WebSocket` and Node's global HTTP agents honour `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. Does nothing
@@ -19,30 +19,34 @@ let followed: Env | undefined;
 export function useProxy(env: Env = process.env): void {
   const proxyEnv = proxyEnvOf(env);
   const { setGlobalProxyFromEnv } = http as { setGlobalProxyFromEnv?(env: Env): unknown };
-  if (proxyEnv === undefined || setGlobalProxyFromEnv === undefined || isDeepStrictEqual(proxyEnv, followed))
+  if (
+    proxyEnv === undefined ||
+    setGlobalProxyFromEnv === undefined ||
+    isDeepStrictEqual(proxyEnv, activeProxyEnv)
+  )
     return;
   setGlobalProxyFromEnv(proxyEnv);
-  if (followed === undefined) {
+  if (activeProxyEnv === undefined) {
     const { fetch } = globalThis;
     globalThis.fetch = (input, init) =>
       fetch(input, init).catch((error: Error) => {
-        throw namingProxy(error, input instanceof Request ? input.url : `${input}`);
+        throw explainProxyError(error, input instanceof Request ? input.url : `${input}`);
       });
   }
-  followed = proxyEnv;
+  activeProxyEnv = proxyEnv;
 }
 
 /** `fetch` says only "fetch failed". If the proxy is the cause, this returns an error of the same type that names it. */
-function namingProxy(error: Error, address: string): Error {
+function explainProxyError(error: Error, address: string): Error {
   const url = URL.parse(address);
   if (url === null) return error;
   const isPlain = url.protocol === "http:";
   const port = Number(url.port) || (isPlain ? 80 : 443);
-  const proxy = proxyFor(url.hostname, port, followed ?? {}, isPlain);
+  const proxy = proxyFor(url.hostname, port, activeProxyEnv ?? {}, isPlain);
   if (proxy === undefined) return error;
   for (let cause = error?.cause; cause instanceof Error; cause = cause.cause) {
     const { code = "", message } = cause as NodeJS.ErrnoException;
-    const answer = /^Proxy response \((\d+)\)/.exec(message)?.[1] ?? NO_CONNECTION.exec(code)?.[0];
+    const answer = /^Proxy response \((\d+)\)/.exec(message)?.[1] ?? CONNECT_ERROR_PATTERN.exec(code)?.[0];
     if (answer === undefined) continue;
     // Set the message on both, because viem shows the cause's message while other callers show the error's.
     const words = proxyWords(proxy, `${url.hostname}:${port}`, answer);
@@ -53,7 +57,8 @@ function namingProxy(error: Error, address: string): Error {
   return error;
 }
 
-const NO_CONNECTION = /^(ECONNREFUSED|E(HOST|NET)UNREACH|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
+const CONNECT_ERROR_PATTERN =
+  /^(ECONNREFUSED|E(HOST|NET)UNREACH|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 
 /** An agent for HTTPS, and the check to make before each request with it. */
 export interface GuardedAgent {

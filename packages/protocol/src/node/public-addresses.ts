@@ -28,14 +28,14 @@ export const closedAddresses = [
   "3fff::/20", // documentation
 ] as const;
 
-const closed = blocksOf(closedAddresses);
-const global = blocksOf(["2000::/3"]);
+const blockedRanges = toBlockList(closedAddresses);
+const globalUnicastRange = toBlockList(["2000::/3"]);
 
 /** Tells whether an IP address is public, and therefore safe to connect to on behalf of untrusted input. */
 export function isPublicAddress(address: string): boolean {
   const family = isIP(address);
-  if (family === 4) return !closed.check(address, "ipv4");
-  return family === 6 && global.check(address, "ipv6") && !closed.check(address, "ipv6");
+  if (family === 4) return !blockedRanges.check(address, "ipv4");
+  return family === 6 && globalUnicastRange.check(address, "ipv6") && !blockedRanges.check(address, "ipv6");
 }
 
 /**
@@ -57,7 +57,7 @@ export function openLookup(
     });
 }
 
-function blocksOf(prefixes: readonly string[]): BlockList {
+function toBlockList(prefixes: readonly string[]): BlockList {
   const list = new BlockList();
   for (const prefix of prefixes) {
     const [address = "", length] = prefix.split("/");

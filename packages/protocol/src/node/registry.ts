@@ -16,11 +16,11 @@ import { guardedAgent } from "./proxy.ts";
 import { isPublicAddress, openLookup } from "./public-addresses.ts";
 
 /** Maximum size of a manifest or a token response, in bytes. */
-const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
-const TIMEOUT_MS = 15_000;
+const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
+const REQUEST_TIMEOUT_MS = 15_000;
 const MAX_REDIRECTS = 3;
 /** Manifest lists come first, because their digest names the image on every architecture. */
-const ACCEPT = [
+const MANIFEST_ACCEPT_HEADER = [
   "application/vnd.oci.image.index.v1+json",
   "application/vnd.docker.distribution.manifest.list.v2+json",
   "application/vnd.oci.image.manifest.v1+json",
@@ -59,12 +59,19 @@ export async function resolveImage(
     return pinned;
   }
   const { host, name, tag } = parseTag(reference);
-  const answer = await ask(manifestUrl(host, name, tag), "HEAD", reference, fetch, undefined, login);
-  const digest = header(answer, "docker-content-digest");
+  const answer = await fetchWithAuth(
+    manifestUrl(host, name, tag),
+    "HEAD",
+    reference,
+    fetch,
+    undefined,
+    login,
+  );
+  const digest = getHeader(answer, "docker-content-digest");
   if (answer.status === 200 && digest !== undefined && /^sha256:[0-9a-f]{64}$/.test(digest)) {
     return `${host}/${name}@${digest}`;
   }
-  if (isRefusal(answer.status)) {
+  if (isMissingOrPrivate(answer.status)) {
     throw new DekuperError(
       "IMAGE_NOT_FOUND",
       `${host} knows no ${login === undefined ? "public " : ""}image ${name}:${tag} (HTTP ${answer.status}).`,
@@ -91,14 +98,14 @@ export type RegistryImage =
   | { readonly kind: "missing" }
   | { readonly kind: "other-platform" };
 
-const descriptor = z.object({
+const ociDescriptorSchema = z.object({
   digest: z.string().regex(/^sha256:[0-9a-f]{64}$/),
   size: z.int().min(0),
   platform: z.object({ os: z.string(), architecture: z.string() }).optional(),
 });
 const manifestSchema = z.union([
-  z.object({ manifests: z.array(descriptor) }),
-  z.object({ config: descriptor, layers: z.array(descriptor) }),
+  z.object({ manifests: z.array(ociDescriptorSchema) }),
+  z.object({ config: ociDescriptorSchema, layers: z.array(ociDescriptorSchema) }),
 ]);
 type Manifest = z.infer<typeof manifestSchema>;
 
@@ -119,9 +126,13 @@ export async function findImage(
   const path = host === "docker.io" && !name.includes("/") ? `library/${name}` : name;
   let wanted = digest;
   if (isHere) {
-    const answer = await ask(manifestUrl(host, path, digest), "HEAD", reference, fetch, signal).catch(
-      () => undefined,
-    );
+    const answer = await fetchWithAuth(
+      manifestUrl(host, path, digest),
+      "HEAD",
+      reference,
+      fetch,
+      signal,
+    ).catch(() => undefined);
     if (answer?.status === 200) return { kind: "found", bytes: 0 };
   }
   for (const isIndexAllowed of [true, false]) {
@@ -149,7 +160,7 @@ async function isOtherPlatform(
   fetch: RegistryFetch,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  const answer = await ask(config, "GET", reference, fetch, signal).catch(() => undefined);
+  const answer = await fetchWithAuth(config, "GET", reference, fetch, signal).catch(() => undefined);
   const { os = "linux", architecture = "amd64" } =
     tryParseJson<Record<string, unknown>>(answer?.body ?? "") ?? {};
   return os !== "linux" || architecture !== "amd64";
@@ -162,7 +173,7 @@ export async function readImageConfig(
   login?: RegistryLogin,
 ): Promise<string | undefined> {
   const { host, name, digest } = parseImage(reference);
-  const read = async (url: URL) => (await ask(url, "GET", reference, fetch, undefined, login)).body;
+  const read = async (url: URL) => (await fetchWithAuth(url, "GET", reference, fetch, undefined, login)).body;
   const manifest = async (wanted: string) =>
     manifestSchema.parse(JSON.parse(await read(manifestUrl(host, name, wanted))));
   try {
@@ -175,7 +186,7 @@ export async function readImageConfig(
   }
 }
 
-const isAmd64 = ({ platform }: z.infer<typeof descriptor>): boolean =>
+const isAmd64 = ({ platform }: z.infer<typeof ociDescriptorSchema>): boolean =>
   platform?.os === "linux" && platform.architecture === "amd64";
 
 /** Fetches a manifest and verifies its digest. Returns undefined if the image does not exist or is not public. */
@@ -188,20 +199,20 @@ async function readManifest(
 ): Promise<Manifest | undefined> {
   let answer: RegistryAnswer;
   try {
-    answer = await ask(url, "GET", reference, fetch, signal);
+    answer = await fetchWithAuth(url, "GET", reference, fetch, signal);
   } catch (error) {
     if (isDekuperError(error, "IMAGE_NOT_FOUND") && !error.retryable) return undefined;
     throw error;
   }
-  if (isRefusal(answer.status)) return undefined;
-  if (answer.status !== 200) throw unreachable(url, `HTTP ${answer.status}`);
+  if (isMissingOrPrivate(answer.status)) return undefined;
+  if (answer.status !== 200) throw registryUnreachableError(url, `HTTP ${answer.status}`);
   // Verify the digest, so that neither the registry nor a proxy can lie about the image's size.
   if (`sha256:${createHash("sha256").update(answer.body).digest("hex")}` !== digest)
-    throw unreachable(url, "its manifest has another digest");
+    throw registryUnreachableError(url, "its manifest has another digest");
   try {
     return manifestSchema.parse(JSON.parse(answer.body));
   } catch (cause) {
-    throw unreachable(url, "its manifest cannot be read", cause);
+    throw registryUnreachableError(url, "its manifest cannot be read", cause);
   }
 }
 
@@ -211,7 +222,7 @@ function manifestUrl(host: string, name: string, tagOrDigest: string): URL {
 }
 
 /** Requests a manifest, with a token if the registry asks for one. */
-async function ask(
+async function fetchWithAuth(
   url: URL,
   method: "GET" | "HEAD",
   reference: string,
@@ -219,12 +230,14 @@ async function ask(
   signal?: AbortSignal,
   login?: RegistryLogin,
 ): Promise<RegistryAnswer> {
-  const answer = await fetch(url, { accept: ACCEPT }, method, signal);
+  const answer = await fetch(url, { accept: MANIFEST_ACCEPT_HEADER }, method, signal);
   if (answer.status !== 401) return answer;
-  const isBasic = /^Basic /i.test(header(answer, "www-authenticate") ?? "");
+  const isBasic = /^Basic /i.test(getHeader(answer, "www-authenticate") ?? "");
   const authorization =
-    isBasic && login !== undefined ? basic(login) : await bearer(answer, fetch, reference, signal, login);
-  return fetch(url, { accept: ACCEPT, authorization }, method, signal);
+    isBasic && login !== undefined
+      ? basicAuthHeader(login)
+      : await fetchBearerToken(answer, fetch, reference, signal, login);
+  return fetch(url, { accept: MANIFEST_ACCEPT_HEADER, authorization }, method, signal);
 }
 
 /** Returns the host in a reference, or `docker.io` if it has none. */
@@ -233,14 +246,14 @@ export function registryOf(reference: string): string {
 }
 
 /** Docker's token authentication: `WWW-Authenticate: Bearer realm="...",service="...",scope="..."`. */
-async function bearer(
+async function fetchBearerToken(
   refused: RegistryAnswer,
   fetch: RegistryFetch,
   reference: string,
   signal?: AbortSignal,
   login?: RegistryLogin,
 ): Promise<string> {
-  const challenge = header(refused, "www-authenticate") ?? "";
+  const challenge = getHeader(refused, "www-authenticate") ?? "";
   const fields = new Map(
     [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value ?? ""]),
   );
@@ -258,7 +271,7 @@ async function bearer(
     const value = fields.get(key);
     if (value) url.searchParams.set(key, value);
   }
-  const asked = { accept: "application/json", ...(login && { authorization: basic(login) }) };
+  const asked = { accept: "application/json", ...(login && { authorization: basicAuthHeader(login) }) };
   const answer = await fetch(url, asked, "GET", signal);
   try {
     const { token, access_token: access } = JSON.parse(answer.body) as {
@@ -270,10 +283,10 @@ async function bearer(
   } catch {
     throw fail("its token answer is not JSON", true);
   }
-  throw fail(`HTTP ${answer.status}`, !isRefusal(answer.status));
+  throw fail(`HTTP ${answer.status}`, !isMissingOrPrivate(answer.status));
 }
 
-const basic = ({ username, password }: RegistryLogin) =>
+const basicAuthHeader = ({ username, password }: RegistryLogin) =>
   `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
 
 /** Sends HTTPS requests to public addresses only. It resolves the name once and connects to the address that it has checked. */
@@ -284,13 +297,13 @@ export async function fetchPublic(
   signal?: AbortSignal,
   redirects = 0,
 ): Promise<RegistryAnswer> {
-  if (url.protocol !== "https:") throw unreachable(url, "only https is used");
+  if (url.protocol !== "https:") throw registryUnreachableError(url, "only https is used");
   if (isIP(url.hostname.replace(/^\[|\]$/g, "")) !== 0)
-    throw unreachable(url, "address literals are refused");
+    throw registryUnreachableError(url, "address literals are refused");
   const answer = await fetchOnce(url, headers, method, signal);
-  const location = header(answer, "location");
+  const location = getHeader(answer, "location");
   if (![301, 302, 303, 307, 308].includes(answer.status) || location === undefined) return answer;
-  if (redirects >= MAX_REDIRECTS) throw unreachable(url, "too many redirects");
+  if (redirects >= MAX_REDIRECTS) throw registryUnreachableError(url, "too many redirects");
   const next = new URL(location, url);
   const { authorization: _, ...rest } = headers; // a token is only for the host that asked for it
   return fetchPublic(next, next.host === url.host ? headers : rest, method, signal, redirects + 1);
@@ -302,12 +315,14 @@ async function fetchOnce(
   method: "GET" | "HEAD",
   signal?: AbortSignal,
 ): Promise<RegistryAnswer> {
-  const limit = AbortSignal.timeout(TIMEOUT_MS);
+  const limit = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const { promise, resolve, reject } = Promise.withResolvers<RegistryAnswer>();
   const fail = (cause: Error) =>
-    reject(cause instanceof DekuperError ? cause : unreachable(url, cause.message, cause));
+    reject(cause instanceof DekuperError ? cause : registryUnreachableError(url, cause.message, cause));
   const { agent, check } = guardedAgent(lookupPublic);
-  await check(url.hostname).catch((cause: Error) => Promise.reject(unreachable(url, cause.message, cause)));
+  await check(url.hostname).catch((cause: Error) =>
+    Promise.reject(registryUnreachableError(url, cause.message, cause)),
+  );
   const call = request(
     url,
     {
@@ -321,7 +336,7 @@ async function fetchOnce(
       let size = 0;
       answer.on("data", (part: Buffer) => {
         size += part.length;
-        if (size > MAX_ANSWER_BYTES) answer.destroy(new Error(`more than ${MAX_ANSWER_BYTES} bytes`));
+        if (size > MAX_RESPONSE_BYTES) answer.destroy(new Error(`more than ${MAX_RESPONSE_BYTES} bytes`));
         parts.push(part);
       });
       answer.on("error", fail);
@@ -345,16 +360,16 @@ const lookupPublic = openLookup(
 );
 
 /** For images that do not exist, Docker Hub answers 401, and other registries 403. */
-function isRefusal(status: number): boolean {
+function isMissingOrPrivate(status: number): boolean {
   return status === 401 || status === 403 || status === 404;
 }
 
-function header(answer: RegistryAnswer, name: string): string | undefined {
+function getHeader(answer: RegistryAnswer, name: string): string | undefined {
   const value = answer.headers[name];
   return Array.isArray(value) ? value[0] : value;
 }
 
-function unreachable(url: URL, why: string, cause?: unknown): DekuperError {
+function registryUnreachableError(url: URL, why: string, cause?: unknown): DekuperError {
   return new DekuperError("IMAGE_NOT_FOUND", `${url.host} cannot be asked for the image: ${why}.`, {
     details: { host: url.host },
     hint: "Write the image by digest, or check the network.",

@@ -4,16 +4,16 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
 import { openPart } from "../sealed/open-part.ts";
 import {
+  CHUNK_FORMAT_VERSION,
   KEY_BYTES,
   MAX_PART_BYTES,
   NONCE_BYTES,
   OVERHEAD_BYTES,
-  SUBKEYS,
-  VERSION,
+  SUBKEY_NAMES,
 } from "../sealed/part-format.ts";
 
 /** A request to read these file ranges and encrypt them as one chunk. */
-export interface SealWork {
+export interface EncryptRequest {
   readonly seed: Uint8Array;
   readonly salt: Uint8Array;
   readonly pieces: readonly { readonly path: string; readonly offset: number; readonly length: number }[];
@@ -22,32 +22,34 @@ export interface SealWork {
 }
 
 /** A request to decrypt a chunk in place. */
-export interface OpenWork {
+export interface DecryptRequest {
   readonly dataKey: Uint8Array;
   readonly sealed: Uint8Array;
 }
 
 /** The thread's reply. `name` and `plain` are the digests of the ciphertext and the plaintext, in hex without `0x`. */
-export type Sealed =
+export type CryptoThreadReply =
   | { readonly kind: "sealed"; readonly name: string; readonly plain: string; readonly size: number }
   | { readonly kind: "opened" }
   | { readonly kind: "changed" }
   | { readonly kind: "failed"; readonly message: string };
 
 /** How many bytes are encrypted per step, chosen to fit in the CPU cache. */
-const STEP_BYTES = 128 * 1024;
-const plainMemory = Buffer.allocUnsafeSlow(MAX_PART_BYTES);
+const CIPHER_STEP_BYTES = 128 * 1024;
+const plaintextBuffer = Buffer.allocUnsafeSlow(MAX_PART_BYTES);
 
-parentPort?.on("message", (work: SealWork | OpenWork) => parentPort?.postMessage(answerTo(work)));
+parentPort?.on("message", (work: EncryptRequest | DecryptRequest) =>
+  parentPort?.postMessage(handleRequest(work)),
+);
 
-function answerTo(work: SealWork | OpenWork): Sealed {
+function handleRequest(work: EncryptRequest | DecryptRequest): CryptoThreadReply {
   try {
     if ("dataKey" in work) {
       openPart(createDecipheriv, work.dataKey, work.sealed, work.sealed);
       return { kind: "opened" };
     }
-    const plain = read(work.pieces);
-    return plain === undefined ? { kind: "changed" } : seal(plain, work);
+    const plain = readFileRanges(work.pieces);
+    return plain === undefined ? { kind: "changed" } : encryptChunk(plain, work);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return { kind: "changed" };
     return { kind: "failed", message: (error as Error).message };
@@ -55,13 +57,13 @@ function answerTo(work: SealWork | OpenWork): Sealed {
 }
 
 /** Reads the file ranges into the reusable buffer. Returns undefined if a file has shrunk. */
-function read(pieces: SealWork["pieces"]): Buffer | undefined {
+function readFileRanges(pieces: EncryptRequest["pieces"]): Buffer | undefined {
   let filled = 0;
   for (const { path, offset, length } of pieces) {
     const file = openSync(path, "r");
     try {
       for (let at = 0; at < length; ) {
-        const bytes = readSync(file, plainMemory, filled, length - at, offset + at);
+        const bytes = readSync(file, plaintextBuffer, filled, length - at, offset + at);
         if (bytes === 0) return undefined;
         at += bytes;
         filled += bytes;
@@ -70,15 +72,15 @@ function read(pieces: SealWork["pieces"]): Buffer | undefined {
       closeSync(file);
     }
   }
-  return plainMemory.subarray(0, filled);
+  return plaintextBuffer.subarray(0, filled);
 }
 
-function seal(plain: Buffer, { seed, salt, memory }: SealWork): Sealed {
+function encryptChunk(plain: Buffer, { seed, salt, memory }: EncryptRequest): CryptoThreadReply {
   const subkey = (name: string) => Buffer.from(hkdfSync("sha256", seed, salt, name, KEY_BYTES));
   const digest = createHash("sha256").update(plain).digest();
-  const label = createHmac("sha256", subkey(SUBKEYS.labels)).update(digest).digest();
-  const head = Buffer.concat([Buffer.of(VERSION), salt, label]);
-  const cipher = createCipheriv("aes-256-gcm", subkey(SUBKEYS.data), label.subarray(0, NONCE_BYTES));
+  const label = createHmac("sha256", subkey(SUBKEY_NAMES.labels)).update(digest).digest();
+  const head = Buffer.concat([Buffer.of(CHUNK_FORMAT_VERSION), salt, label]);
+  const cipher = createCipheriv("aes-256-gcm", subkey(SUBKEY_NAMES.data), label.subarray(0, NONCE_BYTES));
   cipher.setAAD(head);
   const hash = createHash("sha256");
   let at = 0;
@@ -88,8 +90,8 @@ function seal(plain: Buffer, { seed, salt, memory }: SealWork): Sealed {
     at += bytes.length;
   };
   give(head);
-  for (let from = 0; from < plain.length; from += STEP_BYTES)
-    give(cipher.update(plain.subarray(from, from + STEP_BYTES)));
+  for (let from = 0; from < plain.length; from += CIPHER_STEP_BYTES)
+    give(cipher.update(plain.subarray(from, from + CIPHER_STEP_BYTES)));
   give(cipher.final());
   give(cipher.getAuthTag());
   return {

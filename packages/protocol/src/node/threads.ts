@@ -3,10 +3,10 @@ import { Worker } from "node:worker_threads";
 
 const MAX_THREADS = 4;
 /** An idle thread is terminated after this long. */
-const IDLE_MS = 10_000;
+const IDLE_TIMEOUT_MS = 10_000;
 
 /** A small heap triggers garbage collection sooner, which also frees the thread's discarded buffers. */
-const LIMITS = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
+const HEAP_LIMITS = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
 /** A small pool of worker threads that start on demand and exit when idle. Idle threads do not keep the process alive. */
 export class Threads<Work, Answer> {
@@ -35,7 +35,7 @@ export class Threads<Work, Answer> {
     try {
       signal?.throwIfAborted();
       thread = this.take();
-      const answer = await Promise.race([answerOf<Answer>(thread, work), stop.promise]);
+      const answer = await Promise.race([postAndAwaitReply<Answer>(thread, work), stop.promise]);
       this.rest(thread);
       return answer;
     } catch (error) {
@@ -60,7 +60,7 @@ export class Threads<Work, Answer> {
   private take(): Worker {
     const [first] = this.idle;
     if (first === undefined)
-      return new Worker(this.file, { workerData: this.workerData, resourceLimits: LIMITS });
+      return new Worker(this.file, { workerData: this.workerData, resourceLimits: HEAP_LIMITS });
     const [thread, timer] = first;
     clearTimeout(timer);
     this.idle.delete(thread);
@@ -74,11 +74,11 @@ export class Threads<Work, Answer> {
       this.idle.delete(thread);
       void thread.terminate();
     };
-    this.idle.set(thread, setTimeout(end, IDLE_MS).unref());
+    this.idle.set(thread, setTimeout(end, IDLE_TIMEOUT_MS).unref());
   }
 }
 
-function answerOf<Answer>(thread: Worker, work: unknown): Promise<Answer> {
+function postAndAwaitReply<Answer>(thread: Worker, work: unknown): Promise<Answer> {
   const { promise, resolve, reject } = Promise.withResolvers<Answer>();
   thread.once("message", resolve).once("error", reject);
   thread.postMessage(work);

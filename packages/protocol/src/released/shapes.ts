@@ -4,9 +4,12 @@
  */
 
 /** The allowed fields of an object, or of each object in an array. `true` means that the value passes through unchanged. */
-export type Shape = true | { readonly [field: string]: Shape };
+export type MessageShape = true | { readonly [field: string]: MessageShape };
 
-const fields = (names: string, nested: Readonly<Record<string, Shape>> = {}): Shape => ({
+const shapeWithFields = (
+  names: string,
+  nested: Readonly<Record<string, MessageShape>> = {},
+): MessageShape => ({
   ...Object.fromEntries(
     names
       .split(/\s+/)
@@ -16,88 +19,101 @@ const fields = (names: string, nested: Readonly<Record<string, Shape>> = {}): Sh
   ...nested,
 });
 
-const nothing = fields("");
-const lease = fields("taskId index");
-const refusal = fields("reason needs has");
-const bundle = fields("digest size takenAt");
+const emptyShape = shapeWithFields("");
+const leaseRefShape = shapeWithFields("taskId index");
+const refusalShape = shapeWithFields("reason needs has");
+const bundleShape = shapeWithFields("digest size takenAt");
 
-const envelope = fields(
+const envelopeShape = shapeWithFields(
   "image minWorkers providers minProviders duration inputBytes network workers outputBytes isPrivate",
   {
-    resources: fields("gpus gpuModel vCpus memoryMiB storageMiB shmMiB isolation"),
-    remoteInputs: fields("from to privateBytes"),
+    resources: shapeWithFields("gpus gpuModel vCpus memoryMiB storageMiB shmMiB isolation"),
+    remoteInputs: shapeWithFields("from to privateBytes"),
   },
 );
 
-const status = fields("phase startedAt attempt workers lastLogAt fundedUntil", {
-  checkpoint: bundle,
-  traffic: fields("sent received"),
-  links: fields("site isUp since sent received bytesPerSecond movedAt roundTripMs problem"),
-  output: bundle,
+const statusShape = shapeWithFields("phase startedAt attempt workers lastLogAt fundedUntil", {
+  checkpoint: bundleShape,
+  traffic: shapeWithFields("sent received"),
+  links: shapeWithFields("site isUp since sent received bytesPerSecond movedAt roundTripMs problem"),
+  output: bundleShape,
   // The statement is signed, so no field can be removed from it.
-  result: fields("statement signature deliveryBytes"),
-  left: refusal,
+  result: shapeWithFields("statement signature deliveryBytes"),
+  left: refusalShape,
 });
 
-export const releasedChannels = {
-  hello: { request: fields("consumer signature"), answer: nothing },
+export const legacyChannelShapes = {
+  hello: { request: shapeWithFields("consumer signature"), answer: emptyShape },
   offer: {
-    request: fields("", { envelope }),
-    answer: fields("ratePerHour workers hasImage", {
-      links: fields("door uploadBytesPerSecond"),
-      refused: refusal,
+    request: shapeWithFields("", { envelope: envelopeShape }),
+    answer: shapeWithFields("ratePerHour workers hasImage", {
+      links: shapeWithFields("door uploadBytesPerSecond"),
+      refused: refusalShape,
     }),
   },
   prepare: {
-    request: fields("index", {
-      order: fields("specDigest label duration prepaid"),
-      envelope,
-      inputLinks: fields("from first total query", { files: fields("path size etag signature") }),
+    request: shapeWithFields("index", {
+      order: shapeWithFields("specDigest label duration prepaid"),
+      envelope: envelopeShape,
+      inputLinks: shapeWithFields("from first total query", {
+        files: shapeWithFields("path size etag signature"),
+      }),
     }),
-    answer: fields("isReady doing isQueued isLoading lacksData ratePerHour", {
-      wantsLinks: fields("from first"),
-      refused: refusal,
+    answer: shapeWithFields("isReady doing isQueued isLoading lacksData ratePerHour", {
+      wantsLinks: shapeWithFields("from first"),
+      refused: refusalShape,
     }),
   },
   quote: {
-    request: lease,
-    answer: fields("", { quote: fields("ratePerHour expiry nonce r vs"), refused: refusal }),
+    request: leaseRefShape,
+    answer: shapeWithFields("", {
+      quote: shapeWithFields("ratePerHour expiry nonce r vs"),
+      refused: refusalShape,
+    }),
   },
   start: {
-    request: fields("taskId index key salt spec inputs checkpoint", {
-      members: fields("site node taskId index"),
+    request: shapeWithFields("taskId index key salt spec inputs checkpoint", {
+      members: shapeWithFields("site node taskId index"),
     }),
-    answer: status,
+    answer: statusShape,
   },
-  status: { request: lease, answer: status },
-  stop: { request: lease, answer: status },
-  kept: { request: fields("taskId index checkpoint"), answer: nothing },
-  logs: { request: fields("taskId index rank offset follow"), answer: fields("offset") },
-  parts: { request: fields("tree"), answer: fields("port identity key") },
+  status: { request: leaseRefShape, answer: statusShape },
+  stop: { request: leaseRefShape, answer: statusShape },
+  kept: { request: shapeWithFields("taskId index checkpoint"), answer: emptyShape },
+  logs: { request: shapeWithFields("taskId index rank offset follow"), answer: shapeWithFields("offset") },
+  parts: { request: shapeWithFields("tree"), answer: shapeWithFields("port identity key") },
   copy: {
-    request: fields("taskId index parts", { from: fields("node port identity key") }),
-    answer: nothing,
+    request: shapeWithFields("taskId index parts", { from: shapeWithFields("node port identity key") }),
+    answer: emptyShape,
   },
   shell: {
-    request: fields("taskId index rank command session isAgain", { terminal: fields("columns rows type") }),
-    answer: nothing,
+    request: shapeWithFields("taskId index rank command session isAgain", {
+      terminal: shapeWithFields("columns rows type"),
+    }),
+    answer: emptyShape,
   },
-  dial: { request: fields("taskId index rank port"), answer: nothing },
+  dial: { request: shapeWithFields("taskId index rank port"), answer: emptyShape },
   stats: {
-    request: fields("taskId index rank"),
-    answer: fields("at cpuMs memoryBytes memoryLimitBytes diskBytes", {
-      gpus: fields("name loadPercent memoryBytes memoryLimitBytes"),
+    request: shapeWithFields("taskId index rank"),
+    answer: shapeWithFields("at cpuMs memoryBytes memoryLimitBytes diskBytes", {
+      gpus: shapeWithFields("name loadPercent memoryBytes memoryLimitBytes"),
     }),
   },
-  measure: { request: fields("node"), answer: fields("bytesPerSecond roundTripMs", { refused: refusal }) },
-  link: { request: fields("taskId index", { from: lease }), answer: fields("key door token hasFinished") },
-  put: { request: fields("taskId index digest size"), answer: fields("isThere") },
-  get: { request: fields("digest"), answer: fields("size") },
-} as const satisfies Record<string, { readonly request: Shape; readonly answer: Shape }>;
+  measure: {
+    request: shapeWithFields("node"),
+    answer: shapeWithFields("bytesPerSecond roundTripMs", { refused: refusalShape }),
+  },
+  link: {
+    request: shapeWithFields("taskId index", { from: leaseRefShape }),
+    answer: shapeWithFields("key door token hasFinished"),
+  },
+  put: { request: shapeWithFields("taskId index digest size"), answer: shapeWithFields("isThere") },
+  get: { request: shapeWithFields("digest"), answer: shapeWithFields("size") },
+} as const satisfies Record<string, { readonly request: MessageShape; readonly answer: MessageShape }>;
 
-export const releasedHeartbeat = fields("version node instanceId seq issuedAt freeGpus leases");
+export const legacyHeartbeatShape = shapeWithFields("version node instanceId seq issuedAt freeGpus leases");
 
-export const releasedErrorCodes: ReadonlySet<string> = new Set(
+export const legacyErrorCodes: ReadonlySet<string> = new Set(
   `TASK_FILE_INVALID TASK_FILE_MISSING UNIT_INVALID ENV_MISSING TASK_KEY_INVALID ENV_RESERVED
   INPUT_MISSING INPUT_CHANGED PATH_INVALID IMAGE_INVALID LOGIN_MISSING BUCKET_REFUSED IMAGE_NOT_FOUND
   CONFIG_INVALID USAGE NETWORK_UNKNOWN NETWORK_MISMATCH CONTRACT_MISSING CHAIN_CHANGED RPC_UNAVAILABLE

@@ -5,7 +5,7 @@ export const MAX_TREE_ENTRIES = 2 ** 22;
 /** Maximum total length of all paths and symlink targets, in bytes. */
 export const MAX_TREE_PATH_BYTES = 2 ** 29;
 /** Maximum number of chunks in a tree's index. This is enough for any tree within the entry and path limits. */
-export const MAX_INDEX_PARTS = 256;
+export const MAX_INDEX_CHUNKS = 256;
 
 /**
  * Inputs with more entries than this need the `many-files` feature, because the agent of older Dekuper versions has only

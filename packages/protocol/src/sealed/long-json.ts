@@ -4,23 +4,23 @@
  */
 
 /** Arrays are parsed in batches of this many bytes, and serialized in batches of a fixed number of items. */
-const BATCH_BYTES = 2 ** 20;
-const BATCH_ITEMS = 4_096;
+const PARSE_BATCH_BYTES = 2 ** 20;
+const STRINGIFY_BATCH_ITEMS = 4_096;
 const [QUOTE, COMMA, BACKSLASH, OPEN_LIST, CLOSE_LIST, OPEN, CLOSE] = [34, 44, 92, 91, 93, 123, 125];
 
 /** Yields the text of `JSON.stringify` for plain data, piece by piece. */
-export function* jsonPieces(value: unknown): Generator<string> {
+export function* stringifyInPieces(value: unknown): Generator<string> {
   if (Array.isArray(value)) {
     yield "[";
-    for (let at = 0; at < value.length; at += BATCH_ITEMS)
-      yield (at === 0 ? "" : ",") + JSON.stringify(value.slice(at, at + BATCH_ITEMS)).slice(1, -1);
+    for (let at = 0; at < value.length; at += STRINGIFY_BATCH_ITEMS)
+      yield (at === 0 ? "" : ",") + JSON.stringify(value.slice(at, at + STRINGIFY_BATCH_ITEMS)).slice(1, -1);
     yield "]";
   } else if (typeof value === "object" && value !== null) {
     yield "{";
     const fields = Object.entries(value).filter(([, inner]) => inner !== undefined);
     for (const [at, [name, inner]] of fields.entries()) {
       yield `${at === 0 ? "" : ","}${JSON.stringify(name)}:`;
-      yield* jsonPieces(inner);
+      yield* stringifyInPieces(inner);
     }
     yield "}";
   } else yield JSON.stringify(value);
@@ -56,7 +56,7 @@ export function parseLongJson(bytes: Uint8Array, mostItems: number): unknown {
       [from, depth] = [at + 1, 1];
     } else if (byte === OPEN_LIST || byte === OPEN) depth++;
     else if (byte === COMMA) {
-      if (depth === 1 && at - from >= BATCH_BYTES) takeBatch(at, false);
+      if (depth === 1 && at - from >= PARSE_BATCH_BYTES) takeBatch(at, false);
     } else if ((byte === CLOSE_LIST || byte === CLOSE) && --depth === 0) {
       takeBatch(at, true);
       from = at;

@@ -2,9 +2,9 @@ import { MAX_PART_BYTES } from "./part-format.ts";
 import type { TreeFile } from "./tree.ts";
 
 /** Files of at least this size get chunks of their own. Smaller files are packed together. */
-export const OWN_PARTS_BYTES = 2 ** 20;
+export const LARGE_FILE_BYTES = 2 ** 20;
 /** The minimum chunk size with content-defined chunking. The average chunk is about three times as large. */
-const STEADY_BYTES = 2 ** 19;
+const MIN_CONTENT_DEFINED_CHUNK_BYTES = 2 ** 19;
 
 /** An input file that supports repeated random-access reads. */
 export interface SourceFile
@@ -34,19 +34,26 @@ export interface Piece {
  * Splits files into chunks. With `isSteady`, boundaries are content-defined, so adding or changing a file affects only
  * nearby chunks. Files for different worker ranks never share a chunk.
  */
-export function* packed(files: readonly SourceFile[], isSteady: boolean): Generator<readonly Piece[]> {
-  for (const share of Map.groupBy(files, ({ rank }) => rank).values()) yield* packedShare(share, isSteady);
+export function* packIntoChunks(
+  files: readonly SourceFile[],
+  isSteady: boolean,
+): Generator<readonly Piece[]> {
+  for (const share of Map.groupBy(files, ({ rank }) => rank).values())
+    yield* packFilesOfRank(share, isSteady);
 }
 
-function* packedShare(files: readonly SourceFile[], isSteady: boolean): Generator<readonly Piece[]> {
+function* packFilesOfRank(files: readonly SourceFile[], isSteady: boolean): Generator<readonly Piece[]> {
   let shared: Piece[] = [];
   let filled = 0;
   for (const file of files) {
-    if (file.size >= OWN_PARTS_BYTES) {
+    if (file.size >= LARGE_FILE_BYTES) {
       for (let offset = 0; offset < file.size; offset += MAX_PART_BYTES)
         yield [{ file, offset, length: Math.min(MAX_PART_BYTES, file.size - offset) }];
     } else if (file.size > 0) {
-      if (filled + file.size > MAX_PART_BYTES || (isSteady && filled >= STEADY_BYTES && beginsPart(file))) {
+      if (
+        filled + file.size > MAX_PART_BYTES ||
+        (isSteady && filled >= MIN_CONTENT_DEFINED_CHUNK_BYTES && isChunkBoundary(file))
+      ) {
         yield shared;
         shared = [];
         filled = 0;
@@ -62,9 +69,9 @@ function* packedShare(files: readonly SourceFile[], isSteady: boolean): Generato
  * Content-defined chunking: a hash of the file's path decides whether it starts a chunk, with a probability that grows
  * with its size.
  */
-function beginsPart({ path, size }: SourceFile): boolean {
+function isChunkBoundary({ path, size }: SourceFile): boolean {
   let hash = 0x811c9dc5; // FNV-1a
   for (let at = 0; at < path.length; at++) hash = Math.imul(hash ^ path.charCodeAt(at), 0x01000193);
   const share = (Math.imul(hash ^ (hash >>> 16), 0x85ebca6b) >>> 0) / 2 ** 32;
-  return share < 2 ** Math.round(Math.log2(size)) / (2 * STEADY_BYTES);
+  return share < 2 ** Math.round(Math.log2(size)) / (2 * MIN_CONTENT_DEFINED_CHUNK_BYTES);
 }

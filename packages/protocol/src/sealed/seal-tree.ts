@@ -9,8 +9,8 @@ import { type Address, bytesToHex } from "viem";
 import { type Digest, digestOf } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { inParallel } from "../base/in-parallel.ts";
-import { jsonPieces } from "./long-json.ts";
-import { OWN_PARTS_BYTES, type Piece, packed, type SourceFile } from "./packing.ts";
+import { stringifyInPieces } from "./long-json.ts";
+import { LARGE_FILE_BYTES, type Piece, packIntoChunks, type SourceFile } from "./packing.ts";
 import { OVERHEAD_BYTES } from "./part-format.ts";
 import { PartMemory, type SharedBytes } from "./part-memory.ts";
 import { byPath } from "./path.ts";
@@ -20,9 +20,9 @@ import { encoded, joined, type TreeFile, type TreeIndex } from "./tree.ts";
 export type { Piece, SourceFile };
 
 /** The number of chunks that are read and encrypted concurrently. */
-const AT_ONCE = 4;
+const MAX_CONCURRENT_CHUNKS = 4;
 /** The file system block size that disk usage estimates assume. */
-const BLOCK_BYTES = 4096;
+const DISK_BLOCK_BYTES = 4096;
 
 /** The contents of a folder that is to be encrypted. */
 export interface SourceFolder {
@@ -110,10 +110,10 @@ export class FolderTree {
   readonly shareRoom: number;
   private readonly key: TaskKey;
   readonly folder: SourceFolder;
-  private readonly pack: () => readonly Content[];
+  private readonly pack: () => readonly ContentChunk[];
   private sorted: readonly SourceFile[] | undefined;
-  private packed: readonly Content[] | undefined;
-  private partsByFile: Map<SourceFile | undefined, Content[]> | undefined;
+  private packed: readonly ContentChunk[] | undefined;
+  private partsByFile: Map<SourceFile | undefined, ContentChunk[]> | undefined;
   private tree: Promise<SealedTree> | undefined;
 
   /** `seal` encrypts the file contents. By default, that happens on the calling thread. */
@@ -129,14 +129,17 @@ export class FolderTree {
     this.key = key;
     this.folder = folder;
     this.pack = () =>
-      Array.from(packed(this.files, isSteady), (pieces) => new Content(pieces, seal, holes, memo));
+      Array.from(
+        packIntoChunks(this.files, isSteady),
+        (pieces) => new ContentChunk(pieces, seal, holes, memo),
+      );
     const blocks = new Map<number | undefined, number>([[undefined, folders.length]]);
     const add = (rank: number | undefined, more: number) => blocks.set(rank, (blocks.get(rank) ?? 0) + more);
-    for (const { rank, size, room = size } of files) add(rank, 1 + Math.ceil(room / BLOCK_BYTES));
+    for (const { rank, size, room = size } of files) add(rank, 1 + Math.ceil(room / DISK_BLOCK_BYTES));
     for (const { rank } of links) add(rank, 1);
     const [common = 0, ...shares] = blocks.values();
-    this.shareRoom = Math.max(0, ...shares) * BLOCK_BYTES;
-    this.room = common * BLOCK_BYTES + this.shareRoom;
+    this.shareRoom = Math.max(0, ...shares) * DISK_BLOCK_BYTES;
+    this.room = common * DISK_BLOCK_BYTES + this.shareRoom;
   }
 
   /** The folder's files, sorted by path. */
@@ -150,7 +153,7 @@ export class FolderTree {
     return this.parts;
   }
 
-  private get parts(): readonly Content[] {
+  private get parts(): readonly ContentChunk[] {
     this.packed ??= this.pack();
     return this.packed;
   }
@@ -166,7 +169,7 @@ export class FolderTree {
 
   /** Tells whether a file has chunks of its own, in which case `digestOf` need not read it again. */
   hasOwnParts(file: SourceFile): boolean {
-    return file.size >= OWN_PARTS_BYTES;
+    return file.size >= LARGE_FILE_BYTES;
   }
 
   /** Returns a digest of one file's content. It does not depend on the key, or on the other files. */
@@ -180,7 +183,7 @@ export class FolderTree {
 
   private async seal(signal: AbortSignal | undefined): Promise<SealedTree> {
     const memory = new PartMemory();
-    await inParallel(this.parts, AT_ONCE, async (part) => {
+    await inParallel(this.parts, MAX_CONCURRENT_CHUNKS, async (part) => {
       signal?.throwIfAborted();
       if (part.names === undefined) await memory.lend((room) => part.named(room));
     });
@@ -229,7 +232,7 @@ export class FolderTree {
     const parts = [...contents, ...ends];
     for (const file of index.files) file.mtime = 0;
     const undated = sha256.create();
-    for (const piece of bytesOf({ ...index, parts: plain })) undated.update(piece);
+    for (const piece of streamJsonBytes({ ...index, parts: plain })) undated.update(piece);
     return {
       root: sealed.root,
       parts,
@@ -246,7 +249,7 @@ export function sealTree(key: TaskKey, folder: SourceFolder, seal?: SealPieces):
 }
 
 /** A chunk that holds file contents, as opposed to the tree's index or root. */
-class Content implements UnnamedPart {
+class ContentChunk implements UnnamedPart {
   readonly pieces: readonly Piece[];
   readonly size: number;
   names: PartNames | undefined;
@@ -304,7 +307,7 @@ export async function sealIndex(
   key: TaskKey,
   index: TreeIndex,
 ): Promise<{ readonly root: Digest; readonly parts: readonly SealedPart[] }> {
-  const parts = await sealJoined(key, bytesOf(index));
+  const parts = await encryptStream(key, streamJsonBytes(index));
   const size = index.files.reduce((sum, file) => sum + file.size, 0);
   const names = parts.map(({ name }) => name);
   const root = await key.seal(encoded({ version: 1, index: names, files: index.files.length, size }));
@@ -313,11 +316,11 @@ export async function sealIndex(
 
 /** Encrypts data of any length as a sequence of chunks. */
 export function sealAll(key: TaskKey, plain: Uint8Array): Promise<readonly SealedPart[]> {
-  return sealJoined(key, [plain]);
+  return encryptStream(key, [plain]);
 }
 
 /** Like `sealAll`, for data that arrives in pieces. It yields to the event loop after each chunk. */
-async function sealJoined(key: TaskKey, pieces: Iterable<Uint8Array>): Promise<readonly SealedPart[]> {
+async function encryptStream(key: TaskKey, pieces: Iterable<Uint8Array>): Promise<readonly SealedPart[]> {
   const parts: SealedPart[] = [];
   let waiting: Uint8Array[] = [];
   let room = MAX_PART_BYTES;
@@ -332,18 +335,18 @@ async function sealJoined(key: TaskKey, pieces: Iterable<Uint8Array>): Promise<r
   return [...parts, await key.seal(joined(waiting))];
 }
 
-function* bytesOf(value: unknown): Generator<Uint8Array> {
+function* streamJsonBytes(value: unknown): Generator<Uint8Array> {
   const text = new TextEncoder();
-  for (const piece of jsonPieces(value)) yield text.encode(piece);
+  for (const piece of stringifyInPieces(value)) yield text.encode(piece);
 }
 
 /** Returns a chunk encryptor that runs on the calling thread, which is what browsers use. */
 export const sealerOf =
   (key: TaskKey): SealPieces =>
   async (pieces) =>
-    key.seal(await read(pieces));
+    key.seal(await readFileRanges(pieces));
 
-async function read(pieces: readonly Piece[]): Promise<Uint8Array> {
+async function readFileRanges(pieces: readonly Piece[]): Promise<Uint8Array> {
   const bytes = async ({ file, offset, length }: Piece) => {
     const plain = await file.read(offset, length);
     if (plain.length < length) throw inputChanged([{ file }]);

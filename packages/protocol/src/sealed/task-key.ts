@@ -5,18 +5,18 @@ import type { Digest } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { openPart } from "./open-part.ts";
 import {
-  HEAD_BYTES,
+  CHUNK_FORMAT_VERSION,
+  HEADER_BYTES,
   KEY_BYTES,
   MAX_PART_BYTES,
   NONCE_BYTES,
   OVERHEAD_BYTES,
-  SUBKEYS,
-  VERSION,
+  SUBKEY_NAMES,
 } from "./part-format.ts";
 
 export { MAX_PART_BYTES, MAX_SEALED_BYTES, sealedSize } from "./part-format.ts";
 
-const text = new TextEncoder();
+const textEncoder = new TextEncoder();
 
 type SubtleKey = Awaited<ReturnType<typeof crypto.subtle.importKey>>;
 
@@ -70,17 +70,17 @@ export class TaskKey {
       );
     const { data, labels } = await this.subkeys();
     const digest = await hashOf(plain);
-    const label = new Uint8Array(await crypto.subtle.sign("HMAC", labels, buffer(digest)));
-    const head = Uint8Array.of(VERSION, ...hexToBytes(this.salt), ...label);
+    const label = new Uint8Array(await crypto.subtle.sign("HMAC", labels, toUnsharedBytes(digest)));
+    const head = Uint8Array.of(CHUNK_FORMAT_VERSION, ...hexToBytes(this.salt), ...label);
     const sealed = await crypto.subtle.encrypt(
       { name: "AES-GCM", iv: label.slice(0, NONCE_BYTES), additionalData: head },
       data,
-      buffer(plain),
+      toUnsharedBytes(plain),
     );
-    const bytes = new Uint8Array(HEAD_BYTES + sealed.byteLength);
+    const bytes = new Uint8Array(HEADER_BYTES + sealed.byteLength);
     bytes.set(head);
-    bytes.set(new Uint8Array(sealed), HEAD_BYTES);
-    return { name: await nameOf(bytes), bytes, plain: bytesToHex(digest) };
+    bytes.set(new Uint8Array(sealed), HEADER_BYTES);
+    return { name: await chunkDigest(bytes), bytes, plain: bytesToHex(digest) };
   }
 
   /**
@@ -88,22 +88,22 @@ export class TaskKey {
    * @param memory An optional output buffer. It must be at least as large as `sealed`, and may be the same buffer.
    */
   async open(sealed: Uint8Array, memory?: Uint8Array): Promise<Uint8Array> {
-    if (sealed.length < OVERHEAD_BYTES) throw corrupt("it was cut");
-    if (sealedSalt(sealed) !== this.salt) throw corrupt("it was not sealed under this task's key");
+    if (sealed.length < OVERHEAD_BYTES) throw corruptChunkError("it was cut");
+    if (sealedSalt(sealed) !== this.salt) throw corruptChunkError("it was not sealed under this task's key");
     const { data, rawData } = await this.subkeys();
-    const head = sealed.slice(0, HEAD_BYTES);
+    const head = sealed.slice(0, HEADER_BYTES);
     const iv = head.slice(1 + KEY_BYTES, 1 + KEY_BYTES + NONCE_BYTES);
     try {
-      if (native !== undefined && memory !== undefined)
-        return openPart(native.createDecipheriv, rawData, sealed, memory);
+      if (nodeCrypto !== undefined && memory !== undefined)
+        return openPart(nodeCrypto.createDecipheriv, rawData, sealed, memory);
       const plain = await crypto.subtle.decrypt(
         { name: "AES-GCM", iv, additionalData: head },
         data,
-        buffer(sealed.subarray(HEAD_BYTES)),
+        toUnsharedBytes(sealed.subarray(HEADER_BYTES)),
       );
       return new Uint8Array(plain);
     } catch {
-      throw corrupt("it was changed or cut");
+      throw corruptChunkError("it was changed or cut");
     }
   }
 
@@ -119,12 +119,12 @@ export class TaskKey {
 
   private async derive(): Promise<Subkeys> {
     const derived = (name: string) =>
-      buffer(hkdf(sha256, this.#seed, hexToBytes(this.salt), text.encode(name), KEY_BYTES));
-    const rawData = derived(SUBKEYS.data);
+      toUnsharedBytes(hkdf(sha256, this.#seed, hexToBytes(this.salt), textEncoder.encode(name), KEY_BYTES));
+    const rawData = derived(SUBKEY_NAMES.data);
     const hmac = { name: "HMAC", hash: "SHA-256" };
     const [data, labels] = await Promise.all([
       crypto.subtle.importKey("raw", rawData, "AES-GCM", false, ["encrypt", "decrypt"]),
-      crypto.subtle.importKey("raw", derived(SUBKEYS.labels), hmac, false, ["sign"]),
+      crypto.subtle.importKey("raw", derived(SUBKEY_NAMES.labels), hmac, false, ["sign"]),
     ]);
     return { data, rawData, labels };
   }
@@ -132,31 +132,31 @@ export class TaskKey {
 
 /** Returns the key salt from an encrypted chunk's header, or undefined if the bytes are not such a chunk. */
 export function sealedSalt(part: Uint8Array): Hex | undefined {
-  if (part.length < HEAD_BYTES || part[0] !== VERSION) return undefined;
+  if (part.length < HEADER_BYTES || part[0] !== CHUNK_FORMAT_VERSION) return undefined;
   return bytesToHex(part.subarray(1, 1 + KEY_BYTES));
 }
 
 /** Verifies that a chunk hashes to the digest `name`. Rejects with `BLOB_CORRUPT` otherwise. */
 export async function requireName(name: Digest, bytes: Uint8Array): Promise<void> {
-  if ((await nameOf(bytes)) !== name) throw corrupt(`it is not ${name}`);
+  if ((await chunkDigest(bytes)) !== name) throw corruptChunkError(`it is not ${name}`);
 }
 
-async function nameOf(bytes: Uint8Array): Promise<Digest> {
+async function chunkDigest(bytes: Uint8Array): Promise<Digest> {
   return bytesToHex(await hashOf(bytes));
 }
 
 /** Node's crypto module, if available. WebCrypto copies its input first, which takes as long as the operation itself. */
-const native = globalThis.process?.getBuiltinModule?.("node:crypto");
+const nodeCrypto = globalThis.process?.getBuiltinModule?.("node:crypto");
 async function hashOf(bytes: Uint8Array): Promise<Uint8Array> {
-  if (native !== undefined) return native.createHash("sha256").update(bytes).digest();
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", buffer(bytes)));
+  if (nodeCrypto !== undefined) return nodeCrypto.createHash("sha256").update(bytes).digest();
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", toUnsharedBytes(bytes)));
 }
 
 /** WebCrypto's types require memory that no other thread shares. */
-function buffer(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+function toUnsharedBytes(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   return bytes.buffer instanceof ArrayBuffer ? (bytes as Uint8Array<ArrayBuffer>) : Uint8Array.from(bytes);
 }
 
-function corrupt(why: string): DekuperError {
+function corruptChunkError(why: string): DekuperError {
   return new DekuperError("BLOB_CORRUPT", `A sealed part cannot be used: ${why}.`);
 }

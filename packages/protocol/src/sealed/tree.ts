@@ -11,36 +11,38 @@ import type { Digest } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { newerThanThis } from "../wire/features.ts";
-import { MAX_INDEX_PARTS, MAX_TREE_ENTRIES } from "./limits.ts";
+import { MAX_INDEX_CHUNKS, MAX_TREE_ENTRIES } from "./limits.ts";
 import { parseLongJson } from "./long-json.ts";
 import { pathProblem } from "./path.ts";
 import { MAX_PART_BYTES, type TaskKey } from "./task-key.ts";
 
-const bytes = count(2 ** 53 - 1);
-const mode = count(0o777);
-const path = z.string().refine((text) => pathProblem(text) === undefined, "expected a relative path");
+const byteCountSchema = count(2 ** 53 - 1);
+const fileModeSchema = count(0o777);
+const relativePathSchema = z
+  .string()
+  .refine((text) => pathProblem(text) === undefined, "expected a relative path");
 /** Marks an output entry that came from the task's working folder rather than from /output. */
-const work = z.literal(true).optional();
+const fromWorkdirSchema = z.literal(true).optional();
 /** For an input entry, the rank of the only worker that receives it. */
-const rank = count(MAX_WORKERS - 1).optional();
+const workerRankSchema = count(MAX_WORKERS - 1).optional();
 /** For a volume entry, the version stamp of the snapshot that last changed it. */
-const by = z.string().max(64).optional();
+const changedBySchema = z.string().max(64).optional();
 
 /** A file's entry in a tree's index. */
 const fileSchema = z.object({
-  path,
+  path: relativePathSchema,
   /** Permission bits. */
-  mode,
+  mode: fileModeSchema,
   /** Unix time, milliseconds. */
   mtime: count(2 ** 53 - 1),
-  size: bytes,
+  size: byteCountSchema,
   /** Where the content is stored, as an ordered list of [chunk index, offset in the plaintext, length]. */
   parts: z.array(z.tuple([count(2 ** 32), count(MAX_PART_BYTES), count(MAX_PART_BYTES)])),
-  work,
+  work: fromWorkdirSchema,
   /** The file was open for writing when it was copied. */
   unfinished: z.literal(true).optional(),
-  rank,
-  by,
+  rank: workerRankSchema,
+  by: changedBySchema,
   /** For a file in a volume, a content checksum that does not depend on the encryption key. */
   sum: z.string().max(64).optional(),
 });
@@ -58,9 +60,24 @@ export const skipReasons = [
 
 const entriesSchema = z.object({
   files: z.array(fileSchema),
-  links: z.array(z.object({ path, target: z.string().min(1).max(4096), work, rank, by })),
+  links: z.array(
+    z.object({
+      path: relativePathSchema,
+      target: z.string().min(1).max(4096),
+      work: fromWorkdirSchema,
+      rank: workerRankSchema,
+      by: changedBySchema,
+    }),
+  ),
   /** Empty folders, and folders with a mode other than 0o755. All other folders are implied by the file paths. */
-  folders: z.array(z.object({ path, mode, work, by })),
+  folders: z.array(
+    z.object({
+      path: relativePathSchema,
+      mode: fileModeSchema,
+      work: fromWorkdirSchema,
+      by: changedBySchema,
+    }),
+  ),
 });
 export type TreeEntries = z.output<typeof entriesSchema>;
 
@@ -84,21 +101,21 @@ export type TreeIndex = z.output<typeof indexSchema>;
 const rootSchema = z.object({
   version: z.literal(1),
   /** The digests of the encrypted chunks that hold the index. */
-  index: z.array(hex32).min(1).max(MAX_INDEX_PARTS),
+  index: z.array(hex32).min(1).max(MAX_INDEX_CHUNKS),
   /** The number of files. `size` is their total plaintext size in bytes. */
   files: count(2 ** 53 - 1),
-  size: bytes,
+  size: byteCountSchema,
 });
 export type TreeRoot = z.output<typeof rootSchema>;
 
 /** Maximum number of chunks in a worker's log, of which nodes retain 65 MiB. */
-const MAX_LOG_PARTS = 16;
+const MAX_LOG_CHUNKS = 16;
 
 const bundleSchema = z.object({
   version: z.literal(1),
   /** One entry per worker, by rank. A worker that wrote no files has no `tree`. `log` lists the chunks of its log in order. */
   workers: z
-    .array(z.object({ tree: hex32.optional(), log: z.array(hex32).max(MAX_LOG_PARTS).optional() }))
+    .array(z.object({ tree: hex32.optional(), log: z.array(hex32).max(MAX_LOG_CHUNKS).optional() }))
     .max(MAX_WORKERS),
 });
 /** The data of all workers of a run: a result, the output so far, or a checkpoint. */
@@ -112,29 +129,29 @@ export const loadingSeconds = (size: number): number => size / (10 * 2 ** 20);
 
 /** Reads a tree's root. Throws `BLOB_CORRUPT`. */
 export async function openRoot(key: TaskKey, root: Digest, read: ReadPart): Promise<TreeRoot> {
-  return parsed(rootSchema, jsonOf(await key.open(await read(root))), "root of a tree");
+  return parseOrThrow(rootSchema, tryParseLongJson(await key.open(await read(root))), "root of a tree");
 }
 
 /** Reads and decrypts a tree's index. Throws `BLOB_CORRUPT` if it is invalid or refers to a chunk that is not in the tree. */
 export async function openIndex(key: TaskKey, root: TreeRoot, read: ReadPart): Promise<TreeIndex> {
   const pieces: Uint8Array[] = [];
   for (const name of root.index) pieces.push(await key.open(await read(name)));
-  const index = indexOf(jsonOf(joined(pieces.splice(0))));
+  const index = parseIndex(tryParseLongJson(joined(pieces.splice(0))));
   for (const file of [...index.files, ...(index.shadowed?.files ?? [])]) {
     const size = file.parts.reduce((sum, [, , length]) => sum + length, 0);
     if (size !== file.size || file.parts.some(([part]) => part >= index.parts.length))
-      throw corrupt(`index of a tree: the parts of ${JSON.stringify(file.path)} do not add up`);
+      throw corruptDataError(`index of a tree: the parts of ${JSON.stringify(file.path)} do not add up`);
   }
   return index;
 }
 
 /** Validates an index. File entries are validated in place, so that a list of millions is not held in memory twice. */
-function indexOf(value: unknown): TreeIndex {
+function parseIndex(value: unknown): TreeIndex {
   const { files } = (value ?? {}) as { readonly files?: unknown };
-  if (!Array.isArray(files)) return parsed(indexSchema, value, "index of a tree");
-  const index = parsed(indexSchema, { ...(value as object), files: [] }, "index of a tree");
+  if (!Array.isArray(files)) return parseOrThrow(indexSchema, value, "index of a tree");
+  const index = parseOrThrow(indexSchema, { ...(value as object), files: [] }, "index of a tree");
   for (const [at, file] of files.entries())
-    files[at] = parsed(fileSchema, file, "index of a tree", ["files", at]);
+    files[at] = parseOrThrow(fileSchema, file, "index of a tree", ["files", at]);
   return { ...index, files };
 }
 
@@ -152,7 +169,7 @@ export function sealBundle(key: TaskKey, workers: Bundle["workers"]) {
 
 /** Reads a bundle. Throws `BLOB_CORRUPT`. */
 export async function openBundle(key: TaskKey, sealed: Uint8Array): Promise<Bundle> {
-  return parsed(bundleSchema, jsonOf(await key.open(sealed)), "bundle");
+  return parseOrThrow(bundleSchema, tryParseLongJson(await key.open(sealed)), "bundle");
 }
 
 /** Encodes roots, indexes and bundles as JSON. */
@@ -160,7 +177,7 @@ export function encoded(value: TreeRoot | TreeIndex | Bundle): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
-function parsed<Schema extends z.ZodType>(
+function parseOrThrow<Schema extends z.ZodType>(
   schema: Schema,
   value: unknown,
   what: string,
@@ -170,11 +187,11 @@ function parsed<Schema extends z.ZodType>(
   if (result.success) return result.data;
   if (z.object({ version: z.int().min(2) }).safeParse(value).success) throw newerThanThis(`The ${what}`);
   const issue = result.error.issues[0];
-  throw corrupt(`${what}: ${[...place, ...(issue?.path ?? [])].join(".")}: ${issue?.message}`);
+  throw corruptDataError(`${what}: ${[...place, ...(issue?.path ?? [])].join(".")}: ${issue?.message}`);
 }
 
 /** Returns undefined if the bytes are not JSON. The array limit is doubled because a tree may have more chunks than entries. */
-function jsonOf(bytes: Uint8Array): unknown {
+function tryParseLongJson(bytes: Uint8Array): unknown {
   try {
     return parseLongJson(bytes, 2 * MAX_TREE_ENTRIES);
   } catch {
@@ -187,6 +204,6 @@ export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   return pieces.length === 1 && pieces[0] !== undefined ? pieces[0] : concatBytes(pieces);
 }
 
-function corrupt(why: string): DekuperError {
+function corruptDataError(why: string): DekuperError {
   return new DekuperError("BLOB_CORRUPT", `The task's data cannot be used: ${why}.`);
 }

@@ -3,7 +3,7 @@ import { isMap, isScalar, isSeq, type Pair, Scalar, YAMLMap } from "yaml";
 import { taskFileSchema } from "./task-file.ts";
 
 /** Names that other tools use for our fields. */
-const synonyms: Readonly<Record<string, readonly string[]>> = {
+const fieldSynonyms: Readonly<Record<string, readonly string[]>> = {
   command: ["cmd", "run", "script", "commands"],
   env: ["environment", "envs", "env vars", "variables"],
   inputs: ["input", "files", "workdir"],
@@ -20,36 +20,38 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Fields of other tools that Dekuper does not have, each with advice on what to do instead. */
-const elsewhere: Readonly<Record<string, string>> = {
+const unsupportedFieldHints: Readonly<Record<string, string>> = {
   filemounts: "inputs: [data] uploads files, and the task finds them in /input",
   expose: "`dekuper forward RUN 8888` opens a port of the running task on your machine",
   ports: "`dekuper forward RUN 8888` opens a port of the running task on your machine",
 };
 
 /** Top-level fields that show that a file is for another program. */
-export const strangers: Readonly<Record<string, string>> = {
+export const otherFormatMarkers: Readonly<Record<string, string>> = {
   services: "a file for Docker Compose",
   apiVersion: "a Kubernetes object",
 };
 
 const { resources, output } = taskFileSchema.shape;
-const sections = { resources: resources.shape, output: output.unwrap().shape } as const;
+const sectionSchemas = { resources: resources.shape, output: output.unwrap().shape } as const;
 
 /** Normalizes a field name for comparison, ignoring case, whitespace, `_` and `-`. */
-const plain = (name: string) => name.toLowerCase().replace(/[-_\s]/g, "");
+const normalizeFieldName = (name: string) => name.toLowerCase().replace(/[-_\s]/g, "");
 
 /** Maps each normalized field name or synonym to the field's path. */
-const places = new Map<string, string>([
-  ...Object.entries(synonyms).flatMap(([path, names]) => names.map((name) => [plain(name), path] as const)),
-  ...Object.entries(sections).flatMap(([section, shape]) =>
-    Object.keys(shape).map((name) => [plain(name), `${section}.${name}`] as const),
+const fieldPathsByName = new Map<string, string>([
+  ...Object.entries(fieldSynonyms).flatMap(([path, names]) =>
+    names.map((name) => [normalizeFieldName(name), path] as const),
   ),
-  ...Object.keys(taskFileSchema.shape).map((name) => [plain(name), name] as const),
+  ...Object.entries(sectionSchemas).flatMap(([section, shape]) =>
+    Object.keys(shape).map((name) => [normalizeFieldName(name), `${section}.${name}`] as const),
+  ),
+  ...Object.keys(taskFileSchema.shape).map((name) => [normalizeFieldName(name), name] as const),
 ]);
 
 /** Returns the path of the field that a name stands for, such as `resources.gpu` for `gpus`. */
-export function fieldOf(name: string): string | undefined {
-  return places.get(plain(name));
+export function resolveFieldPath(name: string): string | undefined {
+  return fieldPathsByName.get(normalizeFieldName(name));
 }
 
 /** The names of all top-level fields. */
@@ -60,23 +62,25 @@ const MAX_FIELDS = 100;
 
 /**
  * Tells whether the command is under a key such as `commands`, which in other tools holds script lines. Call it before
- * `placeFields`.
+ * `normalizeFields`.
  */
-export function hasPluralCommand(root: YAMLMap): boolean {
-  return root.items.some((pair) => ["commands", "run", "script"].includes(plain(nameOf(pair))));
+export function hasScriptStyleKey(root: YAMLMap): boolean {
+  return root.items.some((pair) =>
+    ["commands", "run", "script"].includes(normalizeFieldName(keyNameOf(pair))),
+  );
 }
 
 /** Renames and moves fields that have another tool's name or are at the wrong level. */
-export function placeFields(root: YAMLMap): void {
-  for (const section of ["", ...Object.keys(sections)]) {
-    const from = section === "" ? root : joined(root, section);
+export function normalizeFields(root: YAMLMap): void {
+  for (const section of ["", ...Object.keys(sectionSchemas)]) {
+    const from = section === "" ? root : readSectionAsMap(root, section);
     if (!isMap(from)) continue;
     for (const pair of from.items.slice(0, MAX_FIELDS)) {
-      const name = nameOf(pair);
-      const path = fieldOf(name);
+      const name = keyNameOf(pair);
+      const path = resolveFieldPath(name);
       if (path === undefined || path === (section === "" ? name : `${section}.${name}`)) continue;
       const [own = "", parent] = path.split(".").reverse();
-      const to = parent === undefined ? root : sectionOf(root, parent);
+      const to = parent === undefined ? root : getOrCreateSection(root, parent);
       if (to === undefined || (to.has(own) && !(to === from && name === own))) continue;
       from.items.splice(from.items.indexOf(pair), 1);
       if (isScalar(pair.key)) pair.key.value = own;
@@ -86,24 +90,24 @@ export function placeFields(root: YAMLMap): void {
 }
 
 /** Returns a section as a map. A list such as `- gpu: 1`, `- cpu: 4` is merged into one map. */
-function joined(root: YAMLMap, name: string): unknown {
+function readSectionAsMap(root: YAMLMap, name: string): unknown {
   const section = root.get(name);
   if (!isSeq(section) || !section.items.every((item) => isMap(item))) return section;
   const map = new YAMLMap();
   map.items = section.items.flatMap((item) => (isMap(item) ? item.items : []));
   // Do not merge if a field occurs twice, because one value would be lost.
-  if (new Set(map.items.map(nameOf)).size < map.items.length) return section;
+  if (new Set(map.items.map(keyNameOf)).size < map.items.length) return section;
   root.set(name, Object.assign(map, { range: section.range }));
   return map;
 }
 
-function sectionOf(root: YAMLMap, name: string): YAMLMap | undefined {
+function getOrCreateSection(root: YAMLMap, name: string): YAMLMap | undefined {
   if (!root.has(name)) root.add({ key: new Scalar(name), value: new YAMLMap() });
   const section = root.get(name);
   return isMap(section) ? section : undefined;
 }
 
-const nameOf = ({ key }: Pair) => String(isScalar(key) ? key.value : key);
+const keyNameOf = ({ key }: Pair) => String(isScalar(key) ? key.value : key);
 
 /** Names longer than this cannot resemble any field, so they get no spelling suggestion. */
 const MAX_NAME_LENGTH = 64;
@@ -112,13 +116,13 @@ const MAX_NAME_LENGTH = 64;
  * Returns advice for an unknown field: what to use instead, or the most similar field name. Returns undefined if there is
  * none.
  */
-export function adviceFor(name: string): string | undefined {
-  const wanted = plain(name);
-  if (Object.hasOwn(elsewhere, wanted)) return elsewhere[wanted];
+export function unknownFieldHint(name: string): string | undefined {
+  const wanted = normalizeFieldName(name);
+  if (Object.hasOwn(unsupportedFieldHints, wanted)) return unsupportedFieldHints[wanted];
   if (wanted.length > MAX_NAME_LENGTH) return undefined;
   const distance = (known: string) => leven(wanted, known);
-  const [nearest = ""] = [...places.keys()].sort((one, two) => distance(one) - distance(two));
+  const [nearest = ""] = [...fieldPathsByName.keys()].sort((one, two) => distance(one) - distance(two));
   return distance(nearest) <= Math.max(1, wanted.length / 3)
-    ? `did you mean ${places.get(nearest)}?`
+    ? `did you mean ${fieldPathsByName.get(nearest)}?`
     : undefined;
 }

@@ -3,14 +3,14 @@ import { pathProblem } from "../sealed/path.ts";
 import { isRemote } from "../task/remote-inputs.ts";
 
 /** A path below /input, with or without that prefix. */
-const place = z
+const destinationPathSchema = z
   .string()
   .transform((text) => text.replace(/^(\/input(?=\/|$)|\.(?=\/|$))\/*/, "").replace(/(?<!\/)\/+$/, ""))
   .refine(
     (text) => text === "" || pathProblem(text) === undefined,
     "expected a place under /input, such as data/train",
   );
-const patterns = z
+const globPatternsSchema = z
   .union([
     z
       .string()
@@ -20,12 +20,12 @@ const patterns = z
     z.array(z.string().min(1).max(128)).min(1).max(16),
   ])
   .optional();
-const placedInput = z
+const inputObjectSchema = z
   .strictObject({
     from: z.string().min(1),
-    to: place.optional(),
-    include: patterns,
-    exclude: patterns,
+    to: destinationPathSchema.optional(),
+    include: globPatternsSchema,
+    exclude: globPatternsSchema,
     split: z.boolean().optional(),
   })
   .refine(
@@ -42,8 +42,8 @@ export const inputSchema = z.union(
     z
       .string()
       .min(1)
-      .transform((from): z.output<typeof placedInput> => ({ from })),
-    placedInput,
+      .transform((from): z.output<typeof inputObjectSchema> => ({ from })),
+    inputObjectSchema,
   ],
   "expected a path such as data, or { from: data, to: other/name }",
 );

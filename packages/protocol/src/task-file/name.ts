@@ -1,5 +1,5 @@
 /** ASCII replacements for letters that Unicode normalization does not decompose. */
-const SPELLINGS: Readonly<Record<string, string>> = {
+const TRANSLITERATIONS: Readonly<Record<string, string>> = {
   ß: "ss",
   æ: "ae",
   œ: "oe",
@@ -12,12 +12,12 @@ const SPELLINGS: Readonly<Record<string, string>> = {
 };
 
 /** Turns a name into a valid one: `My run_2` becomes `my-run-2`, and `Café` becomes `cafe`. Empty if it has no Latin letter or digit. */
-export function plainName(name: string): string {
+export function slugify(name: string): string {
   return name
     .normalize("NFKD")
     .toLowerCase()
     .replace(/\p{M}/gu, "")
-    .replace(/[^a-z0-9]/g, (other) => SPELLINGS[other] ?? "-")
+    .replace(/[^a-z0-9]/g, (other) => TRANSLITERATIONS[other] ?? "-")
     .replace(/-+/g, "-")
     .replace(/^-|-$/g, "");
 }

@@ -1,27 +1,29 @@
 import { isAlias, isCollection, isMap, isPair, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
 
 /** Maximum depth of lists and maps. A task needs three levels, and the functions that walk a document recurse. */
-const MAX_DEPTH = 32;
+const MAX_YAML_DEPTH = 32;
 /** Maximum number of YAML aliases. It is limited because the YAML library scans all anchors for each alias. */
-const MAX_ALIASES = 256;
+const MAX_YAML_ALIASES = 256;
 
 /** A YAML node that is not allowed in a task file. */
-export interface BadNode {
+export interface InvalidYamlNode {
   readonly node: Node;
   readonly expected: string;
 }
 
 /** Finds a duplicate key, excessive nesting or too many aliases. The YAML library's own duplicate check takes quadratic time. */
-export function findBadNode(root: unknown): BadNode | undefined {
+export function findInvalidYamlNode(root: unknown): InvalidYamlNode | undefined {
   let aliases = 0;
-  const search = (node: unknown, depth: number): BadNode | undefined => {
+  const search = (node: unknown, depth: number): InvalidYamlNode | undefined => {
     if (isPair(node)) {
       if (isCollection(node.key)) return { node: node.key, expected: "quotes around a text with brackets" };
       return search(node.key, depth) ?? search(node.value, depth);
     }
-    if (isAlias(node) && ++aliases > MAX_ALIASES) return { node, expected: `at most ${MAX_ALIASES} aliases` };
+    if (isAlias(node) && ++aliases > MAX_YAML_ALIASES)
+      return { node, expected: `at most ${MAX_YAML_ALIASES} aliases` };
     if (!isCollection(node)) return undefined;
-    if (depth > MAX_DEPTH) return { node, expected: `at most ${MAX_DEPTH} levels of lists and maps` };
+    if (depth > MAX_YAML_DEPTH)
+      return { node, expected: `at most ${MAX_YAML_DEPTH} levels of lists and maps` };
     const keys = new Set<unknown>();
     for (const item of node.items) {
       const key = isMap(node) && isPair(item) && isScalar(item.key) ? item.key : undefined;
@@ -39,7 +41,7 @@ export function findBadNode(root: unknown): BadNode | undefined {
  * Returns a function that finds the node at a path, as `Document.getIn` does, but in constant time. It does not see
  * later changes of a map.
  */
-export function indexOf(root: unknown): (keys: readonly PropertyKey[]) => unknown {
+export function createYamlPathLookup(root: unknown): (keys: readonly PropertyKey[]) => unknown {
   const maps = new Map<YAMLMap, ReadonlyMap<string, unknown>>();
   const childOf = (node: unknown, key: PropertyKey): unknown => {
     if (isSeq(node)) return node.items[Number(key)];

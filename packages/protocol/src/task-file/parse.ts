@@ -7,7 +7,7 @@ export interface ParsedYaml {
   readonly error: YAMLParseError | undefined;
 }
 
-const OPTIONS = {
+const YAML_PARSE_OPTIONS = {
   merge: true,
   logLevel: "error",
   // These features are off because they take quadratic time: they copy the line for each error, compare each key with all
@@ -24,7 +24,7 @@ export function parseYaml(text: string): ParsedYaml {
   const { stackTraceLimit } = Error;
   Reflect.set(Error, "stackTraceLimit", 0);
   try {
-    const documents = [...parseAllDocuments(text, { ...OPTIONS, lineCounter: lines })];
+    const documents = [...parseAllDocuments(text, { ...YAML_PARSE_OPTIONS, lineCounter: lines })];
     return { documents, lines, error: documents.find(({ errors }) => errors.length > 0)?.errors[0] };
   } catch (error) {
     // The parser recurses once per nesting level, so deep nesting overflows the stack.

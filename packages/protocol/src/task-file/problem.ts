@@ -12,18 +12,18 @@ export interface TaskFileProblem {
 }
 
 /** Maximum number of problems in one error. */
-const SHOWN = 5;
+const MAX_SHOWN_PROBLEMS = 5;
 const problemsOfError = new WeakMap<Error, readonly TaskFileProblem[]>();
 
 /** Creates a `TASK_FILE_INVALID` error whose message has one line per problem. */
-export function invalidFile(
+export function invalidTaskFileError(
   fileName: string,
   problems: readonly TaskFileProblem[],
   hint?: string,
 ): DekuperError {
   const sorted = problems.toSorted((one, other) => one.line - other.line);
   const [first] = sorted;
-  const lines = sorted.slice(0, SHOWN).map(({ line, field, got, expected }) => {
+  const lines = sorted.slice(0, MAX_SHOWN_PROBLEMS).map(({ line, field, got, expected }) => {
     const what = expected === "" ? got : `got ${got}, expected ${expected}`;
     return `${fileName}:${line}: ${field === "" ? "" : `${field}: `}${what}`;
   });
@@ -40,7 +40,7 @@ export const taskFileProblemsOf = (error: Error): readonly TaskFileProblem[] | u
   problemsOfError.get(error);
 
 /** Shortens a text to the beginning of its first line. */
-export function shortened(text: string): string {
+export function truncateToFirstLine(text: string): string {
   const [line = ""] = text.split("\n");
   return line.length > 60 || line !== text ? `${line.slice(0, 57)}...` : line;
 }

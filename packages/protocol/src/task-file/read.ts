@@ -8,26 +8,37 @@ import { isMap, isNode, isScalar, isSeq, type Node, visit, YAMLSeq } from "yaml"
 import type { z } from "zod";
 import { DekuperError } from "../base/errors.ts";
 import { locationPrefix, msg } from "../base/message.ts";
-import { adviceFor, fieldNames, hasPluralCommand, placeFields, strangers } from "./fields.ts";
-import { type TaskFileContext, toolOf, translate, withForeignVariables } from "./foreign/translate.ts";
+import {
+  fieldNames,
+  hasScriptStyleKey,
+  normalizeFields,
+  otherFormatMarkers,
+  unknownFieldHint,
+} from "./fields.ts";
+import {
+  detectForeignTool,
+  type TaskFileContext,
+  translateForeignFile,
+  withForeignVariables,
+} from "./foreign/translate.ts";
 import { isListOfLines } from "./lines.ts";
-import { plainName } from "./name.ts";
-import { indexOf } from "./nodes.ts";
-import { invalidFile, shortened, type TaskFileProblem } from "./problem.ts";
+import { slugify } from "./name.ts";
+import { createYamlPathLookup } from "./nodes.ts";
+import { invalidTaskFileError, type TaskFileProblem, truncateToFirstLine } from "./problem.ts";
 import { type TaskFile, taskFileSchema } from "./task-file.ts";
-import { readVariables, requireVariableNames } from "./variables.ts";
+import { normalizeEnv, validateVariableNames } from "./variables.ts";
 import { readYaml, type YamlFile } from "./yaml.ts";
 
-type Keys = readonly PropertyKey[];
+type KeyPath = readonly PropertyKey[];
 
 /** Fields whose values stay exactly as written, so that `3.10` does not become a number. */
-const TEXTS = ["name", "image", "command", "env", "setup", "only", "never", "region"];
-const GPU = ["resources", "gpu"];
-const TASK = "a task, such as { image: python:3.13, command: python3 train.py, duration: 6h }";
+const VERBATIM_FIELDS = ["name", "image", "command", "env", "setup", "only", "never", "region"];
+const GPU_FIELD_PATH = ["resources", "gpu"];
+const EXPECTED_TASK_TEXT = "a task, such as { image: python:3.13, command: python3 train.py, duration: 6h }";
 /** Maximum rounds of type coercion. One value may need several: `inputs: a` first becomes a list, and then a list of inputs. */
-const REPAIRS = 4;
+const MAX_COERCION_ROUNDS = 4;
 /** Maximum number of problems to describe. An error shows the first few of them. */
-const DESCRIBED = 100;
+const MAX_DESCRIBED_PROBLEMS = 100;
 
 /**
  * Reads a task.yaml. If the meaning is clear, it also accepts what YAML or the schema would refuse. Throws
@@ -41,12 +52,15 @@ export function parseTaskFile(
   context: TaskFileContext = {},
 ): TaskFile {
   const yaml = readYaml(text, fileName);
-  const tool = toolOf(yaml.root);
-  if (tool === undefined) return withForeignVariables(readOwn(yaml, fileName, name, context));
-  const { fields, translated } = translate(tool, yaml.text, fileName, context);
+  const tool = detectForeignTool(yaml.root);
+  if (tool === undefined) return withForeignVariables(parseNativeTaskFile(yaml, fileName, name, context));
+  const { fields, translated } = translateForeignFile(tool, yaml.text, fileName, context);
   const own = readYaml(JSON.stringify(fields), fileName);
   // Report line numbers from the original file, not from its translation.
-  return { ...readOwn({ ...own, lineOf: (keys) => yaml.lineOf(keys) }, fileName, name, {}), translated };
+  return {
+    ...parseNativeTaskFile({ ...own, lineOf: (keys) => yaml.lineOf(keys) }, fileName, name, {}),
+    translated,
+  };
 }
 
 /**
@@ -55,44 +69,56 @@ export function parseTaskFile(
  */
 export function taskDocumentOf(text: string): YamlFile["document"] | undefined {
   const { document, root } = readYaml(text, "task.yaml");
-  if (toolOf(root) !== undefined) return undefined;
-  const isPlural = hasPluralCommand(root);
-  placeFields(root);
-  for (const field of TEXTS) keepSources(root.get(field, true));
+  if (detectForeignTool(root) !== undefined) return undefined;
+  const isPlural = hasScriptStyleKey(root);
+  normalizeFields(root);
+  for (const field of VERBATIM_FIELDS) restoreSourceText(root.get(field, true));
   const command = root.get("command");
   if (isPlural && isSeq(command))
-    root.set("command", document.createNode(withLines({ command: command.toJSON().map(String) }).command));
+    root.set(
+      "command",
+      document.createNode(joinCommandLines({ command: command.toJSON().map(String) }).command),
+    );
   return document;
 }
 
-function readOwn(yaml: YamlFile, fileName: string, name: string, { duration }: TaskFileContext): TaskFile {
+function parseNativeTaskFile(
+  yaml: YamlFile,
+  fileName: string,
+  name: string,
+  { duration }: TaskFileContext,
+): TaskFile {
   const { document, root, lineOf } = yaml;
-  for (const [field, got] of Object.entries(strangers))
+  for (const [field, got] of Object.entries(otherFormatMarkers))
     if (root.has(field))
-      throw invalidFile(fileName, [{ line: lineOf([field]), field: "", got, expected: TASK }]);
-  const isPlural = hasPluralCommand(root);
-  placeFields(root);
+      throw invalidTaskFileError(fileName, [
+        { line: lineOf([field]), field: "", got, expected: EXPECTED_TASK_TEXT },
+      ]);
+  const isPlural = hasScriptStyleKey(root);
+  normalizeFields(root);
   if (duration !== undefined && (isMap(root.get("resources")) || !root.has("resources")))
     document.setIn(["resources", "duration"], duration);
-  for (const field of TEXTS) keepSources(root.get(field, true));
-  keepSources(isSeq(root.getIn(GPU)) && root.getIn(GPU));
-  readVariables(yaml, fileName);
-  nameTask(yaml, name);
+  for (const field of VERBATIM_FIELDS) restoreSourceText(root.get(field, true));
+  restoreSourceText(isSeq(root.getIn(GPU_FIELD_PATH)) && root.getIn(GPU_FIELD_PATH));
+  normalizeEnv(yaml, fileName);
+  normalizeTaskName(yaml, name);
   for (let round = 0; ; round++) {
     const value: unknown = asPlainValue(yaml, fileName);
     const { data, error } = taskFileSchema.safeParse(value);
     if (data !== undefined) {
       // The schema drops a variable named `__proto__`.
-      requireVariableNames(value as TaskFile, yaml, fileName);
-      return isPlural ? withLines(data) : data;
+      validateVariableNames(value as TaskFile, yaml, fileName);
+      return isPlural ? joinCommandLines(data) : data;
     }
-    const nodeAt = indexOf(root);
-    const isBetter = error.issues.map((issue) => repair(document, nodeAt(issue.path), issue)).includes(true);
-    if (isBetter && round < REPAIRS) continue;
+    const nodeAt = createYamlPathLookup(root);
+    const isBetter = error.issues
+      .map((issue) => coerceValue(document, nodeAt(issue.path), issue))
+      .includes(true);
+    if (isBetter && round < MAX_COERCION_ROUNDS) continue;
     const isFieldUnknown = error.issues.some(({ code }) => code === "unrecognized_keys");
-    throw invalidFile(
+    throw invalidTaskFileError(
       fileName,
-      error.issues.slice(0, DESCRIBED).flatMap((issue) => problemsOf(yaml, issue)),
+      error.issues.slice(0, MAX_DESCRIBED_PROBLEMS).flatMap((issue) => issueToProblems(yaml, issue)),
       isFieldUnknown
         ? `A task file has these fields: ${fieldNames.join(", ")}. A newer release of Dekuper may know others: upgrade it if the file was written for one.`
         : undefined,
@@ -104,7 +130,7 @@ function readOwn(yaml: YamlFile, fileName: string, name: string, { duration }: T
  * Joins a command list into a script if only its key, such as `commands`, shows that the items are lines rather than
  * arguments.
  */
-function withLines<File extends Pick<TaskFile, "command">>(file: File): File {
+function joinCommandLines<File extends Pick<TaskFile, "command">>(file: File): File {
   const { command } = file;
   if (!Array.isArray(command) || isListOfLines(command) || !isListOfLines(command, true)) return file;
   return { ...file, command: ["set -e", ...command].join("\n") };
@@ -115,7 +141,7 @@ export function withLine(error: DekuperError, text: string, fileName: string): D
   const { field, line: known } = error.details;
   if (typeof field !== "string" || known !== undefined) return error;
   const { root, lineOf } = readYaml(text, fileName);
-  placeFields(root);
+  normalizeFields(root);
   const line = lineOf(field.split("."));
   const {
     code,
@@ -132,15 +158,15 @@ function asPlainValue({ document }: YamlFile, fileName: string): unknown {
   try {
     return document.toJS({ maxAliasCount: 10 });
   } catch (error) {
-    const got = shortened(error instanceof Error ? error.message : String(error));
-    throw invalidFile(fileName, [
+    const got = truncateToFirstLine(error instanceof Error ? error.message : String(error));
+    throw invalidTaskFileError(fileName, [
       { line: 1, field: "", got, expected: "quotes around a text that begins with *" },
     ]);
   }
 }
 
 /** Turns numbers and other values back into strings, exactly as written. */
-function keepSources(node: unknown): void {
+function restoreSourceText(node: unknown): void {
   if (!isNode(node)) return;
   visit(node, {
     Scalar: (key, scalar) => {
@@ -150,18 +176,18 @@ function keepSources(node: unknown): void {
 }
 
 /** Gives the task a valid name. */
-function nameTask({ root }: YamlFile, otherwise: string): void {
+function normalizeTaskName({ root }: YamlFile, otherwise: string): void {
   const node = root.get("name", true);
   const given = isScalar(node) && node.value !== null ? String(node.value) : otherwise;
-  const name = plainName(given);
+  const name = slugify(given);
   if (isScalar(node)) node.value = name || given;
   else if (node === undefined) root.set("name", name || "task");
 }
 
 /** Converts a value to the type that the schema asks for, if possible. */
-function repair(document: YamlFile["document"], node: unknown, issue: z.core.$ZodIssue): boolean {
+function coerceValue(document: YamlFile["document"], node: unknown, issue: z.core.$ZodIssue): boolean {
   if (!isNode(node) || issue.path.length === 0) return false;
-  const types = typesIn(issue);
+  const types = expectedTypesOf(issue);
   if (isScalar(node) && node.value !== null) {
     const { value, source } = node;
     if (typeof value !== "string" && types.includes("string")) node.value = source ?? String(value);
@@ -169,7 +195,7 @@ function repair(document: YamlFile["document"], node: unknown, issue: z.core.$Zo
       node.value = /^\s*\d+(\.\d+)?\s*$/.test(value) ? Number(value) : value;
     if (node.value !== value) return true;
   }
-  if (!types.includes("array") || isSeq(node) || isEmpty(node)) return false;
+  if (!types.includes("array") || isSeq(node) || isNullScalar(node)) return false;
   const list = new YAMLSeq<Node>();
   list.items.push(node);
   document.setIn(issue.path, Object.assign(list, { range: node.range }));
@@ -177,20 +203,20 @@ function repair(document: YamlFile["document"], node: unknown, issue: z.core.$Zo
 }
 
 /** Returns the types that the schema would have accepted in place of the invalid value. */
-function typesIn(issue: z.core.$ZodIssue): string[] {
+function expectedTypesOf(issue: z.core.$ZodIssue): string[] {
   if (issue.code === "invalid_type") return [issue.expected];
   if (issue.code !== "invalid_union") return [];
-  return issue.errors.flat().flatMap((inner) => (inner.path.length === 0 ? typesIn(inner) : []));
+  return issue.errors.flat().flatMap((inner) => (inner.path.length === 0 ? expectedTypesOf(inner) : []));
 }
 
-function problemsOf({ document, lineOf }: YamlFile, issue: z.core.$ZodIssue): TaskFileProblem[] {
+function issueToProblems({ document, lineOf }: YamlFile, issue: z.core.$ZodIssue): TaskFileProblem[] {
   if (issue.code === "unrecognized_keys")
-    return issue.keys.slice(0, DESCRIBED).map((key) => {
+    return issue.keys.slice(0, MAX_DESCRIBED_PROBLEMS).map((key) => {
       const keys = [...issue.path, key];
       return {
         line: lineOf(keys),
-        field: shortened(keys.join(".")),
-        got: ["there is no such field", adviceFor(key)].filter(Boolean).join("; "),
+        field: truncateToFirstLine(keys.join(".")),
+        got: ["there is no such field", unknownFieldHint(key)].filter(Boolean).join("; "),
         expected: "",
       };
     });
@@ -200,19 +226,19 @@ function problemsOf({ document, lineOf }: YamlFile, issue: z.core.$ZodIssue): Ta
     .replace(/^expected /, "")
     .replace(/^one of (.*)/, (_, names: string) => names.replaceAll('"', "").replaceAll("|", ", "));
   return [
-    { line: lineOf(issue.path), field: issue.path.join("."), got: wordsOf(node, issue.path), expected },
+    { line: lineOf(issue.path), field: issue.path.join("."), got: describeValue(node, issue.path), expected },
   ];
 }
 
-const isEmpty = (node: unknown) => isScalar(node) && node.value === null;
+const isNullScalar = (node: unknown) => isScalar(node) && node.value === null;
 
 /** Formats a value for an error message. Values under `env` are hidden, because they may be secret. */
-function wordsOf(node: unknown, [section]: Keys): string {
-  if (node === undefined || isEmpty(node)) return "nothing";
+function describeValue(node: unknown, [section]: KeyPath): string {
+  if (node === undefined || isNullScalar(node)) return "nothing";
   if (section === "env") return "something else";
   if (isScalar(node)) {
-    const text = shortened(String(node.value));
+    const text = truncateToFirstLine(String(node.value));
     return typeof node.value === "string" && !/^[\d.]+$/.test(text) ? JSON.stringify(text) : text;
   }
-  return isNode(node) ? shortened(JSON.stringify(node.toJSON())) : "another form";
+  return isNode(node) ? truncateToFirstLine(JSON.stringify(node.toJSON())) : "another form";
 }

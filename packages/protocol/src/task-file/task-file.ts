@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
 import { msg, subject } from "../base/message.ts";
-import { ADDRESS, hasWrongChecksum, RIGHT_CHECKSUM } from "../base/typed-address.ts";
+import { ADDRESS_PATTERN, BAD_CHECKSUM_MESSAGE, hasWrongChecksum } from "../base/typed-address.ts";
 import {
   AMOUNT,
   formatSeconds,
@@ -14,7 +14,7 @@ import {
 } from "../base/units.ts";
 import { DESTINATIONS, destinationSchema, destinationsSchema } from "../task/destinations.ts";
 import { parseGpu } from "../task/gpu.ts";
-import { areApart, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
+import { arePathsDisjoint, MAX_VOLUMES, mountProblem } from "../task/mounts.ts";
 import { isolationClasses } from "../task/resources.ts";
 import { MAX_KEEP_SECONDS, MAX_LONG_GRACE_SECONDS, MAX_RUN_SECONDS } from "../task/spec.ts";
 import { templateNames } from "../task/templates.ts";
@@ -27,7 +27,7 @@ export { isListOfLines } from "./lines.ts";
  * Restricts a schema to values that `parse` accepts, and reports what `parse` expected otherwise. Editors suggest the
  * `examples`.
  */
-const reads = <Schema extends z.ZodType>(
+const refineWithParser = <Schema extends z.ZodType>(
   schema: Schema,
   parse: (value: z.output<Schema>) => unknown,
   ...examples: (string | number)[]
@@ -43,10 +43,10 @@ const reads = <Schema extends z.ZodType>(
     })
     .meta({ examples });
 
-const memory = (...examples: string[]) =>
-  reads(z.string("expected memory such as 64Gi"), parseMiB, ...examples);
-const time = (most: number, ...examples: string[]) =>
-  reads(
+const memorySchema = (...examples: string[]) =>
+  refineWithParser(z.string("expected memory such as 64Gi"), parseMiB, ...examples);
+const durationSchema = (most: number, ...examples: string[]) =>
+  refineWithParser(
     z.string(`expected a duration such as ${examples[0]}`),
     (text) => {
       if (parseSeconds(text) <= most) return;
@@ -56,23 +56,23 @@ const time = (most: number, ...examples: string[]) =>
     },
     ...examples,
   );
-const amount = z
+const moneyAmountSchema = z
   .union([z.string(), z.number()], "expected an amount such as 40 USDC")
   .refine((value) => AMOUNT.test(`${value}`.trim()), "expected an amount such as 40 USDC")
   .optional();
 
-const NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
-const VOLUMES =
+const NAME_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+const INVALID_VOLUMES_MESSAGE =
   "expected lower-case names with their folders, such as { data: /data }; files of your machine go under inputs";
-const NODE = "expected a node's address, as `dekuper plan` shows it: 0x and 40 hex digits";
-const nodes = z
+const INVALID_NODE_MESSAGE = "expected a node's address, as `dekuper plan` shows it: 0x and 40 hex digits";
+const nodeAddressesSchema = z
   .array(
     z
-      .string(NODE)
-      .regex(ADDRESS, NODE)
-      .refine((text) => !hasWrongChecksum(text), RIGHT_CHECKSUM),
+      .string(INVALID_NODE_MESSAGE)
+      .regex(ADDRESS_PATTERN, INVALID_NODE_MESSAGE)
+      .refine((text) => !hasWrongChecksum(text), BAD_CHECKSUM_MESSAGE),
   )
-  .min(1, NODE)
+  .min(1, INVALID_NODE_MESSAGE)
   .max(256)
   .optional();
 
@@ -81,7 +81,7 @@ export const taskFileSchema = z
   .strictObject({
     name: z
       .string("expected a name such as my-training")
-      .regex(NAME, "expected lower-case letters, digits and -, at most 63")
+      .regex(NAME_PATTERN, "expected lower-case letters, digits and -, at most 63")
       .describe("Name of the run, in lower-case letters, digits and -. Default: the name of the file."),
     template: z.enum(templateNames).optional().describe("A predefined environment. Default: container."),
     image: z
@@ -142,7 +142,7 @@ export const taskFileSchema = z
     resources: z
       .strictObject(
         {
-          gpu: reads(
+          gpu: refineWithParser(
             z.union(
               [z.int().min(0), z.string(), z.array(z.string()).min(1)],
               "expected GPUs such as 1, H100, 8x H100 or 24GB+",
@@ -152,16 +152,20 @@ export const taskFileSchema = z
           )
             .optional()
             .describe("Number, model or memory of the GPUs. A number above 1024 is a model. Default: none."),
-          cpu: reads(z.union([z.number(), z.string()], "expected a number of vCPUs such as 4"), parseVCpus, 4)
+          cpu: refineWithParser(
+            z.union([z.number(), z.string()], "expected a number of vCPUs such as 4"),
+            parseVCpus,
+            4,
+          )
             .optional()
             .describe("vCPUs, rounded up to whole ones. Default: 1, or up to 8 for each GPU."),
-          memory: memory("64Gi").optional().describe("Default: 1Gi, or up to 32Gi for each GPU."),
-          storage: memory("10Gi")
+          memory: memorySchema("64Gi").optional().describe("Default: 1Gi, or up to 32Gi for each GPU."),
+          storage: memorySchema("10Gi")
             .optional()
             .describe(
               "Disk space for inputs and everything that the task writes. Default: 2Gi, or the inputs and up to 100Gi for each GPU.",
             ),
-          shm: memory("8Gi")
+          shm: memorySchema("8Gi")
             .optional()
             .describe("Size of /dev/shm, which counts as memory. Default: half of the memory."),
           isolation: z
@@ -182,12 +186,12 @@ export const taskFileSchema = z
             .describe(
               "With rdma, the workers of a provider share an InfiniBand or RoCE fabric. Each must take all GPUs of a machine. Default: TCP.",
             ),
-          duration: time(MAX_RUN_SECONDS, "6h").describe("Time limit of the command."),
+          duration: durationSchema(MAX_RUN_SECONDS, "6h").describe("Time limit of the command."),
         },
         "expected fields such as { gpu: H100, duration: 6h }",
       )
       .describe("What each worker needs."),
-    workers: reads(
+    workers: refineWithParser(
       z.union([z.int(), z.string()], "expected a number such as 4, or a range such as 2-8"),
       parseWorkers,
       4,
@@ -197,7 +201,7 @@ export const taskFileSchema = z
       .describe(
         "Number of pods that run the command together. For a range, as many as are free. Default: 1, or 1 for each provider.",
       ),
-    providers: reads(
+    providers: refineWithParser(
       z.union([z.int(), z.string()], "expected a number such as 2, a range such as 2-8, or any"),
       parseProviders,
       ...[2, "2-8", "any"],
@@ -206,8 +210,10 @@ export const taskFileSchema = z
       .describe(
         "Number of providers that share the workers evenly. For a range, as many as are free, each with the same share. For any, as few as have room for all workers. Default: 1.",
       ),
-    only: nodes.describe("Addresses of the only nodes that may run the task. Default: all of the market."),
-    never: nodes.describe("Addresses of nodes that must not run the task."),
+    only: nodeAddressesSchema.describe(
+      "Addresses of the only nodes that may run the task. Default: all of the market.",
+    ),
+    never: nodeAddressesSchema.describe("Addresses of nodes that must not run the task."),
     region: z
       .array(z.string().trim().min(1, "expected a region such as DE"))
       .min(1, "expected a region such as DE")
@@ -216,7 +222,7 @@ export const taskFileSchema = z
       .describe(
         "Regions of which a node must name one. DE and Berlin both match `Berlin, DE`. Nothing checks a node's word.",
       ),
-    grace: time(MAX_LONG_GRACE_SECONDS, "30s")
+    grace: durationSchema(MAX_LONG_GRACE_SECONDS, "30s")
       .optional()
       .describe(
         "Time that the command has to save and end after SIGTERM, 6h at most. It is killed earlier if it writes nothing for 2m. Above 2m, the copy of the save gets as long again. Default: 30s.",
@@ -230,15 +236,15 @@ export const taskFileSchema = z
       ),
     volumes: z
       .record(
-        z.string().regex(NAME),
-        z.string(VOLUMES).superRefine((path, context) => {
+        z.string().regex(NAME_PATTERN),
+        z.string(INVALID_VOLUMES_MESSAGE).superRefine((path, context) => {
           const problem = mountProblem(path);
           if (problem !== undefined) context.addIssue({ code: "custom", message: `expected ${problem}` });
         }),
-        VOLUMES,
+        INVALID_VOLUMES_MESSAGE,
       )
       .refine((all) => Object.keys(all).length <= MAX_VOLUMES, `expected at most ${MAX_VOLUMES} volumes`)
-      .refine((all) => areApart(Object.values(all)), "expected folders of which none lies in another")
+      .refine((all) => arePathsDisjoint(Object.values(all)), "expected folders of which none lies in another")
       .optional()
       .meta({ examples: [{ data: "/data" }] })
       .describe(
@@ -256,7 +262,7 @@ export const taskFileSchema = z
       .describe(
         "The provider caches the inputs and the downloads of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
       ),
-    keep: time(MAX_KEEP_SECONDS, "15m")
+    keep: durationSchema(MAX_KEEP_SECONDS, "15m")
       .optional()
       .describe(
         "Keeps the machine this long after the command's end, at the same price, so that the project's next run starts there. Default: not at all.",
@@ -270,7 +276,7 @@ export const taskFileSchema = z
     output: z
       .strictObject(
         {
-          maxSize: reads(z.string("expected a size such as 1Gi"), parseBytes, "1Gi")
+          maxSize: refineWithParser(z.string("expected a size such as 1Gi"), parseBytes, "1Gi")
             .optional()
             .describe("Maximum size of the output of each worker. Default: as much as `storage`."),
           to: z
@@ -315,12 +321,14 @@ export const taskFileSchema = z
       .describe(
         "A webhook that your machine calls when the run ends, fails or is short of money. No provider sees it.",
       ),
-    budget: amount.meta({ examples: ["40 USDC"] }).describe("Maximum price of the whole run."),
-    prepaid: time(MAX_RUN_SECONDS, "1h")
+    budget: moneyAmountSchema.meta({ examples: ["40 USDC"] }).describe("Maximum price of the whole run."),
+    prepaid: durationSchema(MAX_RUN_SECONDS, "1h")
       .optional()
       .describe("Time that is always paid in advance. Default: 1h, or the whole run if that is shorter."),
-    rate: amount.meta({ examples: ["2 USDC"] }).describe("Maximum price per hour. Default: no limit."),
-    idle: time(MAX_RUN_SECONDS, "30m")
+    rate: moneyAmountSchema
+      .meta({ examples: ["2 USDC"] })
+      .describe("Maximum price per hour. Default: no limit."),
+    idle: durationSchema(MAX_RUN_SECONDS, "30m")
       .optional()
       .describe(
         "Stops the task if its log is silent for this long, also while your machine is off. With several providers, all logs must be silent. Default: never.",

@@ -1,22 +1,22 @@
 import { isSeq } from "yaml";
-import { fieldOf } from "./fields.ts";
+import { resolveFieldPath } from "./fields.ts";
 import { parseYaml } from "./parse.ts";
 import type { TaskFileProblem } from "./problem.ts";
 
 /** Fields whose values are always strings, even if YAML would read something else. */
-const TEXTS: ReadonlySet<string | undefined> = new Set(["name", "command", "setup"]);
-const SCRIPTS: ReadonlySet<string> = new Set(["command", "setup"]);
+const STRING_FIELDS: ReadonlySet<string | undefined> = new Set(["name", "command", "setup"]);
+const SCRIPT_FIELDS: ReadonlySet<string> = new Set(["command", "setup"]);
 
 /** Matches the `A: ` of an `A: 1` item in a list of environment variables. */
-const NAMED = /^([A-Za-z_]\w*):(?:\s+|$)/;
+const VARIABLE_KEY_PATTERN = /^([A-Za-z_]\w*):(?:\s+|$)/;
 
-const QUOTED = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')/s;
+const QUOTED_STRING_PATTERN = /^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')/s;
 
 /** Everything in the file that looks like a YAML anchor or alias, including its `&` or `*`. */
-type Marks = ReadonlySet<string>;
+type AnchorsAndAliases = ReadonlySet<string>;
 
 /** Where a string value starts. It spans the rest of that line and any more deeply indented lines below. */
-interface Place {
+interface ValuePosition {
   readonly line: number;
   readonly column: number;
   /** Lines with a deeper indentation than this belong to the string. */
@@ -27,42 +27,43 @@ interface Place {
  * Quotes unquoted commands and variable values before YAML parsing, so that `: `, ` #`, `*`, `{` or `3.10` in them are
  * read as plain text. Line numbers are preserved. Calls `refuse` for ambiguous text.
  */
-export function quoteTexts(text: string, refuse: (problem: TaskFileProblem) => never): string {
+export function quoteBareStrings(text: string, refuse: (problem: TaskFileProblem) => never): string {
   const lines = text.split("\n");
-  const marks: Marks = new Set(text.match(/(?:(?<!&)&|\*)[\w-]+/g));
+  const marks: AnchorsAndAliases = new Set(text.match(/(?:(?<!&)&|\*)[\w-]+/g));
   let section: string | undefined;
   for (const [at, line] of lines.entries()) {
-    const spaced = addSpace(line, section);
+    const spaced = addSpaceAfterColon(line, section);
     if (spaced !== line) lines[at] = spaced;
     const [, name, rest = ""] = /^([\w-]+)[ \t]*:(?:[ \t]+(.*))?$/s.exec(spaced) ?? [];
     if (name === undefined) continue;
-    section = fieldOf(name);
-    const isEmpty = isBlank(rest);
+    section = resolveFieldPath(name);
+    const isEmpty = isBlankOrComment(rest);
     if (section === "env" && isEmpty)
-      for (const place of entriesBelow(lines, at, true)) quoteAt(lines, place, section, marks, refuse);
-    if (!TEXTS.has(section)) continue;
+      for (const place of findNestedValues(lines, at, true))
+        quoteValueAt(lines, place, section, marks, refuse);
+    if (!STRING_FIELDS.has(section)) continue;
     const places = isEmpty
-      ? entriesBelow(lines, at, false)
+      ? findNestedValues(lines, at, false)
       : [{ line: at, column: spaced.length - rest.length, indent: 0 }];
-    for (const place of places) quoteAt(lines, place, section ?? "", marks, refuse);
+    for (const place of places) quoteValueAt(lines, place, section ?? "", marks, refuse);
   }
   return lines.join("\n");
 }
 
 /** Adds the missing space in `cpu:4`, which YAML would not read as a field. */
-function addSpace(line: string, section: string | undefined): string {
+function addSpaceAfterColon(line: string, section: string | undefined): string {
   const [, before = "", name = ""] = /^(\s*([\w-]+):)[^\s:/\\]/.exec(line) ?? [];
   const isField = before.startsWith(name) || section === "resources";
-  return isField && fieldOf(name) !== undefined ? `${before} ${line.slice(before.length)}` : line;
+  return isField && resolveFieldPath(name) !== undefined ? `${before} ${line.slice(before.length)}` : line;
 }
 
 /** Locates the values nested under a field: list items, map values if `isMap` is set, or a string that starts on its own line. */
-function entriesBelow(lines: readonly string[], parent: number, isMap: boolean): Place[] {
-  const places: Place[] = [];
+function findNestedValues(lines: readonly string[], parent: number, isMap: boolean): ValuePosition[] {
+  const places: ValuePosition[] = [];
   let indent: number | undefined;
   for (let line = parent + 1; line < lines.length; line++) {
     const text = lines[line] ?? "";
-    if (isBlank(text)) continue;
+    if (isBlankOrComment(text)) continue;
     const depth = text.search(/\S/);
     if (depth === 0 && !/^-\s/.test(text)) break;
     indent ??= depth;
@@ -76,16 +77,16 @@ function entriesBelow(lines: readonly string[], parent: number, isMap: boolean):
   return places;
 }
 
-function quoteAt(
+function quoteValueAt(
   lines: string[],
-  { line, column, indent }: Place,
+  { line, column, indent }: ValuePosition,
   field: string,
-  marks: Marks,
+  marks: AnchorsAndAliases,
   refuse: (problem: TaskFileProblem) => never,
 ): void {
   const first = lines[line] ?? "";
   let end = line + 1;
-  while (end < lines.length && !isOutside(lines[end] ?? "", indent)) end++;
+  while (end < lines.length && !endsIndentedBlock(lines[end] ?? "", indent)) end++;
   const below = lines.slice(line + 1, end);
   const value = first.slice(column);
   if (/^>[-+\d]*\s*(#.*)?$/.test(value) && below.some((text) => /\\\s*$/.test(text)))
@@ -99,17 +100,17 @@ function quoteAt(
     return;
   }
   const isListed = field === "env" && first.trimStart().startsWith("-");
-  if (isListed && NAMED.test(value) && isYamlVariable(value, below)) return;
-  if (isYaml([value, ...below].join("\n"), field, marks)) return;
+  if (isListed && VARIABLE_KEY_PATTERN.test(value) && variableNeedsNoQuotes(value, below)) return;
+  if (needsNoQuotes([value, ...below].join("\n"), field, marks)) return;
   // This is a nested map or a wrongly indented field, so leave it for the YAML parser to report.
-  if ([column === indentOf(first) ? value : "", ...below].some((text) => isField(text, field))) return;
+  if ([column === indentOf(first) ? value : "", ...below].some((text) => looksLikeField(text, field))) return;
   const parts = [value, ...below].map(withoutComment).filter((part) => part !== "");
   if (parts.length === 0) return;
   const joined = parts.map((part, index) => {
     const next = parts[index + 1];
     if (next === undefined) return part;
     if (part.endsWith("\\")) return part.slice(0, -1).trimEnd();
-    if (!SCRIPTS.has(field) || /(&&|[|;,(])$/.test(part) || /^([-|<>;)]|&&)/.test(next)) return part;
+    if (!SCRIPT_FIELDS.has(field) || /(&&|[|;,(])$/.test(part) || /^([-|<>;)]|&&)/.test(next)) return part;
     return refuse({
       line: line + 2,
       field,
@@ -118,32 +119,33 @@ function quoteAt(
     });
   });
   const text = joined.filter((part, index) => part !== "" || index === 0).join(" ");
-  lines[line] = first.slice(0, column) + JSON.stringify(isListed ? text.replace(NAMED, "$1=") : text);
+  lines[line] =
+    first.slice(0, column) + JSON.stringify(isListed ? text.replace(VARIABLE_KEY_PATTERN, "$1=") : text);
   lines.fill("", line + 1, end);
 }
 
 /** Tells whether a line is empty or a comment. */
-const isBlank = (text: string): boolean => /^(#|$)/.test(text.trimStart());
+const isBlankOrComment = (text: string): boolean => /^(#|$)/.test(text.trimStart());
 
 const indentOf = (text: string) => text.search(/\S/);
 
 /** Tells whether a line begins like a field or a variable. */
-function isField(text: string, field: string): boolean {
+function looksLikeField(text: string, field: string): boolean {
   const [, name] = /^\s*([A-Za-z_][\w-]*):(?:\s|$)/.exec(text) ?? [];
-  return name !== undefined && (field === "env" || fieldOf(name) !== undefined);
+  return name !== undefined && (field === "env" || resolveFieldPath(name) !== undefined);
 }
 
-const isOutside = (text: string, indent: number) => text.trim() !== "" && text.search(/\S/) <= indent;
+const endsIndentedBlock = (text: string, indent: number) => text.trim() !== "" && text.search(/\S/) <= indent;
 
 /** Tells whether a value needs no quotes: it is a block, a quoted string, a list of arguments, an alias or empty. */
-function isYaml(value: string, field: string, marks: Marks): boolean {
+function needsNoQuotes(value: string, field: string, marks: AnchorsAndAliases): boolean {
   // Without quotes, YAML would parse `>5` and `!!abc` as empty values.
   if (field === "env" && /^([|>]\d|!!\S+)\s*$/.test(value)) return false;
   if (/^([|>]|!!|(~|null)\s*$)/.test(value)) return true;
   const [, anchor] = /^[*&]([\w-]+)/.exec(value) ?? [];
   if (anchor !== undefined) return marks.has(`${value.startsWith("&") ? "*" : "&"}${anchor}`);
   if (/^["']/.test(value)) {
-    return !QUOTED.test(value) || isQuoted(value);
+    return !QUOTED_STRING_PATTERN.test(value) || isQuoted(value);
   }
   if (!value.startsWith("[") || field === "env") return false;
   const { error, documents } = parseYaml(value);
@@ -152,14 +154,17 @@ function isYaml(value: string, field: string, marks: Marks): boolean {
 
 /** Tells whether a value is a single quoted string, ignoring comments. */
 function isQuoted(value: string): boolean {
-  return QUOTED.test(value) && value.replace(QUOTED, "").split("\n").every(isBlank);
+  return (
+    QUOTED_STRING_PATTERN.test(value) &&
+    value.replace(QUOTED_STRING_PATTERN, "").split("\n").every(isBlankOrComment)
+  );
 }
 
 /** Tells whether an `A: ...` list item can be left as it is, because its value is quoted, a block scalar or empty. */
-function isYamlVariable(first: string, below: readonly string[]): boolean {
-  const value = first.replace(NAMED, "");
-  if (below.every(isBlank) && isBlank(value)) return true;
-  const isBlock = /^[|>][-+]?\s*$/.test(value) && !below.every(isBlank);
+function variableNeedsNoQuotes(first: string, below: readonly string[]): boolean {
+  const value = first.replace(VARIABLE_KEY_PATTERN, "");
+  if (below.every(isBlankOrComment) && isBlankOrComment(value)) return true;
+  const isBlock = /^[|>][-+]?\s*$/.test(value) && !below.every(isBlankOrComment);
   return isBlock || isQuoted([value, ...below].join("\n"));
 }
 

@@ -3,12 +3,12 @@ import { DekuperError } from "../base/errors.ts";
 import { locationPrefix, msg, subject } from "../base/message.ts";
 import { RESERVED_ENV } from "../task/spec.ts";
 import { isVariableName } from "./limits.ts";
-import { invalidFile, shortened } from "./problem.ts";
+import { invalidTaskFileError, truncateToFirstLine } from "./problem.ts";
 import type { TaskFile } from "./task-file.ts";
 import type { YamlFile } from "./yaml.ts";
 
 /** An item of an `env` that is written in YAML flow style, inside `{ }` or `[ ]`. */
-interface Entry {
+interface FlowEnvEntry {
   readonly name: string;
   /** The unquoted value. It is undefined for a bare name, and null if the value is quoted or empty. */
   readonly plainValue: string | null | undefined;
@@ -16,28 +16,28 @@ interface Entry {
   readonly end: number;
 }
 
-const textOf = (node: unknown): string => (isScalar(node) ? String(node.source ?? node.value) : "");
+const scalarSourceText = (node: unknown): string => (isScalar(node) ? String(node.source ?? node.value) : "");
 
 /** Normalizes `env` to a map or a list of `NAME=VALUE`. Throws if YAML has split an unquoted value at a comma. */
-export function readVariables(yaml: YamlFile, fileName: string): void {
+export function normalizeEnv(yaml: YamlFile, fileName: string): void {
   const env = yaml.root.get("env", true);
   if (!isMap(env) && !isSeq(env)) return;
-  if (env.flow) refuseCutValues(env.items.map(entryOf), yaml, fileName);
+  if (env.flow) rejectCommaSplitValues(env.items.map(parseFlowEnvEntry), yaml, fileName);
   if (isSeq(env))
     env.items = env.items.flatMap((item) =>
-      isMap(item) ? listedVariables(item, env.flow === true) : [item],
+      isMap(item) ? mapToAssignments(item, env.flow === true) : [item],
     );
   // YAML would parse variable names such as TRUE and NULL as a boolean or null.
   else
     for (const { key } of env.items)
-      if (isScalar(key) && typeof key.value !== "symbol") key.value = textOf(key);
+      if (isScalar(key) && typeof key.value !== "symbol") key.value = scalarSourceText(key);
 }
 
 /** Reads `- A: 1`, and Kubernetes' `- name: A` with `value: 1`, as `A=1`. Leaves other maps for the schema to refuse. */
-function listedVariables(map: YAMLMap, isInBrackets: boolean): Node[] {
+function mapToAssignments(map: YAMLMap, isInBrackets: boolean): Node[] {
   if (!map.items.every(({ value }) => value === null || isScalar(value))) return [map];
   const pairs = map.items.map(
-    ({ key, value }) => [textOf(key), isScalar(value) ? value.value : null] as const,
+    ({ key, value }) => [scalarSourceText(key), isScalar(value) ? value.value : null] as const,
   );
   const { name, value } = Object.fromEntries(pairs);
   const isNamed = pairs.length === 2 && name !== undefined && value !== undefined;
@@ -48,25 +48,34 @@ function listedVariables(map: YAMLMap, isInBrackets: boolean): Node[] {
   );
 }
 
-function entryOf(item: unknown): Entry {
+function parseFlowEnvEntry(item: unknown): FlowEnvEntry {
   const pair = isMap(item) ? item.items[0] : isNode(item) ? undefined : (item as Pair);
   const [first, last] = pair === undefined ? [item, item] : [pair.key, pair.value ?? pair.key];
   const start = (isNode(first) && first.range?.[0]) || 0;
   const end = (isNode(last) && last.range?.[1]) || 0;
   const isPlain = isScalar(last) && last.type === Scalar.PLAIN;
   if (pair !== undefined && pair.value !== null)
-    return { name: textOf(first), plainValue: (isPlain && textOf(last)) || null, start, end };
-  const [name = "", ...value] = textOf(first).split("=");
+    return {
+      name: scalarSourceText(first),
+      plainValue: (isPlain && scalarSourceText(last)) || null,
+      start,
+      end,
+    };
+  const [name = "", ...value] = scalarSourceText(first).split("=");
   return { name, plainValue: !isPlain ? null : value.length > 0 ? value.join("=") : undefined, start, end };
 }
 
-function refuseCutValues(entries: readonly Entry[], { lineAt }: YamlFile, fileName: string): void {
+function rejectCommaSplitValues(
+  entries: readonly FlowEnvEntry[],
+  { lineAt }: YamlFile,
+  fileName: string,
+): void {
   for (const [index, entry] of entries.entries()) {
     const before = entries[index - 1];
     if (typeof before?.plainValue !== "string" || entry.plainValue !== undefined) continue;
-    if (!isRestOfValue(entry.name, before.plainValue, entry.start === before.end + 1)) continue;
-    const name = shortened(before.name);
-    throw invalidFile(fileName, [
+    if (!continuesPreviousValue(entry.name, before.plainValue, entry.start === before.end + 1)) continue;
+    const name = truncateToFirstLine(before.name);
+    throw invalidTaskFileError(fileName, [
       {
         line: lineAt(entry.start),
         field: `env.${name}`,
@@ -81,7 +90,7 @@ function refuseCutValues(entries: readonly Entry[], { lineAt }: YamlFile, fileNa
  * Guesses whether a word after a comma continues the value, as in `{ LAYERS: q_proj,v_proj }`, or names a variable, as in
  * `{ EPOCHS: 3, HF_TOKEN }`.
  */
-function isRestOfValue(word: string, value: string, isTight: boolean): boolean {
+function continuesPreviousValue(word: string, value: string, isTight: boolean): boolean {
   if (!isVariableName(word)) return true;
   if (/_(token|key|secret|password|proxy)$/i.test(word)) return false;
   const isCapitals = (text: string) => /^[A-Z][A-Z0-9_]*$/.test(text);
@@ -91,16 +100,16 @@ function isRestOfValue(word: string, value: string, isTight: boolean): boolean {
 }
 
 /** Throws if an environment variable's name is invalid or reserved. */
-export function requireVariableNames({ env = {} }: TaskFile, { lineOf }: YamlFile, fileName: string): void {
+export function validateVariableNames({ env = {} }: TaskFile, { lineOf }: YamlFile, fileName: string): void {
   const names = Array.isArray(env) ? env.map((item) => item.split("=", 1)[0] ?? "") : Object.keys(env);
   const index = names.findIndex((name) => RESERVED_ENV.test(name) || !isVariableName(name));
   const name = names[index];
   if (name === undefined) return;
   const line = lineOf(["env", Array.isArray(env) ? index : name]);
-  const field = `env.${shortened(name)}`;
+  const field = `env.${truncateToFirstLine(name)}`;
   if (!RESERVED_ENV.test(name))
-    throw invalidFile(fileName, [
-      { line, field, got: JSON.stringify(shortened(name)), expected: "a variable name" },
+    throw invalidTaskFileError(fileName, [
+      { line, field, got: JSON.stringify(truncateToFirstLine(name)), expected: "a variable name" },
     ]);
   throw new DekuperError(
     "ENV_RESERVED",

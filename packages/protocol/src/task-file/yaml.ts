@@ -8,12 +8,12 @@ import {
   type YAMLMap,
   type YAMLParseError,
 } from "yaml";
-import { fieldOf } from "./fields.ts";
+import { resolveFieldPath } from "./fields.ts";
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
-import { findBadNode, indexOf } from "./nodes.ts";
+import { createYamlPathLookup, findInvalidYamlNode } from "./nodes.ts";
 import { type ParsedYaml, parseYaml } from "./parse.ts";
-import { invalidFile, shortened, type TaskFileProblem } from "./problem.ts";
-import { quoteTexts } from "./texts.ts";
+import { invalidTaskFileError, type TaskFileProblem, truncateToFirstLine } from "./problem.ts";
+import { quoteBareStrings } from "./texts.ts";
 
 /** A task file parsed as YAML, with line number lookups for error messages. */
 export interface YamlFile {
@@ -31,7 +31,7 @@ export interface YamlFile {
 const TAB_WIDTHS = [2, 4, 8];
 
 /** How to correct each of YAML's errors. */
-const wanted: Partial<Record<ErrorCode, string>> = {
+const expectedByErrorCode: Partial<Record<ErrorCode, string>> = {
   BAD_DQ_ESCAPE: "single quotes around a text with backslashes",
   BAD_INDENT: "the same indentation as its neighbours",
   BAD_SCALAR_START: "quotes around a text that begins like this",
@@ -48,17 +48,17 @@ export function readYaml(text: string, fileName: string): YamlFile {
   if (text.length > MAX_TASK_FILE_BYTES || new TextEncoder().encode(text).length > MAX_TASK_FILE_BYTES)
     throw tooLargeError(fileName);
   const fail = (problem: TaskFileProblem): never => {
-    throw invalidFile(fileName, [problem]);
+    throw invalidTaskFileError(fileName, [problem]);
   };
   // Text from some editors and web pages contains a byte order mark and non-breaking spaces.
   const tidy = text
     .replace(/^\ufeff/, "")
     .replace(/\r\n?/g, "\n")
     .replace(/^[ \t\u00a0]+|:\u00a0+/gm, (spaces) => spaces.replaceAll("\u00a0", " "));
-  const { documents, lines, error, spaced } = firstReading(tidy, fail);
+  const { documents, lines, error, spaced } = parseToleratingTabs(tidy, fail);
   const lineAt = (offset = 0) => lines.linePos(offset).line;
-  if (error !== undefined) return fail(problemOf(error, lineAt(error.pos[0]), tidy.split("\n")));
-  const [document, second] = documents.filter(({ contents }) => !isEmpty(contents));
+  if (error !== undefined) return fail(yamlErrorToProblem(error, lineAt(error.pos[0]), tidy.split("\n")));
+  const [document, second] = documents.filter(({ contents }) => !isNullNode(contents));
   const example = "fields such as name: my-training";
   if (document === undefined) return fail({ line: 1, field: "", got: "an empty file", expected: example });
   const root = document.contents;
@@ -67,22 +67,22 @@ export function readYaml(text: string, fileName: string): YamlFile {
     return fail({ line, field: "", got: "a second task", expected: "one task a file" });
   }
   if (!isMap(root)) {
-    const got = JSON.stringify(shortened(tidy.trim()));
+    const got = JSON.stringify(truncateToFirstLine(tidy.trim()));
     return fail({ line: lineAt(root?.range?.[0]), field: "", got, expected: example });
   }
-  const bad = findBadNode(root);
+  const bad = findInvalidYamlNode(root);
   if (bad !== undefined) {
     const line = lineAt(bad.node.range?.[0]);
-    return fail({ line, field: "", got: shownLine(tidy.split("\n"), line), expected: bad.expected });
+    return fail({ line, field: "", got: quoteRedactedLine(tidy.split("\n"), line), expected: bad.expected });
   }
-  let nodeAt: ReturnType<typeof indexOf> | undefined;
+  let nodeAt: ReturnType<typeof createYamlPathLookup> | undefined;
   return {
     document,
     root,
     text: spaced,
     lineAt,
     lineOf: (keys) => {
-      nodeAt ??= indexOf(root);
+      nodeAt ??= createYamlPathLookup(root);
       for (let depth = keys.length; depth >= 0; depth--) {
         const node = nodeAt(keys.slice(0, depth));
         if (isNode(node) && !isAlias(node) && node.range) return lineAt(node.range[0]);
@@ -92,24 +92,24 @@ export function readYaml(text: string, fileName: string): YamlFile {
   };
 }
 
-const isEmpty = (node: unknown) => node === null || (isScalar(node) && node.value === null);
+const isNullNode = (node: unknown) => node === null || (isScalar(node) && node.value === null);
 
 /** Reads the text as it is, or else with spaces for the tabs that indent its lines. */
-function firstReading(
+function parseToleratingTabs(
   text: string,
   fail: (problem: TaskFileProblem) => never,
 ): ParsedYaml & { readonly spaced: string } {
-  const reading = { ...parseYaml(quoteTexts(text, fail)), spaced: text };
+  const reading = { ...parseYaml(quoteBareStrings(text, fail)), spaced: text };
   if (reading.error === undefined || !/^ *\t/m.test(text)) return reading;
   for (const width of TAB_WIDTHS) {
     const spaced = text.replace(/^[ \t]+/gm, (spaces) => spaces.replaceAll("\t", " ".repeat(width)));
-    const other = parseYaml(quoteTexts(spaced, fail));
+    const other = parseYaml(quoteBareStrings(spaced, fail));
     if (other.error === undefined) return { ...other, spaced };
   }
   return reading;
 }
 
-function problemOf(
+function yamlErrorToProblem(
   { code, message }: YAMLParseError,
   found: number,
   lines: readonly string[],
@@ -124,17 +124,17 @@ function problemOf(
   return {
     line,
     field: "",
-    got: shownLine(lines, line),
+    got: quoteRedactedLine(lines, line),
     expected: isBelowBlock
       ? "spaces before each line of the text"
-      : ((isUnclosed ? wanted.MISSING_CHAR : wanted[code]) ?? "valid YAML"),
+      : ((isUnclosed ? expectedByErrorCode.MISSING_CHAR : expectedByErrorCode[code]) ?? "valid YAML"),
   };
 }
 
 /** Quotes a line for an error, without the value of a variable. */
-function shownLine(lines: readonly string[], line: number): string {
+function quoteRedactedLine(lines: readonly string[], line: number): string {
   const text = lines[line - 1]?.trim() ?? "";
   const section = lines.slice(0, line).findLast((above) => /^[\w-]+\s*:/.test(above));
-  const isSecret = fieldOf(section?.split(":")[0]?.trim() ?? "") === "env";
-  return JSON.stringify(shortened(isSecret ? text.replace(/([:=]\s*)\S.*/s, "$1...") : text));
+  const isSecret = resolveFieldPath(section?.split(":")[0]?.trim() ?? "") === "env";
+  return JSON.stringify(truncateToFirstLine(isSecret ? text.replace(/([:=]\s*)\S.*/s, "$1...") : text));
 }

@@ -56,7 +56,7 @@ export function closedTo(
   allowed: readonly string[] = ["*"],
 ): Misfit | undefined {
   const open = namesOf(allowed);
-  const isOpen = (name: string) => open.some((other) => covers(other, name));
+  const isOpen = (name: string) => open.some((other) => matchesHostPattern(other, name));
   const closed = wanted.find((word) => {
     const names = namesOf([word]);
     return !allowed.includes(word) && (names.length === 0 || !names.every(isOpen));
@@ -69,5 +69,5 @@ export function closedTo(
   return { reason: "network", needs: closed, has: allowed.join(", ").slice(0, 128) || "nothing" };
 }
 
-const covers = (pattern: string, name: string) =>
+const matchesHostPattern = (pattern: string, name: string) =>
   pattern === "*" || pattern === name || (pattern.startsWith("*.") && name.endsWith(pattern.slice(1)));

@@ -1,7 +1,7 @@
 import { unreadable } from "../base/units.ts";
 
 /** Words of a product label that do not identify the GPU's model. */
-const TRIMMINGS =
+const IGNORED_LABEL_WORDS =
   /^(nvidia|tesla|quadro|geforce|shared|sxm\d*|pcie|nvl|hbm\w*|\d+gb|generation|(server|workstation|max|q)|edition)$/i;
 
 /**
@@ -10,7 +10,7 @@ const TRIMMINGS =
  */
 export function gpuModelOf(product: string): string {
   const [whole = "", slice] = product.split(/-MIG-/i);
-  const words = whole.split(/[-_\s]+/).filter((word) => word !== "" && !TRIMMINGS.test(word));
+  const words = whole.split(/[-_\s]+/).filter((word) => word !== "" && !IGNORED_LABEL_WORDS.test(word));
   const name = words.join("-") || whole;
   return slice === undefined ? name : `${name}-MIG-${slice.replace(/-SHARED$/i, "")}`;
 }
@@ -23,45 +23,50 @@ export interface GpuWish {
   readonly model: string;
 }
 
-const EXAMPLES = "GPUs such as 1, H100, 8x H100, 24GB+ or [H100, A100]";
+const EXPECTED_GPU_TEXT = "GPUs such as 1, H100, 8x H100, 24GB+ or [H100, A100]";
 /** Maximum length of a GPU request, in characters. */
-const MAX_LENGTH = 2048;
-const OR = " or ";
+const MAX_GPU_REQUEST_LENGTH = 2048;
+const MODEL_SEPARATOR = " or ";
 /** Maximum number of GPUs. A higher number is the name of a model, such as `4090`. */
 const MAX_GPUS = 1024;
 /** Matches a leading GPU count, as in `8x H100`, `8 H100` or `8x`. */
-const COUNT_FIRST = /^(\d{1,4})(?:\s*x\s*|\s+(?=[a-z]))/i;
+const LEADING_COUNT_PATTERN = /^(\d{1,4})(?:\s*x\s*|\s+(?=[a-z]))/i;
 /** Matches a trailing GPU count, as in `H100:8` or `H100 x8`. */
-const COUNT_LAST = /(?::|\s+x)\s*(\d{1,4})$/i;
+const TRAILING_COUNT_PATTERN = /(?::|\s+x)\s*(\d{1,4})$/i;
 /** Matches GPU memory such as `80GB`, `24GB+` or `24GB..`, alone or after a model name. */
-const MEMORY = /(^|[-_\s:(])(\d{1,4})\s*gi?b?(?:\+|\.\.)?\)?(?=$|[-_\s:])/i;
+const GPU_MEMORY_PATTERN = /(^|[-_\s:(])(\d{1,4})\s*gi?b?(?:\+|\.\.)?\)?(?=$|[-_\s:])/i;
 
 /**
  * Reads `8`, `H100`, `8x H100`, `H100:8`, `24GB+`, `A100 80GB`, and several kinds as a list or with `or` between them. Kinds can also
  * be product labels, such as `NVIDIA-H100-80GB-HBM3`. Throws `UNIT_INVALID`.
  */
 export function parseGpu(wish: string | number | readonly string[]): GpuWish {
-  if (String(wish).length > MAX_LENGTH) throw unreadable(`${String(wish).slice(0, 57)}...`, EXAMPLES);
+  if (String(wish).length > MAX_GPU_REQUEST_LENGTH)
+    throw unreadable(`${String(wish).slice(0, 57)}...`, EXPECTED_GPU_TEXT);
   const kinds = typeof wish === "object" ? wish : String(wish).split(/\s*(?:,|\||\bor\b)\s*/i);
-  const read = kinds.map((kind) => parseKind(kind.trim()));
+  const read = kinds.map((kind) => parseGpuAlternative(kind.trim()));
   const [count = 1, ...others] = new Set(read.flatMap((kind) => kind?.count ?? []));
   const models = read.flatMap((kind) => (kind?.model ? [kind.model] : []));
   const isAny = models.length < read.length;
   if (read.includes(undefined) || others.length > 0 || count > MAX_GPUS || (isAny && read.length > 1))
-    throw unreadable(String(wish), others.length > 0 ? "the same number of each kind" : EXAMPLES);
-  return { count, model: count === 0 ? "" : [...new Set(models)].join(OR) };
+    throw unreadable(String(wish), others.length > 0 ? "the same number of each kind" : EXPECTED_GPU_TEXT);
+  return { count, model: count === 0 ? "" : [...new Set(models)].join(MODEL_SEPARATOR) };
 }
 
-function parseKind(text: string): { count?: number; model: string } | undefined {
+function parseGpuAlternative(text: string): { count?: number; model: string } | undefined {
   if (text === "") return undefined;
   if (/^(none|no|false)$/i.test(text)) return { count: 0, model: "" };
   if (/^(any|yes|true)$/i.test(text)) return { model: "" };
   if (/^\d{1,4}$/.test(text) && Number(text) <= MAX_GPUS) return { count: Number(text), model: "" };
-  const [counted, count] = COUNT_FIRST.exec(text) ?? COUNT_LAST.exec(text) ?? ["", undefined];
+  const [counted, count] = LEADING_COUNT_PATTERN.exec(text) ??
+    TRAILING_COUNT_PATTERN.exec(text) ?? ["", undefined];
   const kind = text.replace(counted, "").trim();
   const isSlice = /-MIG-/i.test(kind);
-  const [, , memory] = (!isSlice && MEMORY.exec(kind)) || [];
-  const name = (isSlice ? kind : kind.replace(MEMORY, "$1")).replace(/^[-_\s:(]+|[-_\s:(]+$/g, "");
+  const [, , memory] = (!isSlice && GPU_MEMORY_PATTERN.exec(kind)) || [];
+  const name = (isSlice ? kind : kind.replace(GPU_MEMORY_PATTERN, "$1")).replace(
+    /^[-_\s:(]+|[-_\s:(]+$/g,
+    "",
+  );
   // Every GPU model name contains a digit, except for some of NVIDIA's TITANs.
   const isProduct = name === "" || /^\d{3,4}$/.test(name) || /[a-z].*\d|\d.*[a-z]|titan/i.test(name);
   if (!isProduct || !(name === "" || /^(?!.*\.\.)[a-z0-9][a-z0-9 ._-]{0,62}$/i.test(name))) return undefined;
@@ -82,14 +87,15 @@ export interface GpuKind {
  * `24GB` means 24 billion bytes, as in product names. A MIG slice matches only if the task names it explicitly.
  */
 export function isGpuWanted(model: string, { gpuModel, gpuMemoryMiB = 0 }: GpuKind): boolean {
-  return model.split(OR).some((kind) => {
+  return model.split(MODEL_SEPARATOR).some((kind) => {
     const [, name = "", memory = "0"] = /^(.*?) ?(?:(\d+)GB\+)?$/.exec(kind) ?? [];
-    const isNamed = name === "" ? !/-MIG-/i.test(gpuModel) : plain(name) === plain(gpuModel);
+    const isNamed =
+      name === "" ? !/-MIG-/i.test(gpuModel) : normalizeModelName(name) === normalizeModelName(gpuModel);
     return isNamed && gpuMemoryMiB * 2 ** 20 >= Number(memory) * 1e9;
   });
 }
 
-const plain = (model: string) =>
+const normalizeModelName = (model: string) =>
   model
     .toLowerCase()
     .replace(/[^a-z0-9.]/g, "")

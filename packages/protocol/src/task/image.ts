@@ -15,14 +15,16 @@ export interface RegistryLogin {
   readonly password: string;
 }
 
-const HOST =
+const REGISTRY_HOST_PATTERN =
   "(?:[a-z0-9](?:[a-z0-9-]*[a-z0-9])?(?:\\.[a-z0-9](?:[a-z0-9-]*[a-z0-9])?)+(?::\\d{1,5})?|localhost)";
-const NAME = "[a-z0-9]+(?:[._-]+[a-z0-9]+)*(?:/[a-z0-9]+(?:[._-]+[a-z0-9]+)*)*";
-const BY_DIGEST = new RegExp(`^(${HOST})/(${NAME})@(sha256:[0-9a-f]{64})$`);
+const REPOSITORY_PATTERN = "[a-z0-9]+(?:[._-]+[a-z0-9]+)*(?:/[a-z0-9]+(?:[._-]+[a-z0-9]+)*)*";
+const PINNED_IMAGE_PATTERN = new RegExp(
+  `^(${REGISTRY_HOST_PATTERN})/(${REPOSITORY_PATTERN})@(sha256:[0-9a-f]{64})$`,
+);
 
 /** Parses an image reference pinned by digest. Throws `IMAGE_INVALID` for a tag, a missing host, or an IP address as the host. */
 export function parseImage(reference: string): ImageReference {
-  const match = BY_DIGEST.exec(reference);
+  const match = PINNED_IMAGE_PATTERN.exec(reference);
   const [, host, name, digest] = match ?? [];
   const invalid = (expected: string) =>
     new DekuperError("IMAGE_INVALID", `Image ${JSON.stringify(reference)}: expected ${expected}.`, {
@@ -36,7 +38,7 @@ export function parseImage(reference: string): ImageReference {
 
 /** Tells whether the reference contains a digest. */
 export function isImageByDigest(reference: string): boolean {
-  return BY_DIGEST.test(reference);
+  return PINNED_IMAGE_PATTERN.test(reference);
 }
 
 /** Parses `host/name[:tag]`, and expands Docker's short names, because nodes accept only full ones. */

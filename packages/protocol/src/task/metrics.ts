@@ -1,4 +1,4 @@
-import { type Curves, curvesOf, figuresIn, parsedOrEmpty } from "./curves/curves.ts";
+import { type Curves, groupIntoCurves, parsePythonJson, samplesFromRow } from "./curves/curves.ts";
 
 export type { MetricPoint } from "./curves/curves.ts";
 
@@ -10,5 +10,5 @@ export const METRICS_FILE = "metrics.jsonl";
  * writes a step again after a restart, the newer line counts. Other lines are ignored.
  */
 export function readMetrics(text: string): Curves {
-  return curvesOf(text.split("\n").flatMap((line) => figuresIn(parsedOrEmpty(line))));
+  return groupIntoCurves(text.split("\n").flatMap((line) => samplesFromRow(parsePythonJson(line))));
 }

@@ -7,7 +7,7 @@ import { resourcesSchema } from "./resources.ts";
 export const MAX_NOTE_BYTES = 11_000;
 
 /** A run note as nodes store it, encrypted with a key that they never receive. */
-export const sealedNoteSchema = z.base64().max(15_000);
+export const encryptedNoteSchema = z.base64().max(15_000);
 
 /**
  * Run metadata that a client stores with each lease, so that the account's other machines can read it: the run's settings,

@@ -1,11 +1,11 @@
 import { z } from "zod";
-import { count, keepingUnknown } from "../base/codecs.ts";
+import { count, passthroughObject } from "../base/codecs.ts";
 import { pathProblem } from "../sealed/path.ts";
 import { selectionSchema } from "./selection.ts";
 
-const HUB = /^hf:\/\/(datasets\/)?[\w.-]+(\/[\w.-]+)?@[0-9a-f]{40}$/;
+const HUGGING_FACE_URL_PATTERN = /^hf:\/\/(datasets\/)?[\w.-]+(\/[\w.-]+)?@[0-9a-f]{40}$/;
 /** The URL must not contain credentials, because every node that is asked for a price can read it. */
-const FILE = /^https?:\/\/[^\s#/?\\@]+([/?][^\s#]*)?#(sha256|listing)=[0-9a-f]{64}$/;
+const PINNED_URL_PATTERN = /^https?:\/\/[^\s#/?\\@]+([/?][^\s#]*)?#(sha256|listing)=[0-9a-f]{64}$/;
 /** Maximum total size of the presigned URLs in one request, in bytes. */
 export const MAX_LINK_BYTES = 96 * 1024;
 
@@ -16,12 +16,12 @@ export const MAX_LINK_BYTES = 96 * 1024;
  */
 export const remoteInputsSchema = z
   .array(
-    keepingUnknown({
+    passthroughObject({
       from: z
         .string()
         .max(512)
         .refine(
-          (from) => HUB.test(from) || FILE.test(from),
+          (from) => HUGGING_FACE_URL_PATTERN.test(from) || PINNED_URL_PATTERN.test(from),
           "expected hf://NAME@COMMIT or https://...#sha256=HEX",
         ),
       /** The destination path under /input. */

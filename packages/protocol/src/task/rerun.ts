@@ -2,7 +2,7 @@ import { canonicalJson } from "../base/canonical-json.ts";
 import type { TaskSpec } from "./spec.ts";
 
 /** The settings that are fixed when a pod is created, keyed by task file field. */
-const OF_THE_PODS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
+const IMMUTABLE_POD_SETTINGS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
   image: ({ image }) => image,
   resources: ({ resources }) => resources,
   workers: ({ workers, providers }) => [workers, providers ?? 1],
@@ -17,5 +17,5 @@ const OF_THE_PODS: Readonly<Record<string, (spec: TaskSpec) => unknown>> = {
 /** Returns the task file field that prevents `next` from reusing the warm pods of `kept`, or undefined if it can reuse them. */
 export function rerunProblem(kept: TaskSpec, next: TaskSpec): string | undefined {
   const text = (value: unknown) => new TextDecoder().decode(canonicalJson(value));
-  return Object.entries(OF_THE_PODS).find(([, of]) => text(of(kept)) !== text(of(next)))?.[0];
+  return Object.entries(IMMUTABLE_POD_SETTINGS).find(([, of]) => text(of(kept)) !== text(of(next)))?.[0];
 }

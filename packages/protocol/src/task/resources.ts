@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { count, keepingUnknown } from "../base/codecs.ts";
+import { count, passthroughObject } from "../base/codecs.ts";
 import { isGpuWanted } from "./gpu.ts";
 
 /** How pods are isolated from their machine, the weakest first. */
@@ -7,7 +7,7 @@ export const isolationClasses = ["container", "user-namespace", "sandbox", "tee"
 export type Isolation = (typeof isolationClasses)[number];
 
 /** A version of CUDA, such as `12.4`. */
-const cudaVersion = z.string().regex(/^\d{1,3}\.\d{1,3}$/);
+const cudaVersionSchema = z.string().regex(/^\d{1,3}\.\d{1,3}$/);
 
 /** Tells whether a driver that supports CUDA up to version `newest` can run programs that need version `needed`. */
 export function runsCuda(newest: string | undefined, needed: string | undefined): boolean {
@@ -15,7 +15,7 @@ export function runsCuda(newest: string | undefined, needed: string | undefined)
 }
 
 /** What one worker of a task needs. */
-export const resourcesSchema = keepingUnknown({
+export const resourcesSchema = passthroughObject({
   gpus: count(1024),
   /** The acceptable GPU models, such as `H100 or 24GB+`. An empty string accepts any. See `isGpuWanted`. */
   gpuModel: z.string().max(255),
@@ -27,7 +27,7 @@ export const resourcesSchema = keepingUnknown({
   /** Minimum isolation. */
   isolation: z.enum(isolationClasses),
   /** The minimum CUDA version that the machine's driver must support. */
-  cuda: cudaVersion.optional(),
+  cuda: cudaVersionSchema.optional(),
   /** With `rdma`, each worker takes a whole machine, and all workers at one provider share an InfiniBand or RoCE fabric. */
   interconnect: z.string().max(40).optional(),
 }).refine(({ shmMiB, memoryMiB }) => shmMiB <= memoryMiB, {
@@ -44,7 +44,7 @@ export const machineSchema = z.object({
   /** Memory of each GPU. */
   gpuMemoryMiB: count(2 ** 30).optional(),
   /** The newest CUDA version that the machine's driver supports. */
-  cuda: cudaVersion.optional(),
+  cuda: cudaVersionSchema.optional(),
   /** Set to `rdma` if InfiniBand or RoCE is available to workers that take all of the machine's GPUs. */
   interconnect: z.string().max(40).optional(),
   vCpus: count(4096),
@@ -85,7 +85,7 @@ export function misfitOf(
 ): Misfit | undefined {
   if (isolationClasses.indexOf(need.isolation) > isolationClasses.indexOf(node.isolation))
     return { reason: "isolation", needs: need.isolation, has: node.isolation };
-  const misfits = node.machines.map((machine) => machineMisfits(need, machine));
+  const misfits = node.machines.map((machine) => unmetRequirements(need, machine));
   if (misfits.length === 0) return { reason: "vcpus", needs: `${need.vCpus}`, has: "0" };
   const closest = misfits.reduce((best, other) => (other.length < best.length ? other : best))[0];
   if (closest !== undefined) return closest;
@@ -95,16 +95,16 @@ export function misfitOf(
 
 /** Returns how many workers fit on one machine. */
 export function roomFor(need: Resources, machine: Machine): number {
-  if (machineMisfits(need, machine).length > 0) return 0;
+  if (unmetRequirements(need, machine).length > 0) return 0;
   const { gpus, vCpus, memoryMiB, storageMiB } = machine;
   const shares = [vCpus / need.vCpus, memoryMiB / need.memoryMiB, storageMiB / need.storageMiB];
   return Math.floor(Math.min(...shares, need.gpus === 0 ? Number.POSITIVE_INFINITY : gpus / need.gpus));
 }
 
-function machineMisfits(need: Resources, machine: Machine): Misfit[] {
+function unmetRequirements(need: Resources, machine: Machine): Misfit[] {
   const misfits: Misfit[] = [];
   if (need.gpus > 0 && !isGpuWanted(need.gpuModel, machine))
-    misfits.push({ reason: "gpu-model", needs: need.gpuModel || "whole", has: gpuWords(machine) });
+    misfits.push({ reason: "gpu-model", needs: need.gpuModel || "whole", has: describeGpu(machine) });
   if (need.cuda !== undefined && !runsCuda(machine.cuda, need.cuda))
     misfits.push({ reason: "cuda", needs: need.cuda, has: machine.cuda ?? "no version" });
   if (need.interconnect !== undefined && need.interconnect !== machine.interconnect)
@@ -123,7 +123,7 @@ function machineMisfits(need: Resources, machine: Machine): Misfit[] {
 }
 
 /** Describes GPUs as a task file would, such as `T4 16GB`. */
-function gpuWords({ gpuModel, gpuMemoryMiB }: Machine): string {
+function describeGpu({ gpuModel, gpuMemoryMiB }: Machine): string {
   // Round to the marketed size: an "80 GB" GPU has nearly 80 GiB, which is 85 GB.
   const gigabytes = (mib: number): number =>
     Math.min(Math.floor((mib * 2 ** 20) / 1e9), 8 * Math.ceil(mib / 8192));

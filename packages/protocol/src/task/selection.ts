@@ -1,17 +1,17 @@
 import { z } from "zod";
-import { keepingUnknown } from "../base/codecs.ts";
+import { passthroughObject } from "../base/codecs.ts";
 import { pathProblem } from "../sealed/path.ts";
 
-const patterns = z.array(z.string().min(1).max(128)).min(1).max(16).optional();
+const globPatternsSchema = z.array(z.string().min(1).max(128)).min(1).max(16).optional();
 
 /** Selects files of a repository: those at or under `path` that match `include` and do not match `exclude`. */
-export const selectionSchema = keepingUnknown({
+export const selectionSchema = passthroughObject({
   path: z
     .string()
     .max(255)
     .refine((path) => path === "" || pathProblem(path) === undefined),
-  include: patterns,
-  exclude: patterns,
+  include: globPatternsSchema,
+  exclude: globPatternsSchema,
 });
 export type Selection = z.output<typeof selectionSchema>;
 
@@ -27,7 +27,7 @@ export function selectedPath(
   if (path !== "" && !file.startsWith(`${path}/`)) return undefined;
   const below = path === "" ? file : file.slice(path.length + 1);
   const isIn = (pattern: string) =>
-    matches(pattern, below) || matches(`${pattern.replace(/\/$/, "")}/*`, below);
+    matchesGlob(pattern, below) || matchesGlob(`${pattern.replace(/\/$/, "")}/*`, below);
   return (include?.some(isIn) ?? true) && !exclude?.some(isIn) ? below : undefined;
 }
 
@@ -35,7 +35,7 @@ export function selectedPath(
  * Matches a glob like Hugging Face's `allow_patterns`, where `*` also matches slashes. It never backtracks beyond the last
  * `*`.
  */
-function matches(pattern: string, text: string): boolean {
+function matchesGlob(pattern: string, text: string): boolean {
   const plain = pattern.replaceAll("**/", "*");
   let [at, star, retry] = [0, -1, 0];
   for (let read = 0; read < text.length; ) {

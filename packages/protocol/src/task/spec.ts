@@ -7,7 +7,7 @@
 import { bytesToHex } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson } from "../base/canonical-json.ts";
-import { count, hex32, keepingUnknown } from "../base/codecs.ts";
+import { count, hex32, passthroughObject } from "../base/codecs.ts";
 import { type Digest, saltedDigest } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { MAX_WORKERS } from "../base/units.ts";
@@ -38,13 +38,13 @@ export const MAX_KEEP_SECONDS = 86_400;
 export const RESERVED_ENV =
   /^(NNODES|NODE_RANK|MASTER_ADDR|MASTER_PORT|NODE_IPS|ATTEMPT|CHECKPOINT_DIR|PET_.*|NVIDIA_VISIBLE_DEVICES|DEKUPER_.*)$/;
 
-const envName = z
+const envNameSchema = z
   .string()
   .regex(/^[A-Za-z_][A-Za-z0-9_]{0,127}$/, "expected a variable name")
   .refine((name) => !RESERVED_ENV.test(name), "is set by Dekuper");
 
 /** An input taken from an earlier run's output. Its chunks are encrypted with that run's key. */
-const runInput = keepingUnknown({
+const runInputSchema = passthroughObject({
   tree: hex32,
   /** The destination path under /input. */
   to: z
@@ -55,10 +55,10 @@ const runInput = keepingUnknown({
   seed: hex32,
   salt: hex32,
 });
-export type RunInput = z.output<typeof runInput>;
+export type RunInput = z.output<typeof runInputSchema>;
 
 /** The spec fields that are also sent unencrypted, in the envelope. */
-const openFields = {
+const plaintextFields = {
   image: z.string().max(512).refine(isImageByDigest, "expected host/name@sha256:<64 hex>"),
   /** What each worker needs. */
   resources: resourcesSchema,
@@ -101,8 +101,8 @@ const openFields = {
  * All fields of a task spec. Only the consumer and the node that runs the task can read them. The order contains their
  * salted digest.
  */
-const taskFields = keepingUnknown({
-  ...openFields,
+const specFieldsSchema = passthroughObject({
+  ...plaintextFields,
   version: z.literal(1),
   /** Salt of the digest and of the task's key. */
   salt: hex32,
@@ -116,9 +116,9 @@ const taskFields = keepingUnknown({
   volumes: z.array(z.string().min(1).max(63)).min(1).max(MAX_VOLUMES).optional(),
   /** A shell script that runs once in each worker's pod before the command. */
   setup: z.string().min(1).max(65_536).optional(),
-  env: z.record(envName, z.string().max(32_768)),
+  env: z.record(envNameSchema, z.string().max(32_768)),
   /** Registry login for a private image. */
-  login: keepingUnknown({ username: z.string().max(1024), password: z.string().max(16_384) }).optional(),
+  login: passthroughObject({ username: z.string().max(1024), password: z.string().max(16_384) }).optional(),
   /** The total number of workers across all providers. */
   workers: count(MAX_WORKERS).min(1),
   /** If this task replaces a lost provider of a multi-provider run, that provider's site index. See `siteOf`. */
@@ -131,15 +131,15 @@ const taskFields = keepingUnknown({
    */
   idle: count(MAX_RUN_SECONDS),
   /** Maximum size of the output of each worker, in bytes. */
-  output: keepingUnknown({ maxBytes: count(2 ** 50).min(1) }),
+  output: passthroughObject({ maxBytes: count(2 ** 50).min(1) }),
   /** The folder of a bucket that gets the checkpoints, as `s3://bucket/folder`. */
   checkpoints: z.string().max(1024).optional(),
   /** Outputs of earlier runs that are placed in /input. */
-  runInputs: z.array(runInput).min(1).max(8).optional(),
+  runInputs: z.array(runInputSchema).min(1).max(8).optional(),
   /** The run that this one replaces because its provider was lost. Both have the same salt, and so the same key. */
   after: hex32.optional(),
 });
-export const taskSpecSchema = taskFields.check(({ value, issues }) => {
+export const taskSpecSchema = specFieldsSchema.check(({ value, issues }) => {
   const { workers, minWorkers, providers = 1, site = 0 } = value;
   const refuse = (path: keyof typeof value, expected: string) =>
     issues.push({ code: "custom", path: [path], message: `expected ${expected}`, input: value[path] });
@@ -156,7 +156,7 @@ export type TaskSpec = z.output<typeof taskSpecSchema>;
  * the lease.
  */
 export const envelopeSchema = z.object({
-  ...openFields,
+  ...plaintextFields,
   /** The number of workers that this node runs. */
   workers: count(MAX_WORKERS).min(1),
   /** Maximum size of the output of each worker, in bytes. */
@@ -179,10 +179,10 @@ export function specDigest(spec: TaskSpec): Digest {
 /** Extracts the unencrypted subset of a spec that nodes see before the order is placed. */
 export function envelopeOf(spec: TaskSpec): Envelope {
   const open = Object.entries(spec).filter(
-    ([name, value]) => Object.hasOwn(openFields, name) && value !== undefined,
+    ([name, value]) => Object.hasOwn(plaintextFields, name) && value !== undefined,
   );
   return {
-    ...(Object.fromEntries(open) as Pick<TaskSpec, keyof typeof openFields>),
+    ...(Object.fromEntries(open) as Pick<TaskSpec, keyof typeof plaintextFields>),
     workers: workersOfSite(spec),
     outputBytes: spec.output.maxBytes,
     ...(spec.login === undefined ? {} : { isPrivate: true }),
@@ -231,15 +231,16 @@ export function leaseSeconds(spec: Pick<TaskSpec, "duration" | "keep" | "longGra
  */
 export function decodeSpec(bytes: Uint8Array, expected: Digest): TaskSpec {
   if (bytes.length > MAX_SPEC_BYTES)
-    throw invalid(`it has ${bytes.length} bytes, at most ${MAX_SPEC_BYTES} are allowed`);
+    throw invalidSpecError(`it has ${bytes.length} bytes, at most ${MAX_SPEC_BYTES} are allowed`);
   const json = parseJson(bytes, "spec");
   const parsed = taskSpecSchema.safeParse(json);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    throw invalid(`${issue?.path.join(".") || "root"}: ${issue?.message}`);
+    throw invalidSpecError(`${issue?.path.join(".") || "root"}: ${issue?.message}`);
   }
   const spec = parsed.data;
-  if (bytesToHex(canonicalJson(json)) !== bytesToHex(bytes)) throw invalid("it is not canonical JSON");
+  if (bytesToHex(canonicalJson(json)) !== bytesToHex(bytes))
+    throw invalidSpecError("it is not canonical JSON");
   const got = saltedDigest(spec.salt, bytes);
   if (got !== expected)
     throw new DekuperError("BLOB_CORRUPT", "The spec's digest differs from the order's.", {
@@ -248,6 +249,6 @@ export function decodeSpec(bytes: Uint8Array, expected: Digest): TaskSpec {
   return spec;
 }
 
-function invalid(why: string): DekuperError {
+function invalidSpecError(why: string): DekuperError {
   return new DekuperError("MESSAGE_INVALID", `The task's spec is not valid: ${why}.`);
 }

@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { count, hex32 } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
-import { bundle, snapshot } from "./run-status.ts";
+import { bundleInfoSchema, snapshotInfoSchema } from "./run-status.ts";
 
 export const BUCKET_SLOTS = 512;
 /** The maximum number of slots (numbered bucket objects) on nodes with the `large-checkpoints` feature. */
@@ -39,7 +39,7 @@ export function slotsFor(bytes: number): number {
   return Math.min(MAX_BUCKET_SLOTS, Math.max(BUCKET_SLOTS, slots));
 }
 
-export const bucketUrl = z.url({ protocol: /^https?$/ }).max(12_288);
+export const bucketUrlSchema = z.url({ protocol: /^https?$/ }).max(12_288);
 
 /**
  * A header that a presigned URL can require in order to block server-side copies. MinIO, unlike AWS, turns a presigned PUT
@@ -50,7 +50,7 @@ export const NO_COPY = { name: "x-amz-copy-source-if-match", value: "none" } as 
 /** The presigned PUT URLs for all of a lease's slots, in compact form. `linkTo` assembles them. */
 export const bucketGrantSchema = z.object({
   /** The URL prefix, to which the slot number is appended. */
-  base: bucketUrl,
+  base: bucketUrlSchema,
   query: z.string().max(8_192),
   signatures: z
     .array(z.string().regex(/^[0-9a-f]{64}$/))
@@ -65,9 +65,9 @@ export const manifestSchema = z.object({
   /** The manifest's sequence number within the lease, starting at 0. */
   sequence: count(2 ** 32),
   /** The checkpoint's bundle. It is empty if the snapshot contains only output files. */
-  checkpoint: bundle,
+  checkpoint: bundleInfoSchema,
   /** The whole snapshot, including the output. Nodes on Dekuper 0.3.0 omit it, because they upload only the checkpoint. */
-  snapshot: snapshot.optional(),
+  snapshot: snapshotInfoSchema.optional(),
   packs: z.array(
     z.object({
       slot: count(MAX_BUCKET_SLOTS - 1),

@@ -9,38 +9,33 @@ import { canonicalJson, parseJson } from "../base/canonical-json.ts";
 import type { Digest } from "../base/digest.ts";
 import { catalogue, type ErrorCode } from "../base/error-catalogue.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
-import {
-  isReleasedPeer,
-  toReleasedAnswer,
-  toReleasedCode,
-  toReleasedRequest,
-} from "../released/translate.ts";
+import { isLegacyPeer, toLegacyErrorCode, toLegacyRequest, toLegacyResponse } from "../released/translate.ts";
 import { requireName } from "../sealed/task-key.ts";
 import { type AnswerOf, type ChannelKind, channels, MAX_HEADER_BYTES, type RequestOf } from "./channels.ts";
-import { FEATURES, lacksFeatures, missingFeatures, neededBy } from "./features.ts";
+import { FEATURES, featuresNeededBy, lacksFeatures, missingFeatures } from "./features.ts";
 import type { FramedStream } from "./framed-stream.ts";
 
 /** Maximum size of one frame of a log, in bytes. */
 export const MAX_LOG_FRAME_BYTES = 64 * 1024;
 
 /** A chunk upload reports its progress each time it has sent this many bytes. */
-const STEP_BYTES = 256 * 1024;
+const PROGRESS_STEP_BYTES = 256 * 1024;
 
 const failureSchema = z.object({
   failure: z.object({ code: z.string().max(64), message: z.string().max(512) }),
 });
 
 /** The stream that a message will be sent on. Its negotiated protocol shows whether the peer needs the legacy format. */
-type Recipient = Pick<FramedStream, "protocol">;
+type RecipientStream = Pick<FramedStream, "protocol">;
 
 /** Encodes a request for its channel. Throws `VERSION_UNSUPPORTED` if the node at the end of `to` is too old for it. */
 export function encodeRequest<Kind extends ChannelKind>(
   kind: Kind,
   request: RequestOf<Kind>,
-  to?: Recipient,
+  to?: RecipientStream,
 ): Uint8Array {
   const json = z.encode(channels[kind].request as z.ZodType, request);
-  return canonicalJson(to && isReleasedPeer(to) ? toReleasedRequest(kind, json) : json);
+  return canonicalJson(to && isLegacyPeer(to) ? toLegacyRequest(kind, json) : json);
 }
 
 /** Parses a request from an untrusted peer. Throws as `checkRequest` does. */
@@ -53,7 +48,7 @@ export function decodeRequest<Kind extends ChannelKind>(kind: Kind, bytes: Uint8
  * task needs a feature that this Dekuper version lacks.
  */
 export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknown): RequestOf<Kind> {
-  const missing = missingFeatures(neededBy(value), FEATURES);
+  const missing = missingFeatures(featuresNeededBy(value), FEATURES);
   if (missing.length > 0) throw lacksFeatures("node", missing);
   const parsed = channels[kind].request.safeParse(value);
   if (parsed.success) return parsed.data as RequestOf<Kind>;
@@ -68,19 +63,19 @@ export function checkRequest<Kind extends ChannelKind>(kind: Kind, value: unknow
 export function encodeAnswer<Kind extends ChannelKind>(
   kind: Kind,
   answer: AnswerOf<Kind>,
-  to?: Recipient,
+  to?: RecipientStream,
 ): Uint8Array {
   const json = z.encode(channels[kind].answer as z.ZodType, answer);
-  return canonicalJson({ answer: to && isReleasedPeer(to) ? toReleasedAnswer(kind, json) : json });
+  return canonicalJson({ answer: to && isLegacyPeer(to) ? toLegacyResponse(kind, json) : json });
 }
 
 /** Encodes an error response. The reason is revealed to the peer only if the error is a `DekuperError`. */
-export function encodeFailure(error: unknown, to?: Recipient): Uint8Array {
+export function encodeFailure(error: unknown, to?: RecipientStream): Uint8Array {
   const { code, message } =
     error instanceof DekuperError
       ? error
       : { code: "INTERNAL", message: "The node failed. Its log shows the reason." };
-  const known = to && isReleasedPeer(to) ? toReleasedCode(code) : code;
+  const known = to && isLegacyPeer(to) ? toLegacyErrorCode(code) : code;
   return canonicalJson({ failure: { code: known, message: message.slice(0, 512) } });
 }
 
@@ -92,7 +87,7 @@ export async function ask<Kind extends ChannelKind>(
   signal?: AbortSignal,
 ): Promise<AnswerOf<Kind>> {
   await stream.writeFrame(encodeRequest(kind, request, stream), signal);
-  return readAnswer(stream, kind, signal);
+  return readResponse(stream, kind, signal);
 }
 
 /** Reads a worker's log. `offset` is the position of the first byte. Reading throws `PEER_UNREACHABLE` if the connection breaks. */
@@ -103,10 +98,10 @@ export async function callLogs(
 ): Promise<{ readonly offset: number; readonly bytes: AsyncIterable<Uint8Array> }> {
   const { offset } = await ask(stream, "logs", request, signal);
   await stream.end();
-  return { offset, bytes: logFrames(stream, signal) };
+  return { offset, bytes: readLogFrames(stream, signal) };
 }
 
-async function* logFrames(
+async function* readLogFrames(
   stream: FramedStream,
   signal?: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -142,20 +137,20 @@ export async function callPut(
   if (!isThere) {
     const part = await read();
     try {
-      for (let at = 0; at < part.length; at += STEP_BYTES) {
-        await stream.write(part.subarray(at, at + STEP_BYTES), signal);
-        onSent(Math.min(part.length, at + STEP_BYTES));
+      for (let at = 0; at < part.length; at += PROGRESS_STEP_BYTES) {
+        await stream.write(part.subarray(at, at + PROGRESS_STEP_BYTES), signal);
+        onSent(Math.min(part.length, at + PROGRESS_STEP_BYTES));
       }
     } catch (error) {
-      if (isDekuperError(error, "PEER_UNREACHABLE")) await readAnswer(stream, "put", signal); // the peer may have sent a reason
+      if (isDekuperError(error, "PEER_UNREACHABLE")) await readResponse(stream, "put", signal); // the peer may have sent a reason
       throw error;
     }
-    await readAnswer(stream, "put", signal);
+    await readResponse(stream, "put", signal);
   }
   await stream.end();
 }
 
-async function readAnswer<Kind extends ChannelKind>(
+async function readResponse<Kind extends ChannelKind>(
   stream: FramedStream,
   kind: Kind,
   signal?: AbortSignal,
@@ -172,7 +167,7 @@ async function readAnswer<Kind extends ChannelKind>(
 export function decodeAnswer<Kind extends ChannelKind>(kind: Kind, frame: Uint8Array): AnswerOf<Kind> {
   const json = parseJson(frame, "answer");
   const failure = failureSchema.safeParse(json).data?.failure;
-  if (failure !== undefined) throw errorOf(failure);
+  if (failure !== undefined) throw peerFailureError(failure);
   const parsed = z.object({ answer: channels[kind].answer }).safeParse(json);
   if (parsed.success) return parsed.data.answer as AnswerOf<Kind>;
   const field = parsed.error.issues[0]?.path.slice(1).join(".");
@@ -181,7 +176,7 @@ export function decodeAnswer<Kind extends ChannelKind>(kind: Kind, frame: Uint8A
   });
 }
 
-function errorOf({ code, message }: z.output<typeof failureSchema>["failure"]): DekuperError {
+function peerFailureError({ code, message }: z.output<typeof failureSchema>["failure"]): DekuperError {
   const text = `The node says: ${message.replace(/\p{C}/gu, " ")}`;
   if (Object.hasOwn(catalogue, code))
     return new DekuperError(code as ErrorCode, text, { details: { from: "node" } });

@@ -13,12 +13,12 @@ interface MarketId {
 }
 
 /** The names of libp2p protocols contain the chain id and the TaskRegistry, so peers of different markets cannot talk to each other. */
-const prefixOf = ({ chainId, taskRegistry }: MarketId) =>
+const protocolPrefix = ({ chainId, taskRegistry }: MarketId) =>
   `/dekuper/${chainId}/${taskRegistry.toLowerCase()}/`;
 
 /** Returns the name of a channel's libp2p protocol. */
 export function channelName(kind: ChannelKind | "peers", market: MarketId, version = 1): string {
-  return `${prefixOf(market)}${kind}/${version}`;
+  return `${protocolPrefix(market)}${kind}/${version}`;
 }
 
 /** Returns the names of all versions of a channel, the preferred one first. */
@@ -35,7 +35,7 @@ export function whoMustUpgrade(
   market: MarketId,
   protocols: readonly string[],
 ): "caller" | "node" | undefined {
-  const prefix = prefixOf(market);
+  const prefix = protocolPrefix(market);
   if (protocols.some((name) => name.startsWith(`${prefix}${kind}/`))) return "caller";
   return protocols.some((name) => name.startsWith(prefix)) ? "node" : undefined;
 }

@@ -7,21 +7,29 @@
  */
 
 import { z } from "zod";
-import { address, count, hex32, hexOf, printable, uint, unixSeconds } from "../base/codecs.ts";
+import { address, count, hex32, hexBytes, printable, uint, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { extensionSchema } from "../chain/extension.ts";
 import { MAX_LEASES, orderSchema } from "../chain/order.ts";
 import { quoteSchema } from "../chain/quote.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { destinationSchema, destinationsSchema, MAX_DESTINATIONS } from "../task/destinations.ts";
-import { sealedNoteSchema } from "../task/note.ts";
+import { encryptedNoteSchema } from "../task/note.ts";
 import { inputLinksSchema, MAX_LINK_BYTES, wantedLinksSchema } from "../task/remote-inputs.ts";
 import { envelopeSchema } from "../task/spec.ts";
 import { featuresSchema } from "./features.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
 import { historyChannels } from "./history.ts";
-import { longRunChannels } from "./long-runs.ts";
-import { bytes, endReason, lease, onlyFor, reached, refusal, runStatus } from "./run-status.ts";
+import { failoverChannels } from "./long-runs.ts";
+import {
+  endReasonSchema,
+  leaseRefSchema,
+  nonNegativeIntSchema,
+  refusalSchema,
+  runStatusSchema,
+  savedProgressSchema,
+  targetRankSchema,
+} from "./run-status.ts";
 import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./sites.ts";
 import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
@@ -33,24 +41,24 @@ export const MAX_HEADER_BYTES = 16 * 1024;
 export const MAX_SECRETS = 256;
 
 /** Identifies one worker of a lease. `rank` starts at 0 at each provider. */
-const worker = z.object({ ...lease.shape, rank: count(MAX_WORKERS - 1) });
+const workerRefSchema = z.object({ ...leaseRefSchema.shape, rank: count(MAX_WORKERS - 1) });
 
-const refused = z.object({ refused: refusal });
+const refusedResponseSchema = z.object({ refused: refusalSchema });
 
 /** Maximum number of online nodes that an `offer` response lists. */
 export const MAX_ALIVE = 200;
 /** The nodes from which this node receives heartbeats. A client's search asks them before nodes that are merely registered. */
-const alive = z.array(address).max(MAX_ALIVE).optional();
+const onlineNodesSchema = z.array(address).max(MAX_ALIVE).optional();
 
 /**
  * A smaller per-worker storage size that the node would prefer, because it has to reserve its own disk space for that
  * storage.
  */
-const spareStorageMiB = count(2 ** 30).optional();
+const preferredStorageSchema = count(2 ** 30).optional();
 
 /** What a node needs to start a task's command. */
-const handOver = {
-  ...lease.shape,
+const startRequestFields = {
+  ...leaseRefSchema.shape,
   /** The task key's seed, 32 secret bytes. */
   key: hex32,
   /** The spec's salt. */
@@ -64,11 +72,11 @@ const handOver = {
   /** The encryption keys of the volumes that the run uses. */
   volumes: volumeKeysSchema.optional(),
   /** Encrypted run metadata, which the node stores and returns on the `note` channel. */
-  note: sealedNoteSchema.optional(),
+  note: encryptedNoteSchema.optional(),
 };
 
 /** Who may send a request. */
-type Caller =
+type CallerRole =
   | "anybody"
   /** A client that has signed in on this connection with its spending key. See `hello`. */
   | "consumer"
@@ -76,7 +84,7 @@ type Caller =
   | "node";
 
 /** The port and credentials of a node's chunk server. */
-const partAccess = z.object({
+const chunkServerAccessSchema = z.object({
   /** The TCP port, on the same host as the libp2p connection. */
   port: count(65_535).min(1),
   identity: printable(128),
@@ -89,7 +97,7 @@ const partAccess = z.object({
 });
 
 interface ChannelDefinition {
-  readonly caller: Caller;
+  readonly caller: CallerRole;
   /** Maximum size of a request, in bytes. Default: `MAX_HEADER_BYTES`. */
   readonly requestBytes?: number;
   readonly request: z.ZodType;
@@ -111,7 +119,7 @@ export const channels = {
    */
   hello: {
     caller: "anybody",
-    request: z.object({ consumer: address, signature: hexOf(65), features: featuresSchema.optional() }),
+    request: z.object({ consumer: address, signature: hexBytes(65), features: featuresSchema.optional() }),
     answer: z.object({ features: featuresSchema.optional() }),
   },
   /** Asks a node for its price. The node reserves nothing. */
@@ -137,15 +145,15 @@ export const channels = {
         /** The protocol features that the node supports. */
         features: featuresSchema.optional(),
         /** How much of the requested `volumes` the node already stores, in encrypted bytes. */
-        keptBytes: bytes.optional(),
+        keptBytes: nonNegativeIntSchema.optional(),
         /** How long the node retains a volume after its last use, in seconds. */
         volumeSeconds: unixSeconds.optional(),
         /** The requested `hosts` that the task would not be able to reach. Unset if the node does not know. */
         unreachable: z.array(destinationSchema).max(MAX_DESTINATIONS).optional(),
-        alive,
-        spareStorageMiB,
+        alive: onlineNodesSchema,
+        spareStorageMiB: preferredStorageSchema,
       }),
-      refused.extend({ alive, spareStorageMiB }),
+      refusedResponseSchema.extend({ alive: onlineNodesSchema, spareStorageMiB: preferredStorageSchema }),
     ]),
   },
   /**
@@ -158,7 +166,7 @@ export const channels = {
     requestBytes: MAX_HEADER_BYTES + MAX_LINK_BYTES,
     request: z.object({
       order: orderSchema,
-      index: lease.shape.index,
+      index: leaseRefSchema.shape.index,
       envelope: envelopeSchema,
       /** The presigned URLs that the previous response asked for. */
       inputLinks: inputLinksSchema.optional(),
@@ -183,27 +191,27 @@ export const channels = {
         features: featuresSchema.optional(),
         ratePerHour: uint(96),
       }),
-      refused,
+      refusedResponseSchema,
     ]),
   },
   /** Asks for a signed price for a prepared order. */
   quote: {
     caller: "consumer",
-    request: lease,
-    answer: z.union([z.object({ quote: quoteSchema }), refused]),
+    request: leaseRefSchema,
+    answer: z.union([z.object({ quote: quoteSchema }), refusedResponseSchema]),
   },
   /** Hands over the task's key once the order is mined. The client repeats it until the node answers. */
   start: {
     caller: "consumer",
     requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
-      ...handOver,
+      ...startRequestFields,
       /** The digest of the checkpoint bundle to resume from, whose chunks have all been uploaded. */
       checkpoint: hex32.optional(),
       /** The digest of an output bundle whose files are restored to their original paths. Its chunks have all been uploaded. */
       output: hex32.optional(),
       /** The run's progress when `checkpoint` and `output` were saved. See `status.earlier`. */
-      reached: reached.optional(),
+      reached: savedProgressSchema.optional(),
       /**
        * The bundles to restore instead if the commands fail. Set when resuming from a forced snapshot, which may hold
        * half-written files.
@@ -215,7 +223,7 @@ export const channels = {
         .max(MAX_LEASES - 1)
         .optional(),
     }),
-    answer: runStatus,
+    answer: runStatusSchema,
   },
   /**
    * Starts another task in a lease's warm pods, without a new order (see `rerunProblem`). It replaces the lease's log and
@@ -225,42 +233,42 @@ export const channels = {
     caller: "consumer",
     requestBytes: 16 * MAX_HEADER_BYTES,
     request: z.object({
-      ...handOver,
+      ...startRequestFields,
       /** The new run's number on this lease, which must be the current `round` plus one. */
       round: count(2 ** 32).min(2),
       specDigest: hex32,
       /** True if the setup must run again although it has succeeded in these pods. */
       setsUp: z.boolean(),
     }),
-    answer: z.union([refused, runStatus]),
+    answer: z.union([refusedResponseSchema, runStatusSchema]),
   },
   /** Asks for the state of a run. */
-  status: { caller: "consumer", request: lease, answer: runStatus },
+  status: { caller: "consumer", request: leaseRefSchema, answer: runStatusSchema },
   /**
    * Lists the digests of a lease's encrypted specs, which the node retains as long as the result. Reused warm pods have
    * several.
    */
-  spec: { caller: "consumer", request: lease, answer: z.object({ digests: z.array(hex32) }) },
+  spec: { caller: "consumer", request: leaseRefSchema, answer: z.object({ digests: z.array(hex32) }) },
   /** Resolves a public image's tag to a digest, for browsers, which cannot query registries directly. */
   resolve: {
     caller: "anybody",
     request: z.object({ image: z.string().max(440) }),
-    answer: z.union([z.object({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) }), refused]),
+    answer: z.union([z.object({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) }), refusedResponseSchema]),
   },
   /** Ends a run: the node sends SIGTERM to the command, then copies the last output. */
   stop: {
     caller: "consumer",
-    request: z.object({ ...lease.shape, why: endReason.optional() }),
-    answer: runStatus,
+    request: z.object({ ...leaseRefSchema.shape, why: endReasonSchema.optional() }),
+    answer: runStatusSchema,
   },
   /** Asks the node to sign an extension of a running lease. `endsAt` is the new deadline, as Unix time. */
   extend: {
     caller: "consumer",
-    request: z.object({ ...lease.shape, endsAt: unixSeconds }),
-    answer: z.union([z.object({ extension: extensionSchema }), refused]),
+    request: z.object({ ...leaseRefSchema.shape, endsAt: unixSeconds }),
+    answer: z.union([z.object({ extension: extensionSchema }), refusedResponseSchema]),
   },
   /** Asks a node how many bytes it would relay for the caller now. */
-  allowance: { caller: "consumer", request: z.object({}), answer: z.object({ bytes }) },
+  allowance: { caller: "consumer", request: z.object({}), answer: z.object({ bytes: nonNegativeIntSchema }) },
   /**
    * Acknowledges that the client has downloaded the bundle whose digest is `checkpoint`. If that is the newest checkpoint,
    * the node records it on the chain. If it is the result's `delivery`, the node retains the result for only another
@@ -268,7 +276,7 @@ export const channels = {
    */
   kept: {
     caller: "consumer",
-    request: z.object({ ...lease.shape, checkpoint: hex32 }),
+    request: z.object({ ...leaseRefSchema.shape, checkpoint: hex32 }),
     answer: z.object({}),
   },
   /**
@@ -279,12 +287,12 @@ export const channels = {
   logs: {
     caller: "consumer",
     request: z.object({
-      ...worker.shape,
-      offset: bytes,
+      ...workerRefSchema.shape,
+      offset: nonNegativeIntSchema,
       follow: z.boolean(),
     }),
     /** The log offset of the first byte that follows. */
-    answer: z.object({ offset: bytes }),
+    answer: z.object({ offset: nonNegativeIntSchema }),
     stream: "to-client",
   },
   /**
@@ -295,7 +303,7 @@ export const channels = {
     caller: "consumer",
     /** With `tree`, the ticket is for another node, and grants only read access to that output or checkpoint of the consumer. */
     request: z.object({ tree: hex32.optional() }),
-    answer: partAccess,
+    answer: chunkServerAccessSchema,
   },
   /**
    * Makes the node copy a run's input chunks from another node, using a ticket that the other node issued. It responds
@@ -304,10 +312,10 @@ export const channels = {
   copy: {
     caller: "consumer",
     request: z.object({
-      ...lease.shape,
+      ...leaseRefSchema.shape,
       parts: z.array(hex32).min(1).max(64),
-      rank: onlyFor,
-      from: z.object({ node: address, ...partAccess.shape }),
+      rank: targetRankSchema,
+      from: z.object({ node: address, ...chunkServerAccessSchema.shape }),
     }),
     answer: z.object({}),
   },
@@ -315,13 +323,13 @@ export const channels = {
   shell: {
     caller: "consumer",
     request: z.object({
-      ...worker.shape,
+      ...workerRefSchema.shape,
       /** Program and arguments. If empty, the image's own shell. */
       command: z.array(z.string()),
       /** Allocates a terminal, with `type` as its TERM. Without it, stdin, stdout and stderr are pipes. */
       terminal: z.object({ columns: count(1000), rows: count(1000), type: z.string().max(64) }).optional(),
       /** Names the session, so that the client can reconnect within two minutes after the connection broke. */
-      session: hexOf(16),
+      session: hexBytes(16),
       /** True to reconnect to an existing session instead of starting one. */
       isAgain: z.boolean(),
     }),
@@ -331,7 +339,7 @@ export const channels = {
   /** Connects to a TCP port on a worker's loopback interface. Fails with `PORT_CLOSED` if nothing listens there. */
   dial: {
     caller: "consumer",
-    request: z.object({ ...worker.shape, port: count(65_535).min(1) }),
+    request: z.object({ ...workerRefSchema.shape, port: count(65_535).min(1) }),
     answer: z.object({}),
     stream: "session",
   },
@@ -342,9 +350,9 @@ export const channels = {
    */
   ssh: {
     caller: "consumer",
-    request: worker,
+    request: workerRefSchema,
     answer: z.object({
-      port: partAccess.shape.port,
+      port: chunkServerAccessSchema.shape.port,
       /** The TLS server name (SNI) by which the chunk server routes to the pod. It is not secret, and grants no access. */
       serverName: z.string().regex(/^[A-Za-z0-9]{1,63}$/),
       /** The pod's certificate, as DER in base64. The client accepts no other. */
@@ -354,7 +362,7 @@ export const channels = {
     }),
   },
   /** Reports how much processor time, memory, disk and GPU one worker uses now. */
-  stats: { caller: "consumer", request: worker, answer: workerStatsSchema },
+  stats: { caller: "consumer", request: workerRefSchema, answer: workerStatsSchema },
   /**
    * Measures the direct connection to another node, which must have a mesh relay in its registration. Measurements are
    * cached for 10 minutes.
@@ -362,7 +370,7 @@ export const channels = {
   measure: {
     caller: "consumer",
     request: z.object({ node: address }),
-    answer: z.union([measuredSchema, refused]),
+    answer: z.union([measuredSchema, refusedResponseSchema]),
   },
   /**
    * Asks another node of the same multi-provider run how to reach its workers. `taskId` and `index` identify that node's
@@ -370,7 +378,7 @@ export const channels = {
    */
   link: {
     caller: "node",
-    request: z.object({ ...lease.shape, from: lease }),
+    request: z.object({ ...leaseRefSchema.shape, from: leaseRefSchema }),
     answer: z.object({
       /** Ed25519 public key of the lease's workers. */
       key: hex32,
@@ -389,7 +397,12 @@ export const channels = {
    */
   put: {
     caller: "consumer",
-    request: z.object({ ...lease.shape, digest: hex32, size: count(MAX_SEALED_BYTES).min(1), rank: onlyFor }),
+    request: z.object({
+      ...leaseRefSchema.shape,
+      digest: hex32,
+      size: count(MAX_SEALED_BYTES).min(1),
+      rank: targetRankSchema,
+    }),
     answer: z.object({ isThere: z.boolean() }),
     stream: "to-node",
   },
@@ -402,7 +415,7 @@ export const channels = {
   },
   heartbeats: heartbeatsChannel,
   ...volumeChannels,
-  ...longRunChannels,
+  ...failoverChannels,
   ...historyChannels,
 } as const satisfies Record<string, ChannelDefinition>;
 

@@ -81,20 +81,20 @@ export function describeFeatures(features: readonly string[]): string {
   return new Intl.ListFormat("en").format(words);
 }
 
-const PROVIDER_HINT = "Choose another provider, or ask this one to upgrade Dekuper.";
+const OUTDATED_PROVIDER_HINT = "Choose another provider, or ask this one to upgrade Dekuper.";
 
-const needsSchema = z.object({ envelope: z.object({ needs: featuresSchema }) });
+const requiredFeaturesSchema = z.object({ envelope: z.object({ needs: featuresSchema }) });
 
 /** Returns the features that a request's task needs, even if this version cannot parse the rest of the request. */
-export function neededBy(request: unknown): readonly string[] {
-  return needsSchema.safeParse(request).data?.envelope.needs ?? [];
+export function featuresNeededBy(request: unknown): readonly string[] {
+  return requiredFeaturesSchema.safeParse(request).data?.envelope.needs ?? [];
 }
 
 /** Makes the error for a provider's program that is too old for a task. */
 export function lacksFeatures(
   program: "node" | "pod agent" | "mesh relay",
   features: readonly string[],
-  hint: string = PROVIDER_HINT,
+  hint: string = OUTDATED_PROVIDER_HINT,
 ): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",
@@ -107,7 +107,7 @@ export function lacksFeatures(
 export function nodeTooOld(what: string): DekuperError {
   return new DekuperError("VERSION_UNSUPPORTED", `The provider must upgrade: its node cannot ${what}.`, {
     details: { upgrade: "provider" },
-    hint: PROVIDER_HINT,
+    hint: OUTDATED_PROVIDER_HINT,
   });
 }
 

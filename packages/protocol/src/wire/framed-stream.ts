@@ -28,8 +28,8 @@ export const YAMUX_OPTIONS = { streamOptions: { maxStreamWindowSize: 2 * 2 ** 20
 /** Number of unread bytes above which the remote is asked to wait. */
 const HIGH_WATER_BYTES = 512 * 1024;
 /** Maximum number of bytes per write to the underlying stream. */
-const WRITE_BYTES = 64 * 1024;
-const MAX_LENGTH_BYTES = 4;
+const MAX_WRITE_BYTES = 64 * 1024;
+const MAX_LENGTH_PREFIX_BYTES = 4;
 
 /**
  * Sends and receives frames and raw bytes over one stream, with back-pressure in both directions and an idle timeout. It
@@ -77,7 +77,7 @@ export class FramedStream {
     while (this.queued === 0) {
       this.unpause();
       if (this.queued > 0) break;
-      if (this.failure !== undefined) throw cut(this.failure);
+      if (this.failure !== undefined) throw connectionLostError(this.failure);
       if (this.closed || this.remoteEnded) return undefined;
       await this.wait("wake", signal);
     }
@@ -95,7 +95,7 @@ export class FramedStream {
     let left = count;
     while (left > 0) {
       const part = await this.read(left, signal);
-      if (part === undefined) throw cut(new Error(`${left} of ${count} bytes are missing`));
+      if (part === undefined) throw connectionLostError(new Error(`${left} of ${count} bytes are missing`));
       left -= part.length;
       yield part;
     }
@@ -119,9 +119,9 @@ export class FramedStream {
       const byte = (await this.read(1, signal))?.[0];
       if (byte === undefined) {
         if (index === 0) return undefined;
-        throw cut(new Error("the frame has no end"));
+        throw connectionLostError(new Error("the frame has no end"));
       }
-      if (index === MAX_LENGTH_BYTES)
+      if (index === MAX_LENGTH_PREFIX_BYTES)
         throw new DekuperError("MESSAGE_INVALID", "A frame's length is too long.");
       length += (byte & 0x7f) * 2 ** (7 * index);
       if (byte < 0x80) break;
@@ -133,13 +133,13 @@ export class FramedStream {
 
   /** Sends bytes, and waits while the remote reads more slowly. */
   async write(bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
-    for (let offset = 0; offset < bytes.length; offset += WRITE_BYTES) {
+    for (let offset = 0; offset < bytes.length; offset += MAX_WRITE_BYTES) {
       await this.writable(signal);
       try {
-        this.stream.send(bytes.subarray(offset, offset + WRITE_BYTES));
+        this.stream.send(bytes.subarray(offset, offset + MAX_WRITE_BYTES));
         this.lastActive = Date.now();
       } catch (error) {
-        throw cut(error);
+        throw connectionLostError(error);
       }
     }
     await this.writable(signal);
@@ -155,7 +155,7 @@ export class FramedStream {
     try {
       await this.stream.close({ signal: AbortSignal.timeout(Math.min(this.idleMs, 60_000)) });
     } catch (error) {
-      throw cut(error);
+      throw connectionLostError(error);
     }
   }
 
@@ -169,8 +169,8 @@ export class FramedStream {
 
   private async writable(signal?: AbortSignal): Promise<void> {
     for (;;) {
-      if (this.failure !== undefined) throw cut(this.failure);
-      if (this.closed) throw cut(new Error("the stream is closed"));
+      if (this.failure !== undefined) throw connectionLostError(this.failure);
+      if (this.closed) throw connectionLostError(new Error("the stream is closed"));
       if (!this.stream.writableNeedsDrain) return;
       await this.wait("wakeWriter", signal);
     }
@@ -214,7 +214,7 @@ export class FramedStream {
           else done(new DekuperError("TIMED_OUT", `The peer was silent for ${this.idleMs / 1000} s.`));
         }, ms);
       };
-      const onAbort = () => done(cut(signal?.reason));
+      const onAbort = () => done(connectionLostError(signal?.reason));
       if (signal?.aborted) return onAbort();
       signal?.addEventListener("abort", onAbort, { once: true });
       this[slot] = () => done();
@@ -231,12 +231,12 @@ export function encodeFrame(bytes: Uint8Array): Uint8Array {
     prefix.push((rest & 0x7f) | (rest > 0x7f ? 0x80 : 0));
     rest = Math.floor(rest / 128);
   } while (rest > 0);
-  if (prefix.length > MAX_LENGTH_BYTES)
+  if (prefix.length > MAX_LENGTH_PREFIX_BYTES)
     throw new DekuperError("INTERNAL", `A frame of ${bytes.length} bytes is too long.`);
   return concatBytes([Uint8Array.from(prefix), bytes]);
 }
 
-function cut(cause: unknown): DekuperError {
+function connectionLostError(cause: unknown): DekuperError {
   if (cause instanceof DekuperError) return cause;
   const reason = cause instanceof Error ? cause.message : String(cause);
   return new DekuperError("PEER_UNREACHABLE", `The connection ended: ${reason}.`, { cause });

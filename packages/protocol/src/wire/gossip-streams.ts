@@ -1,14 +1,14 @@
 import { DekuperError } from "../base/errors.ts";
 
 /** The part of a libp2p peer id that is used here. */
-interface Peer {
+interface Libp2pPeerId {
   toString(): string;
 }
 
 /** The part of a libp2p connection that is used here. `limits` is set for relayed connections. */
 interface Connection {
   readonly id: string;
-  readonly remotePeer: Peer;
+  readonly remotePeer: Libp2pPeerId;
   readonly status: string;
   readonly direction: string;
   readonly remoteAddr: object;
@@ -16,7 +16,7 @@ interface Connection {
 }
 
 /** The part of libp2p that is used here. Declared here so that `protocol/` does not import libp2p. */
-interface Host {
+interface Libp2pHost {
   addEventListener(type: "connection:open", listener: (event: { readonly detail: Connection }) => void): void;
   addEventListener(
     type: "peer:identify",
@@ -24,21 +24,21 @@ interface Host {
       readonly detail: { readonly protocols: string[]; readonly connection: Connection };
     }) => void,
   ): void;
-  getConnections(peer?: Peer): readonly Connection[];
+  getConnections(peer?: Libp2pPeerId): readonly Connection[];
 }
 
 /** The part of gossipsub that is used here. Its public type lacks these fields, so they are checked at run time. */
-interface Router {
+interface GossipsubInternals {
   /** The outbound gossip streams, by peer id. */
   readonly streamsOutbound: Map<string, { readonly rawStream: { readonly status: string } }>;
-  addPeer(peer: Peer, direction: string, address: object): void;
+  addPeer(peer: Libp2pPeerId, direction: string, address: object): void;
   /** Opens a stream over the connection if gossipsub knows the peer but has no stream to it. Never throws. */
-  createOutboundStream(peer: Peer, connection: Connection): Promise<void>;
+  createOutboundStream(peer: Libp2pPeerId, connection: Connection): Promise<void>;
   addEventListener(type: "gossipsub:heartbeat", listener: () => void): void;
 }
 
 /** How long to wait for gossipsub to open its stream, first after a peer is identified and then after each retry. */
-const PATIENCE_MS = { identified: 2_000, asked: 10_000 };
+const STREAM_OPEN_TIMEOUT_MS = { identified: 2_000, asked: 10_000 };
 
 /**
  * Makes sure that connected peers receive each other's gossip. gossipsub 17.1 opens its stream to a peer only when a
@@ -50,8 +50,8 @@ const PATIENCE_MS = { identified: 2_000, asked: 10_000 };
  * It opens missing streams in parallel. A stream is missing if it closed by itself or with one of two connections, or if
  * it is still queued behind unresponsive peers.
  */
-export function keepGossiping(libp2p: Host, gossipsub: object): void {
-  const router = asRouter(gossipsub);
+export function keepGossiping(libp2p: Libp2pHost, gossipsub: object): void {
+  const router = asGossipsubInternals(gossipsub);
   /** For each connection to a gossiping peer, the earliest time to reopen a missing stream, in Unix milliseconds. */
   const askFrom = new WeakMap<Connection, number>();
 
@@ -63,7 +63,7 @@ export function keepGossiping(libp2p: Host, gossipsub: object): void {
   libp2p.addEventListener("peer:identify", ({ detail: { protocols, connection } }) => {
     if (connection.limits !== undefined) return; // gossipsub does not use relayed connections
     if (protocols.some((protocol) => protocol.startsWith("/meshsub/")))
-      askFrom.set(connection, Date.now() + PATIENCE_MS.identified);
+      askFrom.set(connection, Date.now() + STREAM_OPEN_TIMEOUT_MS.identified);
   });
   router.addEventListener("gossipsub:heartbeat", () => {
     for (const [peer, { rawStream }] of router.streamsOutbound)
@@ -73,7 +73,7 @@ export function keepGossiping(libp2p: Host, gossipsub: object): void {
       const from = askFrom.get(connection);
       if (from === undefined || from > now || !isOpen(connection)) continue;
       if (router.streamsOutbound.has(connection.remotePeer.toString())) continue;
-      askFrom.set(connection, now + PATIENCE_MS.asked);
+      askFrom.set(connection, now + STREAM_OPEN_TIMEOUT_MS.asked);
       router.addPeer(connection.remotePeer, connection.direction, connection.remoteAddr);
       void router.createOutboundStream(connection.remotePeer, connection);
     }
@@ -82,10 +82,10 @@ export function keepGossiping(libp2p: Host, gossipsub: object): void {
 
 const isOpen = ({ status }: { readonly status: string }) => status === "open";
 
-function asRouter(gossipsub: object): Router {
-  const { streamsOutbound, addPeer, createOutboundStream } = gossipsub as Partial<Router>;
+function asGossipsubInternals(gossipsub: object): GossipsubInternals {
+  const { streamsOutbound, addPeer, createOutboundStream } = gossipsub as Partial<GossipsubInternals>;
   const isKnown = streamsOutbound instanceof Map && [addPeer, createOutboundStream].every(isFunction);
-  if (isKnown) return gossipsub as Router;
+  if (isKnown) return gossipsub as GossipsubInternals;
   throw new DekuperError("INTERNAL", "This version of gossipsub stores its streams differently from 17.1.");
 }
 

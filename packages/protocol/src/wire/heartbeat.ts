@@ -8,7 +8,7 @@ import type { Address } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson, tryParseJson } from "../base/canonical-json.ts";
 import { address, count } from "../base/codecs.ts";
-import { toReleasedHeartbeat } from "../released/translate.ts";
+import { toLegacyHeartbeat } from "../released/translate.ts";
 
 /** Maximum size of a heartbeat, in bytes. */
 export const MAX_HEARTBEAT_BYTES = 1024;
@@ -19,10 +19,10 @@ export const HEARTBEAT_INTERVAL_MS = 2_000;
 /** In a small market, a node counts as offline after this long without a heartbeat. */
 export const PRESENCE_TIMEOUT_MS = 15_000;
 /** The target heartbeat rate of a whole market, not counting extra heartbeats that announce a change. */
-const HEARTBEATS_A_MINUTE = 600;
+const MARKET_HEARTBEATS_PER_MINUTE = 600;
 const MAX_INTERVAL_MS = 10 * 60_000;
 
-const schema = z.object({
+const heartbeatSchema = z.object({
   version: z.literal(1),
   node: address,
   /**
@@ -43,7 +43,7 @@ const schema = z.object({
   hasReleasedPeer: z.boolean().optional(),
 });
 /** A node's sign of life on the peer network. Gossipsub's StrictSign signs it with the node's own key. */
-export type Heartbeat = z.output<typeof schema>;
+export type Heartbeat = z.output<typeof heartbeatSchema>;
 
 /** Topic of one market's heartbeats: chain and registry are part of the name. */
 export function heartbeatTopic(chainId: number, nodeRegistry: Address): string {
@@ -70,15 +70,15 @@ export function heartbeatTopics(market: { chainId: number; nodeRegistry: Address
  * constant.
  */
 export function heartbeatIntervalMs(liveNodes: number): number {
-  return withinLimits(Math.round((liveNodes * 60_000) / HEARTBEATS_A_MINUTE));
+  return clampInterval(Math.round((liveNodes * 60_000) / MARKET_HEARTBEATS_PER_MINUTE));
 }
 
 /** Returns how long a node counts as online after a heartbeat, in milliseconds. It allows for the next heartbeat being lost. */
 export function presenceTimeoutMs({ intervalMs = 0 }: Heartbeat): number {
-  return PRESENCE_TIMEOUT_MS + 2 * (withinLimits(intervalMs) - HEARTBEAT_INTERVAL_MS);
+  return PRESENCE_TIMEOUT_MS + 2 * (clampInterval(intervalMs) - HEARTBEAT_INTERVAL_MS);
 }
 
-const withinLimits = (intervalMs: number) =>
+const clampInterval = (intervalMs: number) =>
   Math.min(MAX_INTERVAL_MS, Math.max(HEARTBEAT_INTERVAL_MS, intervalMs));
 
 export function encodePacedHeartbeat(heartbeat: Heartbeat): Uint8Array {
@@ -87,14 +87,14 @@ export function encodePacedHeartbeat(heartbeat: Heartbeat): Uint8Array {
 
 /** Encodes a heartbeat for the legacy 0.1.0 topic, whose readers reject newer fields. */
 export function encodeHeartbeat(heartbeat: Heartbeat): Uint8Array {
-  return canonicalJson(toReleasedHeartbeat(heartbeat));
+  return canonicalJson(toLegacyHeartbeat(heartbeat));
 }
 
 /** Parses an untrusted heartbeat. Returns undefined if it is not valid. */
 export function decodeHeartbeat(bytes: Uint8Array): Heartbeat | undefined {
   if (bytes.length > MAX_HEARTBEAT_BYTES) return undefined;
   try {
-    return schema.parse(parseJson(bytes, "heartbeat"));
+    return heartbeatSchema.parse(parseJson(bytes, "heartbeat"));
   } catch {
     return undefined;
   }

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { sealedNoteSchema } from "../task/note.ts";
-import { lease } from "./run-status.ts";
+import { encryptedNoteSchema } from "../task/note.ts";
+import { leaseRefSchema } from "./run-status.ts";
 import { usageSchema } from "./usage.ts";
 
 /**
@@ -9,7 +9,11 @@ import { usageSchema } from "./usage.ts";
  */
 export const historyChannels = {
   /** Returns the encrypted run metadata that the client sent along with the task's key. See `runNoteSchema`. */
-  note: { caller: "consumer", request: lease, answer: z.object({ note: sealedNoteSchema.optional() }) },
+  note: {
+    caller: "consumer",
+    request: leaseRefSchema,
+    answer: z.object({ note: encryptedNoteSchema.optional() }),
+  },
   /** Returns the GPU and memory usage history of the lease's first worker. */
-  usage: { caller: "consumer", request: lease, answer: usageSchema },
+  usage: { caller: "consumer", request: leaseRefSchema, answer: usageSchema },
 } as const;

@@ -1,17 +1,17 @@
 /** The subset of libp2p's raw connection, underneath the stream multiplexer, that this module uses. */
-interface Wire {
+interface RawConnection {
   addEventListener(type: "message" | "close", listener: () => void): void;
   abort(error: Error): void;
 }
 
 interface MuxerFactory {
-  createStreamMuxer(wire: Wire): unknown;
+  createStreamMuxer(wire: RawConnection): unknown;
 }
 
 /** How long the answer to a ping may take on an idle connection, in milliseconds. */
-const ANSWER_MS = 5_000;
+const PING_TIMEOUT_MS = 5_000;
 /** Idle time is counted in timer ticks of this length, so that a stall in this process is not blamed on the peer. */
-const TICK_MS = 2_500;
+const IDLE_CHECK_INTERVAL_MS = 2_500;
 
 /**
  * Returns libp2p options that ping each connection every `pingMs`, and close it only if no data arrives at all. By default
@@ -24,7 +24,7 @@ export function livenessOptions<Factory extends MuxerFactory>(muxer: () => Facto
     const create = factory.createStreamMuxer.bind(factory);
     factory.createStreamMuxer = (wire) => {
       const made = create(wire); // must come first, because the first listener gets the buffered data
-      endAfterSilence(wire, pingMs + ANSWER_MS);
+      abortWhenIdle(wire, pingMs + PING_TIMEOUT_MS);
       return made;
     };
     return factory;
@@ -35,13 +35,13 @@ export function livenessOptions<Factory extends MuxerFactory>(muxer: () => Facto
   };
 }
 
-function endAfterSilence(wire: Wire, silenceMs: number): void {
+function abortWhenIdle(wire: RawConnection, silenceMs: number): void {
   let ticks = 0;
   const timer = setInterval(() => {
-    if (++ticks * TICK_MS <= silenceMs) return;
+    if (++ticks * IDLE_CHECK_INTERVAL_MS <= silenceMs) return;
     clearInterval(timer);
     wire.abort(new Error(`nothing has arrived for ${silenceMs / 1000} s`));
-  }, TICK_MS);
+  }, IDLE_CHECK_INTERVAL_MS);
   timer.unref?.(); // browsers have no `unref`
   wire.addEventListener("message", () => {
     ticks = 0;

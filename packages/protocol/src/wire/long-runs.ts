@@ -2,8 +2,8 @@ import { z } from "zod";
 import { address, count, hex32 } from "../base/codecs.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
 import { MAX_LINK_BYTES } from "../task/remote-inputs.ts";
-import { bucketGrantSchema, bucketUrl, MAX_BUCKET_SLOTS } from "./bucket.ts";
-import { bytes, lease, onlyFor, runStatus } from "./run-status.ts";
+import { bucketGrantSchema, bucketUrlSchema, MAX_BUCKET_SLOTS } from "./bucket.ts";
+import { leaseRefSchema, nonNegativeIntSchema, runStatusSchema, targetRankSchema } from "./run-status.ts";
 
 /** Longest time for which one request pauses a run, in seconds. */
 export const MAX_PAUSE_SECONDS = 600;
@@ -12,7 +12,7 @@ export const MAX_PAUSE_SECONDS = 600;
 export const MAX_SAVING_PARTS = 80;
 
 /** The channels that let a run move to another provider or survive the loss of one. */
-export const longRunChannels = {
+export const failoverChannels = {
   /**
    * Stops the commands as `stop` does and copies their saved files, but keeps the lease. The commands restart after
    * `seconds`, unless the client renews the pause. With `isFinal`, a run that has saved ends at that point instead,
@@ -20,8 +20,12 @@ export const longRunChannels = {
    */
   pause: {
     caller: "consumer",
-    request: z.object({ ...lease.shape, seconds: count(MAX_PAUSE_SECONDS), isFinal: z.boolean().optional() }),
-    answer: runStatus,
+    request: z.object({
+      ...leaseRefSchema.shape,
+      seconds: count(MAX_PAUSE_SECONDS),
+      isFinal: z.boolean().optional(),
+    }),
+    answer: runStatusSchema,
   },
   /**
    * Lists the chunks copied so far from a paused lease's pods, starting at index `offset`, so that another node can fetch
@@ -30,28 +34,30 @@ export const longRunChannels = {
    */
   saving: {
     caller: "consumer",
-    request: z.object({ ...lease.shape, offset: bytes }),
+    request: z.object({ ...leaseRefSchema.shape, offset: nonNegativeIntSchema }),
     answer: z.object({
-      parts: z.array(z.object({ name: hex32, tree: hex32, rank: onlyFor.unwrap() })).max(MAX_SAVING_PARTS),
+      parts: z
+        .array(z.object({ name: hex32, tree: hex32, rank: targetRankSchema.unwrap() }))
+        .max(MAX_SAVING_PARTS),
     }),
   },
   /** Gives the node new or renewed presigned URLs for writing checkpoints to the consumer's bucket. */
   grant: {
     caller: "consumer",
     requestBytes: MAX_LINK_BYTES + 67 * MAX_BUCKET_SLOTS,
-    request: z.object({ ...lease.shape, links: bucketGrantSchema }),
+    request: z.object({ ...leaseRefSchema.shape, links: bucketGrantSchema }),
     answer: z.object({}),
   },
   /** Makes the node download one chunk of a prepared order's data from an object in the consumer's bucket. */
   pull: {
     caller: "consumer",
     request: z.object({
-      ...lease.shape,
+      ...leaseRefSchema.shape,
       digest: hex32,
-      url: bucketUrl,
-      offset: bytes,
+      url: bucketUrlSchema,
+      offset: nonNegativeIntSchema,
       size: count(MAX_SEALED_BYTES).min(1),
-      rank: onlyFor,
+      rank: targetRankSchema,
     }),
     answer: z.object({}),
   },

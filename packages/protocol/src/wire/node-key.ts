@@ -7,25 +7,25 @@ import { DekuperError } from "../base/errors.ts";
  * libp2p, which stores it compressed (33 bytes). The registry stores it uncompressed, without the 0x04 prefix (64 bytes).
  */
 export function addressOfPublicKey(key: Uint8Array | Hex): Address {
-  const hash = keccak256(uncompressed(key));
+  const hash = keccak256(uncompressedPublicKey(key));
   return getAddress(`0x${hash.slice(-40)}`);
 }
 
 /** Converts a public key to the 64-byte uncompressed form that the node registry uses. */
 export function registryPublicKey(key: Uint8Array | Hex): Hex {
-  return bytesToHex(uncompressed(key));
+  return bytesToHex(uncompressedPublicKey(key));
 }
 
 /** Converts a public key to the 33-byte compressed form that libp2p uses. */
 export function compressedPublicKey(key: Uint8Array | Hex): Uint8Array {
-  return secp256k1.Point.fromBytes(sec1(key)).toBytes(true);
+  return secp256k1.Point.fromBytes(toSec1Encoding(key)).toBytes(true);
 }
 
-function uncompressed(key: Uint8Array | Hex): Uint8Array {
-  return secp256k1.Point.fromBytes(sec1(key)).toBytes(false).subarray(1);
+function uncompressedPublicKey(key: Uint8Array | Hex): Uint8Array {
+  return secp256k1.Point.fromBytes(toSec1Encoding(key)).toBytes(false).subarray(1);
 }
 
-function sec1(key: Uint8Array | Hex): Uint8Array {
+function toSec1Encoding(key: Uint8Array | Hex): Uint8Array {
   const bytes = typeof key === "string" ? hexToBytes(key) : key;
   if (bytes.length === 33 || bytes.length === 65) return bytes;
   if (bytes.length === 64) return Uint8Array.from([4, ...bytes]);

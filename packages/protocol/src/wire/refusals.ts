@@ -5,7 +5,7 @@ import type { Refusal } from "./run-status.ts";
  * The message for each reason why a node refuses an order or aborts a lease. `needs` and `has` are the required and the
  * actual value.
  */
-const messagesWith = (needs: string, has: string) =>
+const refusalMessages = (needs: string, has: string) =>
   ({
     // The node cannot meet the task's requirements
     isolation: `needs ${needs} isolation, the node has ${has}`,
@@ -84,9 +84,9 @@ const messagesWith = (needs: string, has: string) =>
     "unknown-quote": "the node did not sign this price",
   }) satisfies Record<string, Message>;
 
-export type RefusalReason = keyof ReturnType<typeof messagesWith>;
+export type RefusalReason = keyof ReturnType<typeof refusalMessages>;
 
-const passing: ReadonlySet<string> = new Set<RefusalReason>([
+const transientReasons: ReadonlySet<string> = new Set<RefusalReason>([
   "busy",
   "disk-full",
   "disk-reserved",
@@ -107,14 +107,14 @@ const passing: ReadonlySet<string> = new Set<RefusalReason>([
 
 /** Tells whether the node may accept the same order later. */
 export function isPassing({ reason }: Pick<Refusal, "reason">): boolean {
-  return passing.has(reason);
+  return transientReasons.has(reason);
 }
 
 /** Returns a refusal as part of a sentence, such as `needs 8 GPUs, its largest machine has 4`. */
 export const refusalWords = (refusal: Refusal): string => plainText(refusalMessage(refusal));
 
 export function refusalMessage({ reason, needs = "?", has }: Refusal): Message {
-  const messages = messagesWith(needs, has ?? "?");
+  const messages = refusalMessages(needs, has ?? "?");
   if (Object.hasOwn(messages, reason)) return messages[reason as RefusalReason];
   return [reason.replaceAll("-", " "), has].filter(Boolean).join(": ");
 }

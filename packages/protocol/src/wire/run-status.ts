@@ -4,41 +4,41 @@
  */
 
 import { z } from "zod";
-import { address, count, hex32, hexOf, openEnum, printable, unixSeconds } from "../base/codecs.ts";
+import { address, count, hex32, hexBytes, openEnum, printable, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { MAX_LEASES } from "../chain/order.ts";
 import { resultStatementSchema } from "../chain/result.ts";
 import { siteLinkSchema } from "./sites.ts";
 
-export const bytes = count(2 ** 53 - 1);
-export const lease = z.object({
+export const nonNegativeIntSchema = count(2 ** 53 - 1);
+export const leaseRefSchema = z.object({
   taskId: hex32,
   /** The index of the lease among the task's leases. */
   index: count(MAX_LEASES - 1),
 });
-export type LeaseRef = z.output<typeof lease>;
+export type LeaseRef = z.output<typeof leaseRefSchema>;
 
 /** The rank of the only worker in a lease that needs a chunk before starting. If unset, all workers need it. */
-export const onlyFor = count(MAX_WORKERS - 1).optional();
+export const targetRankSchema = count(MAX_WORKERS - 1).optional();
 
 /** Why a node refuses an order: a reason code, with the required and the actual value. `refusalWords` turns it into a message. */
-export const refusal = z.object({
+export const refusalSchema = z.object({
   reason: z.string().regex(/^[a-z][a-z0-9-]{0,63}$/),
   needs: printable(128).optional(),
   has: printable(128).optional(),
 });
-export type Refusal = z.output<typeof refusal>;
+export type Refusal = z.output<typeof refusalSchema>;
 
 /**
  * Why a run ended, in more detail than its outcome, such as `idle` or `task-disk-full`. `by` says who ended it, such as
  * `command` or `app`. Clients display unknown values as plain text.
  */
-export const endReason = z.object({ reason: refusal.shape.reason, by: printable(64).optional() });
-export type EndReason = z.output<typeof endReason>;
+export const endReasonSchema = z.object({ reason: refusalSchema.shape.reason, by: printable(64).optional() });
+export type EndReason = z.output<typeof endReasonSchema>;
 
 /** A bundle stored on the node: its digest, its total encrypted size in bytes, and when it was created. */
-export const bundle = z.object({ digest: hex32, size: bytes, takenAt: unixSeconds });
-export type BundleInfo = z.output<typeof bundle>;
+export const bundleInfoSchema = z.object({ digest: hex32, size: nonNegativeIntSchema, takenAt: unixSeconds });
+export type BundleInfo = z.output<typeof bundleInfoSchema>;
 
 /** The states of a worker. `lost` means that its pod is gone and a new one is being created. */
 export const workerStates = ["pending", "waiting", "running", "ended", "failed", "lost"] as const;
@@ -68,30 +68,30 @@ export const MAX_ATTEMPT_TIMES = 24;
  * The first and last training step in an attempt's log, with their Unix times. `stalled` counts the seconds between them
  * without progress.
  */
-const attemptSteps = z.object({
-  first: bytes,
+const attemptStepsSchema = z.object({
+  first: nonNegativeIntSchema,
   firstAt: unixSeconds,
-  last: bytes,
+  last: nonNegativeIntSchema,
   lastAt: unixSeconds,
   stalled: unixSeconds,
 });
-export type AttemptSteps = z.output<typeof attemptSteps>;
+export type AttemptSteps = z.output<typeof attemptStepsSchema>;
 
 /**
  * When an attempt's commands ran. `to` is unset while they are running. `steps` is unset if the first worker logs no
  * increasing step numbers.
  */
-const attemptTime = z.object({
+const attemptTimeSchema = z.object({
   attempt: count(2 ** 32),
   from: unixSeconds,
   to: unixSeconds.optional(),
-  steps: attemptSteps.optional(),
+  steps: attemptStepsSchema.optional(),
 });
-export type AttemptTime = z.output<typeof attemptTime>;
+export type AttemptTime = z.output<typeof attemptTimeSchema>;
 
 /** A run's progress when it saved its files: the last training step in its log, and how many seconds it had run. */
-export const reached = z.object({ step: bytes.optional(), seconds: unixSeconds });
-export type Reached = z.output<typeof reached>;
+export const savedProgressSchema = z.object({ step: nonNegativeIntSchema.optional(), seconds: unixSeconds });
+export type Reached = z.output<typeof savedProgressSchema>;
 
 /**
  * What triggered a snapshot. Restarts never use `cut` or `unsaved` snapshots.
@@ -107,11 +107,18 @@ const snapshotKinds = ["start", "commit", "end", "preferred", "forced", "cut", "
 export type SnapshotKind = (typeof snapshotKinds)[number];
 
 /** Why and when a snapshot was taken. `step` is the last training step that had been logged by then. */
-const instant = z.object({ kind: openEnum(snapshotKinds), takenAt: unixSeconds, step: bytes.optional() });
-export const snapshot = instant.extend({ checkpoint: bundle.optional(), output: bundle.optional() });
-export type SnapshotInfo = z.output<typeof snapshot>;
+const snapshotMetadataSchema = z.object({
+  kind: openEnum(snapshotKinds),
+  takenAt: unixSeconds,
+  step: nonNegativeIntSchema.optional(),
+});
+export const snapshotInfoSchema = snapshotMetadataSchema.extend({
+  checkpoint: bundleInfoSchema.optional(),
+  output: bundleInfoSchema.optional(),
+});
+export type SnapshotInfo = z.output<typeof snapshotInfoSchema>;
 
-export const runStatus = z.object({
+export const runStatusSchema = z.object({
   phase: openEnum(runPhases),
   /** When the command began, Unix time. */
   startedAt: unixSeconds.optional(),
@@ -131,20 +138,20 @@ export const runStatus = z.object({
    * The snapshot that a restart would restore, consisting of `checkpoint` and `output`. Nodes on Dekuper 0.3.0 copy those
    * two independently.
    */
-  snapshot: instant.optional(),
+  snapshot: snapshotMetadataSchema.optional(),
   /** The last consistent snapshot, kept as a fallback when the latest one was forced and may contain half-written files. */
-  fallback: snapshot.optional(),
+  fallback: snapshotInfoSchema.optional(),
   /**
    * A newer snapshot that restarts do not use. `isAtEnd` means that the latest attempt ended with these files, so the
    * result contains their output.
    */
-  newer: snapshot.extend({ isAtEnd: z.boolean() }).optional(),
+  newer: snapshotInfoSchema.extend({ isAtEnd: z.boolean() }).optional(),
   /** The Unix time since which the workers' files have been waiting for a snapshot. Set only when the snapshot is overdue. */
   overdueSince: unixSeconds.optional(),
   /** The newest checkpoint that the node has taken. */
-  checkpoint: bundle.optional(),
+  checkpoint: bundleInfoSchema.optional(),
   /** The checkpoint before `checkpoint`. */
-  previousCheckpoint: bundle.optional(),
+  previousCheckpoint: bundleInfoSchema.optional(),
   /**
    * The files that an earlier attempt saved before a restart, and the last step in its log. The node retains them until a
    * later attempt gets further, because a script may start from scratch and overwrite its files. `attempt` is 0 for the
@@ -153,33 +160,37 @@ export const runStatus = z.object({
   earlier: z
     .object({
       attempt: count(2 ** 32),
-      checkpoint: bundle.optional(),
-      output: bundle.optional(),
-      step: bytes.optional(),
+      checkpoint: bundleInfoSchema.optional(),
+      output: bundleInfoSchema.optional(),
+      step: nonNegativeIntSchema.optional(),
     })
     .optional(),
   /** The encrypted bytes copied from the pods since the daemon started. A growing value shows that a copy is making progress. */
-  copiedBytes: bytes.optional(),
+  copiedBytes: nonNegativeIntSchema.optional(),
   /** True while the node's disk is too full to copy files from the pods. The files remain in the pods. */
   isDiskFull: z.boolean().optional(),
   /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
-  traffic: z.object({ sent: bytes, received: bytes }).optional(),
+  traffic: z.object({ sent: nonNegativeIntSchema, received: nonNegativeIntSchema }).optional(),
   /** The state of the connections to the run's other providers, if it has any. */
   links: z
     .array(siteLinkSchema)
     .max(MAX_LEASES - 1)
     .optional(),
   /** The latest copy of /output. */
-  output: bundle.optional(),
+  output: bundleInfoSchema.optional(),
   result: z
-    .object({ statement: resultStatementSchema, signature: hexOf(65), deliveryBytes: bytes })
+    .object({
+      statement: resultStatementSchema,
+      signature: hexBytes(65),
+      deliveryBytes: nonNegativeIntSchema,
+    })
     .optional(),
   /** Unix time from which the node may delete the result and the saved files. Set once the run is over. */
   deletesAt: unixSeconds.optional(),
   /** Why the node aborted the lease without a result. */
-  left: refusal.optional(),
+  left: refusalSchema.optional(),
   /** Why the run ended: either the reason in the consumer's `stop` request, or the node's own. */
-  ended: endReason.optional(),
+  ended: endReasonSchema.optional(),
   /** This run's number among the runs that have reused the same warm pods (see the `rerun` channel). Unset for the first run. */
   round: count(2 ** 32)
     .min(2)
@@ -196,11 +207,15 @@ export const runStatus = z.object({
    * once it needs no more), the latest uploaded checkpoint, and what is blocking a newer one.
    */
   bucket: z
-    .object({ grantedAt: unixSeconds, checkpoint: bundle.optional(), problem: printable(200).optional() })
+    .object({
+      grantedAt: unixSeconds,
+      checkpoint: bundleInfoSchema.optional(),
+      problem: printable(200).optional(),
+    })
     .optional(),
   /** Peers of this node, which a client can ask whether the node is gone. See the `probe` channel. */
   witnesses: z.array(address).max(MAX_WITNESSES).optional(),
   /** The timing of the most recent attempts, in chronological order. */
-  attempts: z.array(attemptTime).max(MAX_ATTEMPT_TIMES).optional(),
+  attempts: z.array(attemptTimeSchema).max(MAX_ATTEMPT_TIMES).optional(),
 });
-export type RunStatus = z.output<typeof runStatus>;
+export type RunStatus = z.output<typeof runStatusSchema>;

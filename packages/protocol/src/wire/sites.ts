@@ -6,7 +6,7 @@ import { MAX_LEASES } from "../chain/order.ts";
  * A run's workers may be spread over several providers. Each has a lease with the same number of workers: a
  * *site*. Sites are numbered from 0.
  */
-interface Spread {
+interface WorkerDistribution {
   /** The total number of workers across all sites. */
   readonly workers: number;
   /** Number of sites. Default: 1. */
@@ -16,17 +16,23 @@ interface Spread {
 }
 
 /** Returns the site of a task's lease: usually the lease's position in the task. */
-export function siteOf({ site }: Pick<Spread, "site">, index: number): number {
+export function siteOf({ site }: Pick<WorkerDistribution, "site">, index: number): number {
   return site ?? index;
 }
 
 /** Returns the number of workers at each site. */
-export function workersOfSite({ workers, providers = 1 }: Pick<Spread, "workers" | "providers">): number {
+export function workersOfSite({
+  workers,
+  providers = 1,
+}: Pick<WorkerDistribution, "workers" | "providers">): number {
   return Math.floor(workers / providers);
 }
 
 /** Returns the ranks of a site's workers, which are consecutive: with 4 workers at 2 providers, 0 and 1, then 2 and 3. */
-export function ranksOfSite(spread: Pick<Spread, "workers" | "providers">, site: number): readonly number[] {
+export function ranksOfSite(
+  spread: Pick<WorkerDistribution, "workers" | "providers">,
+  site: number,
+): readonly number[] {
   const each = workersOfSite(spread);
   return Array.from({ length: each }, (_, place) => site * each + place);
 }

@@ -3,7 +3,7 @@ import { formatSeconds } from "../base/units.ts";
 import type { RunStatus } from "./run-status.ts";
 
 /** A consistent snapshot is preferred over a forced one that is less than this much newer, when only one of them can be kept. */
-const RECENT_SECONDS = 900;
+const MAX_FALLBACK_LAG_SECONDS = 900;
 
 /**
  * Returns the bundle from which a restart restores the working folder and /output. If it is the result's bundle, it also
@@ -13,25 +13,28 @@ export function restartOutputOf({ newer, result, output }: RunStatus): Digest | 
   return (newer?.isAtEnd ? undefined : result?.statement.delivery) ?? output?.digest;
 }
 
-type Instant = NonNullable<RunStatus["snapshot"]>;
+type SnapshotMetadata = NonNullable<RunStatus["snapshot"]>;
 
 /**
  * Tells whether a forced snapshot, which may be inconsistent, gains too little progress over its fallback to be worth the
  * risk.
  */
-export function isFallbackBetter(snapshot: Instant | undefined, fallback: Instant | undefined): boolean {
+export function isFallbackBetter(
+  snapshot: SnapshotMetadata | undefined,
+  fallback: SnapshotMetadata | undefined,
+): boolean {
   if (snapshot?.kind !== "forced" || fallback === undefined || fallback.kind === "start") return false;
-  return snapshot.takenAt - fallback.takenAt < RECENT_SECONDS;
+  return snapshot.takenAt - fallback.takenAt < MAX_FALLBACK_LAG_SECONDS;
 }
 
-const KIND_WORDS: Partial<Record<Instant["kind"], string>> = {
+const SNAPSHOT_KIND_LABELS: Partial<Record<SnapshotMetadata["kind"], string>> = {
   commit: "committed",
   forced: "forced: it may hold half of a save",
 };
 
 /** Describes the oldest snapshot that a restart of these sites would take, such as `12s ago, at step 400`. `now` is Unix time. */
 export function describeSnapshot(sites: readonly (RunStatus | undefined)[], now: number): string | undefined {
-  const instants = sites.flatMap((site): Instant[] => {
+  const instants = sites.flatMap((site): SnapshotMetadata[] => {
     const bundle = site?.checkpoint ?? site?.output;
     return bundle === undefined ? [] : [site?.snapshot ?? { kind: "unknown", takenAt: bundle.takenAt }];
   });
@@ -40,7 +43,9 @@ export function describeSnapshot(sites: readonly (RunStatus | undefined)[], now:
   const { kind, takenAt, step } = oldest;
   const age =
     kind === "start" ? "from before this start" : `${formatSeconds(Math.max(0, now - takenAt))} ago`;
-  return [age, step !== undefined && `at step ${step}`, KIND_WORDS[kind]].filter(Boolean).join(", ");
+  return [age, step !== undefined && `at step ${step}`, SNAPSHOT_KIND_LABELS[kind]]
+    .filter(Boolean)
+    .join(", ");
 }
 
 /** Warns if a site's files have waited too long for a snapshot. `now` is Unix time. */

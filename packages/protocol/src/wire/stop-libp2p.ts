@@ -1,5 +1,5 @@
 /** How long to wait for libp2p to stop. It gives each connection half a second to close. */
-const STOP_MS = 2_000;
+const STOP_TIMEOUT_MS = 2_000;
 
 /**
  * Stops a libp2p peer, and waits for two seconds at most.
@@ -9,7 +9,7 @@ const STOP_MS = 2_000;
  */
 export async function stopLibp2p(libp2p: { stop(): void | Promise<void> }): Promise<void> {
   const late = Promise.withResolvers<void>();
-  const timer = setTimeout(late.resolve, STOP_MS);
+  const timer = setTimeout(late.resolve, STOP_TIMEOUT_MS);
   try {
     await Promise.race([libp2p.stop(), late.promise]);
   } finally {

@@ -5,14 +5,20 @@ import type { WorkerStats } from "./worker-stats.ts";
 /** Maximum length of a usage history, chosen to fit in one response. */
 export const MAX_USAGE_SAMPLES = 280;
 /** This many of the newest samples keep their full resolution when the history is compacted. */
-const FRESH_SAMPLES = 40;
+const FULL_RESOLUTION_SAMPLES = 40;
 /** If two samples are more than this many seconds apart, the usage between them counts as unknown. */
 export const USAGE_GAP_SECONDS = 150;
 const MAX_MIB = 2 ** 30;
 
-const mib = count(MAX_MIB).nullable();
+const memoryMiBSchema = count(MAX_MIB).nullable();
 /** A worker's mean GPU utilisation and peak memory during the `seconds` before the Unix time `at`. Null means unknown. */
-const sample = z.tuple([unixSeconds, unixSeconds, z.number().min(0).max(100).nullable(), mib, mib]);
+const usageSampleSchema = z.tuple([
+  unixSeconds,
+  unixSeconds,
+  z.number().min(0).max(100).nullable(),
+  memoryMiBSchema,
+  memoryMiBSchema,
+]);
 export type UsageSample = [
   at: number,
   seconds: number,
@@ -26,12 +32,12 @@ export const usageSchema = z.object({
   /** The GPU's name and total memory, as its driver reports them. */
   gpu: z.object({ name: printable(64), memoryMiB: count(MAX_MIB) }).optional(),
   /** The samples in chronological order. */
-  samples: z.array(sample).max(MAX_USAGE_SAMPLES),
+  samples: z.array(usageSampleSchema).max(MAX_USAGE_SAMPLES),
 });
 export type Usage = z.output<typeof usageSchema>;
 
-const mibOf = (bytes: number): number => Math.min(MAX_MIB, Math.round(bytes / 2 ** 20));
-const tenths = (percent: number): number => Math.round(10 * percent) / 10;
+const bytesToMiB = (bytes: number): number => Math.min(MAX_MIB, Math.round(bytes / 2 ** 20));
+const roundToTenths = (percent: number): number => Math.round(10 * percent) / 10;
 
 /** Appends a measurement taken at Unix time `at`. A full history is downsampled evenly over its whole time span. */
 export function withStats(
@@ -43,21 +49,21 @@ export function withStats(
   const pause = at - (before.at(-1)?.[0] ?? 0);
   if (usage !== undefined && pause <= 0) return usage;
   const [fullest] = gpus.toSorted((one, other) => other.memoryBytes - one.memoryBytes);
-  const gpu = fullest ? { name: fullest.name, memoryMiB: mibOf(fullest.memoryLimitBytes) } : usage?.gpu;
+  const gpu = fullest ? { name: fullest.name, memoryMiB: bytesToMiB(fullest.memoryLimitBytes) } : usage?.gpu;
   const newest: UsageSample = [
     at,
     pause > USAGE_GAP_SECONDS ? 1 : pause,
-    fullest ? tenths(gpus.reduce((sum, { loadPercent }) => sum + loadPercent, 0) / gpus.length) : null,
-    fullest ? mibOf(fullest.memoryBytes) : null,
-    memoryBytes === undefined ? null : mibOf(memoryBytes),
+    fullest ? roundToTenths(gpus.reduce((sum, { loadPercent }) => sum + loadPercent, 0) / gpus.length) : null,
+    fullest ? bytesToMiB(fullest.memoryBytes) : null,
+    memoryBytes === undefined ? null : bytesToMiB(memoryBytes),
   ];
-  return { ...(gpu && { gpu }), samples: fitted([...before, newest]) };
+  return { ...(gpu && { gpu }), samples: compactSamples([...before, newest]) };
 }
 
 /** If there are too many samples, merges the adjacent pair that spans the least time. */
-function fitted(samples: UsageSample[]): UsageSample[] {
+function compactSamples(samples: UsageSample[]): UsageSample[] {
   if (samples.length <= MAX_USAGE_SAMPLES) return samples;
-  const spans = samples.slice(1, -FRESH_SAMPLES).map(([at], before) => {
+  const spans = samples.slice(1, -FULL_RESOLUTION_SAMPLES).map(([at], before) => {
     const [earlier, seconds] = samples[before] as UsageSample;
     return at - earlier + seconds;
   });
@@ -65,17 +71,17 @@ function fitted(samples: UsageSample[]): UsageSample[] {
   return samples.toSpliced(
     first,
     2,
-    merged(samples[first] as UsageSample, samples[first + 1] as UsageSample),
+    mergeSamples(samples[first] as UsageSample, samples[first + 1] as UsageSample),
   );
 }
 
-function merged(one: UsageSample, other: UsageSample): UsageSample {
+function mergeSamples(one: UsageSample, other: UsageSample): UsageSample {
   const seconds = one[1] + other[1];
   const peak = (field: 3 | 4): number | null =>
     one[field] === null ? other[field] : Math.max(one[field], other[field] ?? 0);
   const load =
     one[2] === null || other[2] === null
       ? (one[2] ?? other[2])
-      : tenths((one[2] * one[1] + other[2] * other[1]) / seconds);
+      : roundToTenths((one[2] * one[1] + other[2] * other[1]) / seconds);
   return [other[0], seconds, load, peak(3), peak(4)];
 }

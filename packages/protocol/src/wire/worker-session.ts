@@ -9,23 +9,23 @@ import type { FramedStream } from "./framed-stream.ts";
 export const sessionStreams = { stdin: 0, stdout: 1, stderr: 2, end: 3, size: 4, got: 5 } as const;
 
 /** A frame header is the stream id (1 byte) and the payload length (4 bytes, big endian). */
-const HEAD_BYTES = 5;
+const FRAME_HEADER_BYTES = 5;
 /**
  * Maximum payload of a frame to a worker. A whole frame then fits in one write, so frames from concurrent writers do not
  * interleave.
  */
-const MOST_BYTES = 64 * 1024 - HEAD_BYTES;
-const MOST_END_BYTES = 1024;
+const MAX_PAYLOAD_BYTES = 64 * 1024 - FRAME_HEADER_BYTES;
+const MAX_END_FRAME_BYTES = 1024;
 
 /** The stream that carries a session's frames. */
 export type SessionStream = Pick<FramedStream, "write" | "bytes" | "abort">;
 
 /** Encodes a session frame: the stream id, the length and the payload. */
 export function sessionFrame(stream: number, bytes: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(HEAD_BYTES + bytes.length);
+  const frame = new Uint8Array(FRAME_HEADER_BYTES + bytes.length);
   frame[0] = stream;
   new DataView(frame.buffer).setUint32(1, bytes.length);
-  frame.set(bytes, HEAD_BYTES);
+  frame.set(bytes, FRAME_HEADER_BYTES);
   return frame;
 }
 
@@ -55,8 +55,8 @@ export class WorkerSession {
 
   /** Sends bytes to the worker, and returns when there is room for more. Throws `PEER_UNREACHABLE` if the connection broke. */
   async write(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; at += MOST_BYTES)
-      await this.#send(sessionStreams.stdin, bytes.subarray(at, at + MOST_BYTES));
+    for (let at = 0; at < bytes.length; at += MAX_PAYLOAD_BYTES)
+      await this.#send(sessionStreams.stdin, bytes.subarray(at, at + MAX_PAYLOAD_BYTES));
   }
 
   /** Closes stdin. The worker may still send output. */
@@ -97,12 +97,13 @@ export class WorkerSession {
   }
 
   async #head(): Promise<{ readonly number: number; readonly length: number }> {
-    const head = await this.#whole(HEAD_BYTES);
+    const head = await this.#whole(FRAME_HEADER_BYTES);
     return { number: head[0] ?? 0, length: new DataView(head.buffer).getUint32(1) };
   }
 
   async #whole(length: number): Promise<Uint8Array<ArrayBuffer>> {
-    if (length > MOST_END_BYTES) throw new DekuperError("MESSAGE_INVALID", "A session's end is too long.");
+    if (length > MAX_END_FRAME_BYTES)
+      throw new DekuperError("MESSAGE_INVALID", "A session's end is too long.");
     const whole = new Uint8Array(length);
     let at = 0;
     for await (const bytes of this.#stream.bytes(length)) {

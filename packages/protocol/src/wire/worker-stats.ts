@@ -1,26 +1,26 @@
 import { z } from "zod";
 import { count, printable } from "../base/codecs.ts";
 
-const amount = count(2 ** 53 - 1);
+const nonNegativeIntSchema = count(2 ** 53 - 1);
 
 /** Resource usage of one worker's container at one moment. Values that the machine does not report are missing. */
 export const workerStatsSchema = z.object({
   /** Unix milliseconds, by the worker's clock. */
-  at: amount,
+  at: nonNegativeIntSchema,
   /** Processor time since the container's start, summed over all processors, in milliseconds. */
-  cpuMs: amount.optional(),
-  memoryBytes: amount.optional(),
-  memoryLimitBytes: amount.optional(),
+  cpuMs: nonNegativeIntSchema.optional(),
+  memoryBytes: nonNegativeIntSchema.optional(),
+  memoryLimitBytes: nonNegativeIntSchema.optional(),
   /** Disk space that the worker's folders use, including inputs. */
-  diskBytes: amount.optional(),
+  diskBytes: nonNegativeIntSchema.optional(),
   gpus: z
     .array(
       z.object({
         name: printable(64),
         /** GPU utilisation, in percent. */
         loadPercent: count(100),
-        memoryBytes: amount,
-        memoryLimitBytes: amount,
+        memoryBytes: nonNegativeIntSchema,
+        memoryLimitBytes: nonNegativeIntSchema,
       }),
     )
     .max(64)

@@ -1,24 +1,24 @@
 import { parseMiB } from "../../base/units.ts";
-import { plainName } from "../name.ts";
+import { slugify } from "../name.ts";
 import {
   type Accelerator,
-  type Fields,
-  gitAddress,
-  isFields,
-  leastOf,
-  listOf,
-  shellPath,
+  gitInputUrl,
+  isYamlFields,
+  lowerBoundOf,
+  quoteShellPath,
   type Translation,
+  toArray,
+  type YamlFields,
 } from "./translation.ts";
 
-export const DSTACK_VARIABLES = [
+export const DSTACK_ENV_EXPORTS = [
   "export DSTACK_NODE_RANK=$NODE_RANK DSTACK_NODES_NUM=$NNODES DSTACK_MASTER_NODE_IP=$MASTER_ADDR",
   'export DSTACK_NODES_IPS="$(echo "$NODE_IPS" | tr , \'\\n\')" DSTACK_GPUS_PER_NODE=GPUS',
   "export DSTACK_GPUS_NUM=$((NNODES * DSTACK_GPUS_PER_NODE)) DSTACK_MPI_HOSTFILE=$OMPI_MCA_orte_default_hostfile",
   "export DSTACK_RUN_ID=$DEKUPER_TASK_ID DSTACK_JOB_ID=$DEKUPER_TASK_ID-$NODE_RANK",
 ].join("; ");
 
-const TASK = {
+const TASK_FIELD_SUPPORT = {
   read: "type name image commands env nodes resources files repos volumes working_dir max_duration max_price ports stop_criteria",
   ignored:
     "python shell spot_policy retry backends regions availability_zones fleets idle_duration creation_policy startup_order priority tags",
@@ -32,28 +32,34 @@ const TASK = {
     schedule: "starts a task at once",
   },
 };
-const GPU = { read: "vendor name count memory total_memory", ignored: "compute_capability" };
-const KINDS: Readonly<Record<string, string>> = { service: "service", "dev-environment": "dev environment" };
+const GPU_FIELD_SUPPORT = { read: "vendor name count memory total_memory", ignored: "compute_capability" };
+const UNSUPPORTED_TYPE_LABELS: Readonly<Record<string, string>> = {
+  service: "service",
+  "dev-environment": "dev environment",
+};
 
 /** Translates a dstack configuration into the fields of a Dekuper task file. */
-export function fromDstack(task: Fields, to: Translation): Fields {
+export function fromDstack(task: YamlFields, to: Translation): YamlFields {
   if (task.type !== "task")
-    to.refuse("type", `runs tasks that end, and no ${KINDS[String(task.type)] ?? task.type}`);
-  to.check(task, TASK);
+    to.refuse(
+      "type",
+      `runs tasks that end, and no ${UNSUPPORTED_TYPE_LABELS[String(task.type)] ?? task.type}`,
+    );
+  to.check(task, TASK_FIELD_SUPPORT);
   if (task.stop_criteria === "master-done")
     to.refuse("stop_criteria", "ends a run when all its workers have ended");
   if (task.ports != null) to.notes.push("ports: `dekuper forward RUN PORT` opens one on your machine.");
   to.addVariables(task.env);
-  for (const file of listOf(task.files)) {
-    const [from = "", path = from] = isFields(file)
+  for (const file of toArray(task.files)) {
+    const [from = "", path = from] = isYamlFields(file)
       ? [file.local_path, file.path].map(String)
       : String(file).split(":");
     to.send("files", from, path);
   }
-  const repos = listOf(task.repos).map((repo) => repoOf(repo, to));
+  const repos = toArray(task.repos).map((repo) => parseRepo(repo, to));
   for (const repo of repos) to.send("repos", ...repo);
-  for (const volume of listOf(task.volumes)) {
-    const [from = "", path = ""] = isFields(volume)
+  for (const volume of toArray(task.volumes)) {
+    const [from = "", path = ""] = isYamlFields(volume)
       ? [volume.instance_path ?? volume.name, volume.path].map(String)
       : String(volume).split(":");
     if (/cache/i.test(path)) to.notes.push(`volumes: ${path} begins empty in each run.`);
@@ -66,21 +72,21 @@ export function fromDstack(task: Fields, to: Translation): Fields {
 
   const given = to.fieldsAt("resources", task.resources);
   to.check(given, { read: "gpu cpu memory shm_size disk", ignored: "" }, "resources.");
-  if (isFields(given.gpu)) to.check(given.gpu, GPU, "resources.gpu.");
-  const kinds = gpusOf(given.gpu);
-  if (/arm/i.test(String(isFields(given.cpu) ? given.cpu.arch : given.cpu)))
+  if (isYamlFields(given.gpu)) to.check(given.gpu, GPU_FIELD_SUPPORT, "resources.gpu.");
+  const kinds = parseGpuSpec(given.gpu);
+  if (/arm/i.test(String(isYamlFields(given.cpu) ? given.cpu.arch : given.cpu)))
     to.refuse("resources.cpu", "cannot choose ARM processors");
-  const cpu = isFields(given.cpu)
+  const cpu = isYamlFields(given.cpu)
     ? (given.cpu.count ?? given.cpu)
     : given.cpu?.toString().replace(/:?x86:?/, "") || undefined;
-  const storage = isFields(given.disk) ? given.disk.size : given.disk;
+  const storage = isYamlFields(given.disk) ? given.disk.size : given.disk;
   const resources = to.resources("resources.gpu", kinds, {
     cpu,
     memory: given.memory,
     storage,
     shm: given.shm_size,
   });
-  const lines = listOf(task.commands).map((line) =>
+  const lines = toArray(task.commands).map((line) =>
     String(line)
       .trimEnd()
       .replace(/\$\{\{ *run\.args *\}\}/g, ""),
@@ -89,17 +95,18 @@ export function fromDstack(task: Fields, to: Translation): Fields {
   const [placeholder] = /\$\{\{.*?\}\}/.exec(JSON.stringify([lines, task.env])) ?? [];
   if (placeholder !== undefined) to.refuse(placeholder, "fills in only variables: name one under `env`");
   const folder = workingDir
-    ? [`mkdir -p ${shellPath(workingDir)} && cd ${shellPath(workingDir)} || exit`]
+    ? [`mkdir -p ${quoteShellPath(workingDir)} && cd ${quoteShellPath(workingDir)} || exit`]
     : [];
   const repo = repos[0]?.[1];
-  const repoDir = repo === undefined ? "" : ` DSTACK_REPO_DIR="$(cd ${shellPath(repo)} 2>/dev/null && pwd)"`;
+  const repoDir =
+    repo === undefined ? "" : ` DSTACK_REPO_DIR="$(cd ${quoteShellPath(repo)} 2>/dev/null && pwd)"`;
   // dstack joins commands with `&&`, so a multi-line command fails only if its last line does.
   const run = [...folder, `export DSTACK_WORKING_DIR="$PWD"${repoDir}`, lines.join("\n(exit $?) || exit\n")];
-  const name = plainName(String(task.name ?? "task"));
+  const name = slugify(String(task.name ?? "task"));
   // dstack's `max_price` is per machine, whereas `rate` covers the whole run.
   const total = Number(task.max_price) * Number(task.nodes);
   const rate = total > 0 ? `${Number(total.toFixed(6))}` : task.max_price;
-  const variables = `${DSTACK_VARIABLES.replace("=GPUS", `=${kinds[0]?.count ?? 0}`)} DSTACK_RUN_NAME=${name}`;
+  const variables = `${DSTACK_ENV_EXPORTS.replace("=GPUS", `=${kinds[0]?.count ?? 0}`)} DSTACK_RUN_NAME=${name}`;
   const image = task.image == null ? undefined : String(task.image);
   const duration =
     task.max_duration === "off" ? undefined : task.max_duration?.toString().replace(/^\d+$/, "$&s");
@@ -113,21 +120,21 @@ export function fromDstack(task: Fields, to: Translation): Fields {
 }
 
 /** Returns where a repository comes from, and its path in the pod. */
-function repoOf(repo: unknown, to: Translation): [from: string, path: string] {
+function parseRepo(repo: unknown, to: Translation): [from: string, path: string] {
   const [, url, folder, rest] =
     /^(?:(\w+:\/\/[^/]*[^:]*|[^:/]*@[^:]*:[^:]*)|((?:[a-z]:[\\/])?[^:]*))(?::(.*))?$/is.exec(String(repo)) ??
     [];
-  const fields: Fields = isFields(repo) ? repo : { url, local_path: folder, path: rest };
+  const fields: YamlFields = isYamlFields(repo) ? repo : { url, local_path: folder, path: rest };
   const version = fields.hash ?? fields.branch;
   const path = String(fields.path ?? ".");
-  if (fields.url != null) return [gitAddress(fields.url, version), path];
+  if (fields.url != null) return [gitInputUrl(fields.url, version), path];
   if (version != null)
     to.refuse("repos", `uploads a folder as it is, and not at ${version}: name the repository's \`url\``);
   return [String(fields.local_path), path];
 }
 
 /** Reads `nvidia:A100,H100:80GB:1..8` in any order and with any part missing, or the same as a map. */
-function gpusOf(given: unknown): Accelerator[] {
+function parseGpuSpec(given: unknown): Accelerator[] {
   if (given == null) return [];
   const {
     name,
@@ -135,18 +142,21 @@ function gpusOf(given: unknown): Accelerator[] {
     memory,
     total_memory,
     vendor,
-  } = isFields(given) ? given : gpuFieldsOf(String(given));
+  } = isYamlFields(given) ? given : splitGpuSpec(String(given));
   // A range without a lower bound needs only one GPU.
-  const count = Number(leastOf(isFields(range) ? range.min : range?.toString().replace(/^\.\..*/, "1")) ?? 1);
-  const gib = (size: unknown): number => parseMiB(leastOf(size)?.replace(/^[\d.]+$/, "$&GB") ?? "1MB") / 1024;
+  const count = Number(
+    lowerBoundOf(isYamlFields(range) ? range.min : range?.toString().replace(/^\.\..*/, "1")) ?? 1,
+  );
+  const gib = (size: unknown): number =>
+    parseMiB(lowerBoundOf(size)?.replace(/^[\d.]+$/, "$&GB") ?? "1MB") / 1024;
   const least = Math.max(gib(memory), gib(total_memory) / Math.max(1, count));
   const size = (memory ?? total_memory) == null ? "" : `${Math.ceil(least)}GB`;
   const isOther = vendor != null && !/^nvidia$/i.test(String(vendor));
-  const names = isOther ? [vendor] : listOf(name).join().split(",");
+  const names = isOther ? [vendor] : toArray(name).join().split(",");
   return names.map((model) => ({ model: [model, size].filter(Boolean).join(" "), count }));
 }
 
-function gpuFieldsOf(text: string): Fields {
+function splitGpuSpec(text: string): YamlFields {
   const words = text
     .replaceAll(" ", "")
     .split(":")

@@ -1,19 +1,19 @@
 import {
   type Accelerator,
-  type Fields,
-  gitAddress,
-  isFields,
-  listOf,
+  gitInputUrl,
+  isYamlFields,
   type Translation,
+  toArray,
+  type YamlFields,
 } from "./translation.ts";
 
-export const SKYPILOT_VARIABLES = [
+export const SKYPILOT_ENV_EXPORTS = [
   "export SKYPILOT_NODE_RANK=$NODE_RANK SKYPILOT_NUM_NODES=$NNODES SKYPILOT_TASK_ID=$DEKUPER_TASK_ID",
   'export SKYPILOT_NODE_IPS="$(echo "$NODE_IPS" | tr , \'\\n\')" SKYPILOT_NUM_GPUS_PER_NODE=GPUS',
   'export SKYPILOT_SETUP_NODE_RANK=$NODE_RANK SKYPILOT_SETUP_NODE_IPS="$SKYPILOT_NODE_IPS" SKYPILOT_SETUP_NUM_GPUS_PER_NODE=GPUS',
 ].join("; ");
 
-const TASK = {
+const TASK_FIELD_SUPPORT = {
   read: "name workdir num_nodes resources envs secrets file_mounts setup run",
   ignored: "config inputs outputs",
   refused: {
@@ -22,7 +22,7 @@ const TASK = {
     volumes: "cannot reach SkyPilot's volumes; its own task files have `volumes`",
   },
 };
-const RESOURCES = {
+const RESOURCE_FIELD_SUPPORT = {
   read: "accelerators gpus cpus memory disk_size image_id any_of ordered instance_type ports",
   ignored:
     "infra cloud region zone use_spot spot_recovery job_recovery disk_tier network_tier labels autostop priority",
@@ -33,43 +33,43 @@ const RESOURCES = {
  * Translates a SkyPilot task. Its paths are relative to the current directory, and `local` makes them relative to the task
  * file.
  */
-export function fromSkyPilot(task: Fields, to: Translation, local: (path: string) => string): Fields {
-  to.check(task, TASK);
+export function fromSkyPilot(task: YamlFields, to: Translation, local: (path: string) => string): YamlFields {
+  to.check(task, TASK_FIELD_SUPPORT);
   to.addVariables(task.envs);
   // `secrets:NAME` refers to a secret on SkyPilot's server. In Dekuper, the user supplies the value.
   const named = (name: unknown): string => String(name).replace(/^secrets:(\w+\.)?/, "");
   const { secrets } = task;
   to.addVariables(
-    isFields(secrets)
+    isYamlFields(secrets)
       ? Object.fromEntries(Object.entries(secrets).map(([name, value]) => [named(name), value]))
-      : listOf(secrets).map(named),
+      : toArray(secrets).map(named),
   );
   const { workdir } = task;
-  if (isFields(workdir))
-    to.inputs.push({ from: to.expand("workdir", gitAddress(workdir.url, workdir.ref)), to: "" });
+  if (isYamlFields(workdir))
+    to.inputs.push({ from: to.expand("workdir", gitInputUrl(workdir.url, workdir.ref)), to: "" });
   else if (workdir != null) to.inputs.push({ from: local(to.expand("workdir", String(workdir))), to: "" });
   if (/sky_workdir/.test(`${task.setup} ${task.run}`)) to.link("/input", "~/sky_workdir");
   for (const [written, mount] of Object.entries(to.fieldsAt("file_mounts", task.file_mounts))) {
     const field = `file_mounts.${written}`;
-    const [path, source] = [to.expand(field, written), isFields(mount) ? mount.source : mount];
+    const [path, source] = [to.expand(field, written), isYamlFields(mount) ? mount.source : mount];
     if (source == null) to.keep("file_mounts", path);
     else if (typeof source !== "string") to.refuse(field, "takes one source for a path");
-    else if (isFields(mount) && /checkpoint|ckpt|output/i.test(path) && mount.mode !== "COPY")
+    else if (isYamlFields(mount) && /checkpoint|ckpt|output/i.test(path) && mount.mode !== "COPY")
       to.refuse(
         field,
         "cannot mount a bucket for writing: without `source`, the folder comes back with the result",
       );
     else to.send(field, local(to.expand(field, source)), path);
-    if (isFields(mount) && source != null && mount.mode !== "COPY")
+    if (isYamlFields(mount) && source != null && mount.mode !== "COPY")
       to.notes.push(`file_mounts: ${path} is a copy. What the task writes there does not reach the bucket.`);
   }
 
   const usual = to.fieldsAt("resources", task.resources);
-  const choices = [...listOf(usual.any_of), ...listOf(usual.ordered)]
-    .filter(isFields)
+  const choices = [...toArray(usual.any_of), ...toArray(usual.ordered)]
+    .filter(isYamlFields)
     .map((choice) => ({ ...usual, ...choice }));
   const [first = usual] = choices;
-  to.check(first, RESOURCES, "resources.");
+  to.check(first, RESOURCE_FIELD_SUPPORT, "resources.");
   const kinds = [first, ...choices.slice(1)].flatMap(({ accelerators, gpus }) =>
     acceleratorsOf(accelerators ?? gpus),
   );
@@ -82,9 +82,9 @@ export function fromSkyPilot(task: Fields, to: Translation, local: (path: string
     to.notes.push("resources.ports: none is public. `dekuper forward RUN PORT` opens one on your machine.");
   const sizes = { cpu: first.cpus, memory: first.memory, storage: first.disk_size, shm: undefined };
   const resources = to.resources("resources.accelerators", kinds, sizes);
-  const variables = SKYPILOT_VARIABLES.replaceAll("=GPUS", `=${kinds[0]?.count ?? 0}`);
+  const variables = SKYPILOT_ENV_EXPORTS.replaceAll("=GPUS", `=${kinds[0]?.count ?? 0}`);
   const [setup, run] = [task.setup, task.run].map((script) =>
-    script == null ? undefined : listOf(script).join("\n"),
+    script == null ? undefined : toArray(script).join("\n"),
   );
   if (run === undefined) return to.refuse("run", "launches no machine without a command");
   return {
@@ -97,9 +97,9 @@ export function fromSkyPilot(task: Fields, to: Translation, local: (path: string
 
 /** Parses `H100`, `H100:8`, `{H100: 8}`, and lists and sets of them. Fractional GPUs are rounded up. */
 function acceleratorsOf(given: unknown): Accelerator[] {
-  const texts = isFields(given)
+  const texts = isYamlFields(given)
     ? Object.entries(given).map(([name, count]) => (count == null ? name : `${name}:${count}`))
-    : listOf(given).map(String);
+    : toArray(given).map(String);
   return texts.map((text) => {
     const [, model = "", count = "1"] = /^(?:nvidia:)?(.*?)(?::([\d.]+))?$/i.exec(text) ?? [];
     return { model, count: Math.ceil(Number(count)) };

@@ -6,11 +6,11 @@
 import { isMap, isScalar, parseDocument, type YAMLMap } from "yaml";
 import { DekuperError } from "../../base/errors.ts";
 import { parseGpu } from "../../task/gpu.ts";
-import { fieldOf } from "../fields.ts";
+import { resolveFieldPath } from "../fields.ts";
 import type { TaskFile } from "../task-file.ts";
-import { DSTACK_VARIABLES, fromDstack } from "./dstack.ts";
-import { fromSkyPilot, SKYPILOT_VARIABLES } from "./skypilot.ts";
-import { type Fields, listOf, Translation } from "./translation.ts";
+import { DSTACK_ENV_EXPORTS, fromDstack } from "./dstack.ts";
+import { fromSkyPilot, SKYPILOT_ENV_EXPORTS } from "./skypilot.ts";
+import { Translation, toArray, type YamlFields } from "./translation.ts";
 
 /** Settings from outside a task file that affect how it is parsed. */
 export interface TaskFileContext {
@@ -26,20 +26,32 @@ export interface TaskFileContext {
 }
 
 /** Dekuper fields that users may add to a SkyPilot or dstack file. */
-const OURS = ["budget", "rate", "prepaid", "idle", "only", "never", "login", "network", "notify", "output"];
+const DEKUPER_ONLY_FIELDS = [
+  "budget",
+  "rate",
+  "prepaid",
+  "idle",
+  "only",
+  "never",
+  "login",
+  "network",
+  "notify",
+  "output",
+];
 
 /**
  * Detects which other tool a file was written for. For compatibility with 0.1.0, a file with SkyPilot's field names counts
  * as a Dekuper file if it also has a time limit or Dekuper's `image`, `template` or `command`.
  */
-export function toolOf(root: YAMLMap): "SkyPilot" | "dstack" | undefined {
+export function detectForeignTool(root: YAMLMap): "SkyPilot" | "dstack" | undefined {
   if (root.has("type")) return "dstack";
   const resources = root.get("resources");
   const names = [root, ...(isMap(resources) ? [resources] : [])].flatMap(({ items }) =>
     items.map(({ key }) => String(key)),
   );
   const isOurs = names.some(
-    (name) => fieldOf(name) === "resources.duration" || ["image", "template", "command"].includes(name),
+    (name) =>
+      resolveFieldPath(name) === "resources.duration" || ["image", "template", "command"].includes(name),
   );
   return !isOurs && (root.has("run") || root.has("service")) ? "SkyPilot" : undefined;
 }
@@ -48,29 +60,33 @@ export function toolOf(root: YAMLMap): "SkyPilot" | "dstack" | undefined {
  * Translates another tool's file into Dekuper fields, with notes for the user. Throws `TASK_FILE_INVALID` for unsupported
  * features.
  */
-export function translate(
+export function translateForeignFile(
   tool: "SkyPilot" | "dstack",
   text: string,
   fileName: string,
   { duration, workingFolder, env }: TaskFileContext,
-): { readonly fields: Fields; readonly translated: NonNullable<TaskFile["translated"]> } {
+): { readonly fields: YamlFields; readonly translated: NonNullable<TaskFile["translated"]> } {
   const to = new Translation(tool, fileName, env);
-  const all = readTexts(text, to);
-  const task = Object.fromEntries(Object.entries(all).filter(([name]) => !OURS.includes(name)));
+  const all = parseYamlAsStrings(text, to);
+  const task = Object.fromEntries(
+    Object.entries(all).filter(([name]) => !DEKUPER_ONLY_FIELDS.includes(name)),
+  );
   const local = (path: string) =>
     !workingFolder || /^[~/]|^\w+:\/\//.test(path) ? path : `${workingFolder}/${path}`;
   const fields = tool === "dstack" ? fromDstack(task, to) : fromSkyPilot(task, to, local);
-  const resources = { ...(fields.resources as Fields), ...(duration !== undefined && { duration }) };
+  const resources = { ...(fields.resources as YamlFields), ...(duration !== undefined && { duration }) };
   if (resources.duration === undefined)
     throw new DekuperError("TASK_FILE_INVALID", `${fileName} is a file of ${tool}, and has no time limit.`, {
       details: { tool },
       hint: "Give one with --duration, such as --duration 2h. You pay only for the time that the task takes.",
     });
-  const ours = OURS.flatMap((name) => (all[name] == null ? [] : [[name, all[name] === "true" || all[name]]]));
+  const ours = DEKUPER_ONLY_FIELDS.flatMap((name) =>
+    all[name] == null ? [] : [[name, all[name] === "true" || all[name]]],
+  );
   const given = Object.entries({ ...fields, resources, ...Object.fromEntries(ours) }).filter(
     ([, value]) => value != null,
   );
-  const commandText = listOf(task.run ?? task.commands)
+  const commandText = toArray(task.run ?? task.commands)
     .join("\n")
     .trimEnd();
   return {
@@ -86,7 +102,7 @@ export function translate(
 }
 
 /** Parses YAML values as strings, so that `3.10` stays `3.10`. Booleans in `envs` become `True` or `False`, as in SkyPilot. */
-function readTexts(text: string, to: Translation): Fields {
+function parseYamlAsStrings(text: string, to: Translation): YamlFields {
   try {
     const document = parseDocument(text, {
       schema: "failsafe",
@@ -115,7 +131,11 @@ export function withForeignVariables(file: TaskFile): TaskFile {
     new RegExp(`\\$\\{?${prefix}`).test(command) &&
     !new RegExp(`${prefix}\\w+=`).test(command) &&
     !JSON.stringify(file.env ?? "").includes(prefix);
-  const lines = isUnset("SKYPILOT_") ? SKYPILOT_VARIABLES : isUnset("DSTACK_") ? DSTACK_VARIABLES : undefined;
+  const lines = isUnset("SKYPILOT_")
+    ? SKYPILOT_ENV_EXPORTS
+    : isUnset("DSTACK_")
+      ? DSTACK_ENV_EXPORTS
+      : undefined;
   if (lines === undefined) return file;
   const variables = lines.replaceAll("=GPUS", `=${parseGpu(resources.gpu ?? 0).count}`);
   return { ...file, command: command.replace(/^(\s*#!.*\n)?/, (shebang) => `${shebang}${variables}\n`) };

@@ -3,12 +3,12 @@ import { parseMiB } from "../../base/units.ts";
 import { RESERVED_ENV } from "../../task/spec.ts";
 
 /** A YAML map whose values are strings, lists, maps or null. */
-export type Fields = Readonly<Record<string, unknown>>;
+export type YamlFields = Readonly<Record<string, unknown>>;
 
-export const isFields = (value: unknown): value is Fields =>
+export const isYamlFields = (value: unknown): value is YamlFields =>
   typeof value === "object" && value !== null && !Array.isArray(value);
-export const listOf = (value: unknown): readonly unknown[] => [value ?? []].flat();
-const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
+export const toArray = (value: unknown): readonly unknown[] => [value ?? []].flat();
+const shellQuote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
 
 /** One kind of GPU that a task accepts. An empty `model` matches any GPU. */
 export interface Accelerator {
@@ -16,12 +16,13 @@ export interface Accelerator {
   readonly count: number;
 }
 
-const OTHER_CHIPS = /^(amd|intel|google|tenstorrent|tpu|tt-|v\d\w*-\d|mi\d|gaudi|inferentia|trainium)/i;
+const NON_NVIDIA_PATTERN =
+  /^(amd|intel|google|tenstorrent|tpu|tt-|v\d\w*-\d|mi\d|gaudi|inferentia|trainium)/i;
 /** Default resources per GPU. SkyPilot and dstack give a task the whole machine, so their files often specify only GPUs. */
-const FOR_EACH_GPU = { cpu: 4, memoryGiB: 16 };
+const DEFAULTS_PER_GPU = { cpu: 4, memoryGiB: 16 };
 
 /** Shell shims for `sudo`, `conda` and `uv`. Each is prepended to scripts that match its pattern. */
-const STAND_INS: readonly (readonly [RegExp, string])[] = [
+const SHELL_SHIMS: readonly (readonly [RegExp, string])[] = [
   [/\bsudo\b/, 'sudo() { while case $1 in -*) shift ;; *) false ;; esac; do :; done; env "$@"; }'],
   [/\bconda (de)?activate\b/, 'if command -v conda >/dev/null; then eval "$(conda shell.bash hook)"; fi'],
   [/\buvx? /, "command -v uv >/dev/null || python3 -m pip install --quiet uv"],
@@ -61,7 +62,7 @@ export class Translation {
 
   /** Rejects any field that is listed in neither `read` nor `ignored`. `refused` gives specific reasons for some fields. */
   check(
-    fields: Fields,
+    fields: YamlFields,
     {
       read,
       ignored,
@@ -79,9 +80,9 @@ export class Translation {
 
   /** Adds environment variables from a map or a list of `NAME=VALUE`. The user must supply any value that is missing. */
   addVariables(given: unknown): void {
-    const entries = isFields(given)
+    const entries = isYamlFields(given)
       ? Object.entries(given)
-      : listOf(given).map((item) => /^([^=]*)(?:=(.*))?$/s.exec(String(item))?.slice(1) ?? []);
+      : toArray(given).map((item) => /^([^=]*)(?:=(.*))?$/s.exec(String(item))?.slice(1) ?? []);
     for (const [name, value] of entries)
       this.env.set(String(name), value == null ? undefined : String(value));
   }
@@ -98,8 +99,12 @@ export class Translation {
   }
 
   /** Returns a field that must be a map. */
-  fieldsAt(field: string, given: unknown): Fields {
-    return isFields(given) ? given : given == null ? {} : this.refuse(field, "expects a map of fields here");
+  fieldsAt(field: string, given: unknown): YamlFields {
+    return isYamlFields(given)
+      ? given
+      : given == null
+        ? {}
+        : this.refuse(field, "expects a map of fields here");
   }
 
   /** Sends a file, a folder or a bucket's content to a path in the pod. */
@@ -123,7 +128,7 @@ export class Translation {
   }
 
   link(target: string, path: string, isFolder = false): void {
-    const place = shellPath(path);
+    const place = quoteShellPath(path);
     this.placing.push(
       `mkdir -p ${isFolder ? `${target} ` : ""}"$(dirname ${place})" && ln -sfnT ${target} ${place} || exit`,
     );
@@ -135,7 +140,7 @@ export class Translation {
    */
   showInputsIn(path: string): void {
     if (this.inputs.every(({ to }) => to.startsWith("mounts/")) || /^\/input\/*$/.test(path)) return;
-    const place = shellPath(path);
+    const place = quoteShellPath(path);
     this.placing.push(
       `if [ -d ${place} ]; then for input in /input/* /input/.[!.]*; do [ ! -e "$input" ] || ln -sfnT "$input" ${place}/"\${input##*/}" || exit; done`,
       `else mkdir -p "$(dirname ${place})" && ln -sT /input ${place} || exit; fi`,
@@ -150,21 +155,24 @@ export class Translation {
     field: string,
     kinds: readonly Accelerator[],
     sizes: Record<"cpu" | "memory" | "storage" | "shm", unknown>,
-  ): Fields {
-    const ours = kinds.filter(({ model }) => !OTHER_CHIPS.test(model));
+  ): YamlFields {
+    const ours = kinds.filter(({ model }) => !NON_NVIDIA_PATTERN.test(model));
     if (ours.length === 0 && kinds.length > 0)
       this.refuse(field, `has only NVIDIA's GPUs, no ${kinds[0]?.model}`);
     const count = ours[0]?.count ?? 0;
     const gpu = ours
       .filter((kind) => kind.count === count)
       .map(({ model }) => (model ? `${count}x ${model}` : `${count}`));
-    const [cpu, memory, storage, shm] = [sizes.cpu, sizes.memory, sizes.storage, sizes.shm].map(leastOf);
+    const [cpu, memory, storage, shm] = [sizes.cpu, sizes.memory, sizes.storage, sizes.shm].map(lowerBoundOf);
     const withUnit = (size?: string) => size?.replace(/^[\d.]+$/, "$&GB");
     const mib = (size?: string) => (size === undefined ? 0 : parseMiB(withUnit(size) ?? ""));
     // In Dekuper, shared memory counts towards the memory limit.
-    const memoryMiB = Math.max(mib(memory ?? `${Math.max(8, count * FOR_EACH_GPU.memoryGiB)}`), 2 * mib(shm));
+    const memoryMiB = Math.max(
+      mib(memory ?? `${Math.max(8, count * DEFAULTS_PER_GPU.memoryGiB)}`),
+      2 * mib(shm),
+    );
     const amounts = {
-      cpu: cpu ?? Math.max(2, count * FOR_EACH_GPU.cpu),
+      cpu: cpu ?? Math.max(2, count * DEFAULTS_PER_GPU.cpu),
       memory: `${memoryMiB}Mi`,
       storage: withUnit(storage) ?? "100Gi",
     };
@@ -179,7 +187,7 @@ export class Translation {
     setup?: string | undefined;
     run: string;
     image?: string | undefined;
-  }): Fields {
+  }): YamlFields {
     const { variables, setup = "", run, image } = task;
     // A task file's `env` may not override Dekuper's reserved variables, so those are exported in the script instead.
     const own = [...this.env].filter(([name]) => RESERVED_ENV.test(name));
@@ -191,9 +199,9 @@ export class Translation {
       [
         "#!/bin/bash",
         variables,
-        ...own.flatMap(([name, value]) => (value === undefined ? [] : `export ${name}=${quoted(value)}`)),
+        ...own.flatMap(([name, value]) => (value === undefined ? [] : `export ${name}=${shellQuote(value)}`)),
         ...first,
-        ...STAND_INS.flatMap(([sign, line]) => (sign.test(text) ? [line] : [])),
+        ...SHELL_SHIMS.flatMap(([sign, line]) => (sign.test(text) ? [line] : [])),
         text,
       ].join("\n");
     const saving = this.savesCheckpoint ? ["trap 'cp -a /checkpoint /output/' EXIT"] : [];
@@ -210,17 +218,17 @@ export class Translation {
 }
 
 /** Returns the `git+` input URL for a repository. It also accepts the `git@host:name` form. */
-export const gitAddress = (url: unknown, version: unknown): string =>
+export const gitInputUrl = (url: unknown, version: unknown): string =>
   `git+${String(url).replace(/^([\w.-]+@[\w.-]+):/, "ssh://$1/")}${version ? `@${version}` : ""}`;
 
 /** Quotes a path for a shell, except for the `~` at its beginning. */
-export const shellPath = (path: string): string =>
+export const quoteShellPath = (path: string): string =>
   path
     .replace(/(?<=[^/])\/+$/, "")
-    .replace(/^(~(?:\/|$))?(.*)$/s, (_, home = "", rest) => home + (rest && quoted(rest)));
+    .replace(/^(~(?:\/|$))?(.*)$/s, (_, home = "", rest) => home + (rest && shellQuote(rest)));
 
 /** Returns the lower bound of `4+`, `24GB..`, `1..8` or `{ min: 1 }`, or the upper bound if there is no other, as in `..8`. */
-export function leastOf(range: unknown): string | undefined {
-  if (isFields(range)) return leastOf(range.min ?? range.max);
+export function lowerBoundOf(range: unknown): string | undefined {
+  if (isYamlFields(range)) return lowerBoundOf(range.min ?? range.max);
   return range == null ? undefined : String(range).replace(/\+$/, "").split("..").find(Boolean)?.trim();
 }

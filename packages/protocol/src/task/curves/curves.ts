@@ -7,16 +7,16 @@ export interface MetricPoint {
 /** Training curves, keyed by metric name. */
 export type Curves = ReadonlyMap<string, readonly MetricPoint[]>;
 
-export type Figure = readonly [name: string, step: unknown, value: unknown];
+export type MetricSample = readonly [name: string, step: unknown, value: unknown];
 
 /**
  * Groups samples into curves, in order of first appearance. If a step repeats, the later value wins. Non-numeric samples
  * are dropped.
  */
-export function curvesOf(figures: Iterable<Figure>): Curves {
+export function groupIntoCurves(figures: Iterable<MetricSample>): Curves {
   const curves = new Map<string, Map<number, number>>();
   for (const [name, step, given] of figures) {
-    const value = typeof given === "string" ? nonFinite(given) : given;
+    const value = typeof given === "string" ? parseNonFinite(given) : given;
     // Reject control characters, because metric names are printed to terminals.
     if (!Number.isFinite(step) || typeof value !== "number" || !/^\P{C}*$/u.test(name)) continue;
     curves.set(name, (curves.get(name) ?? new Map()).set(step, value));
@@ -49,25 +49,25 @@ export function thinned<Point extends MetricPoint>(points: readonly Point[], mos
 }
 
 /** Turns a row such as `{ step: 10, loss: 1.25 }` into one sample per metric. */
-export function figuresIn(row: unknown): Figure[] {
+export function samplesFromRow(row: unknown): MetricSample[] {
   const { step, ...values } = Object(row) as Record<string, unknown>;
   return Object.entries(values).map(([name, value]) => [name, step, value]);
 }
 
 /** Reads `nan`, `-inf` or `Infinity`. */
-function nonFinite(text: string): number | undefined {
+function parseNonFinite(text: string): number | undefined {
   const [, sign, word] = /^([-+]?)(?:(nan)|inf|infinity)$/i.exec(text) ?? [];
   return sign === undefined ? undefined : word ? Number.NaN : Number(`${sign}Infinity`);
 }
 
 /** Reads a number as Python prints it. Undefined for any other text. */
-export function numberOf(text = ""): number | undefined {
+export function parsePythonNumber(text = ""): number | undefined {
   const number = Number(text.trim() || Number.NaN);
-  return Number.isNaN(number) ? nonFinite(text.trim()) : number;
+  return Number.isNaN(number) ? parseNonFinite(text.trim()) : number;
 }
 
 /** Parses JSON written by Python, whose unquoted NaN and Infinity become strings. Returns `{}` for invalid JSON. */
-export function parsedOrEmpty(json: string): unknown {
+export function parsePythonJson(json: string): unknown {
   const quoted = (word: string): string => (word.startsWith('"') ? word : `"${word}"`);
   try {
     const isPlain = !/nan|inf/i.test(json);

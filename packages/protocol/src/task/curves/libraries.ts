@@ -1,24 +1,35 @@
-import { type Curves, curvesOf, type Figure, figuresIn, numberOf, parsedOrEmpty } from "./curves.ts";
-import { logFigures } from "./log.ts";
-import { tensorBoardFigures } from "./tensorboard.ts";
+import {
+  type Curves,
+  groupIntoCurves,
+  type MetricSample,
+  parsePythonJson,
+  parsePythonNumber,
+  samplesFromRow,
+} from "./curves.ts";
+import { parseLogMetrics } from "./log.ts";
+import { parseTensorBoardMetrics } from "./tensorboard.ts";
 
-const textOf = (file: Uint8Array) => new TextDecoder().decode(file);
+const decodeUtf8 = (file: Uint8Array) => new TextDecoder().decode(file);
 
 /**
  * The metric files that training libraries write, most informative first. Each Hugging Face Trainer checkpoint holds the
  * full history so far.
  */
-const SOURCES: readonly { readonly name: RegExp; readonly read: (file: Uint8Array) => Iterable<Figure> }[] = [
+const METRIC_FILE_READERS: readonly {
+  readonly name: RegExp;
+  readonly read: (file: Uint8Array) => Iterable<MetricSample>;
+}[] = [
   {
     name: /(^|\/)trainer_state\.json$/,
-    read: (file) => [Object(parsedOrEmpty(textOf(file))).log_history ?? []].flat().flatMap(figuresIn),
+    read: (file) =>
+      [Object(parsePythonJson(decodeUtf8(file))).log_history ?? []].flat().flatMap(samplesFromRow),
   },
-  { name: /(^|\/)metrics\.csv$/, read: (file) => csvFigures(textOf(file)) },
-  { name: /(^|\/)events\.out\.tfevents\.[^/]*$/, read: tensorBoardFigures },
+  { name: /(^|\/)metrics\.csv$/, read: (file) => parseCsvMetrics(decodeUtf8(file)) },
+  { name: /(^|\/)events\.out\.tfevents\.[^/]*$/, read: parseTensorBoardMetrics },
 ];
 
 /** Tells whether a path is one of the metric files that `findCurves` understands. */
-export const isCurveFile = (path: string): boolean => SOURCES.some(({ name }) => name.test(path));
+export const isCurveFile = (path: string): boolean => METRIC_FILE_READERS.some(({ name }) => name.test(path));
 
 /**
  * Finds the curve that a user means: by exact name, then ignoring case, then by a unique suffix, so that `acc` finds
@@ -44,31 +55,31 @@ export async function findCurves(
   { own, wanted = [] }: { readonly own?: Curves; readonly wanted?: readonly string[] } = {},
 ): Promise<Curves> {
   const curves = new Map(own);
-  const add = (figures: readonly Figure[]): void => {
+  const add = (figures: readonly MetricSample[]): void => {
     for (const [name, points] of tidyCurves(figures)) if (!curves.has(name)) curves.set(name, points);
   };
   const missing = () => wanted.filter((name) => curveNamed(curves.keys(), name) === undefined);
   const isComplete = () => [...curves.keys()].some((name) => /loss/i.test(name)) && missing().length === 0;
   const inOrder = paths.filter(isCurveFile).sort(new Intl.Collator("en", { numeric: true }).compare);
-  for (const source of SOURCES) {
+  for (const source of METRIC_FILE_READERS) {
     if (isComplete()) break;
-    const figures: Figure[][] = [];
+    const figures: MetricSample[][] = [];
     for (const path of inOrder) if (source.name.test(path)) figures.push([...source.read(await read(path))]);
     add(figures.flat());
   }
   if (isComplete()) return curves;
   const log = await readLog();
-  add(logFigures(log, missing()));
+  add(parseLogMetrics(log, missing()));
   // A requested metric is missing, so collect all metrics to show the user what is available.
-  if (missing().length > 0) add(logFigures(log));
+  if (missing().length > 0) add(parseLogMetrics(log));
   return curves;
 }
 
 /** Parses Lightning's metrics.csv, in which a cell is empty if that row did not log the metric. */
-function csvFigures(text: string): Figure[] {
+function parseCsvMetrics(text: string): MetricSample[] {
   const [names = [], ...rows] = text.split(/\r?\n/).map((line) => line.split(","));
   return rows.flatMap((cells) =>
-    figuresIn(Object.fromEntries(names.map((name, at) => [name, numberOf(cells[at])]))),
+    samplesFromRow(Object.fromEntries(names.map((name, at) => [name, parsePythonNumber(cells[at])]))),
   );
 }
 
@@ -76,7 +87,7 @@ function csvFigures(text: string): Figure[] {
  * Hugging Face Trainer filters NaN losses out of its mean and logs 0. This restores the NaN wherever the gradient norm is
  * not finite.
  */
-function withHiddenLosses(figures: readonly Figure[]): readonly Figure[] {
+function restoreNanLosses(figures: readonly MetricSample[]): readonly MetricSample[] {
   const broken = new Set(
     figures.flatMap(([name, step, value]) =>
       name.endsWith("grad_norm") && value !== undefined && !Number.isFinite(value) ? [step] : [],
@@ -90,9 +101,9 @@ function withHiddenLosses(figures: readonly Figure[]): readonly Figure[] {
 }
 
 /** Groups metric samples into curves for display, with the losses first. */
-export function tidyCurves(figures: readonly Figure[]): Curves {
+export function tidyCurves(figures: readonly MetricSample[]): Curves {
   const rankOf = (name: string) => (/^(train\W?_?)?loss$/i.test(name) ? 0 : /loss/i.test(name) ? 1 : 2);
-  const curves = [...curvesOf(withHiddenLosses(figures))].filter(
+  const curves = [...groupIntoCurves(restoreNanLosses(figures))].filter(
     ([name]) => !/(^|\/)(epoch|hp_metric|global_step)$/.test(name),
   );
   // Sort single points last, such as the overall mean that Hugging Face Trainer logs at the end.

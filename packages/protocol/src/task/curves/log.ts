@@ -1,48 +1,48 @@
-import { type Figure, type MetricPoint, numberOf, thinned } from "./curves.ts";
+import { type MetricPoint, type MetricSample, parsePythonNumber, thinned } from "./curves.ts";
 
-const DECIMAL = String.raw`\d+\.\d+(?:e[-+]?\d+)?|\d+e[-+]?\d+|(?:nan|inf(?:inity)?)\b`;
-const DATA_SET = "(train|val|eval|test)[a-z]{0,8}";
+const FLOAT_PATTERN = String.raw`\d+\.\d+(?:e[-+]?\d+)?|\d+e[-+]?\d+|(?:nan|inf(?:inity)?)\b`;
+const DATA_SPLIT_PATTERN = "(train|val|eval|test)[a-z]{0,8}";
 /** Matches a step counter such as `step 10/5000`, capturing the current step and the optional total. */
-const STEP =
+const STEP_PATTERN =
   /(?<![a-z])(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d+)(?![.\d])(?: ?(?:\/|of) ?(\d+)(?![.,\d]))?/i;
 /** Hugging Face Trainer filters out NaN losses and prints 0, so only the gradient norm reveals them. */
-const BROKEN_GRADIENT = /grad_norm['"]? ?[:=] ?['"]?(nan|inf)/i;
+const NON_FINITE_GRAD_NORM_PATTERN = /grad_norm['"]? ?[:=] ?['"]?(nan|inf)/i;
 /** Only this many characters of each log line are searched. */
 const MAX_LINE_LENGTH = 1_000;
 
 /** Matches lines that report training progress, to exclude other lines with numbers, such as an installer's. */
-const REPORT = /loss|epoch|step|iter/i;
+const TRAINING_LINE_PATTERN = /loss|epoch|step|iter/i;
 /** Matches a name followed by a number. Integers need a `:` or `=` before them. Dates, versions and `3/10` do not match. */
-const PAIR = new RegExp(
-  String.raw`(?<![\w/.@-])(?:${DATA_SET} )?([a-z][\w/@.-]{0,39})['"]?(?: ?[:=] {0,4}['"[]?(?:tensor\()?(-?(?:${DECIMAL}|\d+))| {1,5}(-?(?:${DECIMAL})))(?![\d/-]|[.,:]\d)`,
+const NAME_VALUE_PATTERN = new RegExp(
+  String.raw`(?<![\w/.@-])(?:${DATA_SPLIT_PATTERN} )?([a-z][\w/@.-]{0,39})['"]?(?: ?[:=] {0,4}['"[]?(?:tensor\()?(-?(?:${FLOAT_PATTERN}|\d+))| {1,5}(-?(?:${FLOAT_PATTERN})))(?![\d/-]|[.,:]\d)`,
   "gi",
 );
 /** Names to skip when discovering metrics: losses (which have their own pattern), counters and common English words. */
-const NO_METRIC = new RegExp(
-  `^((${DATA_SET}[_/])?loss|(global_)?(step|iter(ation)?)s?|it|epochs?|batch|rank|worker|in|at|to|of|is|for|from|by|after|with|and|than)$`,
+const IGNORED_NAME_PATTERN = new RegExp(
+  `^((${DATA_SPLIT_PATTERN}[_/])?loss|(global_)?(step|iter(ation)?)s?|it|epochs?|batch|rank|worker|in|at|to|of|is|for|from|by|after|with|and|than)$`,
   "i",
 );
 /** Maximum number of automatically discovered curves. */
-const MAX_FOUND = 64;
+const MAX_DISCOVERED_METRICS = 64;
 
 /**
  * Builds a pattern for one metric, as in `acc 0.9`, `'val_acc': 0.9` or `acc=tensor(0.9)`. It captures the data split and
  * the value.
  */
-function patternOf(name: string, value: string): RegExp {
+function metricPattern(name: string, value: string): RegExp {
   const words = name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/[ _/]/g, "[ _/]");
   return new RegExp(
-    String.raw`(?<![a-z_])(?:${DATA_SET}[ _/])?${words}['"]?(?: ?[:=] {0,4}| {1,5}|(?<=loss['"]?))['"[]?(?:tensor\()?(-?(?:${value}))`,
+    String.raw`(?<![a-z_])(?:${DATA_SPLIT_PATTERN}[ _/])?${words}['"]?(?: ?[:=] {0,4}| {1,5}|(?<=loss['"]?))['"[]?(?:tensor\()?(-?(?:${value}))`,
     "gi",
   );
 }
-const LOSS = patternOf("loss", DECIMAL);
+const LOSS_PATTERN = metricPattern("loss", FLOAT_PATTERN);
 
-const nameOf = (dataSet: string | undefined, metric: string): string =>
+const qualifiedMetricName = (dataSet: string | undefined, metric: string): string =>
   dataSet === undefined ? metric : `${dataSet.toLowerCase()}_${metric}`;
 
 /** Accumulates the values of one metric from log lines. */
-class Curve {
+class CurveBuilder {
   /** In each point, `step` is a running count of the values, and `named` is the latest step number printed with them. */
   #points: (MetricPoint & { readonly named: number })[] = [];
   #withSteps = 0;
@@ -62,7 +62,7 @@ class Curve {
     return this.#points.length === 1;
   }
 
-  figures(name: string): Figure[] {
+  figures(name: string): MetricSample[] {
     const hasSteps = !this.#beginsAgain && 2 * this.#withSteps > (this.#points.at(-1)?.step ?? 0);
     return this.#points.map(({ step, named, value }) => [name, hasSteps ? named : step, value]);
   }
@@ -77,43 +77,44 @@ export class LogCurves {
   progress: { readonly step: number; readonly total: number } | undefined;
   readonly #patterns: readonly (readonly [metric: string, RegExp])[] | undefined;
   readonly #most: number;
-  readonly #losses = new Map<string, Curve>();
-  readonly #others = new Map<string, Curve>();
+  readonly #losses = new Map<string, CurveBuilder>();
+  readonly #others = new Map<string, CurveBuilder>();
 
   /**
    * `wanted` lists the metrics to extract besides losses, by default all. A curve with over twice `most` points is
    * downsampled.
    */
   constructor(wanted?: readonly string[], most = Number.POSITIVE_INFINITY) {
-    this.#patterns = wanted?.map((name) => [name, patternOf(name, `${DECIMAL}|\\d+`)]);
+    this.#patterns = wanted?.map((name) => [name, metricPattern(name, `${FLOAT_PATTERN}|\\d+`)]);
     this.#most = most;
   }
 
   /** Processes the next log line, which must be free of ANSI colour codes. */
   read(whole: string): void {
     const line = whole.slice(0, MAX_LINE_LENGTH);
-    if (this.#patterns === undefined && !REPORT.test(line)) return;
-    const [, named, total] = STEP.exec(line) ?? [];
+    if (this.#patterns === undefined && !TRAINING_LINE_PATTERN.test(line)) return;
+    const [, named, total] = STEP_PATTERN.exec(line) ?? [];
     const step = named === undefined ? undefined : Number(named);
-    const add = (curves: Map<string, Curve>, name: string, value: number): void => {
-      const curve = curves.get(name) ?? new Curve();
+    const add = (curves: Map<string, CurveBuilder>, name: string, value: number): void => {
+      const curve = curves.get(name) ?? new CurveBuilder();
       curves.set(name, curve);
       curve.add(value, step, this.#most);
     };
-    for (const [, dataSet, text] of line.matchAll(LOSS)) {
-      const value = numberOf(text) as number;
+    for (const [, dataSet, text] of line.matchAll(LOSS_PATTERN)) {
+      const value = parsePythonNumber(text) as number;
       add(
         this.#losses,
-        nameOf(dataSet, "loss"),
-        value === 0 && BROKEN_GRADIENT.test(line) ? Number.NaN : value,
+        qualifiedMetricName(dataSet, "loss"),
+        value === 0 && NON_FINITE_GRAD_NORM_PATTERN.test(line) ? Number.NaN : value,
       );
       if (step !== undefined && total !== undefined) this.progress = { step, total: Number(total) };
     }
-    for (const [name, text] of this.#othersIn(line)) add(this.#others, name, numberOf(text) as number);
+    for (const [name, text] of this.#othersIn(line))
+      add(this.#others, name, parsePythonNumber(text) as number);
   }
 
   /** Returns all samples. A discovered metric needs at least two values, because a number printed once is probably a setting. */
-  figures(): Figure[] {
+  figures(): MetricSample[] {
     const others = [...this.#others]
       .filter(([name]) => !this.#losses.has(name.toLowerCase()))
       .map(([name, curve]) => curve.figures(name))
@@ -123,24 +124,25 @@ export class LogCurves {
 
   *#othersIn(line: string): Generator<readonly [name: string, value: string | undefined]> {
     for (const [metric, pattern] of this.#patterns ?? [])
-      for (const [, dataSet, text] of line.matchAll(pattern)) yield [nameOf(dataSet, metric), text];
+      for (const [, dataSet, text] of line.matchAll(pattern))
+        yield [qualifiedMetricName(dataSet, metric), text];
     if (this.#patterns !== undefined) return;
-    for (const [, dataSet, metric = "", assigned, spaced] of line.matchAll(PAIR)) {
-      const name = nameOf(dataSet, metric);
-      if (!NO_METRIC.test(metric) && this.#hasRoomFor(name)) yield [name, assigned ?? spaced];
+    for (const [, dataSet, metric = "", assigned, spaced] of line.matchAll(NAME_VALUE_PATTERN)) {
+      const name = qualifiedMetricName(dataSet, metric);
+      if (!IGNORED_NAME_PATTERN.test(metric) && this.#hasRoomFor(name)) yield [name, assigned ?? spaced];
     }
   }
 
   /** Tells whether a metric can be tracked. At the limit, it evicts a metric that has appeared only once. */
   #hasRoomFor(name: string): boolean {
-    if (this.#others.has(name) || this.#others.size < MAX_FOUND) return true;
+    if (this.#others.has(name) || this.#others.size < MAX_DISCOVERED_METRICS) return true;
     for (const [other, curve] of this.#others) if (curve.isPoint) return this.#others.delete(other);
     return false;
   }
 }
 
 /** Extracts the losses and the `wanted` metrics from a log. Without `wanted`, it extracts all metrics. */
-export function logFigures(log: string, wanted?: readonly string[]): Figure[] {
+export function parseLogMetrics(log: string, wanted?: readonly string[]): MetricSample[] {
   const curves = new LogCurves(wanted);
   for (const line of log.split(/[\r\n]/)) curves.read(line);
   return curves.figures();
