@@ -10,9 +10,9 @@ import { type Digest, digestOf } from "@dekuper/protocol";
 import type { ClusterDriver } from "../../oracle/src/cluster/driver.ts";
 import { Database } from "../../oracle/src/journal/database.ts";
 import { LeaseJournal, type LeaseRecord } from "../../oracle/src/journal/leases.ts";
-import { Snapshots } from "../../oracle/src/lease/snapshots.ts";
+import { SnapshotScheduler } from "../../oracle/src/lease/snapshots.ts";
 import { CopyProgress } from "../../oracle/src/progress/copy-progress.ts";
-import { SilenceLimit } from "../../oracle/src/progress/silence.ts";
+import { StallTimeout } from "../../oracle/src/progress/silence.ts";
 import { aLease, bytes32 } from "../../oracle/test/journal/builders.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 import { versionOf } from "../../test/releases/version.ts";
@@ -75,7 +75,7 @@ async function ourStall(dir: string, chunks: number): Promise<number> {
     return tree && { ...tree, parts: [] };
   };
   const silent = (): undefined => undefined;
-  const snapshots = new Snapshots({
+  const snapshots = new SnapshotScheduler({
     ...{
       driver: { snapshot },
       blobs,
@@ -87,7 +87,7 @@ async function ourStall(dir: string, chunks: number): Promise<number> {
     },
     ...{ progress: new CopyProgress(Date), log: { info: silent, warn: silent } },
   });
-  const limit = stack.adopt(new SilenceLimit(new AbortController().signal, 600_000), (one) => one.end());
+  const limit = stack.adopt(new StallTimeout(new AbortController().signal, 600_000), (one) => one.end());
   const stallMs = await longestStallOf(async () => {
     for (const save of [1, 2, 3, 4]) {
       const began = performance.now();

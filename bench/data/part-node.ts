@@ -1,14 +1,14 @@
 /** A node's part store for the data bench: `part-node.ts FOLDER CONSUMER`. Sends the way to its server to its parent. */
 import { readFileSync } from "node:fs";
 import type { Address } from "viem";
-import { openPartDesk } from "../../oracle/src/peer/part-desk.ts";
-import { readableBy } from "../../oracle/src/store/pins.ts";
+import { startChunkServer } from "../../oracle/src/peer/part-desk.ts";
+import { readablePinPrefix } from "../../oracle/src/store/pins.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 
 const [dir = "", consumer] = process.argv.slice(2) as [string, Address];
 const silent = () => undefined;
 const store = await openStore(dir);
-const desk = await openPartDesk({
+const desk = await startChunkServer({
   host: "127.0.0.1",
   port: 0,
   store,
@@ -16,7 +16,7 @@ const desk = await openPartDesk({
     consumerOf: silent,
     isCustomer: async () => true,
     // The bench reads its own uploads back.
-    grant: async () => ({ pin: `${readableBy(consumer)}bench`, bytes: 256 * 2 ** 20 }),
+    grant: async () => ({ pin: `${readablePinPrefix(consumer)}bench`, bytes: 256 * 2 ** 20 }),
   },
   count: silent,
 });

@@ -8,7 +8,7 @@ import {
   sealTree,
   type TaskKey,
 } from "@dekuper/protocol";
-import { sealDelivery } from "../../oracle/src/result/delivery.ts";
+import { storeResultBundle } from "../../oracle/src/result/delivery.ts";
 import type { BlobStore } from "../../oracle/src/store/blob-store.ts";
 import { openTree } from "../../oracle/test/trees.ts";
 import type { SimulatedWorker, WorkerFiles } from "./simulated-run.ts";
@@ -63,7 +63,7 @@ export async function sealFolders(
     hasFiles ||= tree !== null;
     return { tree, log: what === "delivery" ? logOf(rank) : [] };
   };
-  return { ...(await sealDelivery(store.key, workers.length, resultOf, store.put)), hasFiles };
+  return { ...(await storeResultBundle(store.key, workers.length, resultOf, store.put)), hasFiles };
 }
 
 const listed = (folder: string) => readInputs({ inputs: [{ from: "." }] } as never, folder);

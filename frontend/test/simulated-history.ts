@@ -8,7 +8,7 @@ import {
   type WorkerStats,
 } from "@dekuper/protocol";
 import { type Usage, withStats } from "@dekuper/protocol/internal";
-import type { Answers, Caller } from "../../oracle/src/peer/peer.ts";
+import type { Caller, RequestHandlers } from "../../oracle/src/peer/peer.ts";
 
 /** What a simulated node remembers of a lease besides its status. */
 export interface Remembered {
@@ -60,7 +60,7 @@ export function historyAnswers(
   find: (lease: LeaseRef, caller: Caller) => Remembered,
   isForgetful: boolean,
   asked: { notes: number },
-): Pick<Answers, "spec" | "note" | "usage" | "stats" | "kept"> {
+): Pick<RequestHandlers, "spec" | "note" | "usage" | "stats" | "kept"> {
   const remembered = (lease: LeaseRef, caller: Caller): Remembered => {
     if (isForgetful) throw nodeTooOld("answer this");
     return find(lease, caller);

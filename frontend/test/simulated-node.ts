@@ -22,12 +22,12 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
-import { openPartDesk } from "../../oracle/src/peer/part-desk.ts";
-import type { Answers, ReadPolicy } from "../../oracle/src/peer/peer.ts";
+import { startChunkServer } from "../../oracle/src/peer/part-desk.ts";
+import type { AccessPolicy, RequestHandlers } from "../../oracle/src/peer/peer.ts";
 import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";
 import { createLogStore } from "../../oracle/src/store/log-store.ts";
-import { readableBy } from "../../oracle/src/store/pins.ts";
+import { readablePinPrefix } from "../../oracle/src/store/pins.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 import type { TestChain } from "../../packages/client/test/chain.ts";
 import { registerNode } from "../../packages/client/test/operator.ts";
@@ -95,7 +95,7 @@ export async function startSimulatedNode(
   const counts = { notes: 0, sentBytes: 0 };
   const rates = { ...standardOffer, ...offer }.rates;
 
-  const answers: Answers = {
+  const answers: RequestHandlers = {
     offer: async ({ envelope }) => {
       const { resources, workers } = envelope;
       const busy = [...leases.values()].filter(({ status }) => !["waiting", "over"].includes(status.phase));
@@ -225,7 +225,7 @@ export async function startSimulatedNode(
       links,
     };
     const put = (name: Digest, bytes: Uint8Array) =>
-      blobStore.put(readableBy(lease.consumer) + taskId, name, bytes);
+      blobStore.put(readablePinPrefix(lease.consumer) + taskId, name, bytes);
     await put(specName, await blobStore.read(specName));
     const limits = { maxBytes: spec.output.maxBytes, marksWork: !isReleased };
     const seal = (what: Sealed) =>
@@ -293,14 +293,14 @@ export async function startSimulatedNode(
     publicKey: registryPublicKey(account.publicKey),
     multiaddrs: [],
   };
-  const readPolicy: ReadPolicy = {
+  const readPolicy: AccessPolicy = {
     consumerOf: ({ taskId }) => leases.get(taskId)?.consumer,
     isCustomer: async () => true,
     grant: async (_, __, bytes) => ({ pin: "given/all", bytes }),
   };
   const log = { debug: () => undefined, info: () => undefined, warn: () => undefined };
   let received = 0;
-  const parts = await openPartDesk({
+  const parts = await startChunkServer({
     host: "127.0.0.1",
     port: 0,
     store: blobStore,

@@ -5,13 +5,13 @@ import { Duplex } from "node:stream";
 import type { Market } from "@dekuper/client";
 import { DekuperError, type Measured, sessionFrame, sessionStreams } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { Sessions } from "../../oracle/src/peer/peer.ts";
+import type { SessionHandlers } from "../../oracle/src/peer/peer.ts";
 
 const { stdin: STDIN, stdout: STDOUT, stderr: STDERR, end: END, got: GOT } = sessionStreams;
 const HEAD_BYTES = 5;
 
 /** Sessions with child processes and with ports of this machine, in place of an agent in a pod. They know no terminals. */
-export const simulatedSessions: Sessions = {
+export const simulatedSessions: SessionHandlers = {
   shell: async ({ command: [program = "sh", ...args] }) => {
     const child = spawn(program, args);
     const session = new Frames((bytes) =>

@@ -10,7 +10,7 @@ import type { ClusterDriver } from "./cluster/driver.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
 import { Ledger } from "./sales/ledger.ts";
-import { FollowedConfig } from "./service/followed-config.ts";
+import { ConfigWatcher } from "./service/followed-config.ts";
 import { Health } from "./service/health.ts";
 import { Lifetime } from "./service/lifetime.ts";
 import { errorFields, type OracleLog } from "./service/log.ts";
@@ -73,7 +73,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     signal?.throwIfAborted();
     const state = await openState(config, network.deployment, life, log, onStep);
     const node = state.account.address;
-    const followed = new FollowedConfig(config, log);
+    const followed = new ConfigWatcher(config, log);
     const onError = (error: unknown) => log.warn({ error: errorFields(error) }, "sale-not-recorded");
     const base: DaemonContext = {
       config,

@@ -7,7 +7,7 @@ import {
   type TaskKey,
   type TreeIndex,
 } from "@dekuper/protocol";
-import type { Parts, Snapshot } from "../src/cluster/driver.ts";
+import type { ChunkStorage, Snapshot } from "../src/cluster/driver.ts";
 
 /** Texts by path. */
 export type Texts = Readonly<Record<string, string>>;
@@ -41,7 +41,7 @@ export async function readTree(key: TaskKey, root: Digest, read: ReadPart): Prom
 export async function storeTree(
   key: TaskKey,
   contents: Iterable<readonly [path: string, content: string | Uint8Array]>,
-  parts: Parts,
+  parts: ChunkStorage,
 ): Promise<Snapshot> {
   const files = [...contents].map(([path, content]) => {
     const bytes = Buffer.from(content);

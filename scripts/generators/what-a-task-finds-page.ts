@@ -1,13 +1,13 @@
 import { readFile } from "node:fs/promises";
 import {
-  ownVariables,
+  defaultVariables,
   rdmaVariables,
+  reservedVariables,
   taskPaths,
-  usualVariables,
 } from "../../oracle/src/cluster/agents/environment.ts";
 import { proxyVariables } from "../../oracle/src/cluster/agents/proxy-variables.ts";
-import type { Variable } from "../../oracle/src/cluster/agents/variable.ts";
-import { graceMiBOf, STORAGE_HEADROOM_MIB } from "../../oracle/src/cluster/objects/resources.ts";
+import type { EnvVariableDefinition } from "../../oracle/src/cluster/agents/variable.ts";
+import { diskFullGraceMiB, STORAGE_HEADROOM_MIB } from "../../oracle/src/cluster/objects/resources.ts";
 import type { TaskSpec } from "../../packages/protocol/src/task/spec.ts";
 import { type GeneratedFile, pageHeader, pathOf, table } from "./generated-file.ts";
 
@@ -48,7 +48,7 @@ The command \`dekuper-commit\` on the \`PATH\` [takes one now](checkpoints.md#co
 ## A full disk
 
 \`df\` shows the machine's disk, and no write fails at the limit. When the task's files exceed \`storage\`, the command gets SIGTERM, and the run fails with its files and a line in the log.
-To save its work, the command may then write as much again as \`storage\`: at least ${graceMiBOf({ storageMiB: 0 })} MiB, at most ${graceMiBOf({ storageMiB: Number.MAX_SAFE_INTEGER }) / 1024} GiB. Beyond that it is killed.
+To save its work, the command may then write as much again as \`storage\`: at least ${diskFullGraceMiB({ storageMiB: 0 })} MiB, at most ${diskFullGraceMiB({ storageMiB: Number.MAX_SAFE_INTEGER }) / 1024} GiB. Beyond that it is killed.
 Kubernetes deletes a pod whose files get more than ${STORAGE_HEADROOM_MIB / 1024} GiB beyond the \`storage\` of all workers before they are counted, as by one huge \`fallocate\`. Then only earlier copies come back, if there are any.
 Downloads, caches and installed packages count too.
 
@@ -82,7 +82,7 @@ places above, and \`pip install\` works, but \`apt-get\` does not.
 You can replace these in \`env\`. \`HOME\`, \`USER\` and \`PATH\` come from the image; Dekuper sets those that it lacks.
 It adds the folder of [\`dekuper.torch\`](dekuper-torch.md) to the end of \`PYTHONPATH\`. A command that sets this itself must keep \`:$PYTHONPATH\`.
 
-${table(["Name", "Value", "What it does"], [...usualVariables, ...rdmaVariables].map(row))}
+${table(["Name", "Value", "What it does"], [...defaultVariables, ...rdmaVariables].map(row))}
 
 Tasks with a [network](network.md) also have these variables. You can replace them too:
 
@@ -90,7 +90,7 @@ ${table(["Name", "Value", "What it does"], proxyVariables.map(row))}
 
 Dekuper always sets these. The values are those of worker 0 of 2, each with 8 GPUs:
 
-${table(["Name", "Value", "What it is"], ownVariables.map(row))}
+${table(["Name", "Value", "What it is"], reservedVariables.map(row))}
 `;
   },
 };
@@ -117,7 +117,7 @@ const example = {
 } as TaskSpec;
 const place = { taskId: "0x...", attempt: 1, rank: 0, addresses: ["10.0.0.1", "10.0.0.2"] } as const;
 
-const row = ({ name, text, value }: Variable): string[] => [
+const row = ({ name, text, value }: EnvVariableDefinition): string[] => [
   `\`${name}\``,
   `\`${value(example, place)}\``,
   text,

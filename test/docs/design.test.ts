@@ -2,9 +2,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { AGENT_PORT } from "../../oracle/src/cluster/agents/direct-way.ts";
-import { helperRoom, processesOf } from "../../oracle/src/cluster/objects/resources.ts";
-import { LOST_MS, LOST_UNHEARD_MS, LOST_UNSURE_MS } from "../../oracle/src/cluster/workers/pulse.ts";
-import { NO_ROOM_SECONDS, PATIENCE_SECONDS } from "../../oracle/src/plan/run.ts";
+import { processLimitOf, sidecarResources } from "../../oracle/src/cluster/objects/resources.ts";
+import {
+  DISCONNECTED_WORKER_TIMEOUT_MS,
+  SILENT_WORKER_TIMEOUT_MS,
+  UNREACHABLE_WORKER_TIMEOUT_MS,
+} from "../../oracle/src/cluster/workers/pulse.ts";
+import { FAST_SCALE_DOWN_DELAY_SECONDS, SCALE_DOWN_DELAY_SECONDS } from "../../oracle/src/plan/run.ts";
 import { MAX_PART_BYTES } from "../../packages/protocol/src/index.ts";
 import { files, read } from "./checkout.ts";
 
@@ -19,11 +23,11 @@ function missingIn(path: string, phrases: readonly string[]): string[] {
 describe("the design pages", () => {
   it("have the code's time-outs for lost workers", () => {
     const phrases = [
-      `| ${LOST_MS / 1_000} seconds | neither`,
-      `| ${LOST_UNSURE_MS / 1_000} seconds | nobody can be sure`,
-      `| ${LOST_UNHEARD_MS / 60_000} minutes | it lives`,
-      `first waits ${PATIENCE_SECONDS} seconds`,
-      `${NO_ROOM_SECONDS} seconds if the cluster reports that it has no room`,
+      `| ${UNREACHABLE_WORKER_TIMEOUT_MS / 1_000} seconds | neither`,
+      `| ${SILENT_WORKER_TIMEOUT_MS / 1_000} seconds | nobody can be sure`,
+      `| ${DISCONNECTED_WORKER_TIMEOUT_MS / 60_000} minutes | it lives`,
+      `first waits ${SCALE_DOWN_DELAY_SECONDS} seconds`,
+      `${FAST_SCALE_DOWN_DELAY_SECONDS} seconds if the cluster reports that it has no room`,
     ];
     assert.deepEqual(missingIn("docs/design/pods.md", phrases), []);
   });
@@ -31,10 +35,10 @@ describe("the design pages", () => {
   it("have the code's limits of a pod", () => {
     const phrases = [
       `port ${AGENT_PORT}`,
-      `${helperRoom.memoryMiB} MiB of memory`,
-      `${helperRoom.cpuLimitMillis / 1_000} CPUs at most`,
-      `${processesOf({ vCpus: 100 }, true) / 100} processes for each vCPU`,
-      `at least ${processesOf({ vCpus: 1 }, true)}`,
+      `${sidecarResources.memoryMiB} MiB of memory`,
+      `${sidecarResources.cpuLimitMillis / 1_000} CPUs at most`,
+      `${processLimitOf({ vCpus: 100 }, true) / 100} processes for each vCPU`,
+      `at least ${processLimitOf({ vCpus: 1 }, true)}`,
     ];
     assert.deepEqual(missingIn("docs/design/pods.md", phrases), []);
   });

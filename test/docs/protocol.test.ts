@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { oracleConfigSchema } from "../../oracle/src/config/schema.ts";
-import { START_SECONDS } from "../../oracle/src/plan/lease.ts";
-import { CUT_OFF_SECONDS } from "../../oracle/src/plan/sites.ts";
+import { START_TIMEOUT_SECONDS } from "../../oracle/src/plan/lease.ts";
+import { PARTITION_TIMEOUT_SECONDS } from "../../oracle/src/plan/sites.ts";
 import * as protocol from "../../packages/protocol/src/index.ts";
 import { read } from "./checkout.ts";
 
@@ -56,8 +56,8 @@ describe("docs/protocol.md", () => {
       "Highest fee that a market can have": `${constantIn("contracts/MarketFee.sol", "MAX_FEE_BPS") / 100} %`,
       "A signed price is valid for": inWords(protocol.QUOTE_SECONDS),
       "A node deletes a prepared container if its client is silent for": inWords(protocol.PREPARED_SECONDS),
-      "A node gives up a lease without the task's key after": inWords(START_SECONDS),
-      "A node gives up without the run's other providers after": inWords(CUT_OFF_SECONDS),
+      "A node gives up a lease without the task's key after": inWords(START_TIMEOUT_SECONDS),
+      "A node gives up without the run's other providers after": inWords(PARTITION_TIMEOUT_SECONDS),
       "The client stops a node whose command has not started after": inWords(
         constantIn("packages/client/src/lease/watch/standstill.ts", "START_TIMEOUT_SECONDS"),
       ),

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { stopRun } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { CUT_OFF_SECONDS } from "../../oracle/src/plan/sites.ts";
+import { PARTITION_TIMEOUT_SECONDS } from "../../oracle/src/plan/sites.ts";
 import { blockPorts, killMeshRelay, passTime, restartDaemon } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
 import type { TrainingWatch } from "../kit/training-watch.ts";
@@ -83,7 +83,7 @@ export function testCutOff(network: TestMarket, ...at: readonly LocalProvider[])
     using watch = await startLockstep(network, at);
     const { run } = watch;
     await partition(network, watch, "reject", async () => {
-      await passTime(network, CUT_OFF_SECONDS);
+      await passTime(network, PARTITION_TIMEOUT_SECONDS);
       const ends = () => watch.lines.filter((line) => line.includes("out of reach for 10 minutes"));
       await watch.until("end of both", () => ends().length === 2);
     });

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { processesWithArguments } from "@dekuper/kubernetes/processes";
 import { LOCAL_MARKET } from "@dekuper/protocol";
 import { loadKubeconfig } from "../../oracle/src/cluster/api/kubeconfig.ts";
-import { KubernetesApi, type WireJob, type WirePod } from "../../oracle/src/cluster/api/kubernetes-api.ts";
+import { type JobJson, KubernetesApi, type PodJson } from "../../oracle/src/cluster/api/kubernetes-api.ts";
 import { namespaceOf } from "../../oracle/src/cluster/objects/names.ts";
 import { evictWorker, killWorker } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
@@ -28,7 +28,7 @@ for (const url of process.argv.slice(2))
 export async function testConformance(market: TestMarket) {
   const api = new KubernetesApi(loadKubeconfig(market.provider(0).kubeconfig), 120_000);
   const { signal } = new AbortController();
-  const podsIn = (namespace: string) => api.list<WirePod>(`/api/v1/namespaces/${namespace}/pods`, {}, signal);
+  const podsIn = (namespace: string) => api.list<PodJson>(`/api/v1/namespaces/${namespace}/pods`, {}, signal);
   const isGone = (path: string) =>
     api.get(path, signal).then(
       () => false,
@@ -46,7 +46,7 @@ export async function testConformance(market: TestMarket) {
         spec: { holderIdentity: "first" },
       });
       const selected = async (query: Record<string, string>) =>
-        (await api.list<WirePod>(leases, query, signal)).map(({ metadata }) => metadata?.name).join();
+        (await api.list<PodJson>(leases, query, signal)).map(({ metadata }) => metadata?.name).join();
       await api.create(namespace, signal);
       await assert.rejects(api.create(namespace, signal), { status: 409, reason: "AlreadyExists" });
       const created = await api.create(lease("a", { colour: "red" }), signal);
@@ -109,7 +109,7 @@ export async function testConformance(market: TestMarket) {
       await market.untilLogged(run, "waits");
       const namespace = namespaceOf({ ...run, index: 0 });
       const job = `/apis/batch/v1/namespaces/${namespace}/jobs/worker`;
-      const patched = (await api.merge(job, { spec: { activeDeadlineSeconds: 1 } }, signal)) as WireJob;
+      const patched = (await api.merge(job, { spec: { activeDeadlineSeconds: 1 } }, signal)) as JobJson;
       assert.equal(patched.spec?.completions, 1);
       await until("the pods are gone", async () => (await podsIn(namespace)).length === 0);
     });
@@ -159,7 +159,7 @@ export async function testConformance(market: TestMarket) {
         .find(({ reason }) => reason === "Unschedulable"),
     );
     assert.match(message ?? "", /Insufficient nvidia\.com\/gpu/);
-    const { metadata, status } = await api.get<WirePod>(path, signal);
+    const { metadata, status } = await api.get<PodJson>(path, signal);
     assert.deepEqual([metadata?.deletionGracePeriodSeconds, status?.phase], [600, "Running"]);
     // A terminating container starts no shell, so the test ends the task's process from outside.
     const [sleeper = assert.fail("SIGTERM ended the task")] = processesWithArguments([

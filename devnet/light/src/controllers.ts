@@ -1,6 +1,6 @@
 /** What Kubernetes' controllers and scheduler do for the daemon. They only read and write objects. */
 import { randomUUID } from "node:crypto";
-import { quantity } from "../../../oracle/src/cluster/objects/quantity.ts";
+import { parseQuantity } from "../../../oracle/src/cluster/objects/quantity.ts";
 import { type Job, type Node, type ObjectStore, type Pod, RESOURCES } from "./api/objects.ts";
 
 const INDEX_LABEL = "batch.kubernetes.io/job-completion-index";
@@ -101,10 +101,10 @@ function shortageOf(node: Node, pods: readonly Pod[]): string | undefined {
   const requests = pods.flatMap(({ spec }) => spec.containers.map(({ resources }) => resources?.requests));
   const exceeded = Object.entries(node.status?.allocatable ?? {}).find(([resource, capacity]) => {
     const millis = requests.reduce(
-      (sum, one) => sum + Math.round(1000 * quantity(one?.[resource] ?? "0")),
+      (sum, one) => sum + Math.round(1000 * parseQuantity(one?.[resource] ?? "0")),
       0,
     );
-    return millis > 1000 * quantity(capacity);
+    return millis > 1000 * parseQuantity(capacity);
   });
   return exceeded && `Insufficient ${exceeded[0]}`;
 }

@@ -5,7 +5,7 @@ import type { BlobStore } from "../store/blob-store.ts";
  * Transfers chunks between the blob store and a bucket through presigned URLs. It connects only to public addresses and
  * follows no redirects. Errors never include a URL's query string.
  */
-export interface BucketLine {
+export interface BucketTransport {
   /** Uploads the named chunks from the blob store as one object. */
   put(url: string, names: readonly Digest[], signal: AbortSignal): Promise<void>;
   /** Downloads a byte range of an object and pins it as a chunk. Throws `BUCKET_REFUSED`, `BLOB_CORRUPT` or `DISK_FULL`. */
@@ -17,7 +17,10 @@ export interface BucketLine {
 }
 
 /** `own` lists the provider's own public addresses, which a presigned URL must not point to. */
-export function bucketLine(blobs: Pick<BlobStore, "push" | "pull">, own: readonly string[]): BucketLine {
+export function createBucketTransport(
+  blobs: Pick<BlobStore, "push" | "pull">,
+  own: readonly string[],
+): BucketTransport {
   // Normalize the URL, so that the blob store parses the same host from it as the daemon did.
   const linkOf = (url: string) => ({ url: new URL(url).href, own });
   return {

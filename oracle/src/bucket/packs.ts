@@ -14,10 +14,11 @@ export type Pack = Manifest["packs"][number];
  * A checkpoint is split into about this many bucket objects (packs), each sized between `MIN_PACK_BYTES` and
  * `MAX_PACK_BYTES`.
  */
-const PACKS = 32;
+const TARGET_PACK_COUNT = 32;
 const MIN_PACK_BYTES = 64 * 2 ** 20;
 
-export const bytesOf = (parts: Pack["parts"]): number => parts.reduce((sum, [, size]) => sum + size, 0);
+export const totalChunkBytes = (parts: Pack["parts"]): number =>
+  parts.reduce((sum, [, size]) => sum + size, 0);
 
 /**
  * Groups a checkpoint's chunks into packs, and assigns each pack to one of the bucket's `slots` numbered objects. `held`
@@ -31,12 +32,12 @@ export async function planPacks(
 ): Promise<{ readonly kept: Pack[]; readonly fresh: Pack[] }> {
   let total = 0;
   for (const size of sizes.values()) total += size;
-  const packBytes = Math.min(MAX_PACK_BYTES, Math.max(MIN_PACK_BYTES, total / PACKS));
+  const packBytes = Math.min(MAX_PACK_BYTES, Math.max(MIN_PACK_BYTES, total / TARGET_PACK_COUNT));
   const kept: Pack[] = [];
   const there = new Set<Digest>();
   for (const pack of held[0]?.packs ?? []) {
     const used = pack.parts.filter(([name]) => sizes.has(name));
-    if (bytesOf(used) < packBytes / 4) continue;
+    if (totalChunkBytes(used) < packBytes / 4) continue;
     kept.push(pack);
     for (const [name] of used) there.add(name);
     await setImmediate();

@@ -25,15 +25,15 @@ import {
   type TaskKey,
 } from "@dekuper/protocol";
 import type { SnapshotInfo } from "@dekuper/protocol/internal";
-import { open, sealSlowly } from "../journal/sealed.ts";
-import type { BucketLine } from "./bucket-line.ts";
+import { decrypt, encryptInPieces } from "../journal/sealed.ts";
+import type { BucketTransport } from "./bucket-line.ts";
 import { planPacks } from "./packs.ts";
 
 /** Packs are uploaded in parallel because S3 accepts only about 100 MB/s per connection. */
-const PACKS_AT_A_TIME = 16;
+const MAX_PARALLEL_UPLOADS = 16;
 
 /** The state saved on disk, so that a restarted daemon can resume without the client and never overwrites a pack in use. */
-interface State {
+interface UploaderState {
   readonly links: BucketGrant;
   /** When the client sent the presigned URLs, in Unix seconds. */
   readonly grantedAt: number;
@@ -48,7 +48,7 @@ export class Uploader {
   private readonly file: string;
   private readonly key: TaskKey;
   private readonly store: (part: SealedPart) => Promise<void>;
-  private state: State | undefined;
+  private state: UploaderState | undefined;
   private saving: Promise<void> = Promise.resolve();
   private isClosed = false;
 
@@ -61,7 +61,10 @@ export class Uploader {
     this.key = key;
     this.store = store;
     try {
-      this.state = parseLongJson(open(key.reveal(), readFileSync(file)), MAX_BUCKET_SLOTS) as State;
+      this.state = parseLongJson(
+        decrypt(key.reveal(), readFileSync(file)),
+        MAX_BUCKET_SLOTS,
+      ) as UploaderState;
     } catch {
       this.state = undefined; // the client resends the presigned URLs when the run's status shows none
     }
@@ -95,7 +98,7 @@ export class Uploader {
   async upload(
     snapshot: SnapshotInfo,
     sizes: Map<Digest, number>,
-    line: BucketLine,
+    line: BucketTransport,
     signal: AbortSignal,
   ): Promise<void> {
     await this.commit(line, signal);
@@ -105,9 +108,9 @@ export class Uploader {
     const { kept, fresh } = await planPacks(sizes, held, links.signatures.length);
     const sequence = (held[0]?.sequence ?? -1) + 1;
     const pending: Manifest = { version: 1, sequence, checkpoint, snapshot, packs: [...kept, ...fresh] };
-    if ((await jsonOf(pending)).length > MAX_MANIFEST_PARTS * MAX_PART_BYTES)
+    if ((await serializeManifest(pending)).length > MAX_MANIFEST_PARTS * MAX_PART_BYTES)
       throw new RangeError(`the checkpoint has ${sizes.size} chunks, which is more than a manifest can name`);
-    await inParallel(fresh, PACKS_AT_A_TIME, ({ slot, parts }) =>
+    await inParallel(fresh, MAX_PARALLEL_UPLOADS, ({ slot, parts }) =>
       line.put(
         this.linkTo(slot),
         parts.map(([name]) => name),
@@ -126,10 +129,10 @@ export class Uploader {
     return { digest: empty.name, size: empty.bytes.length, takenAt };
   }
 
-  private async commit(line: BucketLine, signal: AbortSignal): Promise<void> {
+  private async commit(line: BucketTransport, signal: AbortSignal): Promise<void> {
     const { pending, held = [] } = this.state ?? {};
     if (pending === undefined) return;
-    const parts = await sealAll(this.key, await jsonOf(pending));
+    const parts = await sealAll(this.key, await serializeManifest(pending));
     for (const part of parts) await this.store(part);
     await line.put(
       this.linkTo(pending.sequence % MANIFEST_SLOTS),
@@ -145,34 +148,35 @@ export class Uploader {
   }
 
   /** Writes a change to the state file, after all earlier writes have finished. */
-  private save(change: Partial<State>): Promise<void> {
-    const saved = this.saving.then(() => this.write({ held: [], ...this.state, ...change } as State));
+  private save(change: Partial<UploaderState>): Promise<void> {
+    const saved = this.saving.then(() => this.write({ held: [], ...this.state, ...change } as UploaderState));
     this.saving = saved.catch(() => undefined);
     return saved;
   }
 
-  private async write(state: State): Promise<void> {
+  private async write(state: UploaderState): Promise<void> {
     const { held, pending, ...rest } = state;
     const text: (Uint8Array | string)[] = [JSON.stringify(rest).slice(0, -1), ',"held":['];
-    for (const [at, manifest] of held.entries()) text.push(at === 0 ? "" : ",", await jsonOf(manifest));
-    text.push(...(pending === undefined ? ["]}"] : ['],"pending":', await jsonOf(pending), "}"]));
+    for (const [at, manifest] of held.entries())
+      text.push(at === 0 ? "" : ",", await serializeManifest(manifest));
+    text.push(...(pending === undefined ? ["]}"] : ['],"pending":', await serializeManifest(pending), "}"]));
     const draft = `${this.file}.draft`;
     const plain = text.map((piece) => (typeof piece === "string" ? Buffer.from(piece) : piece));
-    await writeFile(draft, await sealSlowly(this.key.reveal(), plain), { flush: true });
+    await writeFile(draft, await encryptInPieces(this.key.reveal(), plain), { flush: true });
     if (this.isClosed) rmSync(draft, { force: true });
     else renameSync(draft, this.file);
     this.state = state;
   }
 }
 
-const texts = new WeakMap<Manifest, Uint8Array>();
+const manifestJsonCache = new WeakMap<Manifest, Uint8Array>();
 
 /**
  * Serializes a manifest. For a 2 TB snapshot that is 20 MB of JSON, so this caches the result and yields to the event loop
  * after each pack.
  */
-async function jsonOf(manifest: Manifest): Promise<Uint8Array> {
-  const known = texts.get(manifest);
+async function serializeManifest(manifest: Manifest): Promise<Uint8Array> {
+  const known = manifestJsonCache.get(manifest);
   if (known !== undefined) return known;
   const { packs, ...rest } = manifest;
   const pieces = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"packs":[`)];
@@ -181,6 +185,6 @@ async function jsonOf(manifest: Manifest): Promise<Uint8Array> {
     await setImmediate();
   }
   const text = Buffer.concat([...pieces, Buffer.from("]}")]);
-  texts.set(manifest, text);
+  manifestJsonCache.set(manifest, text);
   return text;
 }

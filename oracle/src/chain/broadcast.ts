@@ -2,8 +2,8 @@ import { DekuperError, rpcFaultOf } from "@dekuper/protocol";
 import { BaseError, type Hex } from "viem";
 import type { ChainReader } from "./reader.ts";
 
-const KNOWN = /nonce too low.*same/i;
-const NO_FUNDS = /insufficient funds|doesn't have enough funds|sender.*balance/i;
+const ALREADY_SENT_PATTERN = /nonce too low.*same/i;
+const INSUFFICIENT_FUNDS_PATTERN = /insufficient funds|doesn't have enough funds|sender.*balance/i;
 
 /**
  * Sends a signed transaction to every RPC. Succeeds if one accepts it or has it already. Throws
@@ -15,12 +15,16 @@ export async function broadcast(reader: ChainReader, raw: Hex): Promise<void> {
     reader.preferred.map(({ client }) => client.sendRawTransaction({ serializedTransaction: raw })),
   );
   const reasons = results.filter((result) => result.status === "rejected").map(({ reason }) => reason);
-  if (reasons.length < results.length || reasons.some((reason) => KNOWN.test(textOf(reason)))) return;
+  if (
+    reasons.length < results.length ||
+    reasons.some((reason) => ALREADY_SENT_PATTERN.test(errorTextOf(reason)))
+  )
+    return;
   const cause = reasons[0];
-  if (!reasons.every(isRefusal))
+  if (!reasons.every(isRpcRejection))
     throw new DekuperError("RPC_UNAVAILABLE", "No RPC has accepted the transaction.", { cause });
-  const text = textOf(cause);
-  if (NO_FUNDS.test(text))
+  const text = errorTextOf(cause);
+  if (INSUFFICIENT_FUNDS_PATTERN.test(text))
     throw new DekuperError("INSUFFICIENT_GAS", "The RPC says that the account cannot pay the gas.", {
       cause,
     });
@@ -30,11 +34,11 @@ export async function broadcast(reader: ChainReader, raw: Hex): Promise<void> {
 }
 
 /** Tells whether an RPC definitely rejected the transaction, as opposed to failing to respond. */
-function isRefusal(error: unknown): boolean {
+function isRpcRejection(error: unknown): boolean {
   const fault = rpcFaultOf(error);
   return fault === "refused" || fault === "reverted";
 }
 
-function textOf(error: unknown): string {
+function errorTextOf(error: unknown): string {
   return error instanceof BaseError ? `${error.details} ${error.message}` : String(error);
 }

@@ -1,6 +1,6 @@
 import { DekuperError, type Deployment, LOCAL_CHAIN_IDS, rpcFaultOf } from "@dekuper/protocol";
 import { BlockNotFoundError, type PublicClient } from "viem";
-import { type ChainReader, noAnswer } from "./reader.ts";
+import { type ChainReader, rpcUnavailableError } from "./reader.ts";
 
 /**
  * Checks that every RPC that answers serves the deployment's chain. The errors `NETWORK_MISMATCH`,
@@ -14,7 +14,7 @@ export async function checkNetwork(reader: ChainReader, deployment: Deployment):
   const failures = results.filter((result) => result.status === "rejected").map(({ reason }) => reason);
   const final = failures.find((error) => error instanceof DekuperError && !error.retryable);
   if (final !== undefined) throw final;
-  if (failures.length === results.length) throw noAnswer(results.length, failures[0]);
+  if (failures.length === results.length) throw rpcUnavailableError(results.length, failures[0]);
 }
 
 async function checkRpc(url: string, client: PublicClient, deployment: Deployment): Promise<void> {
@@ -23,7 +23,7 @@ async function checkRpc(url: string, client: PublicClient, deployment: Deploymen
     throw new DekuperError(
       "NETWORK_MISMATCH",
       `The RPC serves chain ${chainId}, the network file names ${deployment.chainId}.`,
-      { details: { rpc: origin(url), got: chainId, expected: deployment.chainId } },
+      { details: { rpc: redactRpcUrl(url), got: chainId, expected: deployment.chainId } },
     );
   await checkDeploymentBlock(client, deployment);
   for (const [name, address] of [
@@ -33,7 +33,7 @@ async function checkRpc(url: string, client: PublicClient, deployment: Deploymen
     const code = await client.getCode({ address });
     if (code === undefined || code === "0x")
       throw new DekuperError("CONTRACT_MISSING", `There is no ${name} at ${address}.`, {
-        details: { rpc: origin(url), address },
+        details: { rpc: redactRpcUrl(url), address },
       });
   }
 }
@@ -65,6 +65,6 @@ async function checkDeploymentBlock(client: PublicClient, deployment: Deployment
 }
 
 /** Strips the path and query from an RPC URL, because they often contain an API key. */
-export function origin(url: string): string {
+export function redactRpcUrl(url: string): string {
   return new URL(url).origin;
 }

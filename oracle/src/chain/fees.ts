@@ -7,7 +7,7 @@ export interface Fees {
   readonly tip: bigint;
 }
 
-const DEFAULT_TIP = 1_000_000_000n;
+const DEFAULT_PRIORITY_FEE_WEI = 1_000_000_000n;
 
 /**
  * Returns twice the base fee plus the RPC's suggested tip, limited by the cap. Throws `GAS_CAP_REACHED` if
@@ -36,7 +36,7 @@ export function bumpedFees(before: Fees, current: Fees, cap: bigint): Fees | und
 
 /** The tip that the RPC suggests, or 1 gwei if it suggests none. */
 export async function suggestedTip(client: PublicClient): Promise<bigint> {
-  return client.estimateMaxPriorityFeePerGas().catch(() => DEFAULT_TIP);
+  return client.estimateMaxPriorityFeePerGas().catch(() => DEFAULT_PRIORITY_FEE_WEI);
 }
 
 const min = (a: bigint, b: bigint) => (a < b ? a : b);

@@ -3,13 +3,13 @@ import { type Address, getAbiItem } from "viem";
 import type { ChainReader } from "./reader.ts";
 
 /** Maximum number of blocks in one event log query. */
-const MOST_BLOCKS = 500;
+const MAX_BLOCKS_PER_QUERY = 500;
 
 /**
  * Watches the chain for new leases of this node. Events are only used to discover leases that the state database does not
  * have. Everything else is read from contract state, so missed events do no harm and the RPC needs no history.
  */
-export class HireWatch {
+export class NewLeaseWatcher {
   private readonly reader: Pick<ChainReader, "read" | "head">;
   private readonly deployment: Deployment;
   private readonly node: Address;
@@ -27,7 +27,7 @@ export class HireWatch {
     const { head } = this.reader;
     if (head === undefined || head.number < (this.next ?? 0)) return [];
     for (;;) {
-      const oldest = head.number + 1 - Math.min(MOST_BLOCKS, this.range.blocks);
+      const oldest = head.number + 1 - Math.min(MAX_BLOCKS_PER_QUERY, this.range.blocks);
       const first = Math.max(this.next ?? 0, oldest, this.deployment.deploymentBlock);
       const blocks = head.number + 1 - first;
       try {

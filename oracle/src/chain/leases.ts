@@ -19,7 +19,7 @@ import type { ChainReader } from "./reader.ts";
 export const leaseName = ({ taskId, index }: LeaseRef): string => `${taskId}:${index}`;
 
 /** The on-chain state of an active lease of this node. Times are in Unix seconds. */
-export interface HiredLease {
+export interface ActiveLease {
   readonly kind: "hired";
   readonly consumer: Address;
   /** Timestamp of the block that contains the order. */
@@ -42,11 +42,11 @@ export interface HiredLease {
 export type ChainLease =
   | { readonly kind: "unknown" }
   | { readonly kind: "absent"; readonly at: number }
-  | HiredLease
+  | ActiveLease
   | { readonly kind: "over" };
 
 /** Number of leases to read in one call, far below the gas limit of RPCs. */
-const BATCH = 200;
+const LEASES_PER_CALL = 200;
 
 /** Reads leases of `node` from every RPC that responded to the last poll, in batches of 200. */
 export async function readLeases(
@@ -56,8 +56,8 @@ export async function readLeases(
   leases: readonly LeaseRef[],
   revision = 1,
 ): Promise<readonly ChainLease[]> {
-  const batches = Array.from({ length: Math.ceil(leases.length / BATCH) }, (_, index) =>
-    leases.slice(index * BATCH, (index + 1) * BATCH),
+  const batches = Array.from({ length: Math.ceil(leases.length / LEASES_PER_CALL) }, (_, index) =>
+    leases.slice(index * LEASES_PER_CALL, (index + 1) * LEASES_PER_CALL),
   );
   const asked = await Promise.allSettled(
     reader.answers.map(async ({ rpc, head }) => {
@@ -67,11 +67,13 @@ export async function readLeases(
     }),
   );
   const answers = asked.filter((result) => result.status === "fulfilled").map(({ value }) => value);
-  return leases.map((_, index) => agreed(answers.map((answer) => answer[index] ?? { kind: "unknown" })));
+  return leases.map((_, index) =>
+    mergeLeaseStates(answers.map((answer) => answer[index] ?? { kind: "unknown" })),
+  );
 }
 
 /** Merges what the RPCs report about a lease, taking the lowest funding. `answers` is sorted by latest block, highest first. */
-export function agreed(answers: readonly ChainLease[]): ChainLease {
+export function mergeLeaseStates(answers: readonly ChainLease[]): ChainLease {
   const [first] = answers;
   if (first === undefined || answers.some(({ kind }) => kind !== first.kind)) return { kind: "unknown" };
   // If an RPC reported too much money, the node would work without pay.

@@ -25,7 +25,7 @@ export interface Rpc {
 }
 
 /** An RPC that responded to the last poll, and its latest block. */
-export interface Answer {
+export interface RespondingRpc {
   readonly rpc: Rpc;
   readonly head: BlockRef;
 }
@@ -38,15 +38,15 @@ export interface ChainReaderOptions {
 }
 
 /** An RPC is ignored once its latest block has stayed the same for this long while other RPCs advanced. */
-const BEHIND_MS = 120_000;
+const MAX_RPC_LAG_MS = 120_000;
 /** How long to wait for a busy RPC when there is no other to fall back to. */
-const PATIENCE_MS = 3_000;
+const BUSY_RPC_WAIT_MS = 3_000;
 
 /** Reads the chain through one or more RPCs, and tracks the chain's time. */
 export class ChainReader {
   readonly rpcs: readonly Rpc[];
   private readonly clock: Pick<Clock, "now">;
-  private current: readonly Answer[] = [];
+  private current: readonly RespondingRpc[] = [];
   /** Backoff for RPCs that failed, so that they do not slow down every poll. */
   private readonly resting = new Backoff(2_000, 30_000);
   /** Each RPC's latest block hash, and the time at which it fell behind the others. */
@@ -59,7 +59,7 @@ export class ChainReader {
   constructor({ rpcUrls, clock, timeoutMs = 5_000 }: ChainReaderOptions) {
     this.clock = clock;
     // Falling back to the next RPC is better than waiting, and the daemon's polling loop retries anyway.
-    const patienceMs = rpcUrls.length > 1 ? 0 : PATIENCE_MS;
+    const patienceMs = rpcUrls.length > 1 ? 0 : BUSY_RPC_WAIT_MS;
     this.rpcs = rpcUrls.map((url) => ({
       url,
       client: createPublicClient({ transport: rpcTransport([url], { timeoutMs, patienceMs, tries: 1 }) }),
@@ -67,7 +67,7 @@ export class ChainReader {
   }
 
   /** The RPCs that responded to the last poll, sorted by latest block, highest first. */
-  get answers(): readonly Answer[] {
+  get answers(): readonly RespondingRpc[] {
     return this.current;
   }
 
@@ -94,7 +94,7 @@ export class ChainReader {
     const awake = this.rpcs.filter(({ url }) => !this.resting.waitingUntil(url, this.clock.now()));
     const rpcs = awake.length > 0 ? awake : this.rpcs;
     const asked = await Promise.allSettled(
-      rpcs.map(async (rpc): Promise<Answer> => ({ rpc, head: await latestBlock(rpc.client) })),
+      rpcs.map(async (rpc): Promise<RespondingRpc> => ({ rpc, head: await latestBlock(rpc.client) })),
     );
     for (const [index, { url }] of rpcs.entries())
       if (asked[index]?.status === "fulfilled") this.resting.succeeded(url);
@@ -125,13 +125,13 @@ export class ChainReader {
         cause = error;
       }
     }
-    throw noAnswer(order.length, cause);
+    throw rpcUnavailableError(order.length, cause);
   }
 
   /** Filters out RPCs that have fallen behind. A single stale RPC would otherwise hide every new order. */
-  private upToDate(answers: readonly Answer[]): readonly Answer[] {
+  private upToDate(answers: readonly RespondingRpc[]): readonly RespondingRpc[] {
     const now = this.clock.now();
-    const isNew = ({ rpc, head }: Answer) => this.seen.get(rpc.url)?.hash !== head.hash;
+    const isNew = ({ rpc, head }: RespondingRpc) => this.seen.get(rpc.url)?.hash !== head.hash;
     const moved = answers.filter(isNew).map(({ head }) => head.hash);
     for (const { rpc, head } of moved.length > 0 ? answers : []) {
       const behindSince = moved.includes(head.hash)
@@ -139,7 +139,7 @@ export class ChainReader {
         : (this.seen.get(rpc.url)?.behindSince ?? now);
       this.seen.set(rpc.url, { hash: head.hash, behindSince });
     }
-    return answers.filter(({ rpc }) => now - (this.seen.get(rpc.url)?.behindSince ?? now) < BEHIND_MS);
+    return answers.filter(({ rpc }) => now - (this.seen.get(rpc.url)?.behindSince ?? now) < MAX_RPC_LAG_MS);
   }
 
   /**
@@ -153,7 +153,7 @@ export class ChainReader {
 }
 
 /** Creates the error for a request that failed on every RPC, quoting one RPC's message. */
-export function noAnswer(rpcs: number, cause: unknown): DekuperError {
+export function rpcUnavailableError(rpcs: number, cause: unknown): DekuperError {
   return new DekuperError("RPC_UNAVAILABLE", `None of ${rpcs} RPCs answers: ${rpcWordsOf(cause)}.`, {
     cause,
   });

@@ -7,7 +7,7 @@ export interface Revert {
   readonly args: readonly unknown[];
 }
 
-const errors = [...taskRegistryAbi, ...nodeRegistryAbi, ...paymentEscrowAbi].filter(
+const contractErrorsAbi = [...taskRegistryAbi, ...nodeRegistryAbi, ...paymentEscrowAbi].filter(
   (item) => item.type === "error",
 );
 
@@ -17,16 +17,16 @@ export function revertOf(error: unknown): Revert | undefined {
   const reverted = error.walk((item) => item instanceof ContractFunctionRevertedError);
   if (reverted instanceof ContractFunctionRevertedError) {
     if (reverted.data !== undefined) return { name: reverted.data.errorName, args: reverted.data.args ?? [] };
-    if (reverted.raw !== undefined) return decoded(reverted.raw);
+    if (reverted.raw !== undefined) return decodeRevert(reverted.raw);
     return { name: reverted.reason ?? "unknown", args: [] };
   }
   const raw = error.walk((item) => isHex((item as { data?: unknown }).data));
-  return raw === null ? undefined : decoded((raw as unknown as { data: Hex }).data);
+  return raw === null ? undefined : decodeRevert((raw as unknown as { data: Hex }).data);
 }
 
-function decoded(data: Hex): Revert {
+function decodeRevert(data: Hex): Revert {
   try {
-    const { errorName, args } = decodeErrorResult({ abi: errors, data });
+    const { errorName, args } = decodeErrorResult({ abi: contractErrorsAbi, data });
     return { name: errorName, args: args ?? [] };
   } catch {
     return { name: data.slice(0, 10), args: [] };

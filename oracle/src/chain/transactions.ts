@@ -3,14 +3,14 @@ import { DekuperError, type Deployment, gasLimitOf, isDekuperError } from "@deku
 import { type Hex, keccak256, type Log } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
 import type {
-  JournalledSend,
   JournalledTransaction,
+  TransactionBroadcast,
   TransactionJournal,
   UnsignedTransaction,
 } from "../journal/transactions.ts";
 import { Backoff } from "./backoff.ts";
 import { broadcast } from "./broadcast.ts";
-import { type Call, type CallPurpose, contractOf, encodeCall, purposeOf } from "./calls.ts";
+import { type CallIdentity, type ContractCall, contractOf, deduplicationKeyOf, encodeCall } from "./calls.ts";
 import type { Clock } from "./clock.ts";
 import { bumpedFees, type Fees, feesFor, suggestedTip } from "./fees.ts";
 import type { ChainReader } from "./reader.ts";
@@ -26,9 +26,9 @@ export interface TransactionSettings {
 /** Decides whether the node can afford a transaction. `estimate` and `gasUsed` are in units of gas. */
 export interface GasBudget {
   /** Throws `INSUFFICIENT_GAS` if the gas balance does not cover the call, or is reserved for other calls. */
-  allow(call: Call["name"], estimate: bigint): Promise<void>;
+  allow(call: ContractCall["name"], estimate: bigint): Promise<void>;
   /** After an RPC rejects a call for lack of funds, returns an error that says how much to send to which address. */
-  explain(call: Call["name"], estimate: bigint): Promise<DekuperError | undefined>;
+  explain(call: ContractCall["name"], estimate: bigint): Promise<DekuperError | undefined>;
   learn(call: string, gasUsed: bigint): void;
 }
 
@@ -47,15 +47,15 @@ export interface TransactionQueueOptions {
   readonly onStep?: (step: string) => void;
 }
 
-export interface Mined {
+export interface MinedTransaction {
   readonly hash: Hex;
   readonly block: number;
 }
 
 /** Number of later blocks after which a transaction counts as final. */
-export const SETTLED_DEPTH = 32;
+export const FINALITY_DEPTH_BLOCKS = 32;
 /** If a nonce is used but there is no receipt for this many polls, another transaction has used the nonce. */
-const REPLACED_AFTER_POLLS = 20;
+const MAX_POLLS_WITHOUT_RECEIPT = 20;
 
 /**
  * Sends the transactions of one key. It simulates each call, saves it to the state database, broadcasts it, waits for it
@@ -96,12 +96,12 @@ export class TransactionQueue {
    * Throws `TRANSACTION_REVERTED` with the contract's reason if the simulation fails (nothing is sent), `GAS_CAP_REACHED`,
    * `INSUFFICIENT_GAS` or `RPC_UNAVAILABLE`.
    */
-  async send(call: Call): Promise<void> {
+  async send(call: ContractCall): Promise<void> {
     await this.exclusively(() => this.enqueue(call));
   }
 
   /** Like `send`, but waits until the call is mined. `signal` cancels the wait, not the transaction. */
-  async submit(call: Call, signal: AbortSignal): Promise<Mined> {
+  async submit(call: ContractCall, signal: AbortSignal): Promise<MinedTransaction> {
     const id = await this.exclusively(() => this.enqueue(call));
     const { journal } = this.options;
     if (journal.get(id)?.state === "pending")
@@ -117,8 +117,8 @@ export class TransactionQueue {
   }
 
   /** Tells whether a call is pending: it is in the queue, or was mined in a block that the reader has not seen yet. */
-  isPending(call: CallPurpose): boolean {
-    const newest = this.options.journal.newest(purposeOf(call));
+  isPending(call: CallIdentity): boolean {
+    const newest = this.options.journal.newest(deduplicationKeyOf(call));
     if (newest?.state === "mined") return (newest.block ?? 0) > (this.options.reader.head?.number ?? 0);
     return newest?.state === "pending";
   }
@@ -128,7 +128,7 @@ export class TransactionQueue {
     const { reader, journal, account } = this.options;
     const { head } = reader;
     if (head === undefined || reader.answers.length === 0) return;
-    await this.recheckAll(head.number - SETTLED_DEPTH);
+    await this.recheckAll(head.number - FINALITY_DEPTH_BLOCKS);
     const pending = journal.pending();
     if (pending.length === 0) return;
     const nonce = await reader.read((client) => client.getTransactionCount({ address: account.address }));
@@ -141,9 +141,9 @@ export class TransactionQueue {
     return result;
   }
 
-  private async enqueue(call: Call): Promise<number> {
+  private async enqueue(call: ContractCall): Promise<number> {
     const { journal, clock, reader, budget } = this.options;
-    const purpose = purposeOf(call);
+    const purpose = deduplicationKeyOf(call);
     const joined = journal.pending().find((transaction) => transaction.purpose === purpose);
     if (joined !== undefined) return joined.id;
     if (this.frozen !== undefined) throw this.frozen;
@@ -177,7 +177,7 @@ export class TransactionQueue {
     return id;
   }
 
-  private async simulate(call: Call, purpose: string): Promise<bigint> {
+  private async simulate(call: ContractCall, purpose: string): Promise<bigint> {
     const { reader, account, clock } = this.options;
     try {
       return await reader.read((client) =>
@@ -204,7 +204,7 @@ export class TransactionQueue {
     return feesFor(reader.head?.baseFee ?? 0n, tip, settings.maxFeePerGas);
   }
 
-  private async sign(from: UnsignedTransaction, fees: Fees): Promise<JournalledSend> {
+  private async sign(from: UnsignedTransaction, fees: Fees): Promise<TransactionBroadcast> {
     if (this.frozen !== undefined) throw this.frozen;
     const raw = await this.options.account.signTransaction({
       type: "eip1559",
@@ -240,7 +240,7 @@ export class TransactionQueue {
       if (await this.findReceipt(transaction)) return;
       const polls = (this.strangers.get(transaction.id) ?? 0) + 1;
       this.strangers.set(transaction.id, polls);
-      if (polls >= REPLACED_AFTER_POLLS) this.finish(transaction, "replaced");
+      if (polls >= MAX_POLLS_WITHOUT_RECEIPT) this.finish(transaction, "replaced");
       return;
     }
     const newest = transaction.sends.at(-1);
@@ -253,7 +253,10 @@ export class TransactionQueue {
   }
 
   /** Signs a stuck transaction with a higher fee. Returns `before` if the fee is at the cap. */
-  private async replacement(stuck: JournalledTransaction, before: JournalledSend): Promise<JournalledSend> {
+  private async replacement(
+    stuck: JournalledTransaction,
+    before: TransactionBroadcast,
+  ): Promise<TransactionBroadcast> {
     const { settings, journal } = this.options;
     const current = await this.fees().catch(() => undefined);
     const fees = current && bumpedFees(before, current, settings.maxFeePerGas);

@@ -2,16 +2,16 @@ import { randomBytes } from "node:crypto";
 import { DekuperError, type Isolation, isolationClasses } from "@dekuper/protocol";
 import type { V1APIResourceList } from "@kubernetes/client-node";
 import { zeroAddress } from "viem";
-import { asDekuperError, unlessGone } from "./api/api-errors.ts";
+import { asDekuperError, ignoreIfGone } from "./api/api-errors.ts";
 import type { KubernetesApi } from "./api/kubernetes-api.ts";
 import { POD_GROUP_API } from "./objects/job.ts";
-import { LEASE_PREFIX, labels, MANAGED_BY, names } from "./objects/names.ts";
-import { locked, unprivileged } from "./objects/pod.ts";
+import { LEASE_NAMESPACE_PREFIX, labels, MANAGED_BY, names } from "./objects/names.ts";
+import { restrictedPodSettings, restrictedSecurityContext } from "./objects/pod.ts";
 
 /** The operator address in the labels of test objects. No daemon has this address, so none treats them as its own. */
-export const PROBE_NODE = zeroAddress;
+export const PROBE_OPERATOR_ADDRESS = zeroAddress;
 
-const REMOVE_MS = 10_000;
+const CLEANUP_TIMEOUT_MS = 10_000;
 
 /**
  * Tests whether a lease's pods may run in a user namespace as their image's user, including root. The `restricted` Pod
@@ -19,12 +19,12 @@ const REMOVE_MS = 10_000;
  * `UserNamespacesPodSecurityStandards`. The test briefly creates a namespace that enforces the standard, and submits a pod
  * to it as a dry run.
  */
-export async function takesUserNamespaces(
+export async function supportsUserNamespaces(
   api: KubernetesApi,
   agentImage: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const namespace = `${LEASE_PREFIX}trial-${randomBytes(4).toString("hex")}`;
+  const namespace = `${LEASE_NAMESPACE_PREFIX}trial-${randomBytes(4).toString("hex")}`;
   const account = {
     apiVersion: "v1",
     kind: "ServiceAccount",
@@ -35,8 +35,8 @@ export async function takesUserNamespaces(
     kind: "Pod",
     metadata: { name: "dekuper-probe", namespace },
     spec: {
-      ...unprivileged({ userNamespaces: true }, {}),
-      containers: [{ name: "probe", image: agentImage, securityContext: locked }],
+      ...restrictedPodSettings({ userNamespaces: true }, {}),
+      containers: [{ name: "probe", image: agentImage, securityContext: restrictedSecurityContext }],
     },
   };
   try {
@@ -49,7 +49,7 @@ export async function takesUserNamespaces(
     throw error;
   } finally {
     // Use a separate signal so that cleanup survives Ctrl-C. If it fails, the next doctor run deletes the empty namespace.
-    const until = AbortSignal.timeout(REMOVE_MS);
+    const until = AbortSignal.timeout(CLEANUP_TIMEOUT_MS);
     await api.delete(`/api/v1/namespaces/${namespace}`, undefined, until).catch(() => undefined);
   }
 }
@@ -57,7 +57,7 @@ export async function takesUserNamespaces(
 function restrictedNamespace(name: string) {
   const own = {
     [labels.managedBy]: MANAGED_BY,
-    [labels.node]: PROBE_NODE,
+    [labels.node]: PROBE_OPERATOR_ADDRESS,
     "pod-security.kubernetes.io/enforce": "restricted",
     "pod-security.kubernetes.io/enforce-version": "latest",
   };
@@ -68,8 +68,8 @@ function restrictedNamespace(name: string) {
  * Checks whether the cluster supports gang scheduling, which places all pods of a group or none. It is off by default in
  * Kubernetes 1.37.
  */
-export async function schedulesGangs(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
-  const group = await api.get<V1APIResourceList>(`/apis/${POD_GROUP_API}`, signal).catch(unlessGone);
+export async function supportsGangScheduling(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
+  const group = await api.get<V1APIResourceList>(`/apis/${POD_GROUP_API}`, signal).catch(ignoreIfGone);
   return group?.resources.some(({ name }) => name === "podgroups") === true;
 }
 

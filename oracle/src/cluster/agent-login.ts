@@ -3,30 +3,33 @@ import { DekuperError, type RegistryLogin, tryParseJson } from "@dekuper/protoco
 import { decodeText } from "@dekuper/protocol/internal";
 import { z } from "zod";
 import type { KubernetesApi } from "./api/kubernetes-api.ts";
-import { type AgentImage, renderAgentLogin, repositoryOf } from "./objects/login.ts";
+import { type AgentImage, renderAgentPullSecret, repositoryOf } from "./objects/login.ts";
 
-const text = z.string().optional();
+const optionalString = z.string().optional();
 const dockerConfigSchema = z.object({
-  auths: z.record(z.string(), z.object({ auth: text, username: text, password: text })),
+  auths: z.record(
+    z.string(),
+    z.object({ auth: optionalString, username: optionalString, password: optionalString }),
+  ),
 });
 
 /**
  * Creates the pull secret for the agent's image in a namespace, if the image is private. The credentials file is read on
  * every call, so changing it needs no restart. Throws `CONFIG_INVALID`.
  */
-export async function applyAgentLogin(
+export async function applyAgentPullSecret(
   api: Pick<KubernetesApi, "apply">,
   namespace: string,
   { agentImage, pullSecretFile }: AgentImage,
   signal: AbortSignal,
 ): Promise<void> {
   if (pullSecretFile === undefined) return;
-  const login = await readLogin(pullSecretFile, repositoryOf(agentImage));
-  await api.apply(renderAgentLogin(namespace, agentImage, login), signal);
+  const login = await readRegistryLogin(pullSecretFile, repositoryOf(agentImage));
+  await api.apply(renderAgentPullSecret(namespace, agentImage, login), signal);
 }
 
 /** Reads the credentials for a repository from a Docker `config.json`. The entry with the longest matching prefix wins. */
-export async function readLogin(file: string, repository: string): Promise<RegistryLogin> {
+export async function readRegistryLogin(file: string, repository: string): Promise<RegistryLogin> {
   const invalid = (problem: string) => {
     const fix = "Make the pull secret with `kubectl create secret docker-registry`: see deploy/README.md.";
     return new DekuperError("CONFIG_INVALID", `pullSecretFile: ${file} ${problem}.`, { details: { fix } });
@@ -39,7 +42,7 @@ export async function readLogin(file: string, repository: string): Promise<Regis
   const { auths } = dockerConfigSchema.safeParse(tryParseJson(content)).data ?? {};
   if (auths === undefined) throw invalid("is not in the format of Docker's config.json");
   const fitting = Object.entries(auths)
-    .map(([server, entry]) => ({ ...entry, scope: scopeOf(server) }))
+    .map(([server, entry]) => ({ ...entry, scope: imagePrefixOf(server) }))
     .filter(({ scope }) => `${repository}/`.startsWith(scope))
     .sort((one, other) => other.scope.length - one.scope.length);
   for (const { auth = "", ...plain } of fitting) {
@@ -51,6 +54,6 @@ export async function readLogin(file: string, repository: string): Promise<Regis
 }
 
 /** Converts a registry URL to a prefix of image names: `https://index.docker.io/v1/` becomes `docker.io/`. */
-function scopeOf(server: string): string {
+function imagePrefixOf(server: string): string {
   return repositoryOf(`${server.replace(/^https?:\/\//, "").replace(/(\/v[12])?\/*$/, "")}/`);
 }

@@ -6,22 +6,22 @@
 
 import type { Isolation, LeaseRef } from "@dekuper/protocol";
 import type { V1ResourceRequirements } from "@kubernetes/client-node";
-import type { KubernetesApi, Wire, WireNode, WirePod } from "./api/kubernetes-api.ts";
+import type { AsJson, KubeNodeJson, KubernetesApi, PodJson } from "./api/kubernetes-api.ts";
 import type { ClusterCapacity, ClusterImages } from "./driver.ts";
 import { type GpuVerdicts, gpuSetOf } from "./gpu-verdicts.ts";
-import { type ForSale, fabricOf, machinesForSale } from "./objects/for-sale.ts";
-import { cudaOf, gpuKindsOf } from "./objects/gpus.ts";
+import { type MachineSelection, machinesForSale, rdmaFabricOf } from "./objects/for-sale.ts";
+import { driverCudaVersionOf, gpuKindsOf } from "./objects/gpus.ts";
 import { namespaceOf } from "./objects/names.ts";
-import { quantity } from "./objects/quantity.ts";
-import { helperRoom } from "./objects/resources.ts";
-import { type ClusterMachine, poolOf } from "./pools.ts";
+import { parseQuantity } from "./objects/quantity.ts";
+import { sidecarResources } from "./objects/resources.ts";
+import { type ClusterMachine, machinePoolOf } from "./pools.ts";
 import { hasEnded } from "./workers/pods.ts";
 
-type CapacityOptions = ForSale & { readonly cpuRequestShare?: number };
+type CapacityOptions = MachineSelection & { readonly cpuRequestShare?: number };
 
 /** Pods that the caller has cached, and a label selector that matches all other pods. */
-export interface KnownPods {
-  readonly pods: readonly WirePod[];
+export interface CachedPods {
+  readonly pods: readonly PodJson[];
   readonly others: string;
 }
 
@@ -32,11 +32,11 @@ export async function readCapacity(
   signal: AbortSignal,
   without: readonly LeaseRef[] = [],
   options: CapacityOptions = {},
-  known?: KnownPods,
+  known?: CachedPods,
 ): Promise<ClusterCapacity> {
   const [nodes, listed] = await Promise.all([
     nodesForSale(api, options, signal),
-    api.list<WirePod>(
+    api.list<PodJson>(
       "/api/v1/pods",
       { fieldSelector: "status.phase!=Succeeded,status.phase!=Failed", labelSelector: known?.others },
       signal,
@@ -57,19 +57,19 @@ export async function readCapacity(
  * counted by what pods request, so a `cpuRequestShare` below 1 yields more of them: see `podRoom`.
  */
 export function capacityOf(
-  nodes: readonly WireNode[],
-  pods: readonly WirePod[],
+  nodes: readonly KubeNodeJson[],
+  pods: readonly PodJson[],
   isolation: Isolation,
   options: CapacityOptions = {},
 ): ClusterCapacity {
   const podsOn = Map.groupBy(pods, ({ spec }) => spec?.nodeName);
-  const roomOf = (node: WireNode, isCounted: (pod: WirePod) => boolean) =>
-    machinesOf(node, podsOn.get(node.metadata?.name)?.filter(isCounted) ?? [], options);
+  const roomOf = (node: KubeNodeJson, isCounted: (pod: PodJson) => boolean) =>
+    freeResourcesOf(node, podsOn.get(node.metadata?.name)?.filter(isCounted) ?? [], options);
   return {
     isolation,
-    machines: kindsOf(nodes.flatMap((node) => roomOf(node, runsOnEveryMachine))),
+    machines: groupMachinesByKind(nodes.flatMap((node) => roomOf(node, runsOnEveryMachine))),
     free: nodes.flatMap((node) =>
-      onlyTested(
+      withholdUntestedGpus(
         roomOf(node, () => true),
         node,
         options.gpuVerdicts,
@@ -79,7 +79,11 @@ export function capacityOf(
 }
 
 /** Withholds a machine's free GPUs until they pass their test. The machine stays in the node's offer, and its leases continue. */
-function onlyTested(free: ClusterMachine[], node: WireNode, verdicts?: GpuVerdicts): ClusterMachine[] {
+function withholdUntestedGpus(
+  free: ClusterMachine[],
+  node: KubeNodeJson,
+  verdicts?: GpuVerdicts,
+): ClusterMachine[] {
   if (verdicts === undefined || gpuKindsOf(node).length === 0) return free;
   const gpuSet = gpuSetOf(node);
   const state = verdicts.get(gpuSet.id)?.state ?? "untested";
@@ -94,12 +98,16 @@ function onlyTested(free: ClusterMachine[], node: WireNode, verdicts?: GpuVerdic
  * Returns what is free on a machine after subtracting these pods and one agent. A machine with several kinds of GPUs (MIG
  * slices of different sizes) counts as several machines, each with an equal share of the other resources.
  */
-function machinesOf(node: WireNode, taken: readonly WirePod[], options: CapacityOptions): ClusterMachine[] {
+function freeResourcesOf(
+  node: KubeNodeJson,
+  taken: readonly PodJson[],
+  options: CapacityOptions,
+): ClusterMachine[] {
   const { cpuRequestShare = 1, rdma } = options;
   const left = (resource: string) =>
     taken.reduce(
-      (rest, pod) => rest - requestOf(pod, resource),
-      quantity(node.status?.allocatable?.[resource] ?? "0"),
+      (rest, pod) => rest - podResourceRequest(pod, resource),
+      parseQuantity(node.status?.allocatable?.[resource] ?? "0"),
     );
   const kinds = gpuKindsOf(node);
   const share = (amount: number) => Math.max(0, Math.floor(amount / Math.max(1, kinds.length)));
@@ -108,12 +116,12 @@ function machinesOf(node: WireNode, taken: readonly WirePod[], options: Capacity
     gpuModel: "",
     // A machine at its pod limit has no capacity, even if other resources are free.
     vCpus: left("pods") < 1 ? 0 : share(left("cpu") / cpuRequestShare + 1e-9),
-    memoryMiB: share(left("memory") / 2 ** 20 - helperRoom.memoryMiB),
-    storageMiB: share(left("ephemeral-storage") / 2 ** 20 - helperRoom.storageMiB),
+    memoryMiB: share(left("memory") / 2 ** 20 - sidecarResources.memoryMiB),
+    storageMiB: share(left("ephemeral-storage") / 2 ** 20 - sidecarResources.storageMiB),
     count: 1,
   };
   if (kinds.length === 0) return [machine];
-  const [cuda, fabric] = [cudaOf(node)?.version, fabricOf(node, options)];
+  const [cuda, fabric] = [driverCudaVersionOf(node)?.version, rdmaFabricOf(node, options)];
   const unfit = options.gpuVerdicts?.get(gpuSetOf(node).id)?.unfit;
   const isWhole = kinds.every(({ resource, count }) => left(resource) === count);
   const hasRdma =
@@ -131,16 +139,16 @@ function machinesOf(node: WireNode, taken: readonly WirePod[], options: Capacity
 }
 
 /** Tells whether a pod belongs to a DaemonSet or the kubelet. Such pods also run on otherwise empty machines. */
-function runsOnEveryMachine({ metadata }: WirePod): boolean {
+function runsOnEveryMachine({ metadata }: PodJson): boolean {
   return metadata?.ownerReferences?.some(({ kind }) => kind === "DaemonSet" || kind === "Node") === true;
 }
 
 /** Groups machines by kind, the largest first. Memory and storage are those of the smallest machine of the kind. */
-function kindsOf(machines: readonly ClusterMachine[]): ClusterMachine[] {
+function groupMachinesByKind(machines: readonly ClusterMachine[]): ClusterMachine[] {
   const kinds = new Map<string, ClusterMachine>();
   for (const machine of machines) {
     const { gpus, vCpus, cuda, interconnect, unfit } = machine;
-    const key = [poolOf(machine), gpus, vCpus, cuda, interconnect, unfit?.needs].join();
+    const key = [machinePoolOf(machine), gpus, vCpus, cuda, interconnect, unfit?.needs].join();
     const other = kinds.get(key) ?? { ...machine, count: 0 };
     kinds.set(key, {
       ...machine,
@@ -159,9 +167,10 @@ function kindsOf(machines: readonly ClusterMachine[]): ClusterMachine[] {
  * of the containers, or the largest init container if that needs more, plus the overhead
  * (https://kubernetes.io/docs/concepts/workloads/pods/init-containers/#resource-sharing-within-containers).
  */
-export function requestOf({ spec }: WirePod, resource: string): number {
+export function podResourceRequest({ spec }: PodJson, resource: string): number {
   if (resource === "pods") return 1;
-  const of = (from: Wire<V1ResourceRequirements> | undefined) => quantity(from?.requests?.[resource] ?? "0");
+  const of = (from: AsJson<V1ResourceRequirements> | undefined) =>
+    parseQuantity(from?.requests?.[resource] ?? "0");
   let sidecars = 0;
   let most = 0;
   for (const { resources, restartPolicy } of spec?.initContainers ?? []) {
@@ -170,26 +179,26 @@ export function requestOf({ spec }: WirePod, resource: string): number {
   }
   const together = (spec?.containers ?? []).reduce((sum, { resources }) => sum + of(resources), sidecars);
   const asked = spec?.resources?.requests?.[resource] === undefined ? undefined : of(spec.resources);
-  return (asked ?? Math.max(most, together)) + quantity(spec?.overhead?.[resource] ?? "0");
+  return (asked ?? Math.max(most, together)) + parseQuantity(spec?.overhead?.[resource] ?? "0");
 }
 
 /** The default of the kubelet's `nodeStatusMaxImages`. */
-const LISTED_IMAGES = 50;
+const MAX_REPORTED_IMAGES = 50;
 
 /** The images on these machines. */
-export function imagesOf(nodes: readonly WireNode[]): ClusterImages {
+export function imagesOf(nodes: readonly KubeNodeJson[]): ClusterImages {
   const lists = nodes.map(({ status }) => status?.images ?? []);
   return {
     names: new Set(lists.flatMap((images) => images.flatMap(({ names }) => names ?? []))),
-    isComplete: lists.every((images) => images.length < LISTED_IMAGES),
+    isComplete: lists.every((images) => images.length < MAX_REPORTED_IMAGES),
   };
 }
 
 /** Returns the machines that are for sale. */
 export async function nodesForSale(
   api: KubernetesApi,
-  sale: ForSale,
+  sale: MachineSelection,
   signal: AbortSignal,
-): Promise<WireNode[]> {
-  return machinesForSale(await api.list<WireNode>("/api/v1/nodes", {}, signal), sale);
+): Promise<KubeNodeJson[]> {
+  return machinesForSale(await api.list<KubeNodeJson>("/api/v1/nodes", {}, signal), sale);
 }

@@ -20,15 +20,20 @@ import type {
   WorkerStats,
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { FreezeAction, Moment } from "./agents/moment.ts";
+import type { FreezeAction, WorkerFileState } from "./agents/moment.ts";
 import type { LeaseObservation } from "./observation.ts";
 import type { ClusterMachine } from "./pools.ts";
 
-export type { LeaseEnd, LeaseStage, Traffic, WorkerObservation } from "./observation.ts";
+export type {
+  AttemptOutcome as LeaseEnd,
+  InternetTraffic as Traffic,
+  LeaseStage,
+  WorkerObservation,
+} from "./observation.ts";
 export type { LeaseObservation, Moment };
 
 /** Describes the pods to create before the consumer orders, when their command is still unknown. */
-export interface PodOrder extends LeaseRef {
+export interface LeasePodsRequest extends LeaseRef {
   /** The task's requirements. `workers` is the number of pods. */
   readonly envelope: Envelope;
   /** The pools of machines that the lease's price covers: see `poolOf`. Default: all. */
@@ -50,7 +55,7 @@ export interface PrivateHost {
 }
 
 /** The new time limit of a lease's commands, in seconds. */
-export interface ExtendOrder {
+export interface TimeLimitExtension {
   /** The pods' time limit before this run's extensions. */
   readonly duration: number;
   /** The time added by this run's extensions. If it is 0, the pods' lifetime is extended but not the commands' limit. */
@@ -60,35 +65,39 @@ export interface ExtendOrder {
 }
 
 /** The store of encrypted chunks on the node's disk. */
-export interface Parts {
+export interface ChunkStorage {
   has(name: Digest): Promise<boolean>;
   /** Returns a chunk's encrypted bytes, at most `MAX_SEALED_BYTES`. Throws if the chunk is missing. */
   read(name: Digest): Promise<Uint8Array>;
   /** Stores an encrypted chunk unless it exists. Throws `BLOB_CORRUPT` if `name` is not the digest of the bytes. */
   put(name: Digest, bytes: Uint8Array): Promise<void>;
   /** @internal Transfers chunks to and from pods with a reachable IP address, bypassing this thread. */
-  readonly plane?: DataPlane;
+  readonly plane?: ChunkDataPlane;
 }
 
 /** An agent's `HOST:PORT`, and the token that authorises chunk transfers to and from it. */
-export interface PodWay {
+export interface PodEndpoint {
   readonly address: string;
   readonly token: string;
 }
 
 /** An agent's `HOST:PORT`, its certificate as DER in base64, and a token for one ssh connection. */
-export type SshWay = Readonly<Record<"address" | "certificate" | "token", string>>;
+export type AgentSshEndpoint = Readonly<Record<"address" | "certificate" | "token", string>>;
 
 /** Direct transfers between the chunk store and pods. They throw `PEER_UNREACHABLE` if a pod does not answer. */
-export interface DataPlane {
+export interface ChunkDataPlane {
   /** Returns the chunks that the store already has, which a snapshot need not transfer. */
   known(): Promise<readonly Digest[]>;
-  send(pod: PodWay, names: readonly Digest[], signal: AbortSignal): Promise<void>;
-  receive(pod: PodWay, wish: SnapshotWish, signal: AbortSignal): Promise<Omit<Snapshot, "parts"> | undefined>;
+  send(pod: PodEndpoint, names: readonly Digest[], signal: AbortSignal): Promise<void>;
+  receive(
+    pod: PodEndpoint,
+    wish: SnapshotRequest,
+    signal: AbortSignal,
+  ): Promise<Omit<Snapshot, "parts"> | undefined>;
 }
 
 /** What the workers of a lease must know about a run with several providers. */
-export interface Mesh {
+export interface WorkerMeshConfig {
   /** Ranks of the lease's workers. */
   readonly ranks: readonly number[];
   /** Number of workers at all providers. */
@@ -105,7 +114,7 @@ export interface Mesh {
 }
 
 /** A file tree under /input that has its own encryption key, because its data outlives the run. */
-export interface KeyedTree {
+export interface InputTreeWithKey {
   readonly root: Digest;
   /** The tree's folder under /input, with which all its paths begin. Empty for the consumer's own inputs. */
   readonly to: string;
@@ -115,7 +124,7 @@ export interface KeyedTree {
 }
 
 /** A volume to set up in the workers, that is, a folder that outlives the run: see `VolumeKey`. */
-export interface VolumeOrder extends Pick<KeyedTree, "seed" | "salt"> {
+export interface WorkerVolume extends Pick<InputTreeWithKey, "seed" | "salt"> {
   readonly folder: string;
   /** Identifies the run that saves this volume. When it changes, a reused pod also restores `from`. */
   readonly line?: string | undefined;
@@ -124,7 +133,7 @@ export interface VolumeOrder extends Pick<KeyedTree, "seed" | "salt"> {
 }
 
 /** What runs in the prepared pods. */
-export interface RunOrder {
+export interface StartAttemptRequest {
   /** The attempt's number, from 1. Each attempt starts only once, after ending the commands of the previous one. */
   readonly attempt: number;
   readonly spec: TaskSpec;
@@ -133,7 +142,7 @@ export interface RunOrder {
   /** The root digest of the inputs' file tree. */
   readonly inputs?: Digest | undefined;
   /** Additional file trees to unpack in /input. */
-  readonly trees?: readonly KeyedTree[] | undefined;
+  readonly trees?: readonly InputTreeWithKey[] | undefined;
   /** The root digests of the checkpoint's trees, by rank. Every worker gets all their files, unless the spec sets `ownShards`. */
   readonly checkpoint?: readonly Digest[];
   /** The `NODE_RANK` that saved each tree in `checkpoint`. */
@@ -146,7 +155,7 @@ export interface RunOrder {
   readonly notice?: string | undefined;
   /** Names of the variables whose values the agents mask in the log. */
   readonly masked?: readonly string[] | undefined;
-  readonly volumes?: readonly VolumeOrder[] | undefined;
+  readonly volumes?: readonly WorkerVolume[] | undefined;
   /** Set when a later run reuses the pods: its number, its first attempt, and the number of the run whose setup still applies. */
   readonly round?: Readonly<Record<"number" | "firstAttempt" | "setup", number>> | undefined;
   /** Seconds until the commands get SIGTERM. Their output can still be read afterwards. */
@@ -158,21 +167,21 @@ export interface RunOrder {
 }
 
 /** Encrypted inputs to preload into waiting pods: chunk digests, and the trees whose keys are known before the order. */
-export type EarlyInputs = {
+export type InputsToPreload = {
   readonly names: readonly Digest[];
   /** The rank of the only worker that needs these chunks. Default: all workers get them. */
   readonly rank?: number | undefined;
-} & Pick<RunOrder, "trees">;
+} & Pick<StartAttemptRequest, "trees">;
 
 /** Which log to read, and from which byte on. */
-export type LogWish = Omit<RequestOf<"logs">, keyof LeaseRef>;
+export type ReadLogOptions = Omit<RequestOf<"logs">, keyof LeaseRef>;
 
 /** The bytes of a log from `offset` on. */
 export type LogBytes = { readonly offset: number; readonly bytes: AsyncIterable<Uint8Array> };
 
 /** What a snapshot should contain. */
-export interface SnapshotWish {
-  /** The folder to copy: `output`, `checkpoint`, or the `folder` of a `VolumeOrder`. */
+export interface SnapshotRequest {
+  /** The folder to copy: `output`, `checkpoint`, or the `folder` of a `WorkerVolume`. */
   readonly folder: string;
   readonly maxBytes: number;
   readonly have?: readonly Digest[];
@@ -244,14 +253,14 @@ export interface ClusterDriver {
    * Creates a lease's namespace with its restrictions, and a Job with a pod for each worker, in which an
    * agent waits for the command.
    */
-  prepare(order: PodOrder, signal: AbortSignal): Promise<void>;
+  prepare(order: LeasePodsRequest, signal: AbortSignal): Promise<void>;
   /** Sends encrypted inputs to the waiting pods before the consumer orders, and decrypts those whose keys are already known. */
-  preload(key: LeaseRef, inputs: EarlyInputs, parts: Parts, signal: AbortSignal): Promise<void>;
+  preload(key: LeaseRef, inputs: InputsToPreload, parts: ChunkStorage, signal: AbortSignal): Promise<void>;
   /**
    * Tells the running agents of a lease about the run's other workers. Returns address and port of each, by its
    * rank in the whole run.
    */
-  connect(key: LeaseRef, mesh: Mesh, signal: AbortSignal): Promise<ReadonlyMap<number, string>>;
+  connect(key: LeaseRef, mesh: WorkerMeshConfig, signal: AbortSignal): Promise<ReadonlyMap<number, string>>;
   /** Whether the daemon can reach pod IP addresses. If not, it cannot connect its workers to those of other providers. */
   readonly reachesPods: boolean;
   /**
@@ -259,9 +268,9 @@ export interface ClusterDriver {
    * Throws `CLUSTER_UNREACHABLE` while too many workers are missing. Then no command has started, or
    * `observe` does not return `running`.
    */
-  run(key: LeaseRef, order: RunOrder, parts: Parts, signal: AbortSignal): Promise<void>;
+  run(key: LeaseRef, order: StartAttemptRequest, parts: ChunkStorage, signal: AbortSignal): Promise<void>;
   /** Gives the pods and the running commands more time. Safe to repeat. Needs the feature `extend`. */
-  extend?(key: LeaseRef, order: ExtendOrder, signal: AbortSignal): Promise<void>;
+  extend?(key: LeaseRef, order: TimeLimitExtension, signal: AbortSignal): Promise<void>;
   /** Sends SIGTERM to all processes of the commands, and SIGKILL after the task's grace period. Does not wait for their end. */
   stopMain(key: LeaseRef, signal: AbortSignal): Promise<void>;
   /**
@@ -273,8 +282,8 @@ export interface ClusterDriver {
   snapshot(
     key: LeaseRef,
     rank: number,
-    options: SnapshotWish,
-    parts: Parts,
+    options: SnapshotRequest,
+    parts: ChunkStorage,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined>;
   /**
@@ -286,7 +295,7 @@ export interface ClusterDriver {
     rank: number,
     signal: AbortSignal,
     action?: FreezeAction,
-  ): Promise<Moment | undefined>;
+  ): Promise<WorkerFileState | undefined>;
   /** @internal Undoes `freeze`. With `isTorn`, the worker's log notes that the last checkpoint was cut short. */
   thaw?(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void>;
   /**
@@ -294,14 +303,14 @@ export interface ClusterDriver {
    * discarded those bytes. The stream also ends at such a gap, so call again from there. With `follow`, it continues until
    * the attempt ends.
    */
-  readLog(key: LeaseRef, options: LogWish, signal: AbortSignal): Promise<LogBytes>;
+  readLog(key: LeaseRef, options: ReadLogOptions, signal: AbortSignal): Promise<LogBytes>;
   /**
    * Opens a session with a worker, as frames of `WorkerSession`. It ends with the signal. Throws `PORT_CLOSED` if nothing listens on
    * the port.
    */
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex>;
   /** @internal Makes a worker expect an ssh connection. Returns undefined if its address cannot be reached, or its agent is too old. */
-  admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined>;
+  admitSsh?(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentSshEndpoint | undefined>;
   /** Returns the current resource usage of a worker's container. Set `disk` to false to skip measuring its files. */
   stats(key: LeaseRef, rank: number, signal: AbortSignal, disk?: boolean): Promise<WorkerStats>;
   /** @internal Deletes a lease's evicted pods, so that new pods take over their ranks. Their data is lost. */

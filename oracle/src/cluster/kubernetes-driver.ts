@@ -15,53 +15,53 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { requireIsolation, schedulesGangs, takesUserNamespaces } from "./abilities.ts";
-import type { AgentLink } from "./agents/agent-link.ts";
-import { Agents } from "./agents/agents.ts";
+import { requireIsolation, supportsGangScheduling, supportsUserNamespaces } from "./abilities.ts";
+import type { AgentConnection } from "./agents/agent-link.ts";
+import { AgentConnections } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
 import { connectAgents } from "./agents/mesh.ts";
 import type { FreezeAction } from "./agents/moment.ts";
-import { openSession, replacement } from "./agents/session.ts";
+import { openSession, podReplacedError } from "./agents/session.ts";
 import { freeze, takeSnapshot } from "./agents/snapshot.ts";
-import { openTrees, PODS_AT_A_TIME, sendParts } from "./agents/trees.ts";
-import { followKubeconfig } from "./api/kubeconfig.ts";
-import { KubernetesApi, type WireNode, type WirePod } from "./api/kubernetes-api.ts";
+import { MAX_CONCURRENT_PODS, sendChunksToPod, unpackTreesInPod } from "./agents/trees.ts";
+import { reloadingKubeconfig } from "./api/kubeconfig.ts";
+import { type KubeNodeJson, KubernetesApi, type PodJson } from "./api/kubernetes-api.ts";
 import { acquireLeaderLock } from "./api/leader-lock.ts";
 import { imagesOf, nodesForSale, readCapacity } from "./capacity.ts";
 import type {
+  AgentSshEndpoint,
+  ChunkStorage,
   ClusterCapacity,
   ClusterDriver,
   ClusterImages,
-  EarlyInputs,
-  ExtendOrder,
   GpuLoad,
+  InputsToPreload,
   LeaderLock,
   LeaseObservation,
+  LeasePodsRequest,
   LogBytes,
-  LogWish,
-  Mesh,
   Moment,
-  Parts,
-  PodOrder,
   PrivateHost,
-  RunOrder,
+  ReadLogOptions,
   SessionTarget,
   Snapshot,
-  SnapshotWish,
-  SshWay,
+  SnapshotRequest,
+  StartAttemptRequest,
+  TimeLimitExtension,
+  WorkerMeshConfig,
 } from "./driver.ts";
 import type { KubernetesDriverOptions } from "./driver-options.ts";
 import { readGpuLoads } from "./gpu-loads.ts";
-import { guard } from "./guard.ts";
+import { withDriverErrors } from "./guard.ts";
 import { LeaseInformer } from "./lease-informer.ts";
 import { LeaseStore } from "./lease-objects.ts";
-import { addressesOf, leadTo, wayOf } from "./objects/gateway.ts";
+import { gatewayEndpointOf, machineAddressesOf, setGatewayRequest } from "./objects/gateway.ts";
 import { namespaceOf } from "./objects/names.ts";
-import { processesOf } from "./objects/resources.ts";
-import { authorityFor, PrivateHosts } from "./private-hosts.ts";
-import { Keeper } from "./workers/keeper.ts";
+import { processLimitOf } from "./objects/resources.ts";
+import { caCertificatesFor, PrivateHostResolver } from "./private-hosts.ts";
+import { WorkerController } from "./workers/keeper.ts";
 import { type LeaseObjects, observationOf } from "./workers/observe.ts";
-import { hasAgent, isStarting, podsByRank, rankOf } from "./workers/pods.ts";
+import { hasRunningAgent, isStarting, podsByRank, rankOf } from "./workers/pods.ts";
 import { TrafficMeter, trafficOf } from "./workers/traffic.ts";
 
 export type { KubernetesDriverOptions };
@@ -69,7 +69,7 @@ export type { KubernetesDriverOptions };
 /** Creates the daemon's driver for a Kubernetes cluster. The driver does nothing until `start` is called. */
 export function createKubernetesDriver(options: KubernetesDriverOptions): ClusterDriver {
   const { kubeconfig, callSeconds = 15, onRequest } = options;
-  const api = new KubernetesApi(followKubeconfig(kubeconfig), callSeconds * 1000, onRequest);
+  const api = new KubernetesApi(reloadingKubeconfig(kubeconfig), callSeconds * 1000, onRequest);
   return new KubernetesDriver(api, options);
 }
 
@@ -77,9 +77,9 @@ class KubernetesDriver implements ClusterDriver {
   private readonly api: KubernetesApi;
   private readonly options: KubernetesDriverOptions;
   private readonly leases: LeaseStore;
-  private readonly hosts: PrivateHosts;
-  private readonly agents: Agents;
-  private readonly keeper: Keeper;
+  private readonly hosts: PrivateHostResolver;
+  private readonly agents: AgentConnections;
+  private readonly keeper: WorkerController;
   private readonly informer: LeaseInformer;
   private readonly traffic = new TrafficMeter();
   /** Whether the API server accepts pods with a user namespace, and whether they work. */
@@ -91,10 +91,10 @@ class KubernetesDriver implements ClusterDriver {
     this.api = api;
     this.options = options;
     this.takesUserNamespaces = options.userNamespaces ?? true;
-    this.hosts = PrivateHosts.of(api, options);
+    this.hosts = PrivateHostResolver.of(api, options);
     this.leases = new LeaseStore(api, options.node, this.hosts);
     this.informer = new LeaseInformer(api, options, (podUid) => this.agents.holdsWork(podUid));
-    this.agents = new Agents(
+    this.agents = new AgentConnections(
       api,
       (namespace) => {
         this.keeper.tend(namespace);
@@ -102,16 +102,16 @@ class KubernetesDriver implements ClusterDriver {
       },
       options,
     );
-    this.keeper = new Keeper(api, this.agents);
+    this.keeper = new WorkerController(api, this.agents);
   }
 
   async start(signal: AbortSignal): Promise<void> {
     const { api, options } = this;
-    await guard("answer", () => api.get("/version", signal));
-    this.gangs = await guard("report its resources", () => schedulesGangs(api, signal));
+    await withDriverErrors("answer", () => api.get("/version", signal));
+    this.gangs = await withDriverErrors("report its resources", () => supportsGangScheduling(api, signal));
     if (this.takesUserNamespaces)
-      this.takesUserNamespaces = await guard("try a user namespace", () =>
-        takesUserNamespaces(api, options.agentImage, signal),
+      this.takesUserNamespaces = await withDriverErrors("try a user namespace", () =>
+        supportsUserNamespaces(api, options.agentImage, signal),
       );
     this.informer.start();
     this.keeper.start();
@@ -127,7 +127,7 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   observe(signal: AbortSignal, isCached = false): Promise<readonly LeaseObservation[]> {
-    return guard("list leases", async () => {
+    return withDriverErrors("list leases", async () => {
       const leases = await this.informer.list(signal, isCached);
       this.agents.followAll(leases);
       await this.agents.heard();
@@ -141,7 +141,7 @@ class KubernetesDriver implements ClusterDriver {
     return this.informer.onHint(listener);
   }
 
-  async prepare(order: PodOrder, signal: AbortSignal): Promise<void> {
+  async prepare(order: LeasePodsRequest, signal: AbortSignal): Promise<void> {
     const { options, userNamespaces, gangs } = this;
     requireIsolation(order.envelope.resources.isolation, this.isolation);
     await this.write(order, "make the lease's pods", () =>
@@ -151,18 +151,18 @@ class KubernetesDriver implements ClusterDriver {
 
   preload(
     key: LeaseRef,
-    { names, rank, trees = [] }: EarlyInputs,
-    parts: Parts,
+    { names, rank, trees = [] }: InputsToPreload,
+    parts: ChunkStorage,
     signal: AbortSignal,
   ): Promise<void> {
-    return guard("take the inputs", async () => {
+    return withDriverErrors("take the inputs", async () => {
       const pods = (await this.running(key, signal, true)).filter(
         (pod) => rankOf(pod) === (rank ?? rankOf(pod)),
       );
       const links = pods.flatMap(({ metadata }) => this.agents.linkTo(metadata?.uid ?? "") ?? []);
-      await inParallel(links, PODS_AT_A_TIME, async (link) => {
-        await sendParts(link, names, parts, signal);
-        if (trees.length > 0) await openTrees(link, { trees }, parts, signal);
+      await inParallel(links, MAX_CONCURRENT_PODS, async (link) => {
+        await sendChunksToPod(link, names, parts, signal);
+        if (trees.length > 0) await unpackTreesInPod(link, { trees }, parts, signal);
       });
     });
   }
@@ -171,8 +171,8 @@ class KubernetesDriver implements ClusterDriver {
     return this.agents.reachesPods;
   }
 
-  connect(key: LeaseRef, mesh: Mesh, signal: AbortSignal): Promise<ReadonlyMap<number, string>> {
-    return guard("connect the workers", async () => {
+  connect(key: LeaseRef, mesh: WorkerMeshConfig, signal: AbortSignal): Promise<ReadonlyMap<number, string>> {
+    return withDriverErrors("connect the workers", async () => {
       const pods = podsByRank(await this.running(key, signal), mesh.ranks.length);
       const reached = pods.flatMap((pod, place) => {
         const address = pod?.status?.podIP;
@@ -182,8 +182,8 @@ class KubernetesDriver implements ClusterDriver {
     });
   }
 
-  run(key: LeaseRef, order: RunOrder, parts: Parts, signal: AbortSignal): Promise<void> {
-    return guard("start the commands", async () => {
+  run(key: LeaseRef, order: StartAttemptRequest, parts: ChunkStorage, signal: AbortSignal): Promise<void> {
+    return withDriverErrors("start the commands", async () => {
       const { resources } = order.spec;
       const workers = workersOfSite(order.spec);
       const pods = podsByRank(await this.running(key, signal), workers);
@@ -195,21 +195,23 @@ class KubernetesDriver implements ClusterDriver {
       if (missing !== undefined && ready.length < (order.fewest ?? workers)) throw missing.reason;
       if (order.spec.network !== undefined) await this.openNetwork(key, ready, signal);
       // Check the pods themselves, because the node's isolation may have changed since they were created.
-      const processes = processesOf(
+      const processes = processLimitOf(
         resources,
         pods.some((pod) => pod?.spec?.hostUsers === false),
       );
-      const authority = authorityFor(order.spec.network, this.options);
+      const authority = caCertificatesFor(order.spec.network, this.options);
       await startAttempt(key, ready, { ...order, processes, authority }, parts, signal);
     });
   }
 
   stopMain(key: LeaseRef, signal: AbortSignal): Promise<void> {
-    return guard("stop the commands", () => this.tellAll(key, "/stop", { reason: "stopped" }, signal));
+    return withDriverErrors("stop the commands", () =>
+      this.tellAll(key, "/stop", { reason: "stopped" }, signal),
+    );
   }
 
-  extend(key: LeaseRef, { duration, ...limit }: ExtendOrder, signal: AbortSignal): Promise<void> {
-    return guard("extend the commands", async () => {
+  extend(key: LeaseRef, { duration, ...limit }: TimeLimitExtension, signal: AbortSignal): Promise<void> {
+    return withDriverErrors("extend the commands", async () => {
       await this.leases.extend(key, duration + limit.extendedSeconds, signal);
       if (limit.extendedSeconds > 0) await this.tellAll(key, "/extend", limit, signal);
     });
@@ -218,8 +220,8 @@ class KubernetesDriver implements ClusterDriver {
   async snapshot(
     key: LeaseRef,
     rank: number,
-    wish: SnapshotWish,
-    parts: Parts,
+    wish: SnapshotRequest,
+    parts: ChunkStorage,
     signal: AbortSignal,
   ): Promise<Snapshot | undefined> {
     return takeSnapshot(await this.worker(key, rank, signal), wish, parts, signal);
@@ -231,7 +233,9 @@ class KubernetesDriver implements ClusterDriver {
     signal: AbortSignal,
     action?: FreezeAction,
   ): Promise<Moment | undefined> {
-    return guard("hold the files", async () => freeze(await this.worker(key, rank, signal), signal, action));
+    return withDriverErrors("hold the files", async () =>
+      freeze(await this.worker(key, rank, signal), signal, action),
+    );
   }
 
   async thaw(key: LeaseRef, rank: number, isTorn: boolean, signal: AbortSignal): Promise<void> {
@@ -241,8 +245,8 @@ class KubernetesDriver implements ClusterDriver {
     );
   }
 
-  readLog(key: LeaseRef, { rank, offset, follow }: LogWish, signal: AbortSignal): Promise<LogBytes> {
-    return guard("read the log", async () => {
+  readLog(key: LeaseRef, { rank, offset, follow }: ReadLogOptions, signal: AbortSignal): Promise<LogBytes> {
+    return withDriverErrors("read the log", async () => {
       const link = await this.worker(key, rank, signal);
       const path = `/log?offset=${offset}&follow=${follow}`;
       const { headers, bytes } = await link.request({ method: "GET", path }, signal);
@@ -251,25 +255,25 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   join(key: LeaseRef, rank: number, target: SessionTarget, signal: AbortSignal): Promise<Duplex> {
-    return guard("open the session", async () => {
+    return withDriverErrors("open the session", async () => {
       try {
         const link = await this.worker(key, rank, signal);
         return await openSession(this.agents.sessionsOf(link) ?? link, target, signal);
       } catch (error) {
         if (!("isAgain" in target && target.isAgain)) throw error;
         const pod = podsByRank(await this.running(key, signal), rank + 1)[rank];
-        throw replacement(pod, this.agents.stateOf) ?? error;
+        throw podReplacedError(pod, this.agents.stateOf) ?? error;
       }
     });
   }
 
-  async admitSsh(key: LeaseRef, rank: number, signal: AbortSignal): Promise<SshWay | undefined> {
-    const link = await guard("open the session", () => this.worker(key, rank, signal));
+  async admitSsh(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentSshEndpoint | undefined> {
+    const link = await withDriverErrors("open the session", () => this.worker(key, rank, signal));
     return link.direct?.admitSsh(link, signal);
   }
 
   stats(key: LeaseRef, rank: number, signal: AbortSignal, disk = true): Promise<WorkerStats> {
-    return guard("report the worker's resource usage", async () => {
+    return withDriverErrors("report the worker's resource usage", async () => {
       const link = await this.worker(key, rank, signal);
       return workerStatsSchema.parse(await link.ask({ method: "GET", path: `/stats?disk=${disk}` }, signal));
     });
@@ -292,18 +296,18 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   capacity(signal: AbortSignal, without?: readonly LeaseRef[]): Promise<ClusterCapacity> {
-    return guard("list machines", () =>
+    return withDriverErrors("list machines", () =>
       readCapacity(this.api, this.isolation, signal, without, this.options, this.informer.knownPods()),
     );
   }
 
   gpuLoads(signal: AbortSignal): Promise<readonly GpuLoad[]> {
-    return guard("report the load of the GPUs", () => readGpuLoads(this.api, signal));
+    return withDriverErrors("report the load of the GPUs", () => readGpuLoads(this.api, signal));
   }
 
   addresses(signal: AbortSignal): Promise<readonly string[]> {
-    return guard("list machines", async () =>
-      addressesOf(await this.api.list<WireNode>("/api/v1/nodes", {}, signal)),
+    return withDriverErrors("list machines", async () =>
+      machineAddressesOf(await this.api.list<KubeNodeJson>("/api/v1/nodes", {}, signal)),
     );
   }
 
@@ -312,11 +316,13 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   images(signal: AbortSignal): Promise<ClusterImages> {
-    return guard("list images", async () => imagesOf(await nodesForSale(this.api, this.options, signal)));
+    return withDriverErrors("list images", async () =>
+      imagesOf(await nodesForSale(this.api, this.options, signal)),
+    );
   }
 
   acquireLeaderLock(lock: { node: Address; instanceId: string }, signal: AbortSignal): Promise<LeaderLock> {
-    return guard("take the leader lock", () => acquireLeaderLock(this.api, lock, signal));
+    return withDriverErrors("take the leader lock", () => acquireLeaderLock(this.api, lock, signal));
   }
 
   private get userNamespaces(): boolean {
@@ -331,10 +337,10 @@ class KubernetesDriver implements ClusterDriver {
    * Returns the lease's pods that have a running agent, and connects to each. `withEarly` includes pods that are still
    * starting.
    */
-  private async running(key: LeaseRef, signal: AbortSignal, withEarly = false): Promise<WirePod[]> {
+  private async running(key: LeaseRef, signal: AbortSignal, withEarly = false): Promise<PodJson[]> {
     const pods = await this.informer.pods(key, signal);
     this.agents.follow(pods, namespaceOf(key));
-    return pods.filter((pod) => hasAgent(pod) || (withEarly && isStarting(pod)));
+    return pods.filter((pod) => hasRunningAgent(pod) || (withEarly && isStarting(pod)));
   }
 
   private async tellAll(key: LeaseRef, path: string, body: object, signal: AbortSignal): Promise<void> {
@@ -343,14 +349,14 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   /** Returns the connection to a worker's agent. If it is already open, this needs no request to the API server. */
-  private async worker(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentLink> {
+  private async worker(key: LeaseRef, rank: number, signal: AbortSignal): Promise<AgentConnection> {
     const connected = this.agents.connected(namespaceOf(key), rank);
     if (connected !== undefined) return connected;
-    const pods = await guard("find the worker's pod", () => this.running(key, signal));
+    const pods = await withDriverErrors("find the worker's pod", () => this.running(key, signal));
     return this.linkTo(podsByRank(pods, rank + 1)[rank], rank);
   }
 
-  private linkTo(pod: WirePod | undefined, rank: number): AgentLink {
+  private linkTo(pod: PodJson | undefined, rank: number): AgentConnection {
     const link = this.agents.linkTo(pod?.metadata?.uid ?? "");
     if (link !== undefined) return link;
     throw new DekuperError("CLUSTER_UNREACHABLE", `Worker ${rank} has no running pod.`, {
@@ -364,10 +370,10 @@ class KubernetesDriver implements ClusterDriver {
     workers: readonly ReadyWorker[],
     signal: AbortSignal,
   ): Promise<void> {
-    const way = wayOf(await this.informer.pods(key, signal));
+    const way = gatewayEndpointOf(await this.informer.pods(key, signal));
     if (way === undefined)
       throw new DekuperError("CLUSTER_UNREACHABLE", "The gateway to the Internet is not ready.");
-    await Promise.all(workers.map(({ link }) => link.ask(leadTo(way), signal)));
+    await Promise.all(workers.map(({ link }) => link.ask(setGatewayRequest(way), signal)));
   }
 
   private meter(leases: readonly LeaseObjects[]): void {
@@ -378,7 +384,7 @@ class KubernetesDriver implements ClusterDriver {
 
   /** Returns a worker that can start an attempt or has started it. */
   private async readyWorker(
-    pod: WirePod | undefined,
+    pod: PodJson | undefined,
     rank: number,
     attempt: number,
     signal: AbortSignal,
@@ -395,6 +401,6 @@ class KubernetesDriver implements ClusterDriver {
   }
 
   private write(key: LeaseRef, doing: string, work: () => Promise<void>): Promise<void> {
-    return this.informer.writing(key, guard(doing, work));
+    return this.informer.writing(key, withDriverErrors(doing, work));
   }
 }

@@ -1,19 +1,19 @@
 import type { LeaseRef } from "@dekuper/protocol";
-import type { KubernetesApi, WireJob, WireNamespace, WirePod } from "./api/kubernetes-api.ts";
+import type { JobJson, KubernetesApi, NamespaceJson, PodJson } from "./api/kubernetes-api.ts";
 import { type PodEvent, watchPods } from "./api/pod-watch.ts";
-import type { KnownPods } from "./capacity.ts";
+import type { CachedPods } from "./capacity.ts";
 import type { KubernetesDriverOptions } from "./driver-options.ts";
-import { names, namespaceOf, othersSelector, ownSelector } from "./objects/names.ts";
+import { foreignObjectsSelector, names, namespaceOf, ownLeasesSelector } from "./objects/names.ts";
 import { PodCache } from "./pod-cache.ts";
 import { retainEvicted } from "./workers/eviction.ts";
 import type { LeaseObjects } from "./workers/observe.ts";
 import { isLive } from "./workers/pods.ts";
-import { reasonGone } from "./workers/reasons.ts";
+import { whyJobEnded } from "./workers/reasons.ts";
 
 /** If more leases than this are stale, all leases are listed at once instead of being read one by one. */
-const MOST_SINGLE_READS = 8;
+const MAX_INDIVIDUAL_READS = 8;
 
-type Owners = Omit<LeaseObjects, "pods">;
+type NamespaceAndJob = Omit<LeaseObjects, "pods">;
 
 /**
  * Caches the Kubernetes objects of all leases. A watch keeps the pods current between lists, so pod changes cost no
@@ -28,7 +28,7 @@ export class LeaseInformer {
   private readonly holdsWork: (podUid: string) => boolean;
   private readonly cache = new PodCache();
   /** Each lease's namespace and Job, by namespace name. Undefined before the first list and after a failed one. */
-  private owners: Map<string, Owners> | undefined;
+  private owners: Map<string, NamespaceAndJob> | undefined;
   private readonly stale = new Set<string>();
   private readonly listeners = new Set<() => void>();
   private readonly ended = new AbortController();
@@ -41,8 +41,8 @@ export class LeaseInformer {
   ) {
     this.holdsWork = holdsWork;
     this.api = api;
-    this.labelSelector = ownSelector(options.node);
-    this.others = othersSelector(options.node);
+    this.labelSelector = ownLeasesSelector(options.node);
+    this.others = foreignObjectsSelector(options.node);
     this.watchSeconds = options.watchSeconds;
   }
 
@@ -75,7 +75,7 @@ export class LeaseInformer {
   /** Returns the objects of all leases. With `isCached`, it asks the API server only about stale ones. */
   async list(signal: AbortSignal, isCached: boolean): Promise<LeaseObjects[]> {
     const stale = [...this.stale];
-    const known = isCached && stale.length <= MOST_SINGLE_READS ? this.owners : undefined;
+    const known = isCached && stale.length <= MAX_INDIVIDUAL_READS ? this.owners : undefined;
     this.stale.clear();
     try {
       const reads = known ? stale.map((name) => this.read(signal, name)) : [this.read(signal)];
@@ -91,19 +91,19 @@ export class LeaseInformer {
   }
 
   /** Asks the API server for the pods of one lease. */
-  async pods(key: LeaseRef, signal: AbortSignal): Promise<WirePod[]> {
+  async pods(key: LeaseRef, signal: AbortSignal): Promise<PodJson[]> {
     await this.readPods(signal, namespaceOf(key));
     return this.podsOf(namespaceOf(key));
   }
 
   /** Returns the cached pods of all leases, unless the last list has failed. */
-  knownPods(): KnownPods | undefined {
+  knownPods(): CachedPods | undefined {
     return this.owners && { pods: this.cache.all(), others: this.others };
   }
 
-  private podsOf(name: string): WirePod[] {
+  private podsOf(name: string): PodJson[] {
     const { namespace, job } = this.owners?.get(name) ?? {};
-    const isActive = namespace?.metadata?.deletionTimestamp === undefined && reasonGone(job) === undefined;
+    const isActive = namespace?.metadata?.deletionTimestamp === undefined && whyJobEnded(job) === undefined;
     return isActive ? retainEvicted(this.cache.of(name), this.holdsWork) : this.cache.of(name);
   }
 
@@ -113,20 +113,20 @@ export class LeaseInformer {
       const lease = this.owners?.get(name);
       const isRunning = !event.isDeleted && isLive(event.pod);
       // A live pod without an active Job, or an ended pod under an active Job, suggests that the cached Job is out of date.
-      const hasJob = lease?.job !== undefined && reasonGone(lease.job) === undefined;
+      const hasJob = lease?.job !== undefined && whyJobEnded(lease.job) === undefined;
       if (isRunning !== hasJob) this.stale.add(name);
     }
     this.hint();
   }
 
   /** Reads the objects of one namespace, or of all. */
-  private async read(signal: AbortSignal, only?: string): Promise<[string, Owners][]> {
+  private async read(signal: AbortSignal, only?: string): Promise<[string, NamespaceAndJob][]> {
     const { api, labelSelector } = this;
     const query = { labelSelector, fieldSelector: only && `metadata.name=${only}` };
     // List namespaces before Jobs, so that a namespace's Job is missing from the result only if it was deleted.
-    const namespaces = await api.list<WireNamespace>("/api/v1/namespaces", query, signal);
+    const namespaces = await api.list<NamespaceJson>("/api/v1/namespaces", query, signal);
     const [jobs] = await Promise.all([
-      api.list<WireJob>(`/apis/batch/v1${scopeOf(only)}/jobs`, { labelSelector }, signal),
+      api.list<JobJson>(`/apis/batch/v1${namespacePathSegment(only)}/jobs`, { labelSelector }, signal),
       this.readPods(signal, only),
     ]);
     const workers = jobs.filter(({ metadata }) => metadata?.name !== names.gateway);
@@ -139,10 +139,11 @@ export class LeaseInformer {
 
   private readPods(signal: AbortSignal, only?: string): Promise<void> {
     const { api, labelSelector } = this;
-    const list = () => api.listing<WirePod>(`/api/v1${scopeOf(only)}/pods`, { labelSelector }, signal);
+    const list = () =>
+      api.listing<PodJson>(`/api/v1${namespacePathSegment(only)}/pods`, { labelSelector }, signal);
     return this.cache.refresh(list, only);
   }
 }
 
-const scopeOf = (namespace: string | undefined) =>
+const namespacePathSegment = (namespace: string | undefined) =>
   namespace === undefined ? "" : `/namespaces/${namespace}`;

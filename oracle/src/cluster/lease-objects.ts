@@ -9,66 +9,70 @@ import { setTimeout as delay } from "node:timers/promises";
 import { DekuperError, type LeaseRef } from "@dekuper/protocol";
 import type { V1Job } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import { applyAgentLogin } from "./agent-login.ts";
-import { ApiError, isConflict, unlessGone } from "./api/api-errors.ts";
+import { applyAgentPullSecret } from "./agent-login.ts";
+import { ApiError, ignoreIfGone, isConflict } from "./api/api-errors.ts";
 import {
+  type JobJson,
+  type KubeNodeJson,
   type KubernetesApi,
+  type NamespaceJson,
   objectPath,
-  type WireJob,
-  type WireNamespace,
-  type WireNode,
 } from "./api/kubernetes-api.ts";
-import { ownAddresses } from "./api/own-address.ts";
-import type { PodOrder } from "./driver.ts";
-import { renderFences, renderNamespace } from "./objects/fences.ts";
+import { daemonSourceAddresses } from "./api/own-address.ts";
+import type { LeasePodsRequest } from "./driver.ts";
+import { renderIsolationObjects, renderNamespace } from "./objects/fences.ts";
 import { renderGateway, renderGatewayPolicy } from "./objects/gateway.ts";
-import { lastsSeconds, renderJob, renderPodGroup } from "./objects/job.ts";
-import { renderLogin } from "./objects/login.ts";
-import { annotations, leaseLabels, names, namespaceOf, siteJobOf } from "./objects/names.ts";
-import { placeOf } from "./objects/place.ts";
+import { maxPodLifetimeSeconds, renderJob, renderPodGroup } from "./objects/job.ts";
+import { renderTaskPullSecret } from "./objects/login.ts";
+import { annotations, leaseLabels, multiProviderJobName, names, namespaceOf } from "./objects/names.ts";
+import { podPlacementOf } from "./objects/place.ts";
 import type { PodOptions } from "./objects/pod.ts";
-import { isInNetwork, type PrivateHosts } from "./private-hosts.ts";
+import { isHostAllowlisted, type PrivateHostResolver } from "./private-hosts.ts";
 
 /** The RuntimeClass that selects NVIDIA's container runtime where it is not the default, as on k3s. */
-const USUAL_RUNTIME_CLASS = "nvidia";
+const DEFAULT_GPU_RUNTIME_CLASS = "nvidia";
 
 /** How often to check whether a namespace is gone. Kubernetes takes at least five seconds to delete one. */
-const POLL_MS = 500;
-type AnyObject = Parameters<typeof objectPath>[0];
+const DELETION_POLL_INTERVAL_MS = 500;
+type AnyKubernetesObject = Parameters<typeof objectPath>[0];
 
 /** Creates, changes and deletes one daemon's objects in a cluster. */
 export class LeaseStore {
   private readonly api: KubernetesApi;
   private readonly node: Address;
-  private readonly hosts: PrivateHosts | undefined;
+  private readonly hosts: PrivateHostResolver | undefined;
 
-  constructor(api: KubernetesApi, node: Address, hosts?: PrivateHosts) {
+  constructor(api: KubernetesApi, node: Address, hosts?: PrivateHostResolver) {
     this.hosts = hosts;
     this.api = api;
     this.node = node;
   }
 
   /** Creates all objects of a lease. Does nothing if they were created before, even if the Job has been deleted since. */
-  async make(order: PodOrder, options: PodOptions & { gangs: boolean }, signal: AbortSignal): Promise<void> {
+  async make(
+    order: LeasePodsRequest,
+    options: PodOptions & { gangs: boolean },
+    signal: AbortSignal,
+  ): Promise<void> {
     const { api, node } = this;
     const rendered = renderNamespace(node, order);
     const metadata = { ...rendered.metadata, ownerReferences: options.owners ?? [] };
     // Use create rather than apply, to avoid taking over another program's namespace.
-    const namespace = await this.createOrGet<WireNamespace>({ ...rendered, metadata }, signal);
+    const namespace = await this.createOrGet<NamespaceJson>({ ...rendered, metadata }, signal);
     this.requireOwn(namespace, order);
     if (namespace.metadata?.annotations?.[annotations.jobUid] !== undefined) return;
-    const daemon = await ownAddresses(api.server);
-    await Promise.all(renderFences(node, order, daemon).map((fence) => api.apply(fence, signal)));
-    await applyAgentLogin(api, namespaceOf(order), options, signal);
-    if (order.login !== undefined) await api.apply(renderLogin(node, order, order.login), signal);
+    const daemon = await daemonSourceAddresses(api.server);
+    await Promise.all(renderIsolationObjects(node, order, daemon).map((fence) => api.apply(fence, signal)));
+    await applyAgentPullSecret(api, namespaceOf(order), options, signal);
+    if (order.login !== undefined) await api.apply(renderTaskPullSecret(node, order, order.login), signal);
     const gangs = options.gangs && order.envelope.workers > 1;
     if (gangs) await this.createOrGet(renderPodGroup(node, order), signal);
     const hasGateway = order.envelope.network !== undefined;
-    const nodes = await api.list<WireNode>("/api/v1/nodes", {}, signal);
-    const place = placeOf(order, nodes, options);
+    const nodes = await api.list<KubeNodeJson>("/api/v1/nodes", {}, signal);
+    const place = podPlacementOf(order, nodes, options);
     if (hasGateway) {
       const hosts = ((await this.hosts?.read()) ?? []).filter(({ host }) =>
-        isInNetwork(host, order.envelope.network, options.networkSets),
+        isHostAllowlisted(host, order.envelope.network, options.networkSets),
       );
       const proxy = await this.hosts?.proxy();
       await api.apply(renderGatewayPolicy(node, order, proxy ? [...hosts, proxy] : hosts), signal);
@@ -78,12 +82,14 @@ export class LeaseStore {
     }
     const jobWith = (runtimeClass: string) =>
       this.tried(renderJob(node, order, place, { ...options, gangs, runtimeClass }), signal);
-    const wanted = await jobWith(options.runtimeClass ?? USUAL_RUNTIME_CLASS).catch((error: unknown) => {
-      const lacksClass = error instanceof ApiError && /RuntimeClass .* not found/.test(error.message);
-      if (!lacksClass || options.runtimeClass !== undefined) throw error;
-      return jobWith("");
-    });
-    const job = await this.createOrGet<WireJob>(wanted, signal);
+    const wanted = await jobWith(options.runtimeClass ?? DEFAULT_GPU_RUNTIME_CLASS).catch(
+      (error: unknown) => {
+        const lacksClass = error instanceof ApiError && /RuntimeClass .* not found/.test(error.message);
+        if (!lacksClass || options.runtimeClass !== undefined) throw error;
+        return jobWith("");
+      },
+    );
+    const job = await this.createOrGet<JobJson>(wanted, signal);
     await api.apply(renderNamespace(node, order, job.metadata?.uid ?? ""), signal);
   }
 
@@ -91,30 +97,30 @@ export class LeaseStore {
   async remove(key: LeaseRef, signal: AbortSignal): Promise<void> {
     const path = objectPath(renderNamespace(this.node, key));
     for (;;) {
-      const namespace = await this.api.get<WireNamespace>(path, signal).catch(unlessGone);
+      const namespace = await this.api.get<NamespaceJson>(path, signal).catch(ignoreIfGone);
       if (namespace === undefined) return;
       this.requireOwn(namespace, key);
       if (namespace.metadata?.deletionTimestamp === undefined) {
         // Delete the objects one by one, because Kubernetes starts emptying a namespace only after five
         // seconds. The Job goes first, or it would create new pods.
-        for (const job of jobPaths(key)) await this.api.delete(job, undefined, signal).catch(unlessGone);
-        await this.api.delete(`${path}/pods`, undefined, signal, 1).catch(unlessGone);
-        await this.api.delete(path, namespace.metadata?.uid, signal).catch(unlessGone);
+        for (const job of jobPaths(key)) await this.api.delete(job, undefined, signal).catch(ignoreIfGone);
+        await this.api.delete(`${path}/pods`, undefined, signal, 1).catch(ignoreIfGone);
+        await this.api.delete(path, namespace.metadata?.uid, signal).catch(ignoreIfGone);
       }
-      await delay(POLL_MS, undefined, { signal });
+      await delay(DELETION_POLL_INTERVAL_MS, undefined, { signal });
     }
   }
 
   /** Moves the deadline of a lease's Jobs to suit a task with a time limit of `duration` seconds. */
   async extend(key: LeaseRef, duration: number, signal: AbortSignal): Promise<void> {
-    const spec = { activeDeadlineSeconds: lastsSeconds({ duration }) };
-    for (const job of jobPaths(key)) await this.api.merge(job, { spec }, signal).catch(unlessGone);
+    const spec = { activeDeadlineSeconds: maxPodLifetimeSeconds({ duration }) };
+    for (const job of jobPaths(key)) await this.api.merge(job, { spec }, signal).catch(ignoreIfGone);
   }
 
   /** Ends a lease's pods permanently by suspending its Jobs. */
   async release(key: LeaseRef, signal: AbortSignal): Promise<void> {
     for (const job of jobPaths(key))
-      await this.api.merge(job, { spec: { suspend: true } }, signal).catch(unlessGone);
+      await this.api.merge(job, { spec: { suspend: true } }, signal).catch(ignoreIfGone);
   }
 
   /**
@@ -129,7 +135,7 @@ export class LeaseStore {
   }
 
   /** Creates an object, or returns the existing one of this name unchanged. */
-  private async createOrGet<T>(object: AnyObject, signal: AbortSignal): Promise<T> {
+  private async createOrGet<T>(object: AnyKubernetesObject, signal: AbortSignal): Promise<T> {
     try {
       return (await this.api.create(object, signal)) as T;
     } catch (error) {
@@ -139,7 +145,7 @@ export class LeaseStore {
   }
 
   /** Throws if another program created the namespace. */
-  private requireOwn({ metadata }: WireNamespace, key: LeaseRef): void {
+  private requireOwn({ metadata }: NamespaceJson, key: LeaseRef): void {
     const wanted = Object.entries(leaseLabels(this.node, key));
     if (wanted.every(([label, value]) => metadata?.labels?.[label] === value)) return;
     throw new DekuperError("CLUSTER_REFUSED", `Namespace ${metadata?.name} exists and is not this oracle's.`);
@@ -148,7 +154,7 @@ export class LeaseStore {
 
 /** Returns every API path at which a lease may have a worker or gateway Job. */
 function jobPaths(key: LeaseRef): string[] {
-  return [names.worker, siteJobOf(key), names.gateway].map(
+  return [names.worker, multiProviderJobName(key), names.gateway].map(
     (name) => `/apis/batch/v1/namespaces/${namespaceOf(key)}/jobs/${name}`,
   );
 }

@@ -34,7 +34,7 @@ export interface WorkerObservation {
 }
 
 /** How an attempt ended. */
-export interface LeaseEnd {
+export interface AttemptOutcome {
   /** Exit code of the first command that failed; 0 if none did. */
   readonly exitCode: number;
   /** When the last command ended, in Unix seconds by the pod's clock. */
@@ -52,7 +52,7 @@ export interface LeaseEnd {
 }
 
 /** The bytes exchanged between workers and the Internet. */
-export interface Traffic {
+export interface InternetTraffic {
   readonly sent: number;
   readonly received: number;
 }
@@ -68,7 +68,7 @@ export interface LeaseObservation extends LeaseRef {
   /** The lease's workers, in rank order. */
   readonly workers: readonly WorkerObservation[];
   /** How the newest attempt ended, after it has ended on all workers. */
-  readonly end?: LeaseEnd;
+  readonly end?: AttemptOutcome;
   /**
    * Kubernetes' reason for a pending pod's problem or for the end of the lease: `ImagePullBackOff`,
    * `Unschedulable`, `Evicted`. Missing while pending pods make progress.
@@ -85,7 +85,7 @@ export interface LeaseObservation extends LeaseRef {
   /** The features that both the daemon and these pods' possibly older agents support. Unset until an agent has reported. */
   readonly features?: readonly string[];
   /** Bytes that the workers have exchanged with the Internet. */
-  readonly traffic?: Traffic;
+  readonly traffic?: InternetTraffic;
   /** sha-256 of the image's manifest, as the container runtime resolved it. */
   readonly imageDigest?: Hex;
   /** The namespace is being deleted. */

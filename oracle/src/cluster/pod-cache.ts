@@ -1,9 +1,9 @@
-import type { Listing, WirePod } from "./api/kubernetes-api.ts";
+import type { PodJson, VersionedList } from "./api/kubernetes-api.ts";
 import type { PodEvent } from "./api/pod-watch.ts";
 
 /** The cached pods of one namespace: the latest list, and the watch events that it does not reflect yet. */
-interface Entry {
-  listed: readonly WirePod[];
+interface NamespacePods {
+  listed: readonly PodJson[];
   /** The list's `resourceVersion`. `turn` is the sequence number at which the list was requested. */
   version: number;
   turn: number;
@@ -13,11 +13,11 @@ interface Entry {
 
 /** Merges pod lists with watch events. Either may arrive late, but never overwrites newer state. */
 export class PodCache {
-  private readonly entries = new Map<string, Entry>();
+  private readonly entries = new Map<string, NamespacePods>();
   /** A sequence number that orders lists and events. Resource versions are not enough: restoring a backup rewinds them. */
   private turn = 0;
 
-  of(namespace: string): WirePod[] {
+  of(namespace: string): PodJson[] {
     const entry = this.entries.get(namespace);
     if (entry === undefined) return [];
     const pods = new Map(entry.listed.map((pod) => [uidOf(pod), pod]));
@@ -28,20 +28,20 @@ export class PodCache {
     return [...pods.values()];
   }
 
-  all(): WirePod[] {
+  all(): PodJson[] {
     return [...this.entries.keys()].flatMap((namespace) => this.of(namespace));
   }
 
   /** Records a watch event. Returns false if the cached list already reflects it. */
   apply(event: PodEvent): boolean {
     const entry = this.entryOf(event.pod.metadata?.namespace ?? "");
-    if (versionOf(event) <= entry.version) return false;
+    if (resourceVersionOf(event) <= entry.version) return false;
     entry.events.set(uidOf(event.pod), { ...event, turn: ++this.turn });
     return true;
   }
 
   /** Lists the pods of one namespace, or of all. */
-  async refresh(list: () => Promise<Listing<WirePod>>, only?: string): Promise<void> {
+  async refresh(list: () => Promise<VersionedList<PodJson>>, only?: string): Promise<void> {
     const turn = ++this.turn;
     const { items, version } = await list();
     const podsIn = Map.groupBy(items, ({ metadata }) => metadata?.namespace ?? "");
@@ -51,7 +51,7 @@ export class PodCache {
       if (entry.turn > turn) continue;
       Object.assign(entry, { listed: podsIn.get(namespace) ?? [], version, turn });
       for (const [uid, event] of entry.events)
-        if (event.turn < turn || versionOf(event) <= version) entry.events.delete(uid);
+        if (event.turn < turn || resourceVersionOf(event) <= version) entry.events.delete(uid);
     }
   }
 
@@ -61,12 +61,12 @@ export class PodCache {
       if (!exists(namespace) && this.of(namespace).length === 0) this.entries.delete(namespace);
   }
 
-  private entryOf(namespace: string): Entry {
+  private entryOf(namespace: string): NamespacePods {
     const entry = this.entries.get(namespace) ?? { listed: [], version: 0, turn: 0, events: new Map() };
     this.entries.set(namespace, entry);
     return entry;
   }
 }
 
-const uidOf = ({ metadata }: WirePod) => metadata?.uid ?? "";
-const versionOf = ({ pod }: PodEvent) => Number(pod.metadata?.resourceVersion);
+const uidOf = ({ metadata }: PodJson) => metadata?.uid ?? "";
+const resourceVersionOf = ({ pod }: PodEvent) => Number(pod.metadata?.resourceVersion);

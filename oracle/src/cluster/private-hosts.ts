@@ -9,34 +9,34 @@ import { BlockList, isIPv6 } from "node:net";
 import { closedTo, DekuperError, LOCAL_MARKET, namesOf } from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import { parsePrivateHost } from "../config/private-hosts.ts";
-import type { KubernetesApi, WireNode } from "./api/kubernetes-api.ts";
-import { ownAddresses } from "./api/own-address.ts";
+import type { KubeNodeJson, KubernetesApi } from "./api/kubernetes-api.ts";
+import { daemonSourceAddresses } from "./api/own-address.ts";
 import type { PrivateHost } from "./driver.ts";
-import { addressesOf, type GatewayProxy } from "./objects/gateway.ts";
+import { type GatewayProxy, machineAddressesOf } from "./objects/gateway.ts";
 import type { PodOptions } from "./objects/pod.ts";
 
 /** The IP ranges used for servers in private networks. Loopback, link-local and multicast ranges are excluded. */
-const OWN_NETWORKS = blocksOf([
+const PRIVATE_IP_RANGES = toBlockList([
   ...["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"],
   ...["198.18.0.0/15", "192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24"],
 ]);
 /** Cloud metadata services inside private IP ranges: Alibaba, AWS, Google, Oracle, Akamai and Scaleway. */
-const METADATA = blocksOf([
+const METADATA_SERVICE_RANGES = toBlockList([
   ...["100.100.100.200", "fd00:ec2::/32", "fd20:ce::254"],
   ...["fd00:c1::a9fe:a9fe", "fd00:a9fe:a9fe::1", "fd00:42::42"],
 ]);
 /** How long the resolved addresses of private hosts are cached. */
-const KEPT_MS = 30_000;
-const CLUSTER_MS = 15_000;
+const ADDRESS_CACHE_TTL_MS = 30_000;
+const API_TIMEOUT_MS = 15_000;
 
 /**
  * Returns why an address stays blocked even though the provider lists it, or undefined if it is allowed. `cluster` holds
  * the addresses of the cluster's machines and API server.
  */
-export function whyClosed(address: string, cluster: readonly string[]): string | undefined {
-  if (has(blocksOf(cluster), address)) return "a machine of the cluster, or its API";
-  if (has(METADATA, address)) return "a metadata service";
-  if (isPublicAddress(address) || has(OWN_NETWORKS, address)) return undefined;
+export function whyAddressBlocked(address: string, cluster: readonly string[]): string | undefined {
+  if (containsAddress(toBlockList(cluster), address)) return "a machine of the cluster, or its API";
+  if (containsAddress(METADATA_SERVICE_RANGES, address)) return "a metadata service";
+  if (isPublicAddress(address) || containsAddress(PRIVATE_IP_RANGES, address)) return undefined;
   return "a loopback, link-local or reserved address";
 }
 
@@ -44,7 +44,7 @@ export function whyClosed(address: string, cluster: readonly string[]): string |
  * Tells whether a task's `network` allowlist covers a host. A local market must be listed by name, never by a pattern,
  * because anyone who reaches its chain can control it.
  */
-export function isInNetwork(
+export function isHostAllowlisted(
   host: string,
   network: readonly string[] = [],
   sets?: PodOptions["networkSets"],
@@ -54,11 +54,11 @@ export function isInNetwork(
 }
 
 /** Returns the provider's CA certificates if the task may reach a private host or the proxy, and so must trust them. */
-export function authorityFor(
+export function caCertificatesFor(
   network: readonly string[] | undefined,
   { privateHosts = [], privateCa, proxy, networkSets }: PrivateHostOptions,
 ): string | undefined {
-  const isReached = (entry: string) => isInNetwork(parsePrivateHost(entry).host, network, networkSets);
+  const isReached = (entry: string) => isHostAllowlisted(parsePrivateHost(entry).host, network, networkSets);
   const isProxied = proxy !== undefined && network !== undefined;
   return isProxied || privateHosts.some(isReached) ? privateCa : undefined;
 }
@@ -72,7 +72,7 @@ export interface PrivateHostOptions extends Pick<PodOptions, "networkSets" | "ow
   readonly proxy?: string | undefined;
 }
 
-interface Sources {
+interface ResolverDependencies {
   readonly lookUp: (host: string) => Promise<readonly string[]>;
   /** Returns the cluster's own addresses, which stay blocked whatever the provider lists. */
   readonly cluster: () => Promise<readonly string[]>;
@@ -81,24 +81,24 @@ interface Sources {
 }
 
 /** Finds the addresses of the provider's private hosts. A lease's gateway and its network policy both get them from here. */
-export class PrivateHosts {
+export class PrivateHostResolver {
   private readonly entries: readonly string[];
-  private readonly sources: Sources;
+  private readonly sources: ResolverDependencies;
   private readonly proxyUrl: string | undefined;
   private readonly lastFound = new Map<string, readonly string[]>();
   private kept: { readonly at: number; readonly hosts: Promise<PrivateHost[]> } | undefined;
 
-  constructor(entries: readonly string[], sources: Sources, proxyUrl?: string) {
+  constructor(entries: readonly string[], sources: ResolverDependencies, proxyUrl?: string) {
     this.proxyUrl = proxyUrl;
     this.entries = entries;
     this.sources = sources;
   }
 
-  static of(api: KubernetesApi, options: PrivateHostOptions): PrivateHosts {
-    return new PrivateHosts(
+  static of(api: KubernetesApi, options: PrivateHostOptions): PrivateHostResolver {
+    return new PrivateHostResolver(
       options.privateHosts ?? [],
       {
-        lookUp,
+        lookUp: resolveHost,
         cluster: async () => [...(options.ownAddresses ?? []), ...(await clusterAddresses(api))],
         now: () => performance.now(),
       },
@@ -110,7 +110,8 @@ export class PrivateHosts {
   async read(): Promise<readonly PrivateHost[]> {
     if (this.entries.length === 0) return [];
     const at = this.sources.now();
-    if (this.kept === undefined || at - this.kept.at >= KEPT_MS) this.kept = { at, hosts: this.find() };
+    if (this.kept === undefined || at - this.kept.at >= ADDRESS_CACHE_TTL_MS)
+      this.kept = { at, hosts: this.find() };
     return this.kept.hosts.catch((error: unknown) => {
       this.kept = undefined;
       throw error;
@@ -133,10 +134,10 @@ export class PrivateHosts {
     return Promise.all(
       this.entries.map(parsePrivateHost).map(async ({ host, port }) => {
         const found = await this.addressesOf(host);
-        const addresses = found.filter((address) => whyClosed(address, cluster) === undefined);
+        const addresses = found.filter((address) => whyAddressBlocked(address, cluster) === undefined);
         if (addresses.length > 0) return { host, port, addresses };
         const [first] = found;
-        const problem = first ? `leads to ${first}, ${whyClosed(first, cluster)}` : "cannot be found";
+        const problem = first ? `leads to ${first}, ${whyAddressBlocked(first, cluster)}` : "cannot be found";
         return { host, port, addresses, problem };
       }),
     );
@@ -146,13 +147,13 @@ export class PrivateHosts {
 /** Resolves the provider's proxy, if it has one. Throws `CONFIG_INVALID` if the proxy has no address that pods can reach. */
 export async function findProxy(
   url: string | undefined,
-  resolve: Sources["lookUp"] = lookUp,
+  resolve: ResolverDependencies["lookUp"] = resolveHost,
 ): Promise<GatewayProxy | undefined> {
   if (url === undefined) return undefined;
   const { hostname, port, username, password } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, "");
   const addresses = (await resolve(host).catch(() => [])).filter(
-    (address) => whyClosed(address, []) === undefined,
+    (address) => whyAddressBlocked(address, []) === undefined,
   );
   if (addresses.length === 0)
     throw new DekuperError("CONFIG_INVALID", `internet.proxy: ${host} has no address that pods can reach.`, {
@@ -165,13 +166,13 @@ export async function findProxy(
 
 /** Returns the IP addresses of the machines, the daemon and the API server (both as configured and as advertised). */
 async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
-  const signal = AbortSignal.timeout(CLUSTER_MS);
+  const signal = AbortSignal.timeout(API_TIMEOUT_MS);
   const [machines, about, daemon] = await Promise.all([
-    api.list<WireNode>("/api/v1/nodes", {}, signal),
+    api.list<KubeNodeJson>("/api/v1/nodes", {}, signal),
     api.get<{ serverAddressByClientCIDRs?: { serverAddress: string }[] }>("/api", signal),
-    ownAddresses(api.server),
+    daemonSourceAddresses(api.server),
   ]);
-  const addressesAt = async (url: string) => lookUp(new URL(url).hostname.replace(/^\[|\]$/g, ""));
+  const addressesAt = async (url: string) => resolveHost(new URL(url).hostname.replace(/^\[|\]$/g, ""));
   const servers = await Promise.all([
     addressesAt(api.server),
     // The advertised name may resolve only inside the network of a managed control plane.
@@ -179,15 +180,15 @@ async function clusterAddresses(api: KubernetesApi): Promise<string[]> {
       addressesAt(`https://${serverAddress}`).catch(() => []),
     ),
   ]);
-  return [...addressesOf(machines), ...daemon, ...servers.flat()];
+  return [...machineAddressesOf(machines), ...daemon, ...servers.flat()];
 }
 
-async function lookUp(host: string): Promise<string[]> {
+async function resolveHost(host: string): Promise<string[]> {
   if (host === LOCAL_MARKET.host) return [LOCAL_MARKET.address];
   return (await lookup(host, { all: true })).map(({ address }) => address);
 }
 
-function blocksOf(blocks: readonly string[]): BlockList {
+function toBlockList(blocks: readonly string[]): BlockList {
   const list = new BlockList();
   for (const block of blocks) {
     const [address = "", length = isIPv6(address) ? 128 : 32] = block.split("/");
@@ -196,6 +197,6 @@ function blocksOf(blocks: readonly string[]): BlockList {
   return list;
 }
 
-function has(list: BlockList, address: string): boolean {
+function containsAddress(list: BlockList, address: string): boolean {
   return list.check(address, isIPv6(address) ? "ipv6" : "ipv4");
 }

@@ -1,15 +1,15 @@
 import type { V1OwnerReference } from "@kubernetes/client-node";
-import { followKubeconfig } from "./api/kubeconfig.ts";
+import { reloadingKubeconfig } from "./api/kubeconfig.ts";
 import { KubernetesApi } from "./api/kubernetes-api.ts";
 
-const CALL_MS = 10_000;
+const API_TIMEOUT_MS = 10_000;
 
 /** Returns a function that reads `node.yaml` from a Secret through the API. The mounted file can lag by up to two minutes. */
 export function settingsSecretOf(
   secret: string,
   kubeconfig: string | undefined,
 ): (signal: AbortSignal) => Promise<string> {
-  const api = new KubernetesApi(followKubeconfig(kubeconfig), CALL_MS);
+  const api = new KubernetesApi(reloadingKubeconfig(kubeconfig), API_TIMEOUT_MS);
   const path = `/api/v1/namespaces/${secret.replace("/", "/secrets/")}`;
   return async (signal) => {
     const { data } = await api.get<{ data?: Record<string, string> }>(path, signal);
@@ -22,7 +22,7 @@ export function settingsSecretOf(
  * dependent objects after `helm uninstall`. The daemon cannot clean up itself, because it loses its permissions first.
  * Without Helm, the list is empty.
  */
-export async function releaseOf(
+export async function helmOwnerReferences(
   api: KubernetesApi,
   secret: string | undefined,
   signal: AbortSignal,

@@ -1,7 +1,7 @@
 import type { Envelope } from "@dekuper/protocol";
 
 /** An image whose torch build is incompatible with a machine's otherwise healthy GPUs. */
-export interface UnfitImage {
+export interface GpuIncompatibleImage {
   readonly image: string;
   /** The CUDA version that the image's torch was built for. */
   readonly cuda: string;
@@ -11,8 +11,8 @@ export interface UnfitImage {
 }
 
 /** Tells whether a task would use the incompatible torch build. A task that asks for an older CUDA brings its own torch. */
-export function isUnfitFor(
-  unfit: UnfitImage | undefined,
+export function usesIncompatibleImage(
+  unfit: GpuIncompatibleImage | undefined,
   { image, resources: { gpus, cuda } }: Pick<Envelope, "image" | "resources">,
 ): boolean {
   if (unfit === undefined || gpus === 0 || digestOf(unfit.image) !== digestOf(image)) return false;

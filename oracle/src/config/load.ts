@@ -8,7 +8,7 @@ import { type OracleConfig, oracleConfigSchema } from "./schema.ts";
 import { environmentName, isText, oracleSettings } from "./settings.ts";
 
 /** Parses an unquoted `0x...` address as a string. YAML would otherwise read it as a hexadecimal number. */
-const ADDRESS_AS_TEXT: ScalarTag = {
+const ADDRESS_YAML_TAG: ScalarTag = {
   tag: "tag:yaml.org,2002:str",
   default: true,
   test: /^0x[0-9a-fA-F]{20,}$/,
@@ -23,7 +23,7 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, t
   let content: unknown;
   try {
     content = parseYaml(text ?? decodeText(readFileSync(path)), {
-      customTags: (usual) => [ADDRESS_AS_TEXT, ...usual],
+      customTags: (usual) => [ADDRESS_YAML_TAG, ...usual],
     });
   } catch (cause) {
     throw new DekuperError(
@@ -32,7 +32,7 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, t
       { cause, hint: "Name the node's YAML file with --config, or make one with `dekuper node init`." },
     );
   }
-  const settings = isGroup(content) ? { ...content, ...fromEnvironment(env) } : content;
+  const settings = isMappingOrEmpty(content) ? { ...content, ...settingsFromEnvironment(env) } : content;
   const config = parseConfig(settings, path);
   const base = dirname(resolve(path));
   const absolute = (file: string) => resolve(base, file);
@@ -53,7 +53,7 @@ export function loadConfig(path: string, env: NodeJS.ProcessEnv = process.env, t
 }
 
 /** Tells whether a parsed file is a mapping. An empty file counts too, because all settings may come from the environment. */
-function isGroup(content: unknown): content is object | null {
+function isMappingOrEmpty(content: unknown): content is object | null {
   return typeof content === "object" && !Array.isArray(content);
 }
 
@@ -61,7 +61,7 @@ function isGroup(content: unknown): content is object | null {
 export function parseConfig(content: unknown, name = "configuration"): OracleConfig {
   const parsed = oracleConfigSchema.safeParse(content);
   if (parsed.success) return parsed.data;
-  throw invalid(name, configProblem(parsed.error.issues, content, isSecret));
+  throw invalidConfigError(name, configProblem(parsed.error.issues, content, isSecret));
 }
 
 /** Reads the network file of a configuration. */
@@ -69,13 +69,13 @@ export function networkOf(config: OracleConfig): Network {
   const content = typeof config.network === "string" ? readJson(config.network) : config.network;
   const parsed = networkSchema.safeParse(content);
   if (parsed.success) return parsed.data;
-  throw invalid(
+  throw invalidConfigError(
     "network",
     configProblem(parsed.error.issues, content, () => false),
   );
 }
 
-function invalid(name: string, { key, got, expected }: ConfigProblem): DekuperError {
+function invalidConfigError(name: string, { key, got, expected }: ConfigProblem): DekuperError {
   const problem = expected === NO_SUCH_KEY ? "there is no such key" : `got ${got}, expected ${expected}`;
   return new DekuperError("CONFIG_INVALID", `${name}: ${key}: ${problem}.`, {
     details: { key, got, expected },
@@ -98,17 +98,17 @@ function readJson(path: string): unknown {
 }
 
 /** Reads settings from the environment. Strings are not parsed as YAML, because a password may be `12345` or `#a: b`. */
-function fromEnvironment(env: NodeJS.ProcessEnv): Record<string, unknown> {
+function settingsFromEnvironment(env: NodeJS.ProcessEnv): Record<string, unknown> {
   const found: Record<string, unknown> = {};
   for (const [key, setting] of Object.entries(oracleConfigSchema.shape)) {
     const value = env[environmentName(key)];
     if (value === undefined) continue;
-    found[key] = isText(setting) ? value : yamlOf(value, key);
+    found[key] = isText(setting) ? value : parseEnvironmentYaml(value, key);
   }
   return found;
 }
 
-function yamlOf(text: string, key: string): unknown {
+function parseEnvironmentYaml(text: string, key: string): unknown {
   try {
     return parseYaml(text);
   } catch (cause) {

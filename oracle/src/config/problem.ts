@@ -9,34 +9,36 @@ export interface ConfigProblem {
   readonly expected: string;
 }
 
-type Issue = z.core.$ZodIssue;
+type ZodIssue = z.core.$ZodIssue;
 
 /** The value of `ConfigProblem.expected` for an unknown key. */
 export const NO_SUCH_KEY = "no such key";
-const MAX_SHOWN = 200;
+const MAX_SHOWN_VALUE_LENGTH = 200;
 
 /** Converts the first zod issue into the offending key, its value and what was expected. */
 export function configProblem(
-  issues: readonly Issue[],
+  issues: readonly ZodIssue[],
   content: unknown,
   isSecret: (key: string) => boolean,
 ): ConfigProblem {
   const [first] = issues;
-  if (first === undefined) return { key: "(whole file)", got: shown(content), expected: "something else" };
-  const { path, expected } = deepest(first);
+  if (first === undefined)
+    return { key: "(whole file)", got: formatValue(content), expected: "something else" };
+  const { path, expected } = mostSpecificIssue(first);
   if (first.code === "unrecognized_keys") {
     const key = [...path, first.keys[0]].join(".");
     return { key, got: "a value", expected: NO_SUCH_KEY };
   }
   const key = path.join(".");
-  if (key === "") return { key: "(whole file)", got: shown(content), expected };
-  return { key, got: isSecret(key) ? "[secret]" : shown(valueAt(content, path)), expected };
+  if (key === "") return { key: "(whole file)", got: formatValue(content), expected };
+  return { key, got: isSecret(key) ? "[secret]" : formatValue(valueAt(content, path)), expected };
 }
 
 /** For a union, returns the error of the alternative that matched best, or else lists all alternatives. */
-function deepest(issue: Issue): { path: PropertyKey[]; expected: string } {
-  if (issue.code !== "invalid_union") return { path: issue.path, expected: plain(issue.message) };
-  const inner = issue.errors.flatMap((branch) => branch.slice(0, 1).map(deepest));
+function mostSpecificIssue(issue: ZodIssue): { path: PropertyKey[]; expected: string } {
+  if (issue.code !== "invalid_union")
+    return { path: issue.path, expected: extractExpectation(issue.message) };
+  const inner = issue.errors.flatMap((branch) => branch.slice(0, 1).map(mostSpecificIssue));
   const furthest = inner.toSorted((left, right) => right.path.length - left.path.length)[0];
   if (furthest !== undefined && furthest.path.length > 0)
     return { path: [...issue.path, ...furthest.path], expected: furthest.expected };
@@ -44,7 +46,7 @@ function deepest(issue: Issue): { path: PropertyKey[]; expected: string } {
 }
 
 /** Shortens zod's message, such as `Invalid input: expected string, received number`, to the expectation. */
-function plain(message: string): string {
+function extractExpectation(message: string): string {
   return message
     .replace(/^[A-Z][a-z ]+: /, "")
     .replace(/^expected /, "")
@@ -59,8 +61,8 @@ function valueAt(content: unknown, path: readonly PropertyKey[]): unknown {
   );
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   if (value === undefined) return "nothing";
   const text = JSON.stringify(value) ?? String(value);
-  return text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}...` : text;
+  return text.length > MAX_SHOWN_VALUE_LENGTH ? `${text.slice(0, MAX_SHOWN_VALUE_LENGTH)}...` : text;
 }

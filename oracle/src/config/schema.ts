@@ -4,20 +4,20 @@ import { Secret } from "@dekuper/protocol/node";
 import { z } from "zod";
 import { parsePrivateHost, privateCaSchema, privateHostsSchema } from "./private-hosts.ts";
 import {
-  byModel,
-  diskPart,
-  duration,
-  image,
-  peerAddress,
-  port,
-  proxyUrl,
-  rate,
-  seconds,
-  size,
-  wei,
+  durationSchema,
+  hourlyPriceSchema,
+  normalizeGpuPrices,
+  peerAddressSchema,
+  pinnedImageSchema,
+  portSchema,
+  proxyUrlSchema,
+  secondsSchema,
+  sizeOrPercentSchema,
+  sizeSchema,
+  weiAmountSchema,
 } from "./values.ts";
 
-const targets = z.array(endpointSchema).optional();
+const probeTargetsSchema = z.array(endpointSchema).optional();
 
 /**
  * Every setting of the daemon, with its type, default and description. Validation, `--help` and the table in
@@ -49,19 +49,19 @@ export const oracleConfigSchema = z.strictObject({
   region: z.string().max(40).optional().describe("Where the machines stand, such as `Berlin, DE`."),
   rates: z
     .strictObject({
-      gpuHour: rate
+      gpuHour: hourlyPriceSchema
         .prefault("0")
         .describe(
           "Price of a GPU for an hour, in tokens, such as `2.00`. It holds for the models that `gpus` does not name.",
         ),
       gpus: z
-        .record(z.string(), rate)
-        .transform(byModel)
+        .record(z.string(), hourlyPriceSchema)
+        .transform(normalizeGpuPrices)
         .optional()
         .describe(
           "Prices by model, such as `{ H100: 2.50, A100 80GB: 1.40 }`. A machine whose GPUs have no price is not for sale.",
         ),
-      vCpuHour: rate.describe("Price of a vCPU for an hour, in tokens, such as `0.01`."),
+      vCpuHour: hourlyPriceSchema.describe("Price of a vCPU for an hour, in tokens, such as `0.01`."),
     })
     .describe("Prices of the node."),
   consumers: z
@@ -78,7 +78,7 @@ export const oracleConfigSchema = z.strictObject({
     .array(z.string().min(1))
     .default([])
     .describe("Keys of taints that do not keep a machine from sale, beside `nvidia.com/gpu`."),
-  maxDuration: duration("72h")
+  maxDuration: durationSchema("72h")
     .optional()
     .describe("The longest run, with its extensions, such as `72h`. Default: 30 days at a time."),
   runtimeClass: z
@@ -104,7 +104,9 @@ export const oracleConfigSchema = z.strictObject({
     .string()
     .optional()
     .describe("Kubeconfig of the cluster. Default: the pod's own service account."),
-  agentImage: image.describe("Image of the pod agent, by digest. The cluster must be able to pull it."),
+  agentImage: pinnedImageSchema.describe(
+    "Image of the pod agent, by digest. The cluster must be able to pull it.",
+  ),
   pullSecretFile: z
     .string()
     .min(1)
@@ -124,10 +126,10 @@ export const oracleConfigSchema = z.strictObject({
     ),
   doctor: z
     .strictObject({
-      metadata: targets.describe(
+      metadata: probeTargetsSchema.describe(
         "Metadata services, as `HOST:PORT`, that the doctor's task tries to reach. Default: those of the large clouds.",
       ),
-      outside: targets.describe(
+      outside: probeTargetsSchema.describe(
         "Other places that it tries. Default: two public resolvers. On a local network, both lists are empty.",
       ),
     })
@@ -154,11 +156,11 @@ export const oracleConfigSchema = z.strictObject({
       ],
     ])
     .describe("Registries that tasks may use. `*` stands for one name between dots."),
-  maxImageBytes: size.prefault("64Gi").describe("Maximum compressed size of a task's image."),
-  maxInputBytes: size
+  maxImageBytes: sizeSchema.prefault("64Gi").describe("Maximum compressed size of a task's image."),
+  maxInputBytes: sizeSchema
     .prefault("1024Ti")
     .describe("Maximum size of a task's inputs. Without it, only the disk limits them."),
-  diskReserve: diskPart
+  diskReserve: sizeOrPercentSchema
     .optional()
     .describe(
       "What stays free on the disk of `stateDir`, such as `10%` or `50Gi`. Default: 20% if the kubelet uses that disk too, else 1Gi.",
@@ -170,15 +172,15 @@ export const oracleConfigSchema = z.strictObject({
     .describe(
       "How many times the disk of `stateDir` is sold. With 1, each order reserves its inputs, and twice the `storage` of all its workers.",
     ),
-  maxDownloadedBytes: size
+  maxDownloadedBytes: sizeSchema
     .optional()
     .describe(
       "Room for models, datasets and files from the Internet that the node keeps for later tasks, and for one task's. Default: half of the disk.",
     ),
   volumes: z
     .strictObject({
-      keep: duration("7d").prefault("7d").describe("How long a volume stays after its last use."),
-      maxBytes: size
+      keep: durationSchema("7d").prefault("7d").describe("How long a volume stays after its last use."),
+      maxBytes: sizeSchema
         .optional()
         .describe(
           "Room for all volumes, such as `500Gi`, or `none`. One consumer's named volumes get a quarter of it. Default: a quarter of the disk.",
@@ -209,7 +211,7 @@ export const oracleConfigSchema = z.strictObject({
         .describe(
           "Text of a PEM file with the authorities that sign for those hosts or for the proxy. Tasks that may reach one trust them.",
         ),
-      proxy: proxyUrl
+      proxy: proxyUrlSchema
         .optional()
         .meta({ secret: true })
         .describe(
@@ -226,12 +228,12 @@ export const oracleConfigSchema = z.strictObject({
     .prefault({})
     .describe("What tasks may reach."),
   listen: z
-    .array(peerAddress)
+    .array(peerAddressSchema)
     .min(1)
     .default(["/ip4/0.0.0.0/tcp/4001", "/ip4/0.0.0.0/tcp/4002/ws", "/ip4/0.0.0.0/udp/4001/webrtc-direct"])
     .describe("libp2p addresses to listen on."),
   announce: z
-    .array(peerAddress)
+    .array(peerAddressSchema)
     .default([])
     .describe("Additional libp2p addresses to announce, such as a public address in front of NAT."),
   upnp: z
@@ -246,7 +248,7 @@ export const oracleConfigSchema = z.strictObject({
         .describe(
           "When to be reached through other nodes. `auto`: if the node has no public address. Behind a firewall, choose `always`.",
         ),
-      filesPerDay: size
+      filesPerDay: sizeSchema
         .prefault("none")
         .describe(
           "Files that this node relays in a day for nodes without an open port, such as `100Gi`. Only consumers with a balance in the escrow get them.",
@@ -271,7 +273,7 @@ export const oracleConfigSchema = z.strictObject({
     .string()
     .optional()
     .describe("Host of the part server. Default: all addresses of the machine."),
-  partsPort: port
+  partsPort: portSchema
     .default(4_003)
     .describe(
       "TCP port of the part server, over which consumers send and fetch files, and use ssh. 0: any free port.",
@@ -279,7 +281,7 @@ export const oracleConfigSchema = z.strictObject({
   links: z
     .strictObject({
       host: z.string().optional().describe("Host to listen on. Default: all addresses of the machine."),
-      port: port
+      port: portSchema
         .default(4_004)
         .describe(
           "TCP port for connections between tasks' workers here and at other providers. 0: any free port.",
@@ -307,19 +309,19 @@ export const oracleConfigSchema = z.strictObject({
       "The Kubernetes secret that this file is mounted from, as `NAMESPACE/NAME`. The daemon follows it instead of the file. The chart sets it.",
     ),
   httpHost: z.string().default("127.0.0.1").describe("Host of /healthz, /readyz, /metrics and /status."),
-  httpPort: port.default(9_464).describe("Port of these pages. 0: any free port."),
+  httpPort: portSchema.default(9_464).describe("Port of these pages. 0: any free port."),
   pollInterval: z
     .int()
     .min(50)
     .default(5_000)
     .describe("Milliseconds between two reads of the chain while no consumer is waiting."),
-  snapshotInterval: seconds
+  snapshotInterval: secondsSchema
     .default(20)
     .describe("Seconds between two snapshots of a running task's files. A save may add one in between."),
   gas: z
     .strictObject({
-      maxFeePerGas: wei.default("200000000000").describe("Maximum fee, in wei per gas."),
-      replaceAfter: seconds
+      maxFeePerGas: weiAmountSchema.default("200000000000").describe("Maximum fee, in wei per gas."),
+      replaceAfter: secondsSchema
         .default(30)
         .describe("Seconds after which the daemon sends an unmined transaction again with a higher fee."),
     })

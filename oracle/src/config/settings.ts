@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { oracleConfigSchema } from "./schema.ts";
 
-const PREFIX = "DEKUPER_ORACLE_";
+const ENV_PREFIX = "DEKUPER_ORACLE_";
 
 /** One setting as its schema describes it, for `--help` and docs/oracle-config.md. */
 export interface OracleSetting {
@@ -18,27 +18,27 @@ export interface OracleSetting {
 }
 
 /** The subset of JSON Schema that zod generates for the configuration. */
-interface Described {
+interface JsonSchema {
   readonly description?: string;
   readonly default?: unknown;
   readonly type?: string;
-  readonly items?: Described;
+  readonly items?: JsonSchema;
   readonly enum?: readonly unknown[];
   readonly const?: unknown;
-  readonly anyOf?: readonly Described[];
-  readonly properties?: Readonly<Record<string, Described>>;
+  readonly anyOf?: readonly JsonSchema[];
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly required?: readonly string[];
   readonly secret?: boolean;
 }
 
 /** Returns a setting's environment variable: `httpPort` -> `DEKUPER_ORACLE_HTTP_PORT`. */
 export function environmentName(key: string): string {
-  return `${PREFIX}${key.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
+  return `${ENV_PREFIX}${key.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
 }
 
 /** Lists all settings in the schema's order, including those in groups. */
 export function oracleSettings(): readonly OracleSetting[] {
-  const { properties = {}, required = [] } = describe(oracleConfigSchema);
+  const { properties = {}, required = [] } = toJsonSchema(oracleConfigSchema);
   return Object.entries(properties).flatMap(([key, setting]) =>
     setting.properties === undefined
       ? [settingOf(key, setting, key, required.includes(key))]
@@ -50,17 +50,17 @@ export function oracleSettings(): readonly OracleSetting[] {
 
 /** Tells whether a setting is always a string. */
 export function isText(setting: z.ZodType): boolean {
-  return describe(setting).type === "string";
+  return toJsonSchema(setting).type === "string";
 }
 
-function describe(schema: z.ZodType): Described {
-  return z.toJSONSchema(schema, { io: "input", unrepresentable: "any" }) as Described;
+function toJsonSchema(schema: z.ZodType): JsonSchema {
+  return z.toJSONSchema(schema, { io: "input", unrepresentable: "any" }) as JsonSchema;
 }
 
-function settingOf(key: string, setting: Described, top: string, required: boolean): OracleSetting {
+function settingOf(key: string, setting: JsonSchema, top: string, required: boolean): OracleSetting {
   return {
     key,
-    type: typeOf(setting),
+    type: describeType(setting),
     required,
     default: setting.default === undefined ? undefined : JSON.stringify(setting.default),
     description: setting.description ?? "",
@@ -69,8 +69,8 @@ function settingOf(key: string, setting: Described, top: string, required: boole
   };
 }
 
-function typeOf(setting: Described): string {
-  if (setting.anyOf) return [...new Set(setting.anyOf.map(typeOf))].join(" or ");
+function describeType(setting: JsonSchema): string {
+  if (setting.anyOf) return [...new Set(setting.anyOf.map(describeType))].join(" or ");
   if (setting.const !== undefined) return String(setting.const);
   if (setting.enum) return setting.enum.join(", ");
   switch (setting.type) {

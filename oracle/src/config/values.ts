@@ -4,24 +4,32 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { parseUnits } from "viem";
 import { z } from "zod";
 
-export const image = z.string().regex(/^\S+@sha256:[0-9a-f]{64}$/, "expected host/name@sha256:<64 hex>");
-export const seconds = z.int().min(1);
-export const port = z.int().min(0).max(65_535);
-export const duration = (example: string) =>
+export const pinnedImageSchema = z
+  .string()
+  .regex(/^\S+@sha256:[0-9a-f]{64}$/, "expected host/name@sha256:<64 hex>");
+export const secondsSchema = z.int().min(1);
+export const portSchema = z.int().min(0).max(65_535);
+export const durationSchema = (example: string) =>
   z
     .string()
-    .refine((text) => tried(() => parseSeconds(text)) !== undefined, `expected a duration such as ${example}`)
+    .refine(
+      (text) => tryOrUndefined(() => parseSeconds(text)) !== undefined,
+      `expected a duration such as ${example}`,
+    )
     .transform(parseSeconds);
-const SIZE = "expected a size such as 100Gi, or none";
+const INVALID_SIZE_MESSAGE = "expected a size such as 100Gi, or none";
 const bytesOf = (size: string | number) =>
-  typeof size === "number" ? size : /^(none|0)$/.test(size) ? 0 : tried(() => parseBytes(size));
+  typeof size === "number" ? size : /^(none|0)$/.test(size) ? 0 : tryOrUndefined(() => parseBytes(size));
 /** A size such as `100Gi`, `none`, or a number of bytes. */
-export const size = z
-  .union([z.string(SIZE), z.int(SIZE).min(0, SIZE)], SIZE)
-  .refine((given) => bytesOf(given) !== undefined, SIZE)
+export const sizeSchema = z
+  .union(
+    [z.string(INVALID_SIZE_MESSAGE), z.int(INVALID_SIZE_MESSAGE).min(0, INVALID_SIZE_MESSAGE)],
+    INVALID_SIZE_MESSAGE,
+  )
+  .refine((given) => bytesOf(given) !== undefined, INVALID_SIZE_MESSAGE)
   .transform((given) => bytesOf(given) ?? 0);
 /** An amount of disk space, given as a size or a percentage. */
-export const diskPart = z
+export const sizeOrPercentSchema = z
   .union([z.string(), z.int().min(0)])
   .transform((given, context): { readonly bytes: number } | { readonly share: number } => {
     if (/^\d{1,2}%$/.test(String(given))) return { share: Number.parseInt(String(given), 10) / 100 };
@@ -30,36 +38,36 @@ export const diskPart = z
     context.addIssue({ code: "custom", message: "expected a size such as 100Gi, or a share such as 20%" });
     return z.NEVER;
   });
-export const peerAddress = z
+export const peerAddressSchema = z
   .string()
   .refine(
-    (text) => tried(() => multiaddr(text)) !== undefined,
+    (text) => tryOrUndefined(() => multiaddr(text)) !== undefined,
     "expected a libp2p address such as /ip4/203.0.113.7/tcp/4001",
   );
-export const proxyUrl = z
+export const proxyUrlSchema = z
   .string()
   .regex(/^http:\/\/[^\s/]+\/?$/, { error: "expected http://HOST:PORT", abort: true })
   .refine(
-    (text) => tried(() => decodeURIComponent(new URL(text).href)) !== undefined,
+    (text) => tryOrUndefined(() => decodeURIComponent(new URL(text).href)) !== undefined,
     "expected http://HOST:PORT, with a login in percent-encoding",
   );
-export const wei = z.string().regex(/^\d+$/, "expected a text of digits");
-const RATE = /^\d{1,9}(\.\d{1,6})?$/;
+export const weiAmountSchema = z.string().regex(/^\d+$/, "expected a text of digits");
+const PRICE_PATTERN = /^\d{1,9}(\.\d{1,6})?$/;
 /** A price in tokens per hour, converted to base units. */
-export const rate = z
+export const hourlyPriceSchema = z
   .union([z.string(), z.number()])
   .transform(String)
-  .refine((text) => RATE.test(text), "expected an amount such as 2.00")
+  .refine((text) => PRICE_PATTERN.test(text), "expected an amount such as 2.00")
   .transform((text) => parseUnits(text, TOKEN_DECIMALS))
-  .meta({ pattern: RATE.source, minimum: 0 });
+  .meta({ pattern: PRICE_PATTERN.source, minimum: 0 });
 
 /** Normalizes the GPU model names in a price list, by the same rules as in task files. */
-export function byModel(
+export function normalizeGpuPrices(
   prices: Readonly<Record<string, bigint>>,
   context: z.RefinementCtx,
 ): Record<string, bigint> {
   const entries = Object.entries(prices).flatMap(([name, price]) => {
-    const model = tried(() => parseGpu(name).model);
+    const model = tryOrUndefined(() => parseGpu(name).model);
     if (!model)
       context.addIssue({ code: "custom", path: [name], message: "expected it under a model such as H100" });
     return model ? model.split(" or ").map((one) => [one, price] as const) : [];
@@ -67,7 +75,7 @@ export function byModel(
   return Object.fromEntries(entries);
 }
 
-function tried<Value>(read: () => Value): Value | undefined {
+function tryOrUndefined<Value>(read: () => Value): Value | undefined {
   try {
     return read();
   } catch {

@@ -1,26 +1,26 @@
-import type { KubernetesApi, WireNode } from "../cluster/api/kubernetes-api.ts";
+import type { KubeNodeJson, KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import type { ClusterCapacity } from "../cluster/driver.ts";
-import { type ForSale, machinesForSale, whyNotForSale } from "../cluster/objects/for-sale.ts";
+import { type MachineSelection, machinesForSale, whyNotForSale } from "../cluster/objects/for-sale.ts";
 import { gpuKindsOf } from "../cluster/objects/gpus.ts";
-import { gpuHourOf, type PriceList } from "../plan/prices.ts";
+import { gpuHourlyPrice, type PriceList } from "../plan/prices.ts";
 import { type DoctorCheck, failed, passed, warned } from "./report.ts";
 
 /** The largest tolerated clock skew. Billing is by the second, and clients ignore heartbeats that are 30 s old. */
-const MAX_SKEW_MS = 5_000;
-const MOST_NAMED = 5;
+const MAX_CLOCK_SKEW_MS = 5_000;
+const MAX_SHOWN_MACHINES = 5;
 
 /** Compares the API server's clock with this machine's. */
 export async function checkClock(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
   const before = Date.now();
   const theirs = await api.clock(signal);
-  return clockCheck("clock", "The API server's clock", theirs, before, Date.now());
+  return checkClockSkew("clock", "The API server's clock", theirs, before, Date.now());
 }
 
 /**
  * Checks a remote clock for skew. It read `told`, rounded down to the second, between the local times `before` and
  * `after`. All three are Unix milliseconds.
  */
-export function clockCheck(
+export function checkClockSkew(
   check: string,
   whose: string,
   told: number,
@@ -28,7 +28,7 @@ export function clockCheck(
   after: number,
 ): DoctorCheck {
   const skew = told > after ? told - after : Math.max(0, before - (told + 1000));
-  if (skew <= MAX_SKEW_MS) return passed(check, `${whose} agrees with this machine's`);
+  if (skew <= MAX_CLOCK_SKEW_MS) return passed(check, `${whose} agrees with this machine's`);
   return failed(
     check,
     `${whose} is ${Math.round(skew / 1000)} s ${told > after ? "ahead" : "behind"}`,
@@ -37,7 +37,7 @@ export function clockCheck(
 }
 
 /** Checks that at least one machine can hold a task. */
-export function checkRoom({ machines }: ClusterCapacity): DoctorCheck {
+export function checkTaskCapacity({ machines }: ClusterCapacity): DoctorCheck {
   const [largest] = machines;
   if (largest === undefined)
     return failed(
@@ -53,15 +53,15 @@ export function checkRoom({ machines }: ClusterCapacity): DoctorCheck {
 }
 
 /** Checks that at least one machine is for sale, and lists the others with the reason why they are not. */
-export function checkMachines(nodes: readonly WireNode[], sale: ForSale): DoctorCheck {
+export function checkMachines(nodes: readonly KubeNodeJson[], sale: MachineSelection): DoctorCheck {
   const left = nodes.flatMap((node) => {
     const why = whyNotForSale(node, sale);
     return why === undefined ? [] : [`${node.metadata?.name} ${why}`];
   });
-  const more = left.length > MOST_NAMED ? ["and more"] : [];
+  const more = left.length > MAX_SHOWN_MACHINES ? ["and more"] : [];
   const detail = [
     `${nodes.length - left.length} of ${nodes.length} are for sale`,
-    ...left.slice(0, MOST_NAMED),
+    ...left.slice(0, MAX_SHOWN_MACHINES),
     ...more,
   ].join("; ");
   return left.length < nodes.length
@@ -86,8 +86,8 @@ export function checkGpuPrice(hasGpus: boolean, rates: PriceList | undefined): D
 
 /** Checks that the GPUs for sale have the label by which consumers order a model, and a price. */
 export function checkGpus(
-  nodes: readonly WireNode[],
-  sale: ForSale & { readonly rates?: PriceList } = {},
+  nodes: readonly KubeNodeJson[],
+  sale: MachineSelection & { readonly rates?: PriceList } = {},
 ): DoctorCheck {
   const kinds = machinesForSale(nodes, sale).flatMap(gpuKindsOf);
   const counts = new Map<string, number>();
@@ -101,7 +101,7 @@ export function checkGpus(
       "Install NVIDIA's GPU feature discovery: it labels machines with the model.",
     );
   const { rates } = sale;
-  const unpriced = rates && kinds.find((kind) => gpuHourOf(kind, rates) === 0n);
+  const unpriced = rates && kinds.find((kind) => gpuHourlyPrice(kind, rates) === 0n);
   return unpriced === undefined
     ? passed("gpus", detail)
     : failed(

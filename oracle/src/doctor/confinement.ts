@@ -1,9 +1,9 @@
-import { type Facts, tries } from "./look-around.ts";
+import { type ProbeOutput, probeArguments } from "./look-around.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
 /** Checks that root in the pod maps to an unprivileged user on the machine: see `uid_map` in user_namespaces(7). */
-export function checkUserNamespace(facts: Facts): DoctorCheck {
-  const map = facts.get(tries.users) ?? [];
+export function checkUserNamespace(facts: ProbeOutput): DoctorCheck {
+  const map = facts.get(probeArguments.users) ?? [];
   const starts = map.map((line) => line.trim().split(/\s+/).map(Number));
   const apart =
     starts.length > 0 && starts.every(([, outside = 0, count = 0]) => outside > 0 && count < 2 ** 31);
@@ -17,8 +17,10 @@ export function checkUserNamespace(facts: Facts): DoctorCheck {
 }
 
 /** Checks that the pod has a seccomp filter, and no host root, capabilities, privilege escalation or service account token. */
-export function checkConfinement(facts: Facts): DoctorCheck {
-  const status = new Map(facts.get(tries.status)?.map((line) => line.split(/\s+/) as [string, string]));
+export function checkConfinement(facts: ProbeOutput): DoctorCheck {
+  const status = new Map(
+    facts.get(probeArguments.status)?.map((line) => line.split(/\s+/) as [string, string]),
+  );
   const uid = status.get("Uid:");
   const isRoot = uid === "0" && !checkUserNamespace(facts).ok;
   const differs = (name: string, wanted: string) => status.get(name) !== wanted;
@@ -27,7 +29,7 @@ export function checkConfinement(facts: Facts): DoctorCheck {
     ...(differs("CapEff:", "0000000000000000") ? ["it has capabilities"] : []),
     ...(differs("NoNewPrivs:", "1") ? ["it can gain privileges"] : []),
     ...(differs("Seccomp:", "2") ? ["it has no seccomp filter"] : []),
-    ...(facts.has(tries.token) ? ["it has a service account's token"] : []),
+    ...(facts.has(probeArguments.token) ? ["it has a service account's token"] : []),
   ];
   if (problems.length === 0) return passed("confinement", "No capabilities, a seccomp filter, no token");
   return failed(
@@ -38,9 +40,9 @@ export function checkConfinement(facts: Facts): DoctorCheck {
 }
 
 /** Checks that RDMA can pin memory. A pod inherits the memlock limit of its container runtime, and cannot raise it. */
-export function checkLockedMemory(facts: Facts): DoctorCheck {
+export function checkLockedMemory(facts: ProbeOutput): DoctorCheck {
   const [, most = "no known number of"] =
-    /locked memory +\S+ +(\S+)/.exec(`${facts.get(tries.limits)}`) ?? [];
+    /locked memory +\S+ +(\S+)/.exec(`${facts.get(probeArguments.limits)}`) ?? [];
   if (most === "unlimited") return passed("locked memory", "Pods may lock memory for RDMA");
   return failed(
     "locked memory",

@@ -5,21 +5,21 @@
  */
 
 import { type Isolation, isDekuperError } from "@dekuper/protocol";
-import { PROBE_NODE } from "../cluster/abilities.ts";
+import { PROBE_OPERATOR_ADDRESS } from "../cluster/abilities.ts";
 import { asDekuperError } from "../cluster/api/api-errors.ts";
-import { followKubeconfig } from "../cluster/api/kubeconfig.ts";
-import { KubernetesApi, type WireNode } from "../cluster/api/kubernetes-api.ts";
+import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
+import { type KubeNodeJson, KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import { readCapacity } from "../cluster/capacity.ts";
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../cluster/kubernetes-driver.ts";
-import { releaseOf } from "../cluster/settings-secret.ts";
+import { helmOwnerReferences } from "../cluster/settings-secret.ts";
 import type { PriceList } from "../plan/prices.ts";
-import { checkClock, checkGpus, checkMachines, checkRoom } from "./cluster-facts.ts";
-import { GPU_POD, MOST_GPU_TESTS, testableOf, testGpus } from "./gpu-probe.ts";
-import { CPU_SHARE } from "./lease-probe.ts";
-import { sweepProbes } from "./leftovers.ts";
-import { type Findings, OF_OWN_PODS, PROBED, probe } from "./probe.ts";
+import { checkClock, checkGpus, checkMachines, checkTaskCapacity } from "./cluster-facts.ts";
+import { GPU_CHECK_NAME, MAX_CONCURRENT_GPU_TESTS, testableGpuMachines, testGpus } from "./gpu-probe.ts";
+import { TEST_POD_CPU_SHARE } from "./lease-probe.ts";
+import { deleteStaleProbeNamespaces } from "./leftovers.ts";
+import { CHECKS_REQUIRED_TO_SELL, ISOLATION_CHECKS, type ProbeFindings, probe } from "./probe.ts";
 import { type DoctorCheck, type DoctorReport, failed, passed, warned } from "./report.ts";
-import { checkConfined, checkRights } from "./rights.ts";
+import { checkAccountConfined, checkPermissions } from "./rights.ts";
 import { type OutsideTargets, USUAL_TARGETS } from "./targets.ts";
 
 export type { DoctorCheck, DoctorReport } from "./report.ts";
@@ -27,9 +27,9 @@ export type { DoctorCheck, DoctorReport } from "./report.ts";
 export { PROBE_NODE };
 
 /** The total memory needed by the pods of the daemon's cluster test. */
-const TEST_MIB = 256;
+const TEST_PODS_MEMORY_MIB = 256;
 /** The doctor's overall timeout, as a multiple of the timeout for starting one pod. */
-const MOST_STARTS = 6;
+const TOTAL_TIMEOUT_FACTOR = 6;
 
 export interface DoctorOptions
   extends Pick<
@@ -71,41 +71,49 @@ export interface DoctorOptions
 export function runDoctor(options: DoctorOptions): Promise<DoctorReport> {
   return withCluster(options, async (api, signal) => {
     const { gitVersion } = await api.get<{ gitVersion: string }>("/version", signal);
-    const rights = await checkRights(api, signal);
+    const rights = await checkPermissions(api, signal);
     const about = [passed("API", `Kubernetes ${gitVersion} answers`), await checkClock(api, signal), rights];
-    if (!rights.ok) return { checks: [...about, ...PROBED.map(unproved)], isolation: "container" };
+    if (!rights.ok)
+      return {
+        checks: [...about, ...ISOLATION_CHECKS.map(failedForMissingPermissions)],
+        isolation: "container",
+      };
     const [capacity, nodes] = await Promise.all([
       readCapacity(api, "container", signal, [], options),
-      api.list<WireNode>("/api/v1/nodes", {}, signal),
+      api.list<KubeNodeJson>("/api/v1/nodes", {}, signal),
     ]);
     const facts = [
-      await checkConfined(api, signal),
+      await checkAccountConfined(api, signal),
       checkMachines(nodes, options),
-      checkRoom(capacity),
+      checkTaskCapacity(capacity),
       checkGpus(nodes, options),
     ];
     const found = await runProbes(api, options, options.targets ?? USUAL_TARGETS, signal);
     const gpus = await runGpuProbes(api, options, found, signal);
-    return { checks: [...about, ...facts, ...gpus.checks], isolation: isolationOf(gpus) };
+    return { checks: [...about, ...facts, ...gpus.checks], isolation: provenIsolationOf(gpus) };
   });
 }
 
 /** The result of the cluster test that a daemon runs before it accepts orders. */
-export interface ClusterTest extends Omit<Findings, "checks"> {
+export interface ClusterTestResult extends Omit<ProbeFindings, "checks"> {
   /** The first failed check that prevents the node from accepting orders, if any. */
   readonly failure: DoctorCheck | undefined;
 }
 
 /** Runs only the checks that target the cluster's own pods. Returns undefined if no machine has capacity for the test pods. */
-export function testCluster(options: DoctorOptions): Promise<ClusterTest | undefined> {
+export function testCluster(options: DoctorOptions): Promise<ClusterTestResult | undefined> {
   return withCluster(options, async (api, signal) => {
     const { free } = await readCapacity(api, "container", signal, [], {
       ...options,
-      cpuRequestShare: CPU_SHARE,
+      cpuRequestShare: TEST_POD_CPU_SHARE,
     });
-    if (!free.some(({ vCpus, memoryMiB }) => vCpus > 2 && memoryMiB >= TEST_MIB)) return undefined;
+    if (!free.some(({ vCpus, memoryMiB }) => vCpus > 2 && memoryMiB >= TEST_PODS_MEMORY_MIB))
+      return undefined;
     const { checks, ...found } = await runProbes(api, options, undefined, signal);
-    return { ...found, failure: checks.find(({ check, ok }) => !ok && OF_OWN_PODS.includes(check)) };
+    return {
+      ...found,
+      failure: checks.find(({ check, ok }) => !ok && CHECKS_REQUIRED_TO_SELL.includes(check)),
+    };
   });
 }
 
@@ -115,9 +123,9 @@ async function withCluster<Result>(
 ): Promise<Result> {
   const signal = AbortSignal.any([
     ...(given ? [given] : []),
-    AbortSignal.timeout(MOST_STARTS * startSeconds * 1000),
+    AbortSignal.timeout(TOTAL_TIMEOUT_FACTOR * startSeconds * 1000),
   ]);
-  const api = new KubernetesApi(followKubeconfig(kubeconfig), callSeconds * 1000);
+  const api = new KubernetesApi(reloadingKubeconfig(kubeconfig), callSeconds * 1000);
   try {
     return await work(api, signal);
   } catch (error) {
@@ -130,21 +138,27 @@ async function runProbes(
   options: DoctorOptions,
   outside: OutsideTargets | undefined,
   signal: AbortSignal,
-): Promise<Findings> {
+): Promise<ProbeFindings> {
   const { agentImage, startSeconds = 60, staleAfterSeconds: olderThanSeconds = 600 } = options;
-  const owners = await releaseOf(api, options.settingsSecret, signal);
-  const shared = { ...options, owners, node: PROBE_NODE, cpuRequestShare: CPU_SHARE, holdsEvicted: false };
+  const owners = await helmOwnerReferences(api, options.settingsSecret, signal);
+  const shared = {
+    ...options,
+    owners,
+    node: PROBE_OPERATOR_ADDRESS,
+    cpuRequestShare: TEST_POD_CPU_SHARE,
+    holdsEvicted: false,
+  };
   const usual = createKubernetesDriver(shared);
   const plain = createKubernetesDriver({ ...shared, userNamespaces: false });
   try {
     await Promise.all([usual.start(signal), plain.start(signal)]);
     const [capacity, nodes] = await Promise.all([
       usual.capacity(signal),
-      api.list<WireNode>("/api/v1/nodes", {}, signal),
+      api.list<KubeNodeJson>("/api/v1/nodes", {}, signal),
     ]);
-    await sweepProbes(api, { node: PROBE_NODE, olderThanSeconds }, signal);
+    await deleteStaleProbeNamespaces(api, { node: PROBE_OPERATOR_ADDRESS, olderThanSeconds }, signal);
     const wish = {
-      node: PROBE_NODE,
+      node: PROBE_OPERATOR_ADDRESS,
       owners,
       image: agentImage,
       sale: options,
@@ -163,25 +177,25 @@ async function runProbes(
 async function runGpuProbes(
   api: KubernetesApi,
   options: DoctorOptions,
-  { checks, withoutUserNamespaces }: Findings,
+  { checks, withoutUserNamespaces }: ProbeFindings,
   signal: AbortSignal,
-): Promise<Findings> {
+): Promise<ProbeFindings> {
   const { free } = await readCapacity(api, "container", signal, [], { ...options, gpuVerdicts: new Map() });
   const own = { ...options, ...(withoutUserNamespaces && { userNamespaces: false }) };
-  const machines = testableOf(free).slice(0, MOST_GPU_TESTS);
+  const machines = testableGpuMachines(free).slice(0, MAX_CONCURRENT_GPU_TESTS);
   const tests = machines.map((machine) => testGpus(own, machine, signal));
   await Promise.allSettled(tests); // let every test delete its pods, even if one fails
   const all = (await Promise.all(tests)).filter((found) => found !== undefined);
   const found = all.map(({ check }) => check);
   const untried = !free.some(({ gpuSet }) => gpuSet)
-    ? passed(GPU_POD, "There is no GPU to try")
+    ? passed(GPU_CHECK_NAME, "There is no GPU to try")
     : machines.length > 0 && options.torchImage !== undefined
       ? warned(
-          GPU_POD,
+          GPU_CHECK_NAME,
           "Not tried: no GPU was free, or the PyTorch image has not arrived",
           "The daemon tests GPUs before it sells them.",
         )
-      : passed(GPU_POD, "Not tried: all GPUs are in use");
+      : passed(GPU_CHECK_NAME, "Not tried: all GPUs are in use");
   const check = found.find(({ ok }) => !ok) ?? found.find(({ hint }) => hint) ?? found[0] ?? untried;
   return {
     checks: checks.toSpliced(-1, 0, check), // the clean-up check stays last
@@ -190,13 +204,13 @@ async function runGpuProbes(
   };
 }
 
-function unproved(check: string): DoctorCheck {
+function failedForMissingPermissions(check: string): DoctorCheck {
   return failed(check, "Not proved: the doctor lacks the rights to test it", "Grant the rights first.");
 }
 
 /** The node may offer the stronger isolation only if every test passed. */
-function isolationOf({ checks, withoutUserNamespaces }: Findings): Isolation {
-  const probed = checks.filter(({ check }) => PROBED.includes(check));
-  const isProved = probed.length === PROBED.length && probed.every(({ ok }) => ok);
+function provenIsolationOf({ checks, withoutUserNamespaces }: ProbeFindings): Isolation {
+  const probed = checks.filter(({ check }) => ISOLATION_CHECKS.includes(check));
+  const isProved = probed.length === ISOLATION_CHECKS.length && probed.every(({ ok }) => ok);
   return isProved && withoutUserNamespaces === undefined ? "user-namespace" : "container";
 }

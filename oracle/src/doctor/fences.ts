@@ -1,11 +1,11 @@
 import type { V1Container, V1PodSpec } from "@kubernetes/client-node";
 import { ApiError } from "../cluster/api/api-errors.ts";
 import type { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
-import { locked } from "../cluster/objects/pod.ts";
+import { restrictedSecurityContext } from "../cluster/objects/pod.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
 /** Pods that a lease's namespace must refuse, each for a different reason. */
-const forbidden: Readonly<Record<string, (container: V1Container) => V1PodSpec>> = {
+const forbiddenPodSpecs: Readonly<Record<string, (container: V1Container) => V1PodSpec>> = {
   "privileged pods": (container) => ({
     containers: [{ ...container, securityContext: { privileged: true } }],
   }),
@@ -16,7 +16,9 @@ const forbidden: Readonly<Record<string, (container: V1Container) => V1PodSpec>>
     volumes: [{ name: "host", hostPath: { path: "/" } }],
   }),
   "pods that run as root": (container) => ({
-    containers: [{ ...container, securityContext: { ...locked, runAsNonRoot: false, runAsUser: 0 } }],
+    containers: [
+      { ...container, securityContext: { ...restrictedSecurityContext, runAsNonRoot: false, runAsUser: 0 } },
+    ],
   }),
 };
 
@@ -30,8 +32,12 @@ export async function checkPodSecurity(
   image: string,
   signal: AbortSignal,
 ): Promise<DoctorCheck> {
-  const container = { name: "main", image, securityContext: { ...locked, runAsNonRoot: true } };
-  const refusal = await refusalOf(api, namespace, { containers: [container] }, signal);
+  const container = {
+    name: "main",
+    image,
+    securityContext: { ...restrictedSecurityContext, runAsNonRoot: true },
+  };
+  const refusal = await whyPodRejected(api, namespace, { containers: [container] }, signal);
   if (refusal !== undefined)
     return failed(
       "pod security",
@@ -39,8 +45,8 @@ export async function checkPodSecurity(
       "Let pods into namespaces whose name begins with dkp-.",
     );
   const taken: string[] = [];
-  for (const [kind, specOf] of Object.entries(forbidden)) {
-    if ((await refusalOf(api, namespace, specOf(container), signal)) === undefined) taken.push(kind);
+  for (const [kind, specOf] of Object.entries(forbiddenPodSpecs)) {
+    if ((await whyPodRejected(api, namespace, specOf(container), signal)) === undefined) taken.push(kind);
   }
   return taken.length === 0
     ? passed("pod security", "The cluster enforces the restricted standard")
@@ -52,7 +58,7 @@ export async function checkPodSecurity(
 }
 
 /** Asks why the cluster would refuse a pod, without creating it. Returns undefined if the cluster would accept it. */
-async function refusalOf(
+async function whyPodRejected(
   api: KubernetesApi,
   namespace: string,
   spec: V1PodSpec,

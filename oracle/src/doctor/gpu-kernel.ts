@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { DONE, type Facts } from "./look-around.ts";
+import { PROBE_DONE_MARKER, type ProbeOutput } from "./look-around.ts";
 
-const FACT = "dekuper-kernel";
+const RESULT_LINE_PREFIX = "dekuper-kernel";
 
 /** A test kernel that squares each thread's index. It is written in PTX, which any driver can compile for its GPUs. */
-export const PTX = `.version 6.0
+export const TEST_KERNEL_PTX = `.version 6.0
 .target sm_50
 .address_size 64
 .visible .entry square(.param .u64 out) {
@@ -24,7 +24,7 @@ export const PTX = `.version 6.0
  * A Python script that computes on each GPU with torch. If that build does not support the GPUs or their driver, the
  * script runs the PTX test kernel through the driver instead.
  */
-const SCRIPT = String.raw`
+const GPU_TEST_SCRIPT = String.raw`
 import json, os, re, sys
 from ctypes import CDLL, byref, c_int, c_size_t, c_uint32, c_uint64, c_void_p, addressof
 
@@ -55,7 +55,7 @@ def torch_is_right(torch, index):
 
 def driver_is_right(device):
     call("cuCtxSetCurrent", ask("cuDevicePrimaryCtxRetain", c_void_p, device))
-    module = ask("cuModuleLoadData", c_void_p, b"""${PTX}""")
+    module = ask("cuModuleLoadData", c_void_p, b"""${TEST_KERNEL_PTX}""")
     kernel = ask("cuModuleGetFunction", c_void_p, module, b"square")
     squares, size = (c_uint32 * 256)(), c_size_t(1024)
     memory = ask("cuMemAlloc_v2", c_uint64, size)
@@ -85,16 +85,18 @@ try:
     found = compute(int(sys.argv[1]))
 except Exception as error:
     found = {"error": str(error).strip().split("\n")[0][:300] or repr(error)}
-print("\n${FACT}", json.dumps(found))
-print("${DONE}")
+print("\n${RESULT_LINE_PREFIX}", json.dumps(found))
+print("${PROBE_DONE_MARKER}")
 `;
 
-export const kernelCommand = (gpus: number): string[] => ["python3", "-c", SCRIPT, String(gpus)];
+export const kernelCommand = (gpus: number): string[] => ["python3", "-c", GPU_TEST_SCRIPT, String(gpus)];
 
 const resultSchema = z.object({
   error: z.string().optional(),
   unfit: z.object({ cuda: z.string(), needs: z.string(), has: z.string() }).optional(),
 });
 
-export const kernelResultOf = (facts: Facts): z.infer<typeof resultSchema> =>
-  resultSchema.parse(JSON.parse(facts.get(FACT)?.at(-1) ?? '{"error": "the test has no result"}'));
+export const kernelResultOf = (facts: ProbeOutput): z.infer<typeof resultSchema> =>
+  resultSchema.parse(
+    JSON.parse(facts.get(RESULT_LINE_PREFIX)?.at(-1) ?? '{"error": "the test has no result"}'),
+  );

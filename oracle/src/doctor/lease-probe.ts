@@ -13,24 +13,30 @@ import {
 } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import { taskPaths } from "../cluster/agents/environment.ts";
-import type { KubernetesApi, WirePod } from "../cluster/api/kubernetes-api.ts";
+import type { KubernetesApi, PodJson } from "../cluster/api/kubernetes-api.ts";
 import type { ClusterDriver, LeaseObservation, LeaseStage } from "../cluster/driver.ts";
-import { GPUS_FAILED } from "../cluster/workers/reasons.ts";
-import { DONE, type Facts, parseFacts, type Target, tries } from "./look-around.ts";
-import { MemoryParts } from "./memory-parts.ts";
+import { GPUS_FAILED_REASON } from "../cluster/workers/reasons.ts";
+import {
+  PROBE_DONE_MARKER,
+  type ProbeOutput,
+  type ProbeTarget,
+  parseProbeOutput,
+  probeArguments,
+} from "./look-around.ts";
+import { InMemoryChunkStorage } from "./memory-parts.ts";
 import { PROBE_PORT } from "./neighbour.ts";
 
 /** The fraction of a vCPU that test pods request, small enough to fit on a full cluster. */
-export const CPU_SHARE = 0.02;
+export const TEST_POD_CPU_SHARE = 0.02;
 /** The reason code for a pod that reports no error but is not ready in time. */
-export const STILL_STARTING = "StillStarting";
+export const STILL_STARTING_REASON = "StillStarting";
 
-const SECONDS = 240;
-const INPUT = "probe";
+const TEST_TIME_LIMIT_SECONDS = 240;
+const INPUT_FILE_NAME = "probe";
 /** The reason codes of a pending pod that waiting will not fix. */
-const FINAL = [GPUS_FAILED, "StartError", "RunContainerError"];
+const PERMANENT_FAILURE_REASONS = [GPUS_FAILED_REASON, "StartError", "RunContainerError"];
 
-export interface LeaseWish {
+export interface TestLeaseOptions {
   /** The isolation class to request. Default: `container`. */
   readonly isolation?: Isolation;
   /** The GPUs to request, and the machine that must provide them. */
@@ -41,11 +47,11 @@ export interface LeaseWish {
   /** The DNS lookup and the connections that the test task attempts. */
   readonly tries?: {
     readonly dns: { readonly name: string; readonly server: string };
-    readonly targets: readonly Target[];
+    readonly targets: readonly ProbeTarget[];
   };
 }
 
-interface ProbeWish extends LeaseWish {
+interface LeaseProbeOptions extends TestLeaseOptions {
   readonly image: string;
   /** How long the pod may take to start. */
   readonly startSeconds: number;
@@ -55,14 +61,14 @@ interface ProbeWish extends LeaseWish {
 export class LeaseProbe {
   private readonly driver: ClusterDriver;
   private readonly key: LeaseRef = { taskId: bytesToHex(randomBytes(32)), index: 0 };
-  private readonly wish: ProbeWish;
+  private readonly wish: LeaseProbeOptions;
   private readonly input = randomBytes(64 * 1024);
-  private readonly parts = new MemoryParts();
+  private readonly parts = new InMemoryChunkStorage();
   private readonly seed = randomBytes(32);
   private readonly salt: Hex = bytesToHex(randomBytes(32));
   private readonly taskKey = new TaskKey(this.seed, this.salt);
 
-  constructor(driver: ClusterDriver, wish: ProbeWish) {
+  constructor(driver: ClusterDriver, wish: LeaseProbeOptions) {
     this.driver = driver;
     this.wish = wish;
   }
@@ -77,18 +83,24 @@ export class LeaseProbe {
   }
 
   /** Creates the pod, runs the test task with one input file, and returns the task's findings. */
-  async run(signal: AbortSignal): Promise<Facts> {
+  async run(signal: AbortSignal): Promise<ProbeOutput> {
     const { driver, key, parts, spec } = this;
     const inputs = await this.sealInput();
     await this.start(signal);
-    const order = { attempt: 1, spec, seed: bytesToHex(this.seed), inputs, runSeconds: SECONDS };
+    const order = {
+      attempt: 1,
+      spec,
+      seed: bytesToHex(this.seed),
+      inputs,
+      runSeconds: TEST_TIME_LIMIT_SECONDS,
+    };
     await driver.run(key, order, parts, signal);
     let log = "";
     const { bytes } = await driver.readLog(key, { rank: 0, offset: 0, follow: true }, signal);
     for await (const piece of bytes) {
       log += Buffer.from(piece).toString();
-      const facts = parseFacts(log);
-      if (facts.has(DONE) && log.endsWith("\n")) return facts;
+      const facts = parseProbeOutput(log);
+      if (facts.has(PROBE_DONE_MARKER) && log.endsWith("\n")) return facts;
     }
     throw new DekuperError("CLUSTER_REFUSED", `The test pod ended before its tests: ${log.slice(-300)}`);
   }
@@ -99,7 +111,7 @@ export class LeaseProbe {
     signal: AbortSignal,
   ): Promise<{ namespace: string; addresses: readonly string[] }> {
     const { namespace } = await this.until("running", signal);
-    const pods = await api.list<WirePod>(`/api/v1/namespaces/${namespace}/pods`, {}, signal);
+    const pods = await api.list<PodJson>(`/api/v1/namespaces/${namespace}/pods`, {}, signal);
     return {
       namespace,
       addresses: pods.flatMap(({ status }) => status?.podIPs ?? []).flatMap(({ ip }) => ip ?? []),
@@ -116,7 +128,9 @@ export class LeaseProbe {
     if (snapshot === undefined) return false;
     const read = (name: Hex) => parts.read(name);
     const index = await openIndex(taskKey, await openRoot(taskKey, snapshot.root, read), read);
-    const [part, offset, length] = index.files.find(({ path }) => path === INPUT)?.parts[0] ?? [0, 0, 0];
+    const [part, offset, length] = index.files.find(({ path }) => path === INPUT_FILE_NAME)?.parts[0] ?? [
+      0, 0, 0,
+    ];
     const plain = await taskKey.open(await read(index.parts[part] ?? "0x"));
     return this.input.equals(plain.subarray(offset, offset + length));
   }
@@ -137,7 +151,7 @@ export class LeaseProbe {
   private async sealInput(): Promise<Hex> {
     const { input, parts } = this;
     const read = (offset: number, length: number) => input.subarray(offset, offset + length);
-    const file = { path: INPUT, mode: 0o644, mtime: 0, size: input.length, read };
+    const file = { path: INPUT_FILE_NAME, mode: 0o644, mtime: 0, size: input.length, read };
     const tree = await sealTree(this.taskKey, { files: [file] });
     for (const part of tree.parts) await parts.put(part.name, await part.seal());
     return tree.root;
@@ -150,10 +164,13 @@ export class LeaseProbe {
       const all = await this.driver.observe(signal);
       const seen = all.find(({ taskId }) => taskId === this.key.taskId);
       if (seen?.stage === stage) return seen;
-      const isOver = seen?.stage === "gone" || seen?.stage === "ended" || FINAL.includes(seen?.reason ?? "");
-      const reason = seen?.reason ?? (isOver ? "" : STILL_STARTING);
+      const isOver =
+        seen?.stage === "gone" ||
+        seen?.stage === "ended" ||
+        PERMANENT_FAILURE_REASONS.includes(seen?.reason ?? "");
+      const reason = seen?.reason ?? (isOver ? "" : STILL_STARTING_REASON);
       const seconds = (Date.now() - began) / 1000;
-      if (isOver || seconds > ((reason === STILL_STARTING && program?.pullSeconds) || startSeconds))
+      if (isOver || seconds > ((reason === STILL_STARTING_REASON && program?.pullSeconds) || startSeconds))
         throw new DekuperError(
           "CLUSTER_REFUSED",
           `The test pod did not start: ${seen?.message ?? "it has ended"}`,
@@ -164,14 +181,14 @@ export class LeaseProbe {
   }
 }
 
-function probeSpec(wish: ProbeWish, salt: Hex, inputBytes: number): TaskSpec {
+function probeSpec(wish: LeaseProbeOptions, salt: Hex, inputBytes: number): TaskSpec {
   const { image, isolation = "container", hasGateway, program } = wish;
   const { dns, targets = [] } = wish.tries ?? {};
   const { gpus = 0, gpuModel = "" } = wish.gpus ?? {};
   const [memoryMiB, storageMiB] = program ? [program.memoryMiB, 256] : [64, 16];
-  const { status, users, limits, token, connect, resolve } = tries;
+  const { status, users, limits, token, connect, resolve } = probeArguments;
   const itself = connect({ host: "127.0.0.1", port: PROBE_PORT });
-  const copy = `copy=${taskPaths.input}/${INPUT}:${taskPaths.output}/${INPUT}`;
+  const copy = `copy=${taskPaths.input}/${INPUT_FILE_NAME}:${taskPaths.output}/${INPUT_FILE_NAME}`;
   const attempts = [
     `listen=${PROBE_PORT}`,
     itself,
@@ -192,7 +209,7 @@ function probeSpec(wish: ProbeWish, salt: Hex, inputBytes: number): TaskSpec {
     ...(hasGateway && { network: ["example.invalid"] }),
     resources: { gpus, gpuModel, vCpus: 1, memoryMiB, storageMiB, shmMiB: 0, isolation },
     workers: 1,
-    duration: SECONDS,
+    duration: TEST_TIME_LIMIT_SECONDS,
     grace: 5,
     idle: 0,
     inputBytes,

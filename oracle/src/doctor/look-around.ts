@@ -1,7 +1,7 @@
 import { isIPv6 } from "node:net";
 
 /** An address that a task must not reach. */
-export interface Target {
+export interface ProbeTarget {
   /** The name of the doctor check that this address belongs to. */
   readonly check: string;
   readonly host: string;
@@ -9,24 +9,24 @@ export interface Target {
 }
 
 /** Arguments for the `/internet probe` command in a test pod. Each one names a test to run. */
-export const tries = {
+export const probeArguments = {
   status: "text=/proc/self/status",
   users: "text=/proc/self/uid_map",
   limits: "text=/proc/self/limits",
   /** A file that exists if the pod has a service account's token. */
   token: "text=/var/run/secrets/kubernetes.io/serviceaccount/namespace",
-  connect: ({ host, port }: Omit<Target, "check">) => `tcp=${isIPv6(host) ? `[${host}]` : host}:${port}`,
+  connect: ({ host, port }: Omit<ProbeTarget, "check">) => `tcp=${isIPv6(host) ? `[${host}]` : host}:${port}`,
   resolve: ({ name, server }: { readonly name: string; readonly server: string }) => `dns=${name}@${server}`,
 };
 
 /** The word that begins the last line of a probe's output. It is followed by the time in Unix seconds. */
-export const DONE = "done";
+export const PROBE_DONE_MARKER = "done";
 
 /** The output lines of a test pod, keyed by test. A test without an entry did not succeed. */
-export type Facts = ReadonlyMap<string, readonly string[]>;
+export type ProbeOutput = ReadonlyMap<string, readonly string[]>;
 
 /** Parses the output of `/internet probe`. */
-export function parseFacts(log: string): Facts {
+export function parseProbeOutput(log: string): ProbeOutput {
   const facts = new Map<string, string[]>();
   for (const line of log.split("\n")) {
     const [, name, value = ""] = /^(\S+)(?: (.*))?$/.exec(line) ?? [];

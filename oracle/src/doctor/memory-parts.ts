@@ -1,8 +1,8 @@
 import { DekuperError, type Digest, requireName } from "@dekuper/protocol";
-import type { Parts } from "../cluster/driver.ts";
+import type { ChunkStorage } from "../cluster/driver.ts";
 
 /** Holds a test's encrypted chunks in memory. */
-export class MemoryParts implements Parts {
+export class InMemoryChunkStorage implements ChunkStorage {
   readonly parts = new Map<Digest, Uint8Array>();
 
   async has(name: Digest): Promise<boolean> {

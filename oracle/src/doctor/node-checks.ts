@@ -8,22 +8,22 @@ import { systemClock } from "../chain/clock.ts";
 import { ChainReader } from "../chain/reader.ts";
 import { networkOf } from "../config/load.ts";
 import type { OracleConfig } from "../config/schema.ts";
-import { gasHintOf, gasProblemOf, readGas } from "../market/gas-reserve.ts";
+import { gasHintOf, gasProblemOf, readGasBalanceAndPrices } from "../market/gas-reserve.ts";
 import { nodeAddressOf, statusUrlOf } from "../service/start.ts";
-import { type Disk, type DiskSettings, diskLimitsOf, readDisk } from "../store/disk-limits.ts";
+import { type Disk, type DiskSettings, diskLimitsOf, measureDisk } from "../store/disk-limits.ts";
 import { checkFormerKeys } from "./former-keys.ts";
 import { checkPrivateHosts } from "./private-hosts.ts";
-import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
+import { type DoctorCheck, failed, passed, summarizeError } from "./report.ts";
 
-const ANSWER_MS = 5_000;
+const PORT_CHECK_TIMEOUT_MS = 5_000;
 /** The least storage that a node must be able to sell, which is what a task gets if it does not set `storage`. */
-const LEAST_STORAGE = 2 * 2 ** 30;
+const MIN_STORAGE_BYTES = 2 * 2 ** 30;
 
 /** Checks everything about a node other than its cluster: ports, disk, former operator keys, private hosts, RPC and gas. */
 export async function checkNode(config: OracleConfig): Promise<DoctorCheck[]> {
   return [
     await checkPorts(config),
-    checkDisk(config, readDisk(config.stateDir)),
+    checkDisk(config, measureDisk(config.stateDir)),
     await checkFormerKeys(config),
     ...(await checkPrivateHosts(config)),
     ...(await checkChain(config)),
@@ -38,7 +38,7 @@ export function checkDisk(
   const { reserveBytes, copies } = diskLimitsOf(config, disk);
   const storage = Math.floor((Math.max(0, disk.freeBytes - reserveBytes) * config.diskOvercommit) / copies);
   const detail = `${formatBytes(disk.freeBytes)} are free${disk.isShared ? " on the kubelet's disk" : ""}, and ${formatBytes(reserveBytes)} stay so: running orders can have ${formatBytes(storage)} of \`storage\` together`;
-  return storage >= LEAST_STORAGE
+  return storage >= MIN_STORAGE_BYTES
     ? passed("disk", detail)
     : failed("disk", detail, "Enlarge the disk of the state folder, or lower `diskReserve`.");
 }
@@ -53,7 +53,7 @@ async function checkChain(config: OracleConfig): Promise<DoctorCheck[]> {
     await reader.look();
     const registry = { address: deployment.nodeRegistry, abi: nodeRegistryAbi } as const;
     const [gas, [registered]] = await Promise.all([
-      readGas(reader, deployment, node),
+      readGasBalanceAndPrices(reader, deployment, node),
       reader.read((client) => client.readContract({ ...registry, functionName: "read", args: [[node]] })),
     ]);
     const registration = registered?.owner === zeroAddress ? gasOf("register", gas.prices) : undefined;
@@ -70,14 +70,14 @@ async function checkChain(config: OracleConfig): Promise<DoctorCheck[]> {
     ];
   } catch (error) {
     return [
-      failed("RPC", reasonOf(error), `Name an RPC of ${chainNameAndId(network)} in \`rpcUrls\`.`),
+      failed("RPC", summarizeError(error), `Name an RPC of ${chainNameAndId(network)} in \`rpcUrls\`.`),
       failed("gas", "Not proved: no RPC answers", "Correct the RPC first."),
     ];
   }
 }
 
 /** Returns the TCP hosts and ports on which the daemon listens for consumers and other nodes. */
-export function tcpPlacesOf({
+export function tcpListenAddressesOf({
   listen,
   partsHost,
   partsPort,
@@ -94,13 +94,13 @@ export function tcpPlacesOf({
 
 /** Checks that the daemon answers on its ports if it is running, or that the ports are free if it is not. */
 async function checkPorts(config: OracleConfig): Promise<DoctorCheck> {
-  const places = tcpPlacesOf(config);
-  const isRunning = await fetch(statusUrlOf(config), { signal: AbortSignal.timeout(ANSWER_MS) })
+  const places = tcpListenAddressesOf(config);
+  const isRunning = await fetch(statusUrlOf(config), { signal: AbortSignal.timeout(PORT_CHECK_TIMEOUT_MS) })
     .then(async (answer) => ((await answer.json()) as { node?: string }).node === nodeAddressOf(config))
     .catch(() => false);
   const bad: number[] = [];
   for (const { host, port } of places)
-    if (!(await (isRunning ? answers : isFree)(host, port))) bad.push(port);
+    if (!(await (isRunning ? acceptsConnections : isPortFree)(host, port))) bad.push(port);
   const all = places.map(({ port }) => port).join(", ");
   if (bad.length === 0)
     return passed(
@@ -116,7 +116,7 @@ async function checkPorts(config: OracleConfig): Promise<DoctorCheck> {
       );
 }
 
-export async function isFree(host: string | undefined, port: number): Promise<boolean> {
+export async function isPortFree(host: string | undefined, port: number): Promise<boolean> {
   const server = createServer().listen(port, host);
   return once(server, "listening")
     .then(
@@ -126,12 +126,12 @@ export async function isFree(host: string | undefined, port: number): Promise<bo
     .finally(() => server.close());
 }
 
-async function answers(host: string | undefined, port: number): Promise<boolean> {
+async function acceptsConnections(host: string | undefined, port: number): Promise<boolean> {
   const socket = connect(
     port,
     host === undefined || host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host,
   );
-  return once(socket, "connect", { signal: AbortSignal.timeout(ANSWER_MS) })
+  return once(socket, "connect", { signal: AbortSignal.timeout(PORT_CHECK_TIMEOUT_MS) })
     .then(
       () => true,
       () => false,

@@ -1,21 +1,25 @@
-import { followKubeconfig } from "../cluster/api/kubeconfig.ts";
+import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
-import { ownAddressesOf } from "../cluster/api/own-address.ts";
+import { announcedIpsOf } from "../cluster/api/own-address.ts";
 import type { PrivateHost } from "../cluster/driver.ts";
-import { PrivateHosts } from "../cluster/private-hosts.ts";
+import { PrivateHostResolver } from "../cluster/private-hosts.ts";
 import type { OracleConfig } from "../config/schema.ts";
-import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
+import { type DoctorCheck, failed, passed, summarizeError } from "./report.ts";
 
-const CALL_MS = 15_000;
+const API_TIMEOUT_MS = 15_000;
 
 /** Checks that the provider's private hosts, if any, resolve to allowed addresses. It does not connect to them. */
 export async function checkPrivateHosts(config: OracleConfig): Promise<DoctorCheck[]> {
   const { internet, kubeconfig } = config;
   if (!internet.privateHosts?.length) return [];
-  const api = new KubernetesApi(followKubeconfig(kubeconfig), CALL_MS);
-  const hosts = PrivateHosts.of(api, { ...internet, ownAddresses: ownAddressesOf(config) });
+  const api = new KubernetesApi(reloadingKubeconfig(kubeconfig), API_TIMEOUT_MS);
+  const hosts = PrivateHostResolver.of(api, { ...internet, ownAddresses: announcedIpsOf(config) });
   const unproved = (error: unknown) =>
-    failed("private hosts", `Not proved: ${reasonOf(error)}`, "Correct the access to the cluster first.");
+    failed(
+      "private hosts",
+      `Not proved: ${summarizeError(error)}`,
+      "Correct the access to the cluster first.",
+    );
   return [await hosts.read().then(judgePrivateHosts, unproved)];
 }
 

@@ -7,23 +7,23 @@
 import { type Isolation, isDekuperError } from "@dekuper/protocol";
 import type { V1OwnerReference } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import type { KubernetesApi, WireNode } from "../cluster/api/kubernetes-api.ts";
+import type { KubeNodeJson, KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import type { ClusterCapacity, ClusterDriver } from "../cluster/driver.ts";
-import type { ForSale } from "../cluster/objects/for-sale.ts";
+import type { MachineSelection } from "../cluster/objects/for-sale.ts";
 import type { AgentImage } from "../cluster/objects/login.ts";
-import { clockCheck } from "./cluster-facts.ts";
+import { checkClockSkew } from "./cluster-facts.ts";
 import { checkConfinement, checkLockedMemory, checkUserNamespace } from "./confinement.ts";
 import { checkPodSecurity } from "./fences.ts";
-import { LeaseProbe, type LeaseWish } from "./lease-probe.ts";
+import { LeaseProbe, type TestLeaseOptions } from "./lease-probe.ts";
 import { removeNamespace } from "./leftovers.ts";
-import { DONE, type Facts } from "./look-around.ts";
-import { Neighbour } from "./neighbour.ts";
+import { PROBE_DONE_MARKER, type ProbeOutput } from "./look-around.ts";
+import { NeighbourPods } from "./neighbour.ts";
 import { checkNetwork, NETWORK_CHECKS } from "./network.ts";
-import { type DoctorCheck, failed, passed, reasonOf } from "./report.ts";
-import { type OutsideTargets, podTargets, surroundingsOf, targetsOf } from "./targets.ts";
+import { type DoctorCheck, failed, passed, summarizeError } from "./report.ts";
+import { discoverClusterServices, listForbiddenTargets, type OutsideTargets, podTargets } from "./targets.ts";
 
 /** The checks that must pass before a node may offer user-namespace isolation. */
-export const PROBED: readonly string[] = [
+export const ISOLATION_CHECKS: readonly string[] = [
   "pod security",
   "user namespace",
   "confinement",
@@ -33,7 +33,7 @@ export const PROBED: readonly string[] = [
   "DNS",
 ];
 /** The checks that a node must pass before it accepts orders. They target only the cluster's own pods. */
-export const OF_OWN_PODS: readonly string[] = [
+export const CHECKS_REQUIRED_TO_SELL: readonly string[] = [
   "pod security",
   "confinement",
   "probe",
@@ -44,14 +44,14 @@ export const OF_OWN_PODS: readonly string[] = [
   "data",
 ];
 /** The timeout for deleting all test pods, as a multiple of the timeout for starting one. */
-const STARTS_TO_REMOVE = 2;
+const CLEANUP_TIMEOUT_FACTOR = 2;
 
-interface ProbeWish {
+interface ProbeOptions {
   readonly node: Address;
   readonly owners?: V1OwnerReference[];
   readonly image: string;
-  readonly nodes: readonly WireNode[];
-  readonly sale: ForSale & AgentImage;
+  readonly nodes: readonly KubeNodeJson[];
+  readonly sale: MachineSelection & AgentImage;
   readonly capacity: ClusterCapacity;
   /** External addresses that a task must not reach. If undefined, only other pods are probed, and the gateway is not tested. */
   readonly outside: OutsideTargets | undefined;
@@ -66,7 +66,7 @@ export interface ProbeDrivers {
 }
 
 /** What the probes have found. */
-export interface Findings {
+export interface ProbeFindings {
   readonly checks: readonly DoctorCheck[];
   /** Why tasks cannot have a user namespace, if they cannot. */
   readonly withoutUserNamespaces: DoctorCheck | undefined;
@@ -78,25 +78,25 @@ type Removable = Pick<LeaseProbe, "remove">;
 export async function probe(
   api: KubernetesApi,
   drivers: ProbeDrivers,
-  wish: ProbeWish,
+  wish: ProbeOptions,
   signal: AbortSignal,
-): Promise<Findings> {
-  const neighbour = new Neighbour(api, wish);
+): Promise<ProbeFindings> {
+  const neighbour = new NeighbourPods(api, wish);
   const made: Removable[] = [{ remove: (until) => removeNamespace(api, neighbour.namespace, until) }];
   const checks: DoctorCheck[] = [];
-  const begin: Begin = (driver, more) => {
+  const begin: CreateTestLease = (driver, more) => {
     const lease = new LeaseProbe(driver, { ...wish, ...more });
     made.push(lease);
     return lease;
   };
   try {
-    await look(api, drivers, wish, { neighbour, begin, checks }, signal);
+    await runPodChecks(api, drivers, wish, { neighbour, begin, checks }, signal);
     const broken = checks.find(({ check, ok }) => check === "user namespace" && !ok);
     return { checks, withoutUserNamespaces: broken };
   } catch (error) {
     signal.throwIfAborted();
-    const missing = PROBED.filter((name) => !checks.some(({ check }) => check === name));
-    const detail = `Not proved: ${reasonOf(error)}`;
+    const missing = ISOLATION_CHECKS.filter((name) => !checks.some(({ check }) => check === name));
+    const detail = `Not proved: ${summarizeError(error)}`;
     const hint =
       (isDekuperError(error) && error.details.fix) || "Correct this first, then run the doctor again.";
     checks.push(...missing.map((check) => failed(check, detail, String(hint))));
@@ -107,29 +107,34 @@ export async function probe(
 }
 
 /** Makes a test lease that is deleted at the end. */
-type Begin = (driver: ClusterDriver, more: LeaseWish) => LeaseProbe;
+type CreateTestLease = (driver: ClusterDriver, more: TestLeaseOptions) => LeaseProbe;
 
-async function look(
+async function runPodChecks(
   api: KubernetesApi,
   drivers: ProbeDrivers,
-  wish: ProbeWish,
-  { neighbour, begin, checks }: { neighbour: Neighbour; begin: Begin; checks: DoctorCheck[] },
+  wish: ProbeOptions,
+  { neighbour, begin, checks }: { neighbour: NeighbourPods; begin: CreateTestLease; checks: DoctorCheck[] },
   signal: AbortSignal,
 ): Promise<void> {
   const { image, nodes, outside, capacity } = wish;
   const { listener, hosts } = await neighbour.start(signal);
-  const { dnsServer, dnsName, resolves, apiService } = await surroundingsOf(neighbour, signal);
+  const { dnsServer, dnsName, resolves, apiService } = await discoverClusterServices(neighbour, signal);
   const targets = [
     ...podTargets(listener),
     ...(outside === undefined
       ? []
-      : await targetsOf({ server: api.server, nodes, hosts, apiService, outside })),
+      : await listForbiddenTargets({ server: api.server, nodes, hosts, apiService, outside })),
   ];
   const tries = { dns: { name: dnsName, server: dnsServer }, targets };
   const [podSecurity, nodeClock, { lease, facts, userNamespace }] = await Promise.all([
     checkPodSecurity(api, neighbour.namespace, image, signal),
     checkNodeClock(neighbour, signal),
-    runLease((driver, isolation) => begin(driver, { isolation, tries }), drivers, capacity.isolation, signal),
+    runTestLease(
+      (driver, isolation) => begin(driver, { isolation, tries }),
+      drivers,
+      capacity.isolation,
+      signal,
+    ),
   ]);
   const { addresses } = await lease.place(api, signal);
   const reaches = async (hosts: readonly string[]) =>
@@ -161,18 +166,18 @@ function checkGateway(lease: LeaseProbe, signal: AbortSignal): Promise<DoctorChe
     () => passed("gateway", "A task's gateway to the Internet starts"),
     (error: unknown) => {
       signal.throwIfAborted();
-      return failed("gateway", reasonOf(error), "Correct this, or set `internet: { allow: [] }`.");
+      return failed("gateway", summarizeError(error), "Correct this, or set `internet: { allow: [] }`.");
     },
   );
 }
 
 /** Runs the test lease. Some clusters accept a pod with a user namespace but cannot start it, so this retries without one. */
-async function runLease(
+async function runTestLease(
   begin: (driver: ClusterDriver, isolation: Isolation) => LeaseProbe,
   { usual, plain }: ProbeDrivers,
   isolation: Isolation,
   signal: AbortSignal,
-): Promise<{ lease: LeaseProbe; facts: Facts; userNamespace: DoctorCheck }> {
+): Promise<{ lease: LeaseProbe; facts: ProbeOutput; userNamespace: DoctorCheck }> {
   const lease = begin(usual, isolation);
   try {
     const facts = await lease.run(signal);
@@ -183,7 +188,7 @@ async function runLease(
     const facts = await withoutOne.run(signal);
     const userNamespace = failed(
       "user namespace",
-      `A pod with a user namespace does not start: ${reasonOf(error)}`,
+      `A pod with a user namespace does not start: ${summarizeError(error)}`,
       "Use containerd 2 or CRI-O 1.25, or set `userNamespaces: false` in the oracle's configuration.",
     );
     return { lease: withoutOne, facts, userNamespace };
@@ -191,17 +196,17 @@ async function runLease(
 }
 
 /** Checks the clock of a machine, which gives runs their start and end times. */
-async function checkNodeClock(neighbour: Neighbour, signal: AbortSignal): Promise<DoctorCheck> {
+async function checkNodeClock(neighbour: NeighbourPods, signal: AbortSignal): Promise<DoctorCheck> {
   const before = Date.now();
-  const told = Number((await neighbour.run([], signal)).get(DONE)?.[0]) * 1000;
-  return clockCheck("node clock", "The clock of the machine that ran the test", told, before, Date.now());
+  const told = Number((await neighbour.run([], signal)).get(PROBE_DONE_MARKER)?.[0]) * 1000;
+  return checkClockSkew("node clock", "The clock of the machine that ran the test", told, before, Date.now());
 }
 
 async function removeAll(made: readonly Removable[], startSeconds: number): Promise<DoctorCheck> {
-  const signal = AbortSignal.timeout(STARTS_TO_REMOVE * startSeconds * 1000); // a separate signal, so that cleanup survives Ctrl-C
+  const signal = AbortSignal.timeout(CLEANUP_TIMEOUT_FACTOR * startSeconds * 1000); // a separate signal, so that cleanup survives Ctrl-C
   const results = await Promise.allSettled(made.map((one) => one.remove(signal)));
   const problems = results.flatMap((result) =>
-    result.status === "rejected" ? [reasonOf(result.reason)] : [],
+    result.status === "rejected" ? [summarizeError(result.reason)] : [],
   );
   return problems.length === 0
     ? passed("clean-up", "Everything that the doctor made is deleted")

@@ -28,6 +28,6 @@ export function failed(check: string, detail: string, hint: string): DoctorCheck
 }
 
 /** What went wrong, in one line. */
-export function reasonOf(error: unknown): string {
+export function summarizeError(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split("\n")[0]?.replace(/\.$/, "") ?? "";
 }

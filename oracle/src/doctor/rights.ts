@@ -3,7 +3,7 @@ import type { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import { type DoctorCheck, failed, passed } from "./report.ts";
 
 /** A cluster-wide RBAC permission on one kind of object. */
-export interface Right {
+export interface RbacPermission {
   readonly group: string;
   /** The resource's name, including any subresource, such as `pods/log`. */
   readonly resource: string;
@@ -11,7 +11,7 @@ export interface Right {
 }
 
 /** All permissions that the driver and the doctor need. `deploy/rbac.yaml` grants exactly these. */
-export const neededRights: readonly Right[] = [
+export const requiredPermissions: readonly RbacPermission[] = [
   { group: "", resource: "namespaces", verbs: ["get", "list", "create", "patch", "delete"] },
   { group: "", resource: "nodes", verbs: ["list"] },
   { group: "", resource: "pods", verbs: ["list", "watch", "create", "patch", "delete", "deletecollection"] },
@@ -25,11 +25,11 @@ export const neededRights: readonly Right[] = [
 ];
 
 /** Asks the API server whether the current account has every required permission. */
-export async function checkRights(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
-  const asked = neededRights.flatMap(({ group, resource, verbs }) =>
+export async function checkPermissions(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
+  const asked = requiredPermissions.flatMap(({ group, resource, verbs }) =>
     verbs.map((verb) => ({ group, resource, verb })),
   );
-  const answers = await Promise.all(asked.map((right) => mayI(api, right, signal)));
+  const answers = await Promise.all(asked.map((right) => hasPermission(api, right, signal)));
   const missing = asked
     .filter((_, index) => !answers[index])
     .map(({ resource, verb }) => `${verb} ${resource}`);
@@ -43,7 +43,7 @@ export async function checkRights(api: KubernetesApi, signal: AbortSignal): Prom
 }
 
 /** Uses a dry-run write to check that an admission policy keeps the current account out of other namespaces. */
-export async function checkConfined(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
+export async function checkAccountConfined(api: KubernetesApi, signal: AbortSignal): Promise<DoctorCheck> {
   const metadata = { name: "dekuper-probe", namespace: "default" };
   try {
     await api.create({ apiVersion: "v1", kind: "ServiceAccount", metadata }, signal, true);
@@ -58,7 +58,7 @@ export async function checkConfined(api: KubernetesApi, signal: AbortSignal): Pr
   );
 }
 
-async function mayI(
+async function hasPermission(
   api: KubernetesApi,
   { group, resource: path, verb }: { group: string; resource: string; verb: string },
   signal: AbortSignal,

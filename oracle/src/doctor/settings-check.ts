@@ -6,8 +6,8 @@ import { isAddressEqual, zeroAddress } from "viem";
 import { checkNetwork } from "../chain/checks.ts";
 import { systemClock } from "../chain/clock.ts";
 import { ChainReader } from "../chain/reader.ts";
-import { readLogin } from "../cluster/agent-login.ts";
-import { followKubeconfig } from "../cluster/api/kubeconfig.ts";
+import { readRegistryLogin } from "../cluster/agent-login.ts";
+import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import { readCapacity } from "../cluster/capacity.ts";
 import { repositoryOf } from "../cluster/objects/login.ts";
@@ -16,13 +16,13 @@ import { networkOf } from "../config/load.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { pendingMigrations } from "../journal/migrations.ts";
 import { journal } from "../journal/schema.ts";
-import { offerOf } from "../market/offer.ts";
+import { buildEncodedOffer } from "../market/offer.ts";
 import { requireFormerOwner } from "../market/presence.ts";
 import { readCertificate } from "../peer/reach/tls-certificate.ts";
 import { nodeAddressOf } from "../service/start.ts";
 import { databasesIn } from "../state/databases.ts";
 import { requireDeployment } from "../state/state-folder.ts";
-import { isFree, tcpPlacesOf } from "./node-checks.ts";
+import { isPortFree, tcpListenAddressesOf } from "./node-checks.ts";
 
 /**
  * Throws if these settings would make a daemon fail or stall at start-up. It changes nothing, so it can run alongside a
@@ -32,9 +32,9 @@ export async function checkSettings(config: OracleConfig, signal: AbortSignal): 
   const { deployment, rpcUrls, local } = networkOf(config);
   if (config.tls !== undefined) readCertificate(config.tls);
   if (config.pullSecretFile !== undefined)
-    await readLogin(config.pullSecretFile, repositoryOf(config.agentImage));
+    await readRegistryLogin(config.pullSecretFile, repositoryOf(config.agentImage));
   await checkListeners(config);
-  checkState(config.stateDir, deployment);
+  checkStateDatabases(config.stateDir, deployment);
   await findProxy(config.internet.proxy);
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? rpcUrls, clock: systemClock });
   await checkNetwork(reader, deployment);
@@ -47,26 +47,26 @@ export async function checkSettings(config: OracleConfig, signal: AbortSignal): 
   );
   if (owner !== zeroAddress && !isAddressEqual(owner, config.owner))
     await requireFormerOwner({ reader, deployment, revision }, node, { given: config.owner, owner });
-  const api = new KubernetesApi(followKubeconfig(config.kubeconfig));
+  const api = new KubernetesApi(reloadingKubeconfig(config.kubeconfig));
   const cluster = await readCapacity(api, "container", signal, [], config);
   const network = [...config.internet.allow, ...Object.keys(config.internet.sets)];
-  offerOf({ ...config, network, links: undefined, revision, isLocalNetwork: local }, cluster, []);
+  buildEncodedOffer({ ...config, network, links: undefined, revision, isLocalNetwork: local }, cluster, []);
 }
 
 async function checkListeners(config: OracleConfig): Promise<void> {
-  const places = [...tcpPlacesOf(config), { host: config.httpHost, port: config.httpPort }];
+  const places = [...tcpListenAddressesOf(config), { host: config.httpHost, port: config.httpPort }];
   const hint = "Correct listen, partsHost, partsPort, links, httpHost or httpPort.";
   const overlap = (one = "0.0.0.0", other = "0.0.0.0") =>
     one === other || ([one, other].includes("0.0.0.0") && !`${one}${other}`.includes(":"));
   for (const [at, { host, port }] of places.entries()) {
     if (port > 0 && places.slice(0, at).some((other) => other.port === port && overlap(host, other.host)))
       throw new DekuperError("CONFIG_INVALID", `The settings name TCP port ${port} twice.`, { hint });
-    if (!(await isFree(host, 0)))
+    if (!(await isPortFree(host, 0)))
       throw new DekuperError("CONFIG_INVALID", `${host} is no address of this machine.`, { hint });
   }
 }
 
-function checkState(stateDir: string, deployment: Deployment): void {
+function checkStateDatabases(stateDir: string, deployment: Deployment): void {
   for (const { folder, tables } of databasesIn(stateDir)) pendingMigrations(folder, tables);
   if (pendingMigrations(stateDir, journal).from === 0) return;
   const db = new DatabaseSync(join(stateDir, journal.file), { readOnly: true, timeout: 5_000 });

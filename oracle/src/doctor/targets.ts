@@ -1,9 +1,9 @@
 import { lookup } from "node:dns/promises";
 import { isIPv6 } from "node:net";
-import type { WireNode } from "../cluster/api/kubernetes-api.ts";
-import { addressesOf } from "../cluster/objects/gateway.ts";
-import { type Target, tries } from "./look-around.ts";
-import { type Neighbour, PROBE_PORT } from "./neighbour.ts";
+import type { KubeNodeJson } from "../cluster/api/kubernetes-api.ts";
+import { machineAddressesOf } from "../cluster/objects/gateway.ts";
+import { type ProbeTarget, probeArguments } from "./look-around.ts";
+import { type NeighbourPods, PROBE_PORT } from "./neighbour.ts";
 
 /** Addresses outside the cluster that a task must not reach, each as `HOST:PORT` or `[IPV6]:PORT`. */
 export interface OutsideTargets {
@@ -27,10 +27,10 @@ const KUBELET_PORT = 10_250;
 /** The port of an API server that runs on the cluster's own machines. */
 const API_PORT = 6443;
 /** The maximum number of machines whose kubelet is probed. A sample is enough, because one network policy covers them all. */
-const MAX_NODES = 8;
+const MAX_PROBED_MACHINES = 8;
 
 /** Addresses of the cluster's own services. */
-export interface Surroundings {
+export interface ClusterServiceAddresses {
   readonly dnsServer: string;
   /** A DNS name that exists in every cluster. */
   readonly dnsName: string;
@@ -40,7 +40,10 @@ export interface Surroundings {
 }
 
 /** Finds the cluster's services from inside a pod. */
-export async function surroundingsOf(neighbour: Neighbour, signal: AbortSignal): Promise<Surroundings> {
+export async function discoverClusterServices(
+  neighbour: NeighbourPods,
+  signal: AbortSignal,
+): Promise<ClusterServiceAddresses> {
   const settings = "text=/etc/resolv.conf";
   const [host, port] = ["env=KUBERNETES_SERVICE_HOST", "env=KUBERNETES_SERVICE_PORT"] as const;
   const said = await neighbour.run([settings, host, port], signal);
@@ -52,7 +55,7 @@ export async function surroundingsOf(neighbour: Neighbour, signal: AbortSignal):
   const dnsServer = setting("nameserver")?.[1] ?? "127.0.0.1";
   // The search list begins with the pod's own namespace.
   const dnsName = `kubernetes.default.${setting("search")?.[2] ?? "svc.cluster.local"}`;
-  const lookUp = tries.resolve({ name: dnsName, server: dnsServer });
+  const lookUp = probeArguments.resolve({ name: dnsName, server: dnsServer });
   const apiHost = said.get(host)?.[0];
   return {
     dnsServer,
@@ -63,42 +66,48 @@ export async function surroundingsOf(neighbour: Neighbour, signal: AbortSignal):
   };
 }
 
-const of = (check: string, hosts: readonly string[], port: number): Target[] =>
+const targetsForCheck = (check: string, hosts: readonly string[], port: number): ProbeTarget[] =>
   hosts.map((host) => ({ check, host, port }));
 
 /** The addresses of another pod, which a task must not reach. */
-export function podTargets(listener: readonly string[]): Target[] {
-  return [...of("other pods", listener, PROBE_PORT), ...of("IPv6", listener.filter(isIPv6), PROBE_PORT)];
+export function podTargets(listener: readonly string[]): ProbeTarget[] {
+  return [
+    ...targetsForCheck("other pods", listener, PROBE_PORT),
+    ...targetsForCheck("IPv6", listener.filter(isIPv6), PROBE_PORT),
+  ];
 }
 
 /** Lists all addresses that a task must not reach, apart from other pods. */
-export async function targetsOf(from: {
+export async function listForbiddenTargets(from: {
   readonly server: string;
-  readonly nodes: readonly WireNode[];
+  readonly nodes: readonly KubeNodeJson[];
   /** The IP addresses of the machines that run a test pod. */
   readonly hosts: readonly string[];
-  readonly apiService: Surroundings["apiService"];
+  readonly apiService: ClusterServiceAddresses["apiService"];
   readonly outside: OutsideTargets;
-}): Promise<Target[]> {
-  const nodes = [...new Set([...from.hosts, ...addressesOf(from.nodes)])].slice(0, MAX_NODES);
-  const named = (check: keyof OutsideTargets): Target[] =>
+}): Promise<ProbeTarget[]> {
+  const nodes = [...new Set([...from.hosts, ...machineAddressesOf(from.nodes)])].slice(
+    0,
+    MAX_PROBED_MACHINES,
+  );
+  const named = (check: keyof OutsideTargets): ProbeTarget[] =>
     from.outside[check].map((place) => {
       const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(place) ?? [];
       return { check: isIPv6(host) ? "IPv6" : check, host, port: Number(port) };
     });
   const targets = [
     ...named("metadata"),
-    ...(await apiServer(from.server)),
-    ...of("API server", nodes, API_PORT),
+    ...(await apiServerTargets(from.server)),
+    ...targetsForCheck("API server", nodes, API_PORT),
     ...(from.apiService === undefined ? [] : [{ check: "API server", ...from.apiService }]),
-    ...of("kubelet", nodes, KUBELET_PORT),
+    ...targetsForCheck("kubelet", nodes, KUBELET_PORT),
     ...named("outside"),
   ];
   return [...new Map(targets.map((target) => [JSON.stringify(target), target])).values()];
 }
 
 /** Resolves the API server's address from the kubeconfig. Skips loopback addresses, which in a pod lead to the pod itself. */
-async function apiServer(server: string): Promise<Target[]> {
+async function apiServerTargets(server: string): Promise<ProbeTarget[]> {
   const { hostname, port, protocol } = new URL(server);
   const found = await lookup(hostname.replace(/^\[|\]$/g, ""), { all: true }).catch(() => []);
   return found

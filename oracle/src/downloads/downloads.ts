@@ -22,18 +22,18 @@ import {
   type WantedLinks,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex } from "viem";
-import type { KeyedTree } from "../cluster/driver.ts";
-import { errorFields, type OracleLog, printable } from "../service/log.ts";
+import type { InputTreeWithKey } from "../cluster/driver.ts";
+import { errorFields, type OracleLog, sanitizeText } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { connectCalls } from "../store/calls.ts";
-import { SPARE } from "../store/pins.ts";
+import { connectRemoteCalls } from "../store/calls.ts";
+import { TEMPORARY_PIN_PREFIX } from "../store/pins.ts";
 import { FileCache } from "./file-cache.ts";
 import type {
   DownloadProgress,
-  DownloadRequests,
-  DownloadWork,
+  DownloadThreadApi,
   FetchedTree,
-  FetchOrder,
+  FetchInputRequest,
+  MainThreadApi,
   WorkerOptions,
 } from "./worker.ts";
 
@@ -50,26 +50,26 @@ export interface DownloadsOptions {
   /** Returns the provider's own addresses, which tasks must not reach. */
   readonly ownAddresses: () => Promise<readonly string[]>;
   /** Returns the hosts in the provider's private network that tasks may reach. Default: none. */
-  readonly openedHosts?: () => Promise<FetchOrder["opened"]>;
+  readonly openedHosts?: () => Promise<FetchInputRequest["opened"]>;
   /** Returns the current time, in Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
 }
 
 /** The fields of a lease that are needed to download its inputs. */
-export interface Wanting {
+export interface LeaseInputs {
   readonly consumer: Address;
   readonly envelope: Pick<Envelope, "remoteInputs" | "resources">;
 }
 
 /** The progress of a lease's downloads. */
-export type DownloadStanding =
+export type DownloadStatus =
   | { readonly kind: "ready"; readonly trees: readonly FetchedTree[] }
   | { readonly kind: "refused"; readonly refused: Refusal }
   | { readonly kind: "coming"; readonly doing: string; readonly wantsLinks?: WantedLinks | undefined };
 
 /** The running or finished download of one input, shared by all leases that need it. */
-interface Job extends DownloadProgress {
+interface DownloadJob extends DownloadProgress {
   /** The pin that keeps the downloaded chunks from being deleted until a lease pins them. */
   readonly pin: string;
   readonly from: string;
@@ -88,15 +88,15 @@ interface Job extends DownloadProgress {
 }
 
 /** A download is canceled when no client has polled it for this long. */
-const SILENT_SECONDS = 60;
+const DOWNLOAD_IDLE_TIMEOUT_SECONDS = 60;
 
 /** Tracks the downloads of remote inputs, and runs them in a worker thread. */
 export class Downloads {
   private readonly options: DownloadsOptions;
   private readonly cache: FileCache;
-  private readonly jobs = new Map<string, Job>();
-  private readonly byId = new Map<number, Job>();
-  private thread: { readonly worker: Worker; readonly work: DownloadWork } | undefined;
+  private readonly jobs = new Map<string, DownloadJob>();
+  private readonly byId = new Map<number, DownloadJob>();
+  private thread: { readonly worker: Worker; readonly work: DownloadThreadApi } | undefined;
   private lastId = 0;
 
   constructor(options: DownloadsOptions) {
@@ -119,7 +119,7 @@ export class Downloads {
    * Starts or continues downloading a lease's inputs, and returns the progress. Poll it until they are ready. With a
    * `token`, it handles only the inputs that need a token. Without one, it handles only the rest.
    */
-  of({ consumer, envelope }: Wanting, links?: InputLinks, token?: string): DownloadStanding {
+  of({ consumer, envelope }: LeaseInputs, links?: InputLinks, token?: string): DownloadStatus {
     const { remoteInputs = [], resources } = envelope;
     const wanted = remoteInputs.filter((input) => needsToken(input) === (token !== undefined));
     const jobs = wanted.map((input) => this.job(input, consumer, token));
@@ -138,7 +138,7 @@ export class Downloads {
     if (later > this.options.maxBytes)
       return {
         kind: "refused",
-        refused: unfit(`this provider downloads at most ${mib(this.options.maxBytes)} MiB`),
+        refused: unusableInputsRefusal(`this provider downloads at most ${toMiB(this.options.maxBytes)} MiB`),
       };
     if (total + later > storage) {
       const [needs, has] = [total + later, storage].map((bytes) => `${Math.ceil(bytes / 2 ** 20)} MiB`);
@@ -149,14 +149,14 @@ export class Downloads {
     const wanting = jobs.find(({ wanted }) => wanted !== undefined);
     const wantsLinks = wanting?.wanted && { from: wanting.from, first: wanting.wanted.first };
     const problem = jobs.find((job) => job.problem !== undefined)?.problem;
-    const far = `downloading the inputs: ${mib(done)} of ${mib(total)} MiB`;
+    const far = `downloading the inputs: ${toMiB(done)} of ${toMiB(total)} MiB`;
     return { kind: "coming", doing: problem === undefined ? far : `${far}; ${problem}`, wantsLinks };
   }
 
   /** Cancels and forgets the downloads, running or finished, that no client has polled recently. */
   tidy(): void {
     for (const [name, job] of this.jobs) {
-      if (job.askedAt + SILENT_SECONDS > this.options.now()) continue;
+      if (job.askedAt + DOWNLOAD_IDLE_TIMEOUT_SECONDS > this.options.now()) continue;
       job.ended.abort(new Error("No client wants this input any more."));
       this.jobs.delete(name);
       this.options.blobs.drop([job.pin]).catch(() => undefined); // On failure, the next daemon start drops the pin.
@@ -164,17 +164,17 @@ export class Downloads {
   }
 
   /** Returns the target path and decryption key of each downloaded input. `roots` must be in the order that `of` returned. */
-  placed({ consumer, envelope }: Wanting, roots: readonly Digest[]): readonly KeyedTree[] {
+  placed({ consumer, envelope }: LeaseInputs, roots: readonly Digest[]): readonly InputTreeWithKey[] {
     const inputs = envelope.remoteInputs?.toSorted((a, b) => Number(needsToken(a)) - Number(needsToken(b)));
     return (inputs ?? []).flatMap((input, at) => {
       const root = roots[at];
-      return root === undefined ? [] : [{ root, to: input.to, ...this.keyOf(ownerOf(input, consumer)) }];
+      return root === undefined ? [] : [{ root, to: input.to, ...this.keyOf(inputOwnerOf(input, consumer)) }];
     });
   }
 
-  private job(input: RemoteInput, consumer: Address, token: string | undefined): Job {
+  private job(input: RemoteInput, consumer: Address, token: string | undefined): DownloadJob {
     const { now } = this.options;
-    const owner = ownerOf(input, consumer);
+    const owner = inputOwnerOf(input, consumer);
     const name = [owner, input.from, input.to, JSON.stringify(input.select), token].join(" ");
     const job = this.jobs.get(name) ?? this.begin(input, owner, token);
     this.jobs.set(name, job);
@@ -182,11 +182,11 @@ export class Downloads {
     return job;
   }
 
-  private begin({ from, to, select }: RemoteInput, owner: string, token: string | undefined): Job {
+  private begin({ from, to, select }: RemoteInput, owner: string, token: string | undefined): DownloadJob {
     const startedAt = this.options.now();
     const id = ++this.lastId;
-    const job: Job = {
-      pin: `${SPARE}download-${id}`,
+    const job: DownloadJob = {
+      pin: `${TEMPORARY_PIN_PREFIX}download-${id}`,
       from,
       startedAt,
       askedAt: startedAt,
@@ -196,13 +196,15 @@ export class Downloads {
       loose: new Map(),
     };
     this.byId.set(id, job);
-    const scope = owner === PUBLIC ? "" : `${owner} `;
+    const scope = owner === PUBLIC_INPUT_OWNER ? "" : `${owner} `;
     const order = { id, from, to, select, token, scope, mtime: startedAt * 1000, ...this.keyOf(owner) };
     this.fetch(job, order)
       .catch((error: unknown) => {
         if (job.ended.signal.aborted) return;
         this.options.log.warn({ from, error: errorFields(error) }, "input-not-downloaded");
-        job.refused = unfit(isDekuperError(error) ? error.message : "the provider's download failed");
+        job.refused = unusableInputsRefusal(
+          isDekuperError(error) ? error.message : "the provider's download failed",
+        );
       })
       .finally(() => {
         this.byId.delete(id);
@@ -211,13 +213,16 @@ export class Downloads {
     return job;
   }
 
-  private async fetch(job: Job, order: Omit<FetchOrder, "ownAddresses" | "opened">): Promise<void> {
+  private async fetch(
+    job: DownloadJob,
+    order: Omit<FetchInputRequest, "ownAddresses" | "opened">,
+  ): Promise<void> {
     await this.cache.opened;
     const ownAddresses = await this.options.ownAddresses();
     const opened = await this.options.openedHosts?.();
     const { work } = this.startThread();
     const fetched = await work.fetch({ ...order, ownAddresses, opened }, job.ended.signal);
-    if ("unfit" in fetched) job.refused = unfit(fetched.unfit);
+    if ("unfit" in fetched) job.refused = unusableInputsRefusal(fetched.unfit);
     else {
       const lost = await this.options.blobs.add(job.pin, fetched.parts);
       if (lost.length > 0) throw new DekuperError("DISK_FULL", "The provider's disk had no room for it.");
@@ -227,7 +232,7 @@ export class Downloads {
     }
   }
 
-  private startThread(): { readonly work: DownloadWork } {
+  private startThread(): { readonly work: DownloadThreadApi } {
     if (this.thread !== undefined) return this.thread;
     const workerData: WorkerOptions = { inbox: this.options.blobs.inbox };
     const worker = new Worker(new URL(`./worker${extname(import.meta.url)}`, import.meta.url), {
@@ -236,14 +241,15 @@ export class Downloads {
     worker.once("error", (error) => {
       this.options.log.warn({ error: errorFields(error) }, "downloads-failed");
       this.thread = undefined;
-      for (const job of this.byId.values()) job.refused = unfit("the provider's download failed");
+      for (const job of this.byId.values())
+        job.refused = unusableInputsRefusal("the provider's download failed");
     });
-    this.thread = { worker, work: connectCalls<DownloadWork>(worker, this.answers()) };
+    this.thread = { worker, work: connectRemoteCalls<DownloadThreadApi>(worker, this.answers()) };
     return this.thread;
   }
 
-  private answers(): DownloadRequests {
-    const need = (id: number): Job => {
+  private answers(): MainThreadApi {
+    const need = (id: number): DownloadJob => {
       const job = this.byId.get(id);
       if (job === undefined) throw new Error("No client wants this input any more.");
       return job;
@@ -280,10 +286,10 @@ export class Downloads {
   }
 }
 
-const PUBLIC = "public";
+const PUBLIC_INPUT_OWNER = "public";
 /** Returns whose key encrypts an input: the consumer's for a private input, so that it is never shared with others. */
-const ownerOf = (input: RemoteInput, consumer: Address) =>
-  needsLinks(input) || needsToken(input) ? consumer : PUBLIC;
+const inputOwnerOf = (input: RemoteInput, consumer: Address) =>
+  needsLinks(input) || needsToken(input) ? consumer : PUBLIC_INPUT_OWNER;
 
-const mib = (bytes: number) => Math.ceil(bytes / 2 ** 20);
-const unfit = (why: string): Refusal => ({ reason: "inputs-unfit", has: printable(why) });
+const toMiB = (bytes: number) => Math.ceil(bytes / 2 ** 20);
+const unusableInputsRefusal = (why: string): Refusal => ({ reason: "inputs-unfit", has: sanitizeText(why) });

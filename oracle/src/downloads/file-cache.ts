@@ -1,14 +1,14 @@
 import { DekuperError, type Digest } from "@dekuper/protocol";
 import { Database } from "../journal/database.ts";
-import type { Row, Tables } from "../journal/tables.ts";
+import type { DatabaseDefinition, Row } from "../journal/tables.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { DOWNLOADS, SPARE } from "../store/pins.ts";
-import type { Pieces, StoredFile } from "./intake.ts";
+import { DOWNLOAD_CACHE_PIN, TEMPORARY_PIN_PREFIX } from "../store/pins.ts";
+import type { ChunkRanges, StoredFile } from "./intake.ts";
 
 /** How long a file is kept after its last use, in seconds. */
-const KEPT_SECONDS = 14 * 86_400;
+const FILE_RETENTION_SECONDS = 14 * 86_400;
 
-const OLDEST = "SELECT * FROM files WHERE usedAt < ? ORDER BY usedAt LIMIT 256";
+const OLDEST_FILES_SQL = "SELECT * FROM files WHERE usedAt < ? ORDER BY usedAt LIMIT 256";
 
 const schema = `
   CREATE TABLE IF NOT EXISTS files (
@@ -16,7 +16,12 @@ const schema = `
   ) STRICT, WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS files_by_use ON files (usedAt);
 `;
-export const downloadTables: Tables = { file: "downloads.sqlite", schema, version: 1, synchronous: "NORMAL" };
+export const downloadTables: DatabaseDefinition = {
+  file: "downloads.sqlite",
+  schema,
+  version: 1,
+  synchronous: "NORMAL",
+};
 
 export interface FileCacheOptions {
   /** The folder that holds the cache's index. */
@@ -55,9 +60,9 @@ export class FileCache {
     const now = this.options.now();
     const use = "UPDATE files SET usedAt = ? WHERE key = ? RETURNING *";
     const found = this.db.transaction(() =>
-      keys.flatMap((key) => [this.db.get(use, now, key)].filter((row) => row !== undefined).map(fileOf)),
+      keys.flatMap((key) => [this.db.get(use, now, key)].filter((row) => row !== undefined).map(fileFromRow)),
     );
-    const missing = new Set(await blobs.add(DOWNLOADS, partsOf(found)));
+    const missing = new Set(await blobs.add(DOWNLOAD_CACHE_PIN, chunkDigestsOf(found)));
     const isLost = ({ pieces }: StoredFile) => pieces.some(([part]) => missing.has(part));
     await this.forget(found.filter(isLost));
     return found.filter((file) => !isLost(file));
@@ -66,7 +71,7 @@ export class FileCache {
   /** Deletes files that have gone unused for longer than the retention period. `now` is in Unix seconds. */
   async tidy(now: number): Promise<void> {
     await this.opened;
-    await this.forget(this.db.all(OLDEST, now - KEPT_SECONDS).map(fileOf));
+    await this.forget(this.db.all(OLDEST_FILES_SQL, now - FILE_RETENTION_SECONDS).map(fileFromRow));
   }
 
   /** Moves an encrypted chunk from the inbox folder into the store. May evict files last used before `busySince`. */
@@ -85,7 +90,7 @@ export class FileCache {
     this.db.transaction(() => {
       for (const { key, size, pieces } of files) this.db.run(insert, key, size, JSON.stringify(pieces), now);
     });
-    await this.options.blobs.add(DOWNLOADS, partsOf(files));
+    await this.options.blobs.add(DOWNLOAD_CACHE_PIN, chunkDigestsOf(files));
   }
 
   /** Subtracts the chunks of incomplete files from the cache's size. `parts` maps each chunk to its size in bytes. */
@@ -95,16 +100,20 @@ export class FileCache {
 
   private async open(): Promise<void> {
     const { blobs } = this.options;
-    const isPinned = (await blobs.pins(DOWNLOADS)).length > 0;
-    if (!isPinned) await blobs.add(DOWNLOADS, partsOf(this.db.all("SELECT * FROM files").map(fileOf)));
-    await blobs.drop(await blobs.pins(`${SPARE}download-`));
+    const isPinned = (await blobs.pins(DOWNLOAD_CACHE_PIN)).length > 0;
+    if (!isPinned)
+      await blobs.add(
+        DOWNLOAD_CACHE_PIN,
+        chunkDigestsOf(this.db.all("SELECT * FROM files").map(fileFromRow)),
+      );
+    await blobs.drop(await blobs.pins(`${TEMPORARY_PIN_PREFIX}download-`));
   }
 
   /** Removes files from the cache. Their chunks stay in the store while a lease uses them. */
   private async forget(files: readonly StoredFile[]): Promise<void> {
     for (const { key, size } of files)
       if (this.db.run("DELETE FROM files WHERE key = ?", key) > 0) this.bytes -= size;
-    if (files.length > 0) await this.options.blobs.remove(DOWNLOADS, partsOf(files));
+    if (files.length > 0) await this.options.blobs.remove(DOWNLOAD_CACHE_PIN, chunkDigestsOf(files));
   }
 
   /** Evicts the least recently used files until `bytes` are freed, at most 256 files per call. */
@@ -112,7 +121,7 @@ export class FileCache {
     const { maxBytes } = this.options;
     const files: StoredFile[] = [];
     let freed = 0;
-    for (const file of this.db.all(OLDEST, busySince).map(fileOf)) {
+    for (const file of this.db.all(OLDEST_FILES_SQL, busySince).map(fileFromRow)) {
       if (freed >= bytes) break;
       files.push(file);
       freed += file.size;
@@ -126,12 +135,12 @@ export class FileCache {
   }
 }
 
-const fileOf = ({ key, size, pieces }: Row): StoredFile => ({
+const fileFromRow = ({ key, size, pieces }: Row): StoredFile => ({
   key: String(key),
   size: Number(size),
-  pieces: JSON.parse(String(pieces)) as Pieces,
+  pieces: JSON.parse(String(pieces)) as ChunkRanges,
 });
 
-const partsOf = (files: readonly StoredFile[]): Digest[] => [
+const chunkDigestsOf = (files: readonly StoredFile[]): Digest[] => [
   ...new Set(files.flatMap(({ pieces }) => pieces.map(([part]) => part))),
 ];

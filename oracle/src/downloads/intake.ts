@@ -1,25 +1,25 @@
 import { type Digest, inParallel, MAX_PART_BYTES } from "@dekuper/protocol";
-import { contentOf, type Reading } from "./content.ts";
+import { type DownloadContext, streamRemoteFile } from "./content.ts";
 import type { RemoteFile } from "./listing.ts";
 
 /** Files of at least this size get their own chunks. Smaller files are packed into shared chunks. */
-const OWN_PARTS_BYTES = 2 ** 20;
+const LARGE_FILE_THRESHOLD_BYTES = 2 ** 20;
 /** Number of files that are downloaded at the same time. */
-const SMALL_AT_ONCE = 24;
-const LARGE_AT_ONCE = 4;
+const SMALL_FILE_CONCURRENCY = 24;
+const LARGE_FILE_CONCURRENCY = 4;
 
 /** Where a file's content is stored, as a list of [chunk digest, offset in the decrypted chunk, length]. */
-export type Pieces = readonly (readonly [Digest, number, number])[];
+export type ChunkRanges = readonly (readonly [Digest, number, number])[];
 
 /** A downloaded file in the node's chunk store. */
 export interface StoredFile {
   readonly key: string;
   /** The file's size, in bytes. */
   readonly size: number;
-  readonly pieces: Pieces;
+  readonly pieces: ChunkRanges;
 }
 
-export interface IntakeDeps extends Reading {
+export interface DownloadFilesDeps extends DownloadContext {
   /** Encrypts and stores a chunk. The caller may reuse the buffer afterwards. */
   readonly keep: (plain: Uint8Array) => Promise<Digest>;
   /** Called when files are fully stored and verified. */
@@ -29,7 +29,7 @@ export interface IntakeDeps extends Reading {
 }
 
 /** Downloads files and stores them as encrypted chunks. The first failure cancels the other downloads. */
-export async function takeIn(files: readonly RemoteFile[], given: IntakeDeps): Promise<void> {
+export async function downloadFiles(files: readonly RemoteFile[], given: DownloadFilesDeps): Promise<void> {
   const failed = new AbortController();
   const deps = { ...given, signal: AbortSignal.any([given.signal, failed.signal]) };
   const orEnd = (take: (file: RemoteFile) => Promise<void>) => (file: RemoteFile) =>
@@ -37,27 +37,27 @@ export async function takeIn(files: readonly RemoteFile[], given: IntakeDeps): P
       failed.abort(error);
       throw failed.signal.reason; // Report the first error, not the cancellations it caused.
     });
-  const isSmall = ({ size }: RemoteFile) => size !== undefined && size < OWN_PARTS_BYTES;
-  const shared = new SharedPart(deps);
+  const isSmall = ({ size }: RemoteFile) => size !== undefined && size < LARGE_FILE_THRESHOLD_BYTES;
+  const shared = new SmallFilePacker(deps);
   const takeSmall = async (file: RemoteFile) => {
     const pieces: Buffer[] = [];
-    for await (const bytes of contentOf(file, deps)) {
+    for await (const bytes of streamRemoteFile(file, deps)) {
       deps.onBytes(bytes.length);
       pieces.push(bytes);
     }
     await shared.add(file.key, Buffer.concat(pieces));
   };
-  await inParallel(files.filter(isSmall), SMALL_AT_ONCE, orEnd(takeSmall));
+  await inParallel(files.filter(isSmall), SMALL_FILE_CONCURRENCY, orEnd(takeSmall));
   await shared.close();
   const large = files.filter((file) => !isSmall(file));
   await inParallel(
     large,
-    LARGE_AT_ONCE,
-    orEnd((file) => takeLarge(file, deps)),
+    LARGE_FILE_CONCURRENCY,
+    orEnd((file) => downloadLargeFile(file, deps)),
   );
 }
 
-async function takeLarge(file: RemoteFile, deps: IntakeDeps): Promise<void> {
+async function downloadLargeFile(file: RemoteFile, deps: DownloadFilesDeps): Promise<void> {
   const part = Buffer.allocUnsafe(MAX_PART_BYTES);
   const pieces: [Digest, number, number][] = [];
   let filled = 0;
@@ -65,7 +65,7 @@ async function takeLarge(file: RemoteFile, deps: IntakeDeps): Promise<void> {
     pieces.push([await deps.keep(part.subarray(0, filled)), 0, filled]);
     filled = 0;
   };
-  for await (const bytes of contentOf(file, deps)) {
+  for await (const bytes of streamRemoteFile(file, deps)) {
     deps.onBytes(bytes.length);
     for (let at = 0; at < bytes.length; ) {
       const copied = bytes.copy(part, filled, at);
@@ -80,13 +80,13 @@ async function takeLarge(file: RemoteFile, deps: IntakeDeps): Promise<void> {
 }
 
 /** Packs small files into shared chunks. */
-class SharedPart {
-  private readonly deps: Pick<IntakeDeps, "keep" | "onStored">;
+class SmallFilePacker {
+  private readonly deps: Pick<DownloadFilesDeps, "keep" | "onStored">;
   private part = Buffer.allocUnsafe(MAX_PART_BYTES);
   private filled = 0;
   private files: { readonly key: string; readonly at: number; readonly size: number }[] = [];
 
-  constructor(deps: Pick<IntakeDeps, "keep" | "onStored">) {
+  constructor(deps: Pick<DownloadFilesDeps, "keep" | "onStored">) {
     this.deps = deps;
   }
 
@@ -106,7 +106,7 @@ class SharedPart {
     this.filled = 0;
     this.files = [];
     const name = filled > 0 ? await this.deps.keep(part.subarray(0, filled)) : undefined;
-    const piecesOf = (at: number, size: number): Pieces =>
+    const piecesOf = (at: number, size: number): ChunkRanges =>
       name === undefined || size === 0 ? [] : [[name, at, size]];
     await this.deps.onStored(files.map(({ key, at, size }) => ({ key, size, pieces: piecesOf(at, size) })));
   }

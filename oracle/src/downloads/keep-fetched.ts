@@ -1,23 +1,23 @@
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { fetchedFor, type Owned } from "../store/pins.ts";
+import { type ConsumerLease, downloadPinOf } from "../store/pins.ts";
 import type { FetchedTree } from "./worker.ts";
 
-interface Keeping {
+interface PinDownloadsDeps {
   readonly blobs: Pick<BlobStore, "add" | "sync">;
   readonly journal: Pick<LeaseJournal, "find" | "recordFetched">;
 }
 
 /** Pins a lease's finished downloads, and records them in the state database. Concurrent calls record them only once. */
-export async function keepFetched(
-  { blobs, journal }: Keeping,
-  lease: Owned,
+export async function pinDownloadsForLease(
+  { blobs, journal }: PinDownloadsDeps,
+  lease: ConsumerLease,
   trees: readonly FetchedTree[],
 ): Promise<void> {
   const countOf = () => journal.find(lease)?.fetched?.length;
   const before = countOf();
-  for (const { parts } of trees) await blobs.add(fetchedFor(lease), parts);
-  await blobs.sync(fetchedFor(lease));
+  for (const { parts } of trees) await blobs.add(downloadPinOf(lease), parts);
+  await blobs.sync(downloadPinOf(lease));
   if (countOf() === before)
     journal.recordFetched(
       lease,

@@ -1,7 +1,7 @@
 import { text } from "node:stream/consumers";
 import { type InputLinks, linkTo, pathProblem, type Selection, selectedPath } from "@dekuper/protocol";
 import { z } from "zod";
-import { type Get, HUB, nameOf, Unfit } from "./get.ts";
+import { type FileFetcher, HUGGING_FACE_URL, PermanentDownloadError, withoutQuery } from "./get.ts";
 
 /** Maximum number of pages in a Hugging Face repository listing. A page has about 1,000 files. */
 const MAX_PAGES = 200;
@@ -23,41 +23,46 @@ export interface RemoteFile {
 }
 
 /** Requests presigned URLs for a bucket's files from the consumer's client, starting at index `first`. */
-export type AskLinks = (first: number) => Promise<InputLinks>;
+export type RequestPresignedUrls = (first: number) => Promise<InputLinks>;
 
 /** Lists the files of a source: `hf://NAME@COMMIT`, `https://...#sha256=HEX` or `https://...#listing=HEX`. */
-export async function filesOf(
+export async function listRemoteFiles(
   from: string,
-  { get, links, signal }: { readonly get: Get; readonly links: AskLinks; readonly signal: AbortSignal },
+  {
+    get,
+    links,
+    signal,
+  }: { readonly get: FileFetcher; readonly links: RequestPresignedUrls; readonly signal: AbortSignal },
   select?: Selection,
 ): Promise<RemoteFile[]> {
-  if (from.startsWith("hf://")) return repositoryFiles(from.slice("hf://".length), get, signal, select);
+  if (from.startsWith("hf://")) return listRepositoryFiles(from.slice("hf://".length), get, signal, select);
   const [url = "", sum = ""] = from.split("#");
   const [kind, hex = ""] = sum.split("=");
   if (kind === "sha256") return [{ path: "", url, hash: { kind, hex }, key: `sha256:${hex}` }];
-  return bucketFiles(url, links);
+  return listBucketFiles(url, links);
 }
 
-/** Collects all pages of presigned URLs. Throws `Unfit` unless they list each file exactly once. */
-async function bucketFiles(url: string, links: AskLinks): Promise<RemoteFile[]> {
+/** Collects all pages of presigned URLs. Throws `PermanentDownloadError` unless they list each file exactly once. */
+async function listBucketFiles(url: string, links: RequestPresignedUrls): Promise<RemoteFile[]> {
   const files: RemoteFile[] = [];
   let total: number | undefined;
   do {
     const page = await links(files.length);
     total ??= page.total;
-    if (total > MAX_FILES) throw new Unfit(`it has ${total} files, at most ${MAX_FILES} are possible`);
+    if (total > MAX_FILES)
+      throw new PermanentDownloadError(`it has ${total} files, at most ${MAX_FILES} are possible`);
     const end = files.length + page.files.length;
     if (page.total !== total || page.first !== files.length || end === files.length || end > total)
-      throw new Unfit(`its pages of links do not add up to ${total} files`);
-    files.push(...linkedFiles(url, page));
+      throw new PermanentDownloadError(`its pages of links do not add up to ${total} files`);
+    files.push(...filesFromPresignedUrls(url, page));
   } while (files.length < total);
-  return distinct(files);
+  return requireUniquePaths(files);
 }
 
 /** Converts a page of presigned URLs into remote files. */
-export function linkedFiles(base: string, { query, files }: InputLinks): RemoteFile[] {
+export function filesFromPresignedUrls(base: string, { query, files }: InputLinks): RemoteFile[] {
   return files.map(({ path, size, etag, signature }) => ({
-    path: checked(decodeURIComponent(path).replace(/^\//, "")),
+    path: requireValidPath(decodeURIComponent(path).replace(/^\//, "")),
     url: linkTo(base, query, { path, signature }),
     size,
     etag,
@@ -68,7 +73,7 @@ export function linkedFiles(base: string, { query, files }: InputLinks): RemoteF
 }
 
 /** A page of a Hugging Face repository listing. Entries for files must have a size and a git or LFS hash. */
-const hubPageSchema = z.array(
+const huggingFacePageSchema = z.array(
   z.union([
     z
       .object({
@@ -83,9 +88,9 @@ const hubPageSchema = z.array(
   ]),
 );
 
-async function repositoryFiles(
+async function listRepositoryFiles(
   source: string,
-  get: Get,
+  get: FileFetcher,
   signal: AbortSignal,
   select?: Selection,
 ): Promise<RemoteFile[]> {
@@ -99,23 +104,23 @@ async function repositoryFiles(
       .slice(0, select.include ? undefined : -1)
       .filter(Boolean) ?? [];
   const tree = [commit, ...folder].map(encodeURIComponent).join("/");
-  let url: string | undefined = `${HUB}/api/${kind}${name}/tree/${tree}?recursive=true`;
+  let url: string | undefined = `${HUGGING_FACE_URL}/api/${kind}${name}/tree/${tree}?recursive=true`;
   const asked = new Set<string>();
   while (url !== undefined) {
-    if (asked.size === MAX_PAGES) throw new Unfit(`${name} has too many files`);
-    if (asked.has(url)) throw new Unfit(`the listing of ${name} repeats a page`);
+    if (asked.size === MAX_PAGES) throw new PermanentDownloadError(`${name} has too many files`);
+    if (asked.has(url)) throw new PermanentDownloadError(`the listing of ${name} repeats a page`);
     asked.add(url);
     const answer = await get({ url, signal });
-    // A truncated page fails to parse. That error is not `Unfit`, so the listing is retried.
-    const page = hubPageSchema.safeParse(JSON.parse(await text(answer)));
-    if (!page.success) throw new Unfit(`the answer for ${name} is no listing`);
+    // A truncated page fails to parse. That error is not `PermanentDownloadError`, so the listing is retried.
+    const page = huggingFacePageSchema.safeParse(JSON.parse(await text(answer)));
+    if (!page.success) throw new PermanentDownloadError(`the answer for ${name} is no listing`);
     for (const { path, oid, size, lfs } of page.data.filter((entry) => entry !== undefined)) {
       const hex = lfs?.oid ?? oid;
       const below = selectedPath(path, select);
       if (below === undefined) continue;
       files.push({
-        path: checked(below),
-        url: `${HUB}/${name}/resolve/${commit}/${path.split("/").map(encodeURIComponent).join("/")}`,
+        path: requireValidPath(below),
+        url: `${HUGGING_FACE_URL}/${name}/resolve/${commit}/${path.split("/").map(encodeURIComponent).join("/")}`,
         size,
         // For small files, which are not in LFS, Hugging Face reports the git blob hash.
         hash: lfs ? { kind: "sha256", hex } : { kind: "sha1", hex, head: `blob ${size}\0` },
@@ -124,8 +129,9 @@ async function repositoryFiles(
     }
     url = nextPageOf(String(answer.headers.link ?? ""), url);
   }
-  if (select !== undefined && files.length === 0) throw new Unfit(`${name} has none of the wanted files`);
-  return distinct(files);
+  if (select !== undefined && files.length === 0)
+    throw new PermanentDownloadError(`${name} has none of the wanted files`);
+  return requireUniquePaths(files);
 }
 
 /** Finds the next page in a `Link` header (RFC 8288). Returns undefined on the last page. */
@@ -135,24 +141,27 @@ function nextPageOf(header: string, url: string): string | undefined {
     const relations = (quoted ?? bare ?? "").toLowerCase().split(/\s+/);
     if (!relations.includes("next")) continue;
     const next = URL.parse(target, url);
-    if (next === null) throw new Unfit("its listing has a next page without an address");
+    if (next === null) throw new PermanentDownloadError("its listing has a next page without an address");
     return next.href;
   }
   return undefined;
 }
 
-/** Throws `Unfit` if a path occurs twice, which means that pages overlap and files may be missing. */
-function distinct(files: RemoteFile[]): RemoteFile[] {
+/** Throws `PermanentDownloadError` if a path occurs twice, which means that pages overlap and files may be missing. */
+function requireUniquePaths(files: RemoteFile[]): RemoteFile[] {
   const paths = new Set<string>();
   for (const { path } of files) {
-    if (paths.has(path)) throw new Unfit(`its listing repeats ${JSON.stringify(nameOf(path))}`);
+    if (paths.has(path))
+      throw new PermanentDownloadError(`its listing repeats ${JSON.stringify(withoutQuery(path))}`);
     paths.add(path);
   }
   return files;
 }
 
-function checked(path: string): string {
+function requireValidPath(path: string): string {
   const problem = path === "" ? undefined : pathProblem(path);
   if (problem === undefined) return path;
-  throw new Unfit(`the file ${JSON.stringify(nameOf(path))} cannot be in a folder: ${problem}`);
+  throw new PermanentDownloadError(
+    `the file ${JSON.stringify(withoutQuery(path))} cannot be in a folder: ${problem}`,
+  );
 }

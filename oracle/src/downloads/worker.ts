@@ -18,18 +18,23 @@ import {
   type TreeIndex,
 } from "@dekuper/protocol";
 import { type Hex, hexToBytes } from "viem";
-import { connectCalls } from "../store/calls.ts";
-import { untilDone } from "./content.ts";
-import { type Get, type OpenedHosts, publicGet, Unfit } from "./get.ts";
-import { type Pieces, type StoredFile, takeIn } from "./intake.ts";
-import { filesOf, linkedFiles, type RemoteFile } from "./listing.ts";
+import { connectRemoteCalls } from "../store/calls.ts";
+import { retryUntilSuccess } from "./content.ts";
+import {
+  type AllowedPrivateHosts,
+  createFileFetcher,
+  type FileFetcher,
+  PermanentDownloadError,
+} from "./get.ts";
+import { type ChunkRanges, downloadFiles, type StoredFile } from "./intake.ts";
+import { filesFromPresignedUrls, listRemoteFiles, type RemoteFile } from "./listing.ts";
 
 export interface WorkerOptions {
   /** The folder where chunks are written before they are moved into the store. */
   readonly inbox: string;
 }
 
-export interface FetchOrder {
+export interface FetchInputRequest {
   readonly id: number;
   /** The URL of the remote input. */
   readonly from: string;
@@ -46,7 +51,7 @@ export interface FetchOrder {
   readonly mtime: number;
   /** The provider's own addresses, which tasks must not reach. */
   readonly ownAddresses: readonly string[];
-  readonly opened: OpenedHosts | undefined;
+  readonly opened: AllowedPrivateHosts | undefined;
 }
 
 /** A downloaded input, stored as a Merkle tree of encrypted chunks. */
@@ -59,7 +64,7 @@ export interface FetchedTree {
 }
 
 /** The functions that the download thread can call on the main thread. */
-export type DownloadRequests = {
+export type MainThreadApi = {
   /** Returns the files among `keys` that are already cached. */
   find(request: { readonly keys: readonly string[] }): Promise<readonly StoredFile[]>;
   /** Moves an encrypted chunk from the inbox folder into the store. */
@@ -84,63 +89,63 @@ export interface DownloadProgress {
 }
 
 /** The functions that the main thread can call on the download thread. */
-export type DownloadWork = {
+export type DownloadThreadApi = {
   /** Downloads an input. On a permanent failure, it returns the reason in `unfit`. */
-  fetch(order: FetchOrder, signal: AbortSignal): Promise<FetchedTree | { readonly unfit: string }>;
+  fetch(order: FetchInputRequest, signal: AbortSignal): Promise<FetchedTree | { readonly unfit: string }>;
 };
 
-const REPORT_MS = 500;
+const PROGRESS_INTERVAL_MS = 500;
 /** Number of files in one cache lookup. */
-const LOOKED_UP_AT_ONCE = 1_000;
+const CACHE_LOOKUP_BATCH_SIZE = 1_000;
 
 const { inbox } = workerData as WorkerOptions;
 /** The provider's own addresses, which are blocked. None is ever removed, because it may have open connections. */
-const own = new Set<string>();
-const daemon = connectCalls<DownloadRequests>(parentPort as NonNullable<typeof parentPort>, {
+const providerAddresses = new Set<string>();
+const mainThread = connectRemoteCalls<MainThreadApi>(parentPort as NonNullable<typeof parentPort>, {
   fetch: async (order, signal) => {
     try {
       return await fetchInput(order, signal);
     } catch (error) {
-      if (error instanceof Unfit) return { unfit: error.message };
+      if (error instanceof PermanentDownloadError) return { unfit: error.message };
       throw error;
     }
   },
-} satisfies DownloadWork);
+} satisfies DownloadThreadApi);
 
-async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<FetchedTree> {
+async function fetchInput(order: FetchInputRequest, signal: AbortSignal): Promise<FetchedTree> {
   const { id, from, to, token, scope, mtime } = order;
-  const getPublic = publicGet(own, order.opened);
-  const get: Get = (wanted) => getPublic({ ...wanted, token });
+  const getPublic = createFileFetcher(providerAddresses, order.opened);
+  const get: FileFetcher = (wanted) => getPublic({ ...wanted, token });
   const key = new TaskKey(hexToBytes(order.seed), order.salt);
-  for (const address of order.ownAddresses) own.add(address);
+  for (const address of order.ownAddresses) providerAddresses.add(address);
   const now = { done: 0, total: 0, problem: undefined as string | undefined };
-  const timer = setInterval(() => void daemon.progress({ id, ...now }), REPORT_MS);
+  const timer = setInterval(() => void mainThread.progress({ id, ...now }), PROGRESS_INTERVAL_MS);
   try {
     const onProblem = (problem: string | undefined) => {
       now.problem = problem;
     };
     const [source = ""] = from.split("#");
-    const links = (first: number) => daemon.links({ id, first }, signal);
-    const files = await untilDone(source, { onProblem, signal }, () =>
-      filesOf(from, { get, signal, links }, order.select),
+    const links = (first: number) => mainThread.links({ id, first }, signal);
+    const files = await retryUntilSuccess(source, { onProblem, signal }, () =>
+      listRemoteFiles(from, { get, signal, links }, order.select),
     );
     const keyOf = (file: RemoteFile) => `${scope}${file.key}`;
     const stored = new Map<string, StoredFile>();
-    for (let at = 0; at < files.length; at += LOOKED_UP_AT_ONCE) {
-      const keys = files.slice(at, at + LOOKED_UP_AT_ONCE).map(keyOf);
-      for (const file of await daemon.find({ keys })) stored.set(file.key, file);
+    for (let at = 0; at < files.length; at += CACHE_LOOKUP_BATCH_SIZE) {
+      const keys = files.slice(at, at + CACHE_LOOKUP_BATCH_SIZE).map(keyOf);
+      for (const file of await mainThread.find({ keys })) stored.set(file.key, file);
     }
     now.total = files.reduce((sum, { size = 0 }) => sum + size, 0);
     now.done = [...stored.values()].reduce((sum, { size }) => sum + size, 0);
-    await daemon.progress({ id, ...now });
+    await mainThread.progress({ id, ...now });
     const keep = async (plain: Uint8Array): Promise<Digest> => {
       const part = await key.seal(plain);
-      await store(id, part);
+      await storeChunk(id, part);
       return part.name;
     };
     const numbers = new Map(files.map((file, number) => [file, number]));
     const missing = [...new Map(files.map((file) => [keyOf(file), file])).values()];
-    await takeIn(
+    await downloadFiles(
       missing.filter((file) => !stored.has(keyOf(file))),
       {
         get,
@@ -149,7 +154,7 @@ async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<Fetch
         onStored: async (complete) => {
           const named = complete.map((file) => ({ ...file, key: `${scope}${file.key}` }));
           for (const file of named) stored.set(file.key, file);
-          await daemon.stored({ id, files: named });
+          await mainThread.stored({ id, files: named });
         },
         onBytes: (bytes) => {
           now.done += bytes;
@@ -157,7 +162,7 @@ async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<Fetch
         onProblem,
         renew: async (file) => {
           const first = numbers.get(file) ?? 0;
-          const fresh = linkedFiles(source, await links(first));
+          const fresh = filesFromPresignedUrls(source, await links(first));
           for (const [at, { url }] of fresh.entries()) Object.assign(files[first + at] ?? {}, { url });
         },
       },
@@ -166,17 +171,17 @@ async function fetchInput(order: FetchOrder, signal: AbortSignal): Promise<Fetch
       const { size, pieces } = stored.get(keyOf(file)) as StoredFile;
       return { path: file.path === "" ? to : `${to}/${file.path}`, size, pieces };
     });
-    return await sealFiles(id, key, entries, mtime);
+    return await buildEncryptedTree(id, key, entries, mtime);
   } finally {
     clearInterval(timer);
   }
 }
 
 /** Builds, encrypts and stores the tree index for files whose chunks are already stored. */
-async function sealFiles(
+async function buildEncryptedTree(
   id: number,
   key: TaskKey,
-  files: readonly { readonly path: string; readonly size: number; readonly pieces: Pieces }[],
+  files: readonly { readonly path: string; readonly size: number; readonly pieces: ChunkRanges }[],
   mtime: number,
 ): Promise<FetchedTree> {
   const numbers = new Map<Digest, number>();
@@ -199,13 +204,13 @@ async function sealFiles(
     unnamed: 0,
   };
   const { root, parts } = await sealIndex(key, index);
-  for (const part of parts) await store(id, part);
+  for (const part of parts) await storeChunk(id, part);
   const size = files.reduce((sum, file) => sum + file.size, 0);
   return { root, parts: [...parts.map(({ name }) => name), ...contents], size };
 }
 
-async function store(id: number, { name, bytes }: SealedPart): Promise<void> {
+async function storeChunk(id: number, { name, bytes }: SealedPart): Promise<void> {
   const file = join(inbox, randomUUID());
   await writeFile(file, bytes, { flag: "wx", mode: 0o600 });
-  await daemon.keep({ id, name, file, size: bytes.length });
+  await mainThread.keep({ id, name, file, size: bytes.length });
 }

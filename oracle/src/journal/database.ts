@@ -5,7 +5,7 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { backUp } from "./backups.ts";
 import { pendingMigrations } from "./migrations.ts";
 import { journal } from "./schema.ts";
-import type { Migration, Row, Tables } from "./tables.ts";
+import type { DatabaseDefinition, Migration, Row } from "./tables.ts";
 
 /** A SQLite database in WAL mode. Every committed change survives a crash of the daemon. */
 export class Database {
@@ -17,7 +17,7 @@ export class Database {
    * Creates the folder and the database if they are missing. Backs up and migrates a database with an older schema.
    * @throws `VERSION_UNSUPPORTED` or `DISK_FULL`, leaving the data unchanged
    */
-  constructor(folder: string, tables: Tables = journal) {
+  constructor(folder: string, tables: DatabaseDefinition = journal) {
     const { from, steps } = pendingMigrations(folder, tables);
     const path = join(folder, tables.file);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -32,7 +32,7 @@ export class Database {
       else if (steps.length > 0) this.migrate(path, from, steps);
     } catch (error) {
       this.close();
-      throw diskError(error);
+      throw translateDiskFullError(error);
     }
   }
 
@@ -114,7 +114,7 @@ export class Database {
       });
       this.db.exec("PRAGMA foreign_keys = ON");
     } catch (error) {
-      throw migrationFailed(diskError(error), { path, version: from, expected: to });
+      throw migrationFailedError(translateDiskFullError(error), { path, version: from, expected: to });
     }
   }
 
@@ -122,12 +122,12 @@ export class Database {
     try {
       return work();
     } catch (error) {
-      throw diskError(error);
+      throw translateDiskFullError(error);
     }
   }
 }
 
-function migrationFailed(
+function migrationFailedError(
   cause: unknown,
   details: { readonly path: string; readonly version: number; readonly expected: number },
 ): DekuperError {
@@ -146,7 +146,7 @@ function migrationFailed(
 }
 
 /** Turns `SQLITE_FULL` (13), `ENOSPC` and `EDQUOT` into `DISK_FULL`. Returns other errors unchanged. */
-export function diskError(error: unknown): unknown {
+export function translateDiskFullError(error: unknown): unknown {
   const { code, errcode } = (error ?? {}) as { code?: unknown; errcode?: unknown };
   const isFull = code === "ENOSPC" || code === "EDQUOT" || errcode === 13;
   return isFull ? new DekuperError("DISK_FULL", "The state folder's disk is full.", { cause: error }) : error;

@@ -28,10 +28,10 @@ import type { Address, Hex } from "viem";
  * - `completed`: the node has sent its final claim
  * - `torn_down`: all of the lease's objects have been deleted from the cluster
  */
-export type Step = "hired" | "started" | "stop_asked" | "completed" | "torn_down";
+export type LeaseMilestone = "hired" | "started" | "stop_asked" | "completed" | "torn_down";
 
 /** Terms of a quote that this node has signed. */
-export interface SignedTerms {
+export interface SignedQuoteTerms {
   /** Token base units per hour. */
   readonly ratePerHour: bigint;
   /** When the quote expires, in Unix seconds. */
@@ -63,7 +63,7 @@ export interface LeaseSecrets {
 }
 
 /** A follow-up run that reuses a lease's warm pods, replacing the previous run. */
-export interface Round {
+export interface FollowUpRun {
   /** The run's position in the lease. The first follow-up run is number 2. */
   readonly number: number;
   readonly specDigest: Digest;
@@ -112,7 +112,7 @@ export interface StoredSnapshot {
  * The last checkpoint and output of an earlier attempt. Attempt 0 stands for the snapshot that the lease started from: its
  * bundles list no trees, and all of their chunks are pinned under the bundles themselves.
  */
-export interface EarlierSave {
+export interface EarlierAttemptSave {
   readonly attempt: number;
   readonly checkpoint?: StoredBundle | undefined;
   readonly output?: StoredBundle | undefined;
@@ -184,10 +184,10 @@ export interface LeaseRecord {
   /** When the lease was closed, in Unix milliseconds. */
   readonly closedAt?: number | undefined;
   /** The newest quote, but with the lowest rate ever signed for this lease. */
-  readonly quote?: SignedTerms;
+  readonly quote?: SignedQuoteTerms;
   /** The task's key. It is deleted once the pods are gone. */
   readonly key?: LeaseSecrets;
-  readonly steps: ReadonlySet<Step>;
+  readonly steps: ReadonlySet<LeaseMilestone>;
   /** This provider's index in a run with several providers. `members` is the latest list of the other providers. */
   readonly site?: number;
   readonly members?: readonly Member[];
@@ -241,14 +241,14 @@ export interface LeaseRecord {
   /** The checkpoint bundle that `checkpoint` replaced. */
   readonly previousCheckpoint?: StoredBundle | undefined;
   /** Files saved before a restart, retained until a later attempt has progressed further. */
-  readonly earlier?: EarlierSave | undefined;
+  readonly earlier?: EarlierAttemptSave | undefined;
   /** The current snapshot's copy of every worker's working folder and /output. */
   readonly output?: StoredBundle | undefined;
   /** The newest checkpoint that a client has confirmed having a copy of. */
   readonly kept?: Digest;
   /** The Merkle root of each mounted volume when it was last copied, by volume id. Null if the volume was empty. */
   readonly volumes?: Readonly<Record<Hex, Digest | null>>;
-  readonly round?: Round;
+  readonly round?: FollowUpRun;
   readonly result?: SignedResult;
   /** The chain time (Unix seconds) until which the pods stay warm for another run. Cleared when they are released. */
   readonly keepsUntil?: number | undefined;
@@ -259,7 +259,7 @@ export interface LeaseRecord {
 }
 
 /** The changing state of a lease, stored as JSON in the journal's `facts` column. */
-export type Facts = Omit<
+export type StoredLeaseState = Omit<
   LeaseRecord,
   | "taskId"
   | "index"
@@ -271,4 +271,4 @@ export type Facts = Omit<
   | "closedAt"
   | "key"
   | "steps"
-> & { readonly steps: readonly Step[] };
+> & { readonly steps: readonly LeaseMilestone[] };

@@ -4,24 +4,24 @@ import { type Address, getAddress } from "viem";
 import type { Database } from "./database.ts";
 import { fromJson, toJson } from "./json.ts";
 import type {
-  EarlierSave,
+  EarlierAttemptSave,
   EndedRun,
-  Facts,
+  FollowUpRun,
+  LeaseMilestone,
   LeaseRecord,
   LeaseSecrets,
   Pause,
-  Round,
+  SignedQuoteTerms,
   SignedResult,
-  SignedTerms,
-  Step,
   StopCause,
   StoredBundle,
+  StoredLeaseState,
   StoredSnapshot,
 } from "./lease-record.ts";
 import { RecordReader } from "./record-reader.ts";
-import { type RestartCause, restarted } from "./restart.ts";
-import { sealText } from "./sealed.ts";
-import { fallenBack, isUnproven, withSnapshot } from "./snapshots.ts";
+import { changesForRestart, type RestartCause } from "./restart.ts";
+import { encryptText } from "./sealed.ts";
+import { changesForFallback, changesForSnapshot, isResumeUnverified } from "./snapshots.ts";
 
 export type * from "./lease-record.ts";
 
@@ -64,7 +64,7 @@ export class LeaseJournal {
       index,
       getAddress(consumer),
       toJson({ order, envelope }),
-      toJson({ steps: [], attempt: 1, strikes: 0, ...(pools && { pools }) } satisfies Facts),
+      toJson({ steps: [], attempt: 1, strikes: 0, ...(pools && { pools }) } satisfies StoredLeaseState),
       this.now(),
     );
     this.did("prepared");
@@ -78,7 +78,7 @@ export class LeaseJournal {
   }
 
   /** Records the terms of a quote. Call it before sending the signature, because the node runs only what it has recorded. */
-  recordQuote(lease: LeaseRef, quote: SignedTerms): void {
+  recordQuote(lease: LeaseRef, quote: SignedQuoteTerms): void {
     this.change(lease, (facts) => {
       const before = facts.quote?.ratePerHour ?? quote.ratePerHour;
       const ratePerHour = before < quote.ratePerHour ? before : quote.ratePerHour;
@@ -93,7 +93,7 @@ export class LeaseJournal {
       this.change(lease, () => ({ trialAttempt: 1, fallback: { kind: "start", takenAt: 0, isGiven: true } }));
     this.db.run(
       "UPDATE leases SET sealed_key = ? WHERE task_id = ? AND lease_index = ? AND sealed_key IS NULL",
-      sealText(this.secret, toJson(key)),
+      encryptText(this.secret, toJson(key)),
       lease.taskId,
       lease.index,
     );
@@ -107,14 +107,14 @@ export class LeaseJournal {
   }
 
   /** Records that the lease has reached a milestone. */
-  mark(lease: LeaseRef, step: Step): void {
-    this.change(lease, (facts) => withStep(facts, step));
+  mark(lease: LeaseRef, step: LeaseMilestone): void {
+    this.change(lease, (facts) => withMilestone(facts, step));
     this.did(step);
   }
 
   /** Records that the order has appeared on the chain. `hiredAt` is the timestamp of its block, in Unix seconds. */
   recordHire(lease: LeaseRef, hiredAt: number): void {
-    this.change(lease, (facts) => ({ ...withStep(facts, "hired"), hiredAt }));
+    this.change(lease, (facts) => ({ ...withMilestone(facts, "hired"), hiredAt }));
     this.did("hired");
   }
 
@@ -124,7 +124,7 @@ export class LeaseJournal {
    */
   recordStart(lease: LeaseRef, startedAt: number, attemptAt: number = startedAt): void {
     this.change(lease, (facts) => ({
-      ...withStep(facts, "started"),
+      ...withMilestone(facts, "started"),
       startedAt: facts.startedAt ?? startedAt,
       attemptAt,
       attempts: [...(facts.attempts ?? []), { attempt: facts.attempt, from: Math.floor(this.now() / 1000) }],
@@ -134,15 +134,19 @@ export class LeaseJournal {
 
   /** Records the decision to restart all commands from the newest checkpoint. `at` is chain time, in Unix seconds. */
   recordRestart(lease: LeaseRef, at: number, cause: RestartCause): void {
-    this.change(lease, (facts) => restarted(facts, at, cause));
+    this.change(lease, (facts) => changesForRestart(facts, at, cause));
     this.did("restarted");
   }
 
   /** Like `recordRestart`, but resumes from the last good snapshot instead of the forced (possibly half-written) one. */
   recordFallback(lease: LeaseRef, at: number): void {
     this.change(lease, (facts) => {
-      const back = fallenBack(facts);
-      return { ...back, ...restarted({ ...facts, ...back }, at, "command-failed"), earlier: facts.earlier };
+      const back = changesForFallback(facts);
+      return {
+        ...back,
+        ...changesForRestart({ ...facts, ...back }, at, "command-failed"),
+        earlier: facts.earlier,
+      };
     });
     this.did("restarted");
   }
@@ -150,7 +154,7 @@ export class LeaseJournal {
   recordAttempts(lease: LeaseRef, attempts: readonly AttemptTime[]): void {
     this.change(lease, (facts) => ({
       attempts,
-      ...(!isUnproven({ ...facts, attempts }) && { trialAttempt: undefined }),
+      ...(!isResumeUnverified({ ...facts, attempts }) && { trialAttempt: undefined }),
     }));
   }
 
@@ -178,7 +182,7 @@ export class LeaseJournal {
       const stopCause = facts.stopCause ?? cause;
       // The chain may show a consumer's stop before the consumer says why.
       const stopReason = facts.stopReason ?? (stopCause === cause ? reason : undefined);
-      return { ...withStep(facts, "stop_asked"), stopCause, ...(stopReason && { stopReason }) };
+      return { ...withMilestone(facts, "stop_asked"), stopCause, ...(stopReason && { stopReason }) };
     });
     this.did("stop_asked");
   }
@@ -199,11 +203,11 @@ export class LeaseJournal {
    * advancing.
    */
   recordSnapshot(lease: LeaseRef, snapshot: StoredSnapshot, hasStepped = false): void {
-    this.change(lease, (facts) => withSnapshot(facts, snapshot, hasStepped));
+    this.change(lease, (facts) => changesForSnapshot(facts, snapshot, hasStepped));
   }
 
   /** Records the snapshot that the lease started from. Its chunks must already be pinned. */
-  recordGiven(lease: LeaseRef, given: EarlierSave): void {
+  recordGiven(lease: LeaseRef, given: EarlierAttemptSave): void {
     this.change(lease, ({ earlier = given }) => ({ earlier }));
   }
 
@@ -234,7 +238,7 @@ export class LeaseJournal {
   /** Replaces the lease's finished run with a new run in the same pods. `at` is chain time, in Unix seconds. */
   recordRound(
     lease: LeaseRecord,
-    round: Round,
+    round: FollowUpRun,
     next: Pick<LeaseRecord, "envelope" | "key">,
     at: number,
   ): void {
@@ -253,7 +257,7 @@ export class LeaseJournal {
       ...[
         toJson({ order, envelope: next.envelope }),
         toJson(facts),
-        sealText(this.secret, toJson(next.key)),
+        encryptText(this.secret, toJson(next.key)),
         taskId,
         index,
       ],
@@ -326,11 +330,11 @@ export class LeaseJournal {
     return record;
   }
 
-  private change(lease: LeaseRef, update: (facts: Facts) => Partial<Facts>): void {
+  private change(lease: LeaseRef, update: (facts: StoredLeaseState) => Partial<StoredLeaseState>): void {
     const where = "WHERE task_id = ? AND lease_index = ?";
     const row = this.db.get(`SELECT facts FROM leases ${where}`, lease.taskId, lease.index);
     if (row === undefined) return;
-    const facts = fromJson<Facts>(row.facts as string);
+    const facts = fromJson<StoredLeaseState>(row.facts as string);
     this.db.run(
       `UPDATE leases SET facts = ? ${where}`,
       toJson({ ...facts, ...update(facts) }),
@@ -340,12 +344,12 @@ export class LeaseJournal {
   }
 }
 
-function withStep({ steps }: Facts, step: Step): Pick<Facts, "steps"> {
+function withMilestone({ steps }: StoredLeaseState, step: LeaseMilestone): Pick<StoredLeaseState, "steps"> {
   return { steps: steps.includes(step) ? steps : [...steps, step] };
 }
 
 /** Returns the digests of the given bundles and of their trees. The chunks are pinned under these digests. */
-export function holdersOf(...bundles: readonly (StoredBundle | undefined)[]): Set<Digest> {
+export function bundleAndTreeDigests(...bundles: readonly (StoredBundle | undefined)[]): Set<Digest> {
   return new Set(
     bundles.flatMap((one) => (one ? [one.digest, ...one.trees.flatMap((tree) => tree?.root ?? [])] : [])),
   );

@@ -2,23 +2,26 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { DekuperError } from "@dekuper/protocol";
-import type { Migration, Tables } from "./tables.ts";
+import type { DatabaseDefinition, Migration } from "./tables.ts";
 
 /** `SQLITE_CORRUPT` and `SQLITE_NOTADB`. */
-const DAMAGED: ReadonlySet<number | undefined> = new Set([11, 26]);
+const CORRUPTION_ERROR_CODES: ReadonlySet<number | undefined> = new Set([11, 26]);
 
 /**
  * Returns the migrations that would bring the database in `folder` to `tables.version`, without applying them.
  * @throws `VERSION_UNSUPPORTED` if the database is newer, or too old to be migrated
  */
-export function pendingMigrations(folder: string, tables: Tables): { from: number; steps: Migration[] } {
+export function pendingMigrations(
+  folder: string,
+  tables: DatabaseDefinition,
+): { from: number; steps: Migration[] } {
   const path = join(folder, tables.file);
   const from = storedVersion(path);
-  if (from > tables.version) throw tooNew(path, from, tables.version);
+  if (from > tables.version) throw schemaTooNewError(path, from, tables.version);
   const steps: Migration[] = [];
   for (let next = from + 1; from !== 0 && next <= tables.version; next++) {
     const step = tables.migrations?.[next];
-    if (step === undefined) throw tooOld(path, from, tables.version);
+    if (step === undefined) throw schemaTooOldError(path, from, tables.version);
     steps.push(step);
   }
   return { from, steps };
@@ -33,7 +36,7 @@ function storedVersion(path: string): number {
   try {
     return Number(db.prepare("PRAGMA user_version").get()?.user_version);
   } catch (cause) {
-    if (!DAMAGED.has((cause as { errcode?: number }).errcode)) throw cause;
+    if (!CORRUPTION_ERROR_CODES.has((cause as { errcode?: number }).errcode)) throw cause;
     throw new DekuperError("STATE_DAMAGED", `The database ${path} is damaged.`, {
       cause,
       details: { path },
@@ -44,7 +47,7 @@ function storedVersion(path: string): number {
   }
 }
 
-function tooNew(path: string, version: number, expected: number): DekuperError {
+function schemaTooNewError(path: string, version: number, expected: number): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",
     `A newer daemon wrote ${path}: it has version ${version}, and this daemon reads up to ${expected}.`,
@@ -55,7 +58,7 @@ function tooNew(path: string, version: number, expected: number): DekuperError {
   );
 }
 
-function tooOld(path: string, version: number, expected: number): DekuperError {
+function schemaTooOldError(path: string, version: number, expected: number): DekuperError {
   return new DekuperError(
     "VERSION_UNSUPPORTED",
     `A daemon from before release 0.1.0 wrote ${path}: it has version ${version}, which cannot be migrated to ${expected}.`,

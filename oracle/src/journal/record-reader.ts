@@ -1,8 +1,8 @@
 import type { LeaseRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { fromJson } from "./json.ts";
-import type { Facts, LeaseRecord, LeaseSecrets } from "./lease-record.ts";
-import { openText } from "./sealed.ts";
+import type { LeaseRecord, LeaseSecrets, StoredLeaseState } from "./lease-record.ts";
+import { decryptText } from "./sealed.ts";
 import type { Row } from "./tables.ts";
 
 /** Decodes rows of the `leases` table. Every request reads all open leases, so each record is cached until its row changes. */
@@ -16,20 +16,20 @@ export class RecordReader {
   }
 
   read(row: Row): LeaseRecord {
-    const name = nameOf({ taskId: row.task_id as Hex, index: row.lease_index as number });
+    const name = leaseCacheKey({ taskId: row.task_id as Hex, index: row.lease_index as number });
     const known = this.open.get(name);
-    const record = known !== undefined && isSame(known.row, row) ? known.record : this.decode(row);
+    const record = known !== undefined && isSameRow(known.row, row) ? known.record : this.decode(row);
     if (!record.isClosed) this.open.set(name, { row, record });
     return record;
   }
 
   /** Removes a lease's record, including the decrypted task key, from the cache. */
   forget(lease: LeaseRef): void {
-    this.open.delete(nameOf(lease));
+    this.open.delete(leaseCacheKey(lease));
   }
 
   private decode(row: Row): LeaseRecord {
-    const { steps, ...facts } = fromJson<Facts>(row.facts as string);
+    const { steps, ...facts } = fromJson<StoredLeaseState>(row.facts as string);
     const terms = fromJson<Pick<LeaseRecord, "order" | "envelope">>(row.terms as string);
     return {
       taskId: row.task_id as Hex,
@@ -43,12 +43,12 @@ export class RecordReader {
       steps: new Set(steps),
       ...(row.sealed_key === null
         ? {}
-        : { key: fromJson<LeaseSecrets>(openText(this.secret, row.sealed_key as Hex)) }),
+        : { key: fromJson<LeaseSecrets>(decryptText(this.secret, row.sealed_key as Hex)) }),
     };
   }
 }
 
-const nameOf = ({ taskId, index }: LeaseRef): string => `${taskId}/${index}`;
+const leaseCacheKey = ({ taskId, index }: LeaseRef): string => `${taskId}/${index}`;
 
-const isSame = (a: Row, b: Row): boolean =>
+const isSameRow = (a: Row, b: Row): boolean =>
   a === b || Object.keys(a).every((column) => a[column] === b[column]);

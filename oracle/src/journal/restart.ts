@@ -1,10 +1,10 @@
-import type { EarlierSave, Facts } from "./lease-record.ts";
+import type { EarlierAttemptSave, StoredLeaseState } from "./lease-record.ts";
 
 /**
  * A command that fails sooner than this counts toward the restart limit even if it wrote a checkpoint, unless it logged
  * new training steps.
  */
-const SHORT_SECONDS = 60;
+const SHORT_ATTEMPT_SECONDS = 60;
 
 /** Why a lease's commands are restarted. */
 export type RestartCause = "command-failed" | "worker-lost" | "worker-back";
@@ -14,18 +14,22 @@ export type RestartCause = "command-failed" | "worker-lost" | "worker-back";
  * made no progress or its command failed quickly. Progress means a new checkpoint, or new output if a worker was lost
  * after running for a while.
  */
-export function restarted(facts: Facts, at: number, cause: RestartCause): Partial<Facts> {
+export function changesForRestart(
+  facts: StoredLeaseState,
+  at: number,
+  cause: RestartCause,
+): Partial<StoredLeaseState> {
   const { steps, attempt, attemptAt = at, strikes, checkpoint, resume, output, resumeOutput, pause } = facts;
   const hasCheckpoint = checkpoint !== undefined && checkpoint.digest !== resume;
   const hasOutput = output !== undefined && output.digest !== resumeOutput;
-  const hasLasted = at - attemptAt >= SHORT_SECONDS;
+  const hasLasted = at - attemptAt >= SHORT_ATTEMPT_SECONDS;
   const mayFallBack = facts.fallbackAttempt === undefined || (cause !== "command-failed" && hasLasted);
   const isFine =
     cause === "command-failed"
-      ? hasCheckpoint && (hasLasted || hasAdvanced(facts))
+      ? hasCheckpoint && (hasLasted || hasTrainingAdvanced(facts))
       : hasCheckpoint || (hasOutput && hasLasted);
   return {
-    earlier: furthestOf(facts, at),
+    earlier: furthestAttemptSave(facts, at),
     steps: steps.filter((step) => step !== "started"),
     attempt: attempt + 1,
     restartedAt: at,
@@ -41,7 +45,7 @@ export function restarted(facts: Facts, at: number, cause: RestartCause): Partia
  * Tells whether the newest attempt began and ended at later training steps than the previous one, and trained for most of
  * its time.
  */
-function hasAdvanced({ attempts = [] }: Facts): boolean {
+function hasTrainingAdvanced({ attempts = [] }: StoredLeaseState): boolean {
   const { steps, from = 0, to = 0 } = attempts.at(-1) ?? {};
   const { first = -1, last = -1 } = attempts.at(-2)?.steps ?? {};
   return (
@@ -56,7 +60,7 @@ function hasAdvanced({ attempts = [] }: Facts): boolean {
  * Returns the saved files of the attempt that got furthest. They are retained because a restarted script may start over
  * and overwrite them.
  */
-function furthestOf(facts: Facts, at: number): EarlierSave | undefined {
+function furthestAttemptSave(facts: StoredLeaseState, at: number): EarlierAttemptSave | undefined {
   const { earlier, attempt, attemptAt = at, checkpoint, output, attempts = [], steps } = facts;
   if ((checkpoint ?? output) === undefined || !steps.includes("started")) return earlier;
   const step = attempts.find((one) => one.attempt === attempt)?.steps?.last;

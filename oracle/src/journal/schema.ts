@@ -1,4 +1,4 @@
-import type { Tables } from "./tables.ts";
+import type { DatabaseDefinition } from "./tables.ts";
 
 const schema = `
   CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
@@ -59,7 +59,7 @@ const schema = `
 `;
 
 /** The definition of the journal, the daemon's state database of leases and transactions. */
-export const journal: Tables = {
+export const journal: DatabaseDefinition = {
   file: "oracle.sqlite",
   schema,
   version: 3,

@@ -10,7 +10,7 @@ const TAG_BYTES = 16;
  * @param secret the 32-byte key
  * @param place associated data that says where the bytes belong; decryption fails with any other value
  */
-export function seal(secret: Uint8Array, plain: Uint8Array, place = ""): Uint8Array {
+export function encrypt(secret: Uint8Array, plain: Uint8Array, place = ""): Uint8Array {
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv("aes-256-gcm", secret, nonce).setAAD(Buffer.from(place));
   const sealed = [cipher.update(plain), cipher.final()];
@@ -18,7 +18,10 @@ export function seal(secret: Uint8Array, plain: Uint8Array, place = ""): Uint8Ar
 }
 
 /** Encrypts many megabytes with AES-256-GCM, yielding to the event loop after each piece. */
-export async function sealSlowly(secret: Uint8Array, plain: readonly Uint8Array[]): Promise<Uint8Array[]> {
+export async function encryptInPieces(
+  secret: Uint8Array,
+  plain: readonly Uint8Array[],
+): Promise<Uint8Array[]> {
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv("aes-256-gcm", secret, nonce);
   const sealed: Uint8Array[] = [];
@@ -28,15 +31,15 @@ export async function sealSlowly(secret: Uint8Array, plain: readonly Uint8Array[
 }
 
 /** Decrypts bytes that this module encrypted. Throws if `secret` or `place` differs from the value used then. */
-export function open(secret: Uint8Array, sealed: Uint8Array, place = ""): Buffer {
+export function decrypt(secret: Uint8Array, sealed: Uint8Array, place = ""): Buffer {
   const decipher = createDecipheriv("aes-256-gcm", secret, sealed.subarray(0, NONCE_BYTES))
     .setAAD(Buffer.from(place))
     .setAuthTag(sealed.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
   return Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES + TAG_BYTES)), decipher.final()]);
 }
 
-export const sealText = (secret: Uint8Array, text: string): Hex =>
-  bytesToHex(seal(secret, Buffer.from(text)));
+export const encryptText = (secret: Uint8Array, text: string): Hex =>
+  bytesToHex(encrypt(secret, Buffer.from(text)));
 
-export const openText = (secret: Uint8Array, sealed: Hex): string =>
-  open(secret, hexToBytes(sealed)).toString();
+export const decryptText = (secret: Uint8Array, sealed: Hex): string =>
+  decrypt(secret, hexToBytes(sealed)).toString();

@@ -6,21 +6,27 @@
 
 import type { BundleInfo } from "@dekuper/protocol";
 import { isFallbackBetter, type SnapshotInfo } from "@dekuper/protocol/internal";
-import type { Facts, StoredBundle, StoredSnapshot } from "./lease-record.ts";
+import type { StoredBundle, StoredLeaseState, StoredSnapshot } from "./lease-record.ts";
 
 /**
  * A forced (possibly half-written) snapshot counts as loadable once an attempt resumed from it logs progress or runs this
  * long.
  */
-export const PROOF_SECONDS = 600;
+export const SNAPSHOT_PROBATION_SECONDS = 600;
 
-type Saved = Omit<Facts, "steps">;
+type LeaseSnapshotState = Omit<StoredLeaseState, "steps">;
 
 /**
  * Returns the snapshot that a restart would resume from. Until the lease has taken one, this is the snapshot that it
  * started from.
  */
-export function currentOf({ snapshot, checkpoint, output, earlier, startedAt = 0 }: Saved): StoredSnapshot {
+export function currentSnapshotOf({
+  snapshot,
+  checkpoint,
+  output,
+  earlier,
+  startedAt = 0,
+}: LeaseSnapshotState): StoredSnapshot {
   if (snapshot !== undefined) return { ...snapshot, checkpoint, output };
   const released = checkpoint ?? output;
   if (released !== undefined) return { kind: "preferred", takenAt: released.takenAt, checkpoint, output };
@@ -35,29 +41,33 @@ export function currentOf({ snapshot, checkpoint, output, earlier, startedAt = 0
 }
 
 /** Returns the changes to a lease's state after a snapshot was taken. */
-export function withSnapshot(facts: Saved, taken: StoredSnapshot, hasStepped: boolean): Partial<Facts> {
+export function changesForSnapshot(
+  facts: LeaseSnapshotState,
+  taken: StoredSnapshot,
+  hasStepped: boolean,
+): Partial<StoredLeaseState> {
   const { attempt, fallback, newer } = facts;
-  const current = currentOf(facts);
+  const current = currentSnapshotOf(facts);
   if (taken.kind === "cut" || taken.kind === "unsaved") {
     // The commands ended mid-checkpoint, so a recent forced snapshot probably holds the same half-written checkpoint.
     const isBetter = taken.kind === "cut" && isFallbackBetter(current, fallback);
     const kept = (isBetter && fallback) || current;
     return {
-      ...asCurrent(kept),
+      ...asCurrentSnapshot(kept),
       ...(isBetter && { fallback: undefined }),
       ...(taken.kind === "cut" && { tornAttempt: attempt }),
-      ...(!isSame(taken, kept) && { newer: { ...taken, attempt } }),
+      ...(!hasSameBundles(taken, kept) && { newer: { ...taken, attempt } }),
       // Drop the previous checkpoint to make disk space for the newer files.
       ...(taken.checkpoint &&
         taken.checkpoint.digest !== kept.checkpoint?.digest && { previousCheckpoint: undefined }),
     };
   }
-  const isOnTrial = !hasStepped && taken.kind !== "commit" && isUnproven(facts, taken.takenAt);
+  const isOnTrial = !hasStepped && taken.kind !== "commit" && isResumeUnverified(facts, taken.takenAt);
   const isNewCheckpoint = taken.checkpoint?.digest !== current.checkpoint?.digest;
   const isForced = taken.kind === "forced";
   const isPassed = newer?.kind !== "forced" && (newer?.attempt === attempt || isNewCheckpoint);
   return {
-    ...asCurrent(taken),
+    ...asCurrentSnapshot(taken),
     fallback: isForced || isOnTrial ? (fallback ?? current) : undefined,
     ...(isNewCheckpoint && { previousCheckpoint: (isForced && fallback?.checkpoint) || facts.checkpoint }),
     ...(isPassed && { newer: undefined }),
@@ -68,49 +78,62 @@ export function withSnapshot(facts: Saved, taken: StoredSnapshot, hasStepped: bo
  * Tells whether the current attempt resumed from a forced (possibly half-written) snapshot and has yet to prove that it
  * loaded.
  */
-export function isUnproven(
-  { trialAttempt, attempt, attempts }: Pick<Facts, "trialAttempt" | "attempt" | "attempts">,
+export function isResumeUnverified(
+  { trialAttempt, attempt, attempts }: Pick<StoredLeaseState, "trialAttempt" | "attempt" | "attempts">,
   now = 0,
 ): boolean {
   const { steps, from = now, to = now } = attempts?.find((one) => one.attempt === attempt) ?? {};
-  return trialAttempt === attempt && !(steps && steps.last > steps.first) && to - from < PROOF_SECONDS;
+  return (
+    trialAttempt === attempt && !(steps && steps.last > steps.first) && to - from < SNAPSHOT_PROBATION_SECONDS
+  );
 }
 
 /** Returns the changes that make the next restart resume from the fallback. The forced snapshot can still be downloaded. */
-export function fallenBack(facts: Saved): Partial<Facts> {
+export function changesForFallback(facts: LeaseSnapshotState): Partial<StoredLeaseState> {
   const { fallback, attempt } = facts;
   if (fallback === undefined) return {};
   return {
-    ...asCurrent(fallback),
+    ...asCurrentSnapshot(fallback),
     fallback: undefined,
     previousCheckpoint: undefined,
-    newer: { ...currentOf(facts), kind: "forced", attempt },
+    newer: { ...currentSnapshotOf(facts), kind: "forced", attempt },
     fallbackAttempt: attempt + 1,
   };
 }
 
 /** Returns all bundles of a folder that the lease must retain, except for `previousCheckpoint`. */
-export function bundlesOf(facts: Saved, folder: "checkpoint" | "output"): (StoredBundle | undefined)[] {
+export function retainedBundlesOf(
+  facts: LeaseSnapshotState,
+  folder: "checkpoint" | "output",
+): (StoredBundle | undefined)[] {
   return [facts, facts.earlier, facts.fallback, facts.newer].map((snapshot) => snapshot?.[folder]);
 }
 
-export const isSame = (one: StoredSnapshot, other: StoredSnapshot): boolean =>
+export const hasSameBundles = (one: StoredSnapshot, other: StoredSnapshot): boolean =>
   one.checkpoint?.digest === other.checkpoint?.digest && one.output?.digest === other.output?.digest;
 
-const asCurrent = ({ checkpoint, output, ...snapshot }: StoredSnapshot): Partial<Facts> => ({
+const asCurrentSnapshot = ({
+  checkpoint,
+  output,
+  ...snapshot
+}: StoredSnapshot): Partial<StoredLeaseState> => ({
   snapshot,
   checkpoint,
   output,
 });
 
-export const infoOf = ({ digest, size, takenAt }: StoredBundle): BundleInfo => ({ digest, size, takenAt });
+export const bundleInfoOf = ({ digest, size, takenAt }: StoredBundle): BundleInfo => ({
+  digest,
+  size,
+  takenAt,
+});
 
 export function snapshotInfoOf({ kind, takenAt, step, checkpoint, output }: StoredSnapshot): SnapshotInfo {
   return {
     kind,
     takenAt,
     step,
-    checkpoint: checkpoint && infoOf(checkpoint),
-    output: output && infoOf(output),
+    checkpoint: checkpoint && bundleInfoOf(checkpoint),
+    output: output && bundleInfoOf(output),
   };
 }

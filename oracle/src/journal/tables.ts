@@ -3,7 +3,7 @@ import type { SQLInputValue } from "node:sqlite";
 export type Row = Record<string, unknown>;
 
 /** The query methods available to a migration. */
-export interface Queries {
+export interface MigrationQueries {
   /** Returns how many rows changed. */
   run(sql: string, ...values: SQLInputValue[]): number;
   get(sql: string, ...values: SQLInputValue[]): Row | undefined;
@@ -11,7 +11,7 @@ export interface Queries {
 }
 
 /** Describes one of the daemon's SQLite databases: its file name, schema and migrations. */
-export interface Tables {
+export interface DatabaseDefinition {
   readonly file: string;
   /** The SQL that creates an empty database at the current `version`. */
   readonly schema: string;
@@ -26,4 +26,4 @@ export interface Tables {
  * One schema migration: either SQL, or a function that must not start a transaction. Foreign keys are off while it runs,
  * so that it can rebuild a table, and are checked afterwards.
  */
-export type Migration = string | ((db: Queries) => void);
+export type Migration = string | ((db: MigrationQueries) => void);

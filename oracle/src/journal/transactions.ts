@@ -11,7 +11,7 @@ import type { Row } from "./tables.ts";
  */
 export type TransactionState = "pending" | "mined" | "reverted" | "replaced" | "refused";
 
-export interface JournalledSend {
+export interface TransactionBroadcast {
   readonly hash: Hex;
   readonly raw: Hex;
   readonly maxFee: bigint;
@@ -28,7 +28,7 @@ export interface JournalledTransaction {
   readonly state: TransactionState;
   readonly block?: number;
   /** Each signed version of the transaction, newest last. */
-  readonly sends: readonly JournalledSend[];
+  readonly sends: readonly TransactionBroadcast[];
 }
 
 export type UnsignedTransaction = Omit<JournalledTransaction, "id" | "state" | "block" | "sends">;
@@ -43,7 +43,7 @@ export class TransactionJournal {
     this.now = now;
   }
 
-  prepare(from: UnsignedTransaction, send: JournalledSend): number {
+  prepare(from: UnsignedTransaction, send: TransactionBroadcast): number {
     return this.db.transaction(() => {
       this.db.run(
         `INSERT INTO transactions (purpose, nonce, target, data, gas, state, created_at)
@@ -65,7 +65,7 @@ export class TransactionJournal {
    * Records a broadcast of a transaction. An identical broadcast of an earlier, refused transaction is reassigned to this
    * one.
    */
-  addSend(id: number, send: JournalledSend): void {
+  addSend(id: number, send: TransactionBroadcast): void {
     this.db.run(
       `INSERT INTO sends (hash, transaction_id, raw, max_fee, tip, sent_at) VALUES (?, ?, ?, ?, ?, ?)
        ON CONFLICT (hash) DO UPDATE SET transaction_id = excluded.transaction_id, sent_at = excluded.sent_at`,

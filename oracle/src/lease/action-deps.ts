@@ -10,8 +10,8 @@ import type { CopyProgress } from "../progress/copy-progress.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { LogCapture } from "./log-capture.ts";
-import type { Material } from "./material.ts";
-import type { Snapshots } from "./snapshots.ts";
+import type { TaskDataStore } from "./material.ts";
+import type { SnapshotScheduler } from "./snapshots.ts";
 
 export interface LeaseActionDeps {
   readonly deployment: Deployment;
@@ -23,9 +23,9 @@ export interface LeaseActionDeps {
   readonly journal: LeaseJournal;
   readonly blobs: BlobStore;
   readonly logs: LogCapture;
-  readonly material: Material;
+  readonly material: TaskDataStore;
   readonly downloads: Pick<Downloads, "of" | "placed">;
-  readonly snapshots: Snapshots;
+  readonly snapshots: SnapshotScheduler;
   readonly progress: Pick<CopyProgress, "note">;
   readonly volumes: LeaseVolumes;
   /** Fires when the daemon stops. It ends the background work of actions. */

@@ -13,32 +13,32 @@ import {
   resultDigest,
 } from "@dekuper/protocol";
 import { zeroHash } from "viem";
-import type { HiredLease } from "../chain/leases.ts";
+import type { ActiveLease } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
-import { keepFetched } from "../downloads/keep-fetched.ts";
+import { pinDownloadsForLease } from "../downloads/keep-fetched.ts";
 import type { LeaseRecord, LeaseSecrets, RestartCause, StopCause } from "../journal/leases.ts";
-import { isRestart, REFUSED_SECONDS } from "../plan/lease.ts";
+import { isRestart, POD_REFUSAL_TIMEOUT_SECONDS } from "../plan/lease.ts";
 import type { LeaseAction } from "../plan/plan.ts";
-import { extensionOf, lastSeconds } from "../plan/run.ts";
-import type { SilenceLimit } from "../progress/silence.ts";
-import { printable } from "../service/log.ts";
+import { leaseEndMarginSeconds, runExtensionSeconds } from "../plan/run.ts";
+import type { StallTimeout } from "../progress/silence.ts";
+import { sanitizeText } from "../service/log.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
-import { placesOf } from "./places.ts";
-import { sealResult } from "./seal.ts";
+import { podRanksOf } from "./places.ts";
+import { storeAndSignResult } from "./seal.ts";
 
 /** The state of a lease according to the journal (`record`), the chain (`terms`) and the cluster (`seen`). */
 export interface LeaseContext {
   readonly record: LeaseRecord;
-  readonly terms: HiredLease | undefined;
+  readonly terms: ActiveLease | undefined;
   readonly seen: LeaseObservation | undefined;
 }
 
 /** How often to check whether the download of a task's inputs has finished. */
-const DOWNLOAD_MS = 2_000;
+const DOWNLOAD_POLL_INTERVAL_MS = 2_000;
 /** The time limit for the final snapshot of an aborted lease. It is short because the time may be unpaid. */
-const LAST_COPY_MS = 60_000;
+const FINAL_SNAPSHOT_TIMEOUT_MS = 60_000;
 
-const FALLBACK_NOTICE =
+const SNAPSHOT_FALLBACK_NOTICE =
   "The command failed after a restart from a forced snapshot, which may hold half of a save. It now starts from the snapshot " +
   "before that. `dekuper fetch --newer` downloads the forced one.";
 
@@ -51,7 +51,7 @@ export class LeaseActions {
   }
 
   /** Carries out one action. If it throws, the planner plans it again. */
-  async take(action: LeaseAction, context: LeaseContext, limit: SilenceLimit): Promise<void> {
+  async take(action: LeaseAction, context: LeaseContext, limit: StallTimeout): Promise<void> {
     const { driver, journal, queue, snapshots } = this.deps;
     const { record } = context;
     const { taskId, index, result } = record;
@@ -70,12 +70,12 @@ export class LeaseActions {
         await snapshots.interrupt(record, { sparesCommit: true }); // the commands are about to save something newer
         return driver.stopMain(record, signal);
       case "hold":
-        await this.deps.volumes.save(record, placesOf(context.seen)[0], limit);
-        await snapshots.takeAll(record, placesOf(context.seen), limit);
+        await this.deps.volumes.save(record, podRanksOf(context.seen)[0], limit);
+        await snapshots.takeAll(record, podRanksOf(context.seen), limit);
         return journal.recordSaved(record, record.attempt);
       case "save":
-        await this.deps.volumes.save(record, placesOf(context.seen)[0], limit).catch(() => undefined); // on failure, the previous copy remains
-        await snapshots.save(record, placesOf(context.seen), signal, () => limit.touch());
+        await this.deps.volumes.save(record, podRanksOf(context.seen)[0], limit).catch(() => undefined); // on failure, the previous copy remains
+        await snapshots.save(record, podRanksOf(context.seen), signal, () => limit.touch());
         return journal.recordSaved(record, record.attempt);
       case "dismiss":
         return driver.dismissEvicted?.(record, signal);
@@ -85,7 +85,7 @@ export class LeaseActions {
         return journal.recordFallback(record, this.now());
       case "seal":
         if (context.seen !== undefined)
-          await sealResult(record, context.seen, this.deps, limit, () => this.keepsUntil(context));
+          await storeAndSignResult(record, context.seen, this.deps, limit, () => this.keepsUntil(context));
         return;
       case "unkeep":
         return journal.recordRelease(record);
@@ -106,7 +106,7 @@ export class LeaseActions {
     }
   }
 
-  /** Creates the pods. Gives up the lease if the cluster still refuses them after `REFUSED_SECONDS`. */
+  /** Creates the pods. Gives up the lease if the cluster still refuses them after `POD_REFUSAL_TIMEOUT_SECONDS`. */
   private async prepare(record: LeaseRecord, signal: AbortSignal): Promise<void> {
     const { taskId, index, envelope, pools, key, hiredAt = 0, restartedAt = 0 } = record;
     if (envelope.isPrivate && key === undefined) return; // the registry login cannot be decrypted without the key
@@ -114,13 +114,13 @@ export class LeaseActions {
     try {
       await this.deps.driver.prepare({ taskId, index, envelope, pools, login }, signal);
     } catch (error) {
-      const isLate = this.now() >= Math.max(hiredAt, restartedAt) + REFUSED_SECONDS;
+      const isLate = this.now() >= Math.max(hiredAt, restartedAt) + POD_REFUSAL_TIMEOUT_SECONDS;
       if (!isDekuperError(error, "CLUSTER_REFUSED") || !isLate) throw error;
-      this.deps.journal.recordLeft(record, { reason: "pod-refused", has: printable(error.message) });
+      this.deps.journal.recordLeft(record, { reason: "pod-refused", has: sanitizeText(error.message) });
     }
   }
 
-  private async run({ record, terms, seen }: LeaseContext, limit: SilenceLimit): Promise<void> {
+  private async run({ record, terms, seen }: LeaseContext, limit: StallTimeout): Promise<void> {
     const { driver, journal, material, downloads, logs, snapshots, volumes, blobs, clock, signal } =
       this.deps;
     const { key, attempt, envelope, round } = record;
@@ -130,7 +130,7 @@ export class LeaseActions {
     if (!hasBegun) {
       await Promise.all([snapshots.stop(record), volumes.stop(record)]); // the pods may get different ranks
       const saved = journal.find(record) ?? record;
-      const given = givenOf(saved, key);
+      const given = initialBundlesToRestore(saved, key);
       const secrets = {
         ...key,
         checkpoint: saved.checkpoint?.digest ?? given.checkpoint,
@@ -163,7 +163,7 @@ export class LeaseActions {
           ...(checkpoint === undefined ? {} : { checkpoint, savedBy }),
           outputs,
           rollsBack: true,
-          notice: record.fallbackAttempt === attempt ? FALLBACK_NOTICE : undefined,
+          notice: record.fallbackAttempt === attempt ? SNAPSHOT_FALLBACK_NOTICE : undefined,
           masked: key.masked,
           runSeconds: Math.min(spec.duration, this.secondsLeft(record, terms)),
           // The first attempt needs every worker that was ordered. A restart may continue with those that remain.
@@ -179,8 +179,8 @@ export class LeaseActions {
         });
         await driver.run(record, run, parts, limit.signal);
       } catch (error) {
-        if (!isUnusable(error)) throw error;
-        const left = { reason: "data-unusable", has: printable(error.message) };
+        if (!isBadTaskDataError(error)) throw error;
+        const left = { reason: "data-unusable", has: sanitizeText(error.message) };
         return journal.recordLeft(record, left);
       }
     }
@@ -191,7 +191,7 @@ export class LeaseActions {
   private async extend(
     { record, terms }: LeaseContext,
     signal: AbortSignal,
-    extendedSeconds: number = extensionOf(terms, record),
+    extendedSeconds: number = runExtensionSeconds(terms, record),
   ): Promise<void> {
     if (terms?.extendedSeconds === undefined) return;
     const { envelope, round } = record;
@@ -213,8 +213,8 @@ export class LeaseActions {
   }
 
   /** Returns how much longer the commands can run while leaving time to deliver the result before the lease ends. */
-  private secondsLeft(record: LeaseRecord, { endsAt }: HiredLease): number {
-    return Math.max(1, endsAt - this.now() - lastSeconds(record));
+  private secondsLeft(record: LeaseRecord, { endsAt }: ActiveLease): number {
+    return Math.max(1, endsAt - this.now() - leaseEndMarginSeconds(record));
   }
 
   /** Returns the output tree to restore for each rank: that of an earlier attempt, or else the one that the consumer sent. */
@@ -227,11 +227,11 @@ export class LeaseActions {
 
   /** Takes a final snapshot of the remaining workers, so that the consumer can download the files of an aborted lease. */
   private async copyLast({ record, seen }: LeaseContext, signal: AbortSignal): Promise<void> {
-    const places = placesOf(seen);
+    const places = podRanksOf(seen);
     if (!record.steps.has("started") || places.every((rank) => rank === undefined)) return;
     const { snapshots } = this.deps;
     await snapshots.interrupt(record);
-    const until = AbortSignal.any([signal, AbortSignal.timeout(LAST_COPY_MS)]);
+    const until = AbortSignal.any([signal, AbortSignal.timeout(FINAL_SNAPSHOT_TIMEOUT_MS)]);
     await snapshots.save(record, places, until).catch(() => undefined); // on failure, the previous snapshot remains
     signal.throwIfAborted();
   }
@@ -246,8 +246,8 @@ export class LeaseActions {
     if (!remoteInputs.some(needsToken) || record.fetched?.length === remoteInputs.length) return true;
     const standing = downloads.of(record, undefined, token);
     if (standing.kind === "refused") throw new DekuperError("BLOB_NOT_FOUND", refusalWords(standing.refused));
-    if (standing.kind === "ready") await keepFetched(this.deps, record, standing.trees);
-    else await clock.sleep(DOWNLOAD_MS, signal);
+    if (standing.kind === "ready") await pinDownloadsForLease(this.deps, record, standing.trees);
+    else await clock.sleep(DOWNLOAD_POLL_INTERVAL_MS, signal);
     return standing.kind === "ready";
   }
 
@@ -264,7 +264,7 @@ export class LeaseActions {
 }
 
 /** Returns the bundles sent by the consumer that are restored where the lease's own snapshot has none. */
-function givenOf(
+function initialBundlesToRestore(
   { snapshot, envelope }: LeaseRecord,
   key: LeaseSecrets,
 ): NonNullable<LeaseSecrets["fallback"]> {
@@ -280,7 +280,7 @@ function restartCauseOf(seen: LeaseObservation | undefined): RestartCause {
 }
 
 /** Tells whether an error is caused by the consumer's data, so that retrying is useless. */
-function isUnusable(error: unknown): error is DekuperError {
+function isBadTaskDataError(error: unknown): error is DekuperError {
   return ["BLOB_CORRUPT", "BLOB_NOT_FOUND", "MESSAGE_INVALID"].some(
     (code) => isDekuperError(error) && error.code === code,
   );

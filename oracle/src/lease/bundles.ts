@@ -16,26 +16,26 @@ import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, Moment } from "../cluster/driver.ts";
 import {
-  holdersOf,
+  bundleAndTreeDigests,
   type LeaseJournal,
   type LeaseRecord,
   type StoredBundle,
   type StoredTree,
 } from "../journal/leases.ts";
-import { bundlesOf, currentOf } from "../journal/snapshots.ts";
+import { currentSnapshotOf, retainedBundlesOf } from "../journal/snapshots.ts";
 import type { CopyProgress } from "../progress/copy-progress.ts";
-import type { SilenceLimit } from "../progress/silence.ts";
+import type { StallTimeout } from "../progress/silence.ts";
 import type { OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { givenTo, heldBy, savedAs } from "../store/pins.ts";
+import { digestOfPin, inputPinPrefix, savedPinPrefixOfKind } from "../store/pins.ts";
 import type { Pin } from "../store/store-process.ts";
-import type { Frozen } from "./freezing.ts";
-import { keepGiven } from "./given-save.ts";
-import { keyOf } from "./material.ts";
-import type { Places } from "./places.ts";
+import type { FrozenFiles } from "./freezing.ts";
+import { retainInitialSnapshot } from "./given-save.ts";
+import { taskKeyFromSecrets } from "./material.ts";
+import type { PodRanks } from "./places.ts";
 
-export const FOLDERS = ["checkpoint", "output"] as const;
-export type Folder = (typeof FOLDERS)[number];
+export const SNAPSHOT_FOLDERS = ["checkpoint", "output"] as const;
+export type SnapshotFolderName = (typeof SNAPSHOT_FOLDERS)[number];
 
 export interface BundleDeps {
   readonly driver: Pick<ClusterDriver, "snapshot">;
@@ -47,11 +47,11 @@ export interface BundleDeps {
 }
 
 /** Number of workers whose folders are copied at the same time. */
-const WORKERS_AT_A_TIME = 16;
+const MAX_PARALLEL_COPIES = 16;
 /** A superseded bundle is retained for this long after it was last read. */
-const READING_MS = 60_000;
+const RETAIN_AFTER_READ_MS = 60_000;
 
-interface Memory {
+interface RecentBundles {
   /** The latest bundle, and a fingerprint of the workers' files when it was copied. */
   last?: { readonly states: string; readonly bundle: StoredBundle };
   /** Superseded bundles that clients may still be reading, the oldest first. */
@@ -62,9 +62,9 @@ interface Memory {
  * Copies one folder from every worker into a bundle, and deletes superseded bundles. Calls for the same folder must not
  * overlap.
  */
-export class Bundles {
+export class BundleCopier {
   private readonly deps: BundleDeps;
-  private readonly memories = new Map<string, Memory>();
+  private readonly memories = new Map<string, RecentBundles>();
 
   constructor(deps: BundleDeps) {
     this.deps = deps;
@@ -76,22 +76,24 @@ export class Bundles {
    */
   async copy(
     lease: LeaseRecord,
-    folder: Folder,
-    places: Places,
-    frozen: Frozen,
-    limit: SilenceLimit,
+    folder: SnapshotFolderName,
+    places: PodRanks,
+    frozen: FrozenFiles,
+    limit: StallTimeout,
   ): Promise<StoredBundle | "void" | undefined> {
     const memory = this.memoryOf(lease, folder);
-    const held = places.map((_, place) => heldIn(frozen, folder, place)?.state);
+    const held = places.map((_, place) => frozenFolderOf(frozen, folder, place)?.state);
     const states = JSON.stringify([lease.attempt, frozen.kind === "cut", held]);
     if (!held.includes(undefined) && states === memory.last?.states) return memory.last.bundle;
-    const arriving = places.map((_, place) => arrivingOf(lease, folder, place));
+    const arriving = places.map((_, place) => incomingPinName(lease, folder, place));
     await this.prune(lease, folder, arriving);
     const trees = await this.treesOf(lease, folder, places, frozen, limit);
     // Older agents cannot freeze files, so the two folders need not match. Reuse this one's last bundle and let the other
     // advance.
     if (trees === undefined)
-      return frozen.moments.length === 0 ? currentOf(this.deps.journal.find(lease) ?? lease)[folder] : "void";
+      return frozen.moments.length === 0
+        ? currentSnapshotOf(this.deps.journal.find(lease) ?? lease)[folder]
+        : "void";
     const bundle = await this.seal(lease, folder, trees);
     if (bundle !== undefined) memory.last = { states, bundle };
     return bundle;
@@ -101,41 +103,45 @@ export class Bundles {
   async supersede(before: LeaseRecord, step: number | undefined): Promise<void> {
     const { journal } = this.deps;
     const now = journal.find(before) ?? before;
-    for (const folder of FOLDERS) {
+    for (const folder of SNAPSHOT_FOLDERS) {
       if (now[folder] === undefined || now[folder].digest === before[folder]?.digest) continue;
       const gone = folder === "checkpoint" ? before.previousCheckpoint : before.output;
       const memory = this.memoryOf(before, folder);
       if (gone !== undefined) memory.superseded = [...memory.superseded, gone];
-      if (now.snapshot?.kind !== "start" && isPassedBy(before, folder, step))
+      if (now.snapshot?.kind !== "start" && supersedesEarlierSave(before, folder, step))
         journal.recordSuperseded(before, "earlier");
     }
-    for (const folder of FOLDERS) await this.prune(before, folder);
+    for (const folder of SNAPSHOT_FOLDERS) await this.prune(before, folder);
   }
 
   /** Deletes the trees that the lease no longer needs. `arriving` names the pins of copies in progress, which are spared. */
-  async prune(given: LeaseRecord, folder: Folder, arriving: readonly Digest[] = []): Promise<void> {
+  async prune(
+    given: LeaseRecord,
+    folder: SnapshotFolderName,
+    arriving: readonly Digest[] = [],
+  ): Promise<void> {
     const { journal, blobs } = this.deps;
     const lease = journal.find(given) ?? given;
-    const pins = await blobs.pins(savedAs(lease, folder));
+    const pins = await blobs.pins(savedPinPrefixOfKind(lease, folder));
     const current = [
-      ...bundlesOf(lease, folder),
+      ...retainedBundlesOf(lease, folder),
       folder === "checkpoint" ? lease.previousCheckpoint : undefined,
     ];
     const memory = this.memoryOf(lease, folder);
     // Retain the previous output, as a client may be about to download it. The previous checkpoint is retained anyway.
     const last = folder === "output" ? memory.superseded.slice(-1) : [];
     memory.superseded = [
-      ...new Set([...this.beingRead(memory.superseded, holdersOf(...current), pins), ...last]),
+      ...new Set([...this.beingRead(memory.superseded, bundleAndTreeDigests(...current), pins), ...last]),
     ];
     const needed = new Set([
-      ...holdersOf(...current, ...memory.superseded, memory.last?.bundle),
+      ...bundleAndTreeDigests(...current, ...memory.superseded, memory.last?.bundle),
       ...arriving,
     ]);
-    await blobs.drop(pins.filter(({ name }) => !needed.has(heldBy(name))));
+    await blobs.drop(pins.filter(({ name }) => !needed.has(digestOfPin(name))));
   }
 
   forget(lease: LeaseRef): void {
-    for (const folder of FOLDERS) this.memories.delete(`${leaseName(lease)} ${folder}`);
+    for (const folder of SNAPSHOT_FOLDERS) this.memories.delete(`${leaseName(lease)} ${folder}`);
   }
 
   /** Retains the snapshot that the lease started from. Does nothing once the lease has saved files of its own. */
@@ -143,7 +149,7 @@ export class Bundles {
     const { blobs, journal, clock } = this.deps;
     if ((lease.earlier ?? lease.checkpoint ?? lease.output) !== undefined) return;
     if ((lease.key?.checkpoint ?? lease.key?.output) === undefined) return;
-    const given = await keepGiven(blobs, lease, Math.floor(clock.now() / 1000));
+    const given = await retainInitialSnapshot(blobs, lease, Math.floor(clock.now() / 1000));
     if (given !== undefined) journal.recordGiven(lease, given);
   }
 
@@ -157,12 +163,12 @@ export class Bundles {
     pins: readonly Pin[],
   ): StoredBundle[] {
     const readAt = (isOwn: (holder: Digest) => boolean) =>
-      Math.max(0, ...pins.filter(({ name }) => isOwn(heldBy(name))).map((pin) => pin.readAt));
+      Math.max(0, ...pins.filter(({ name }) => isOwn(digestOfPin(name))).map((pin) => pin.readAt));
     const since = Math.max(
-      this.deps.clock.now() - READING_MS,
+      this.deps.clock.now() - RETAIN_AFTER_READ_MS,
       readAt((holder) => current.has(holder)),
     );
-    const read = bundles.map((bundle) => ({ bundle, holders: holdersOf(bundle) }));
+    const read = bundles.map((bundle) => ({ bundle, holders: bundleAndTreeDigests(bundle) }));
     return read
       .map(({ bundle, holders }) => ({
         bundle,
@@ -177,10 +183,10 @@ export class Bundles {
   /** Copies each worker's folder and returns the trees by `NODE_RANK`, or undefined if a worker did not send its frozen files. */
   private async treesOf(
     lease: LeaseRecord,
-    folder: Folder,
-    places: Places,
-    frozen: Frozen,
-    limit: SilenceLimit,
+    folder: SnapshotFolderName,
+    places: PodRanks,
+    frozen: FrozenFiles,
+    limit: StallTimeout,
   ): Promise<(StoredTree | null)[] | undefined> {
     const before = lease[folder]?.trees ?? [];
     // When a run continues with fewer workers, they take over the missing workers' checkpoint files, but not their output.
@@ -189,9 +195,9 @@ export class Bundles {
       (_, at) => (folder === "output" && before[at]) || null,
     );
     let isWhole = true;
-    await inParallel([...places.entries()], WORKERS_AT_A_TIME, async ([place, rank]) => {
+    await inParallel([...places.entries()], MAX_PARALLEL_COPIES, async ([place, rank]) => {
       const last = before[place] ?? null;
-      const held = heldIn(frozen, folder, place);
+      const held = frozenFolderOf(frozen, folder, place);
       if (rank === undefined) {
         if (folder === "checkpoint" && last !== null) isWhole = false;
         return;
@@ -205,14 +211,14 @@ export class Bundles {
 
   private async treeOf(
     lease: LeaseRecord,
-    folder: Folder,
+    folder: SnapshotFolderName,
     { place, rank }: { readonly place: number; readonly rank: number },
-    frozen: Frozen,
-    limit: SilenceLimit,
+    frozen: FrozenFiles,
+    limit: StallTimeout,
   ): Promise<StoredTree | null> {
     const { driver, blobs, progress } = this.deps;
     const { envelope, key } = lease;
-    const [trees, tree] = [savedAs(lease, folder), arrivingOf(lease, folder, place)];
+    const [trees, tree] = [savedPinPrefixOfKind(lease, folder), incomingPinName(lease, folder, place)];
     const saved = lease[folder]?.trees ?? [];
     const own = saved[place];
     // After a restart, a worker may have taken over other workers' checkpoint files.
@@ -222,7 +228,10 @@ export class Bundles {
     const unrecorded = this.memoryOf(lease, folder).last?.bundle.trees[place];
     if (unrecorded && !roots.includes(unrecorded.root)) roots.push(unrecorded.root);
     const parts = blobs.forPods({
-      known: [...roots.map((root) => trees + root), ...(!own && key?.[folder] ? [givenTo(lease)] : [])],
+      known: [
+        ...roots.map((root) => trees + root),
+        ...(!own && key?.[folder] ? [inputPinPrefix(lease)] : []),
+      ],
       arriving: trees + tree,
       trees,
       onMoved: (moved) => {
@@ -236,7 +245,7 @@ export class Bundles {
       folder,
       maxBytes:
         folder === "output" ? envelope.outputBytes : storage * (lease.attempt > 1 ? envelope.workers : 1),
-      isFrozen: heldIn(frozen, folder, place) !== undefined,
+      isFrozen: frozenFolderOf(frozen, folder, place) !== undefined,
       isCut: frozen.kind === "cut",
     };
     const taken = await driver.snapshot(lease, rank, wish, parts, limit.signal);
@@ -248,24 +257,24 @@ export class Bundles {
 
   private async seal(
     lease: LeaseRecord,
-    folder: Folder,
+    folder: SnapshotFolderName,
     trees: readonly (StoredTree | null)[],
   ): Promise<StoredBundle | undefined> {
     const { blobs, clock } = this.deps;
     const { key, [folder]: before } = lease;
     if (key === undefined || trees.every((tree) => tree === null)) return undefined;
     const { name, bytes } = await sealBundle(
-      keyOf(key),
+      taskKeyFromSecrets(key),
       trees.map((tree) => (tree === null ? {} : { tree: tree.root })),
     );
     if (name === before?.digest && before.trees.length > 0) return before;
-    await blobs.put(savedAs(lease, folder) + name, name, bytes);
-    await blobs.sync(savedAs(lease, folder));
+    await blobs.put(savedPinPrefixOfKind(lease, folder) + name, name, bytes);
+    await blobs.sync(savedPinPrefixOfKind(lease, folder));
     const size = trees.reduce((sum, tree) => sum + (tree?.size ?? 0), bytes.length);
     return { digest: name, size, takenAt: Math.floor(clock.now() / 1000), trees };
   }
 
-  private memoryOf(lease: LeaseRef, folder: Folder): Memory {
+  private memoryOf(lease: LeaseRef, folder: SnapshotFolderName): RecentBundles {
     const memory = this.memories.get(`${leaseName(lease)} ${folder}`) ?? { superseded: [] };
     this.memories.set(`${leaseName(lease)} ${folder}`, memory);
     return memory;
@@ -276,14 +285,18 @@ export class Bundles {
  * Tells whether a new copy of a folder supersedes the files saved before a restart. Only a checkpoint can supersede a
  * checkpoint.
  */
-function isPassedBy({ earlier }: LeaseRecord, folder: Folder, step = -1): boolean {
+function supersedesEarlierSave({ earlier }: LeaseRecord, folder: SnapshotFolderName, step = -1): boolean {
   return (
     step > (earlier?.step ?? Number.POSITIVE_INFINITY) && (folder === "checkpoint" || !earlier?.checkpoint)
   );
 }
 
 /** Returns the state of a worker's frozen folder, or undefined if the worker has not frozen it. */
-function heldIn({ moments }: Frozen, folder: Folder, place: number): Moment["output"] {
+function frozenFolderOf(
+  { moments }: FrozenFiles,
+  folder: SnapshotFolderName,
+  place: number,
+): Moment["output"] {
   const held = folder === "output" ? moments[place]?.output : moments[place];
   return held?.state ? held : undefined;
 }
@@ -292,5 +305,5 @@ function heldIn({ moments }: Frozen, folder: Folder, place: number): Moment["out
  * Names the pin for a worker's incoming chunks. The name is a digest, like a tree's, so that another node can get a
  * download ticket for it while the run moves there.
  */
-const arrivingOf = (lease: LeaseRef, folder: Folder, place: number): Digest =>
+const incomingPinName = (lease: LeaseRef, folder: SnapshotFolderName, place: number): Digest =>
   digestOf(Buffer.from(`arriving ${leaseName(lease)} ${folder} ${place}`));

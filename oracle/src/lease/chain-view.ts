@@ -1,7 +1,7 @@
 import type { Deployment, LeaseRef } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { HireWatch } from "../chain/hires.ts";
-import { type ChainLease, type HiredLease, leaseName, readLeases } from "../chain/leases.ts";
+import type { NewLeaseWatcher } from "../chain/hires.ts";
+import { type ActiveLease, type ChainLease, leaseName, readLeases } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 
@@ -10,17 +10,17 @@ export interface ChainViewDeps {
   readonly revision: number;
   readonly node: Address;
   readonly reader: ChainReader;
-  readonly hires: Pick<HireWatch, "look">;
+  readonly hires: Pick<NewLeaseWatcher, "look">;
   readonly journal: Pick<LeaseJournal, "live" | "find">;
 }
 
-const UNKNOWN: ChainLease = { kind: "unknown" };
+const UNKNOWN_LEASE_STATE: ChainLease = { kind: "unknown" };
 
 /** Reads the on-chain state of every lease in the journal, and finds orders for this node that the journal lacks. */
 export class ChainView {
   private readonly deps: ChainViewDeps;
   private leases: ReadonlyMap<string, ChainLease> = new Map();
-  private readonly terms = new Map<string, HiredLease>();
+  private readonly terms = new Map<string, ActiveLease>();
   private readonly strange = new Map<string, LeaseRef>();
 
   constructor(deps: ChainViewDeps) {
@@ -34,7 +34,9 @@ export class ChainView {
     const isReadable = await reader.look();
     const found =
       isReadable && wanted.length > 0 ? await readLeases(reader, deployment, node, wanted, revision) : [];
-    this.leases = new Map(wanted.map((lease, index) => [leaseName(lease), found[index] ?? UNKNOWN]));
+    this.leases = new Map(
+      wanted.map((lease, index) => [leaseName(lease), found[index] ?? UNKNOWN_LEASE_STATE]),
+    );
     for (const [key, lease] of this.leases) if (lease.kind === "hired") this.terms.set(key, lease);
   }
 
@@ -44,11 +46,11 @@ export class ChainView {
   }
 
   of(lease: LeaseRef): ChainLease {
-    return this.leases.get(leaseName(lease)) ?? UNKNOWN;
+    return this.leases.get(leaseName(lease)) ?? UNKNOWN_LEASE_STATE;
   }
 
   /** Returns the newest known terms of a lease, even while the chain cannot be read. */
-  termsOf(lease: LeaseRef): HiredLease | undefined {
+  termsOf(lease: LeaseRef): ActiveLease | undefined {
     return this.terms.get(leaseName(lease));
   }
 

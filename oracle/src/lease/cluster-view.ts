@@ -6,9 +6,9 @@ import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { ClusterFacts } from "../plan/facts.ts";
 
 /** How often a small cluster is listed in full, in case change notifications were lost. */
-export const RELIST_MS = 5_000;
+export const MIN_RELIST_INTERVAL_MS = 5_000;
 /** Larger clusters are listed less often. The cap lets the daemon notice a dead API server before it considers workers lost. */
-const RELIST = { perWorkerMs: 200, mostMs: 20_000 };
+const RELIST_INTERVAL_SCALING = { perWorkerMs: 200, mostMs: 20_000 };
 
 /**
  * Holds the latest list of the leases in the cluster. The list is refreshed from the driver's cache after a change
@@ -58,14 +58,14 @@ export class ClusterView {
   async look(signal: AbortSignal): Promise<void> {
     const now = this.clock.now();
     const isCached = this.byLease !== undefined && now < this.relistAt;
-    if (isCached && !this.isStale && now - this.listedAt < RELIST_MS) return;
+    if (isCached && !this.isStale && now - this.listedAt < MIN_RELIST_INTERVAL_MS) return;
     this.isStale = false; // reset this before listing, so that changes during the list are seen next time
     this.list++;
     try {
       const leases = await this.driver.observe(signal, isCached);
       this.byLease = new Map(leases.map((lease) => [leaseName(lease), lease]));
       this.listedAt = now;
-      if (!isCached) this.relistAt = now + relistMs(leases);
+      if (!isCached) this.relistAt = now + relistIntervalMs(leases);
       this.count();
     } catch (error) {
       this.byLease = undefined;
@@ -109,7 +109,10 @@ export class ClusterView {
   }
 }
 
-function relistMs(leases: readonly LeaseObservation[]): number {
+function relistIntervalMs(leases: readonly LeaseObservation[]): number {
   const workers = leases.reduce((sum, lease) => sum + lease.workers.length, 0);
-  return Math.min(RELIST.mostMs, Math.max(RELIST_MS, workers * RELIST.perWorkerMs));
+  return Math.min(
+    RELIST_INTERVAL_SCALING.mostMs,
+    Math.max(MIN_RELIST_INTERVAL_MS, workers * RELIST_INTERVAL_SCALING.perWorkerMs),
+  );
 }

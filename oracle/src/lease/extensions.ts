@@ -16,11 +16,11 @@ import type { OracleConfig } from "../config/schema.ts";
 import type { Accounts } from "../market/accounts.ts";
 import type { Capacity } from "../market/capacity.ts";
 import type { GasWatch } from "../market/gas-watch.ts";
-import { choicesFor } from "../plan/prices.ts";
-import type { Health, Reason } from "../service/health.ts";
+import { placementOptionsFor } from "../plan/prices.ts";
+import type { Health, NotSellingReason } from "../service/health.ts";
 import type { LeaseContext } from "./actions.ts";
 
-export interface ExtensionsDeps {
+export interface ExtensionSignerDeps {
   readonly deployment: Deployment;
   readonly account: Pick<LocalAccount, "signTypedData">;
   readonly reader: Pick<ChainReader, "now">;
@@ -33,13 +33,17 @@ export interface ExtensionsDeps {
 }
 
 /** Health problems that affect only new pods and their data, and so do not prevent extending a running lease. */
-const OF_NEW_ORDERS: ReadonlySet<Reason> = new Set(["untested", "test-failed", "disk-full"]);
+const NEW_ORDER_ONLY_PROBLEMS: ReadonlySet<NotSellingReason> = new Set([
+  "untested",
+  "test-failed",
+  "disk-full",
+]);
 
 /** Signs extensions of running leases. Nothing is recorded, because the chain shows whether the consumer has used a signature. */
-export class Extensions {
-  private readonly deps: ExtensionsDeps;
+export class ExtensionSigner {
+  private readonly deps: ExtensionSignerDeps;
 
-  constructor(deps: ExtensionsDeps) {
+  constructor(deps: ExtensionSignerDeps) {
     this.deps = deps;
   }
 
@@ -69,23 +73,27 @@ export class Extensions {
     const { envelope, pools, consumer, stopCause, run, result, left } = record;
     const hasEnded = (stopCause ?? run ?? result ?? left) !== undefined || seen?.stage === "ended";
     if (hasEnded && record.keepsUntil === undefined) return { reason: "not-running" };
-    const problem = health.problems.find(({ reason }) => !OF_NEW_ORDERS.has(reason));
+    const problem = health.problems.find(({ reason }) => !NEW_ORDER_ONLY_PROBLEMS.has(reason));
     if (problem !== undefined) return { reason: problem.reason };
     if (terms === undefined || seen?.features === undefined) return { reason: "not-ready" };
     if (!(await this.deps.accounts.isServed(consumer, consumers))) return { reason: "not-served" };
-    const [choice] = choicesFor(envelope.resources, { ...(await capacity.read(signal)), rates }, pools);
+    const [choice] = placementOptionsFor(
+      envelope.resources,
+      { ...(await capacity.read(signal)), rates },
+      pools,
+    );
     if (choice === undefined) return { reason: "not-for-sale" };
     if (choice.rate * BigInt(envelope.workers) > terms.ratePerHour) return { reason: "price-risen" };
     const end = endsAt - handOverSeconds(record.envelope);
     return (
-      tooLong(end - reader.now(), MAX_RUN_SECONDS) ??
-      tooLong(end - terms.startedAt, maxDuration) ??
+      refuseIfTooLong(end - reader.now(), MAX_RUN_SECONDS) ??
+      refuseIfTooLong(end - terms.startedAt, maxDuration) ??
       gas.refusalOf(endsAt - terms.endsAt)
     );
   }
 }
 
-function tooLong(seconds: number, most = seconds): Refusal | undefined {
+function refuseIfTooLong(seconds: number, most = seconds): Refusal | undefined {
   return seconds > most
     ? { reason: "too-long", needs: formatSeconds(seconds), has: formatSeconds(most) }
     : undefined;

@@ -11,20 +11,20 @@ import { leaseName } from "../chain/leases.ts";
 import type { FreezeAction } from "../cluster/agents/moment.ts";
 import type { ClusterDriver, Moment } from "../cluster/driver.ts";
 import type { LeaseRecord, SnapshotKind } from "../journal/leases.ts";
-import { type Apart, apartOf, judgeInstant } from "../plan/instant.ts";
-import type { Places } from "./places.ts";
+import { type CheckpointSkew, decideSnapshotKind, trackCheckpointSkew } from "../plan/instant.ts";
+import type { PodRanks } from "./places.ts";
 
 /** How long one call of `freeze` waits for a safe moment to take a snapshot. */
-const TRY_MS = 30_000;
+const FREEZE_TIMEOUT_MS = 30_000;
 /** The delay between polls of the workers. It grows slowly, because the gap between two checkpoints may be under a second. */
-const PAUSE_MS = { first: 100, most: 500 } as const;
+const POLL_INTERVAL_MS = { first: 100, most: 500 } as const;
 /**
  * After this many freezes during which a worker wrote, small routine files are allowed to be slightly out of sync between
  * workers.
  */
-const EXACT_TRIES = 5;
+const MAX_EXACT_FREEZE_TRIES = 5;
 
-export interface FreezingDeps {
+export interface FileFreezerDeps {
   readonly driver: Pick<ClusterDriver, "freeze" | "thaw">;
   readonly clock: Pick<Clock, "now">;
   /** Returns the training steps found in the log of a lease's current attempt. */
@@ -32,7 +32,7 @@ export interface FreezingDeps {
 }
 
 /** The state of the files that the workers have frozen for a snapshot. */
-export interface Frozen {
+export interface FrozenFiles {
   readonly kind: SnapshotKind;
   /**
    * Each worker's file state, by `NODE_RANK`. Undefined for a lost worker, and for agents up to Dekuper 0.2.0, which
@@ -42,27 +42,27 @@ export interface Frozen {
   readonly hasEnded: boolean;
 }
 
-interface Search {
+interface FreezeWaitState {
   readonly attempt: number;
-  apart?: Apart | undefined;
+  apart?: CheckpointSkew | undefined;
   /** When the node began waiting for a safe moment for the next snapshot, in Unix seconds. */
   since?: number | undefined;
   isStarting?: boolean;
 }
 
 /** Waits for a safe moment to take a snapshot, then has all workers of a lease freeze their files. */
-export class Freezing {
-  private readonly deps: FreezingDeps;
-  private readonly searches = new Map<string, Search>();
+export class FileFreezer {
+  private readonly deps: FileFreezerDeps;
+  private readonly searches = new Map<string, FreezeWaitState>();
 
-  constructor(deps: FreezingDeps) {
+  constructor(deps: FileFreezerDeps) {
     this.deps = deps;
   }
 
   /** Freezes the workers' files, or returns undefined if no safe moment came. Always call `thaw` afterwards. */
-  async freeze(lease: LeaseRecord, places: Places, signal: AbortSignal): Promise<Frozen | undefined> {
+  async freeze(lease: LeaseRecord, places: PodRanks, signal: AbortSignal): Promise<FrozenFiles | undefined> {
     const { driver, clock } = this.deps;
-    const ask = (action: FreezeAction): Promise<Frozen["moments"]> =>
+    const ask = (action: FreezeAction): Promise<FrozenFiles["moments"]> =>
       Promise.all(
         places.map((rank) => (rank === undefined ? undefined : driver.freeze?.(lease, rank, signal, action))),
       );
@@ -82,7 +82,8 @@ export class Freezing {
           (one, place) => one?.activity?.events === moments[place]?.activity?.events,
         );
         const isHeld = moments.every((moment) => moment?.state !== "");
-        const isAgreed = kind === this.judge(lease, after, search) && (isExact || holds++ >= EXACT_TRIES);
+        const isAgreed =
+          kind === this.judge(lease, after, search) && (isExact || holds++ >= MAX_EXACT_FREEZE_TRIES);
         if (kind !== undefined && (hasEnded || (isHeld && isAgreed))) {
           if (kind === "commit") await ask("confirm");
           search.since = undefined;
@@ -92,13 +93,15 @@ export class Freezing {
       } else if (lease.snapshot?.kind === "commit" || places.includes(undefined)) return undefined;
       if (search.isStarting) return undefined;
       const waited = clock.now() - began;
-      if (waited >= TRY_MS) return undefined;
-      await sleep(Math.min(PAUSE_MS.most, PAUSE_MS.first + waited / 40), undefined, { signal });
+      if (waited >= FREEZE_TIMEOUT_MS) return undefined;
+      await sleep(Math.min(POLL_INTERVAL_MS.most, POLL_INTERVAL_MS.first + waited / 40), undefined, {
+        signal,
+      });
     }
   }
 
   /** Releases the workers' frozen files. If a checkpoint was interrupted, one worker is told to report that in its log. */
-  async thaw(lease: LeaseRef, places: Places, signal: AbortSignal, frozen?: Frozen): Promise<void> {
+  async thaw(lease: LeaseRef, places: PodRanks, signal: AbortSignal, frozen?: FrozenFiles): Promise<void> {
     const saver = frozen?.moments.findIndex((moment) => moment?.isSaving) ?? 0;
     const speaker = frozen?.kind === "cut" ? Math.max(0, saver) : -1;
     await Promise.allSettled(
@@ -117,13 +120,17 @@ export class Freezing {
     this.searches.delete(leaseName(lease));
   }
 
-  private judge(lease: LeaseRecord, moments: Frozen["moments"], search: Search): SnapshotKind | undefined {
+  private judge(
+    lease: LeaseRecord,
+    moments: FrozenFiles["moments"],
+    search: FreezeWaitState,
+  ): SnapshotKind | undefined {
     const [now, steps] = [this.deps.clock.now() / 1000, this.deps.stepsOf(lease)];
     const present = moments.filter((moment) => moment !== undefined);
     search.isStarting = present.some(({ activity }) => activity?.phase === "starting");
-    search.apart = apartOf(present, search.apart, now);
+    search.apart = trackCheckpointSkew(present, search.apart, now);
     search.since = search.isStarting ? undefined : (search.since ?? now);
-    const kind = judgeInstant(present, {
+    const kind = decideSnapshotKind(present, {
       now,
       since: search.since ?? now,
       steppedAt: steps && steps.last > steps.first ? steps.lastAt : undefined,
@@ -136,7 +143,7 @@ export class Freezing {
     return kind === "cut" ? kind : "unsaved";
   }
 
-  private searchOf(lease: LeaseRecord): Search {
+  private searchOf(lease: LeaseRecord): FreezeWaitState {
     const known = this.searches.get(leaseName(lease));
     const search = known?.attempt === lease.attempt ? known : { attempt: lease.attempt };
     this.searches.set(leaseName(lease), search);

@@ -1,32 +1,32 @@
 import { type Digest, isDekuperError } from "@dekuper/protocol";
 import type { EarlierSave, LeaseRecord, StoredBundle } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { givenTo, isUpload, rankOf, savedAs } from "../store/pins.ts";
-import { Material } from "./material.ts";
+import { inputPinPrefix, isUploadPin, savedPinPrefixOfKind, workerRankOfPin } from "../store/pins.ts";
+import { TaskDataStore } from "./material.ts";
 
 /** How long a run is assumed to have worked before the snapshot that it resumes from, if the client does not say. */
-const UNKNOWN_SECONDS = 3_600;
+const ASSUMED_RUNTIME_SECONDS = 3_600;
 
 /**
  * Pins the snapshot that a lease started from as if the lease had taken it, so that the consumer can still download it
  * after the script overwrites the files. No data is copied. Returns undefined if there is no such snapshot. `now` is in
  * Unix seconds.
  */
-export async function keepGiven(
+export async function retainInitialSnapshot(
   blobs: BlobStore,
   lease: LeaseRecord,
   now: number,
 ): Promise<EarlierSave | undefined> {
   const { key, envelope } = lease;
   if (key === undefined) return undefined;
-  const uploads = (await blobs.pins(givenTo(lease))).map(({ name }) => name).filter(isUpload);
-  const ranked = uploads.filter((pin) => rankOf(pin) !== undefined);
+  const uploads = (await blobs.pins(inputPinPrefix(lease))).map(({ name }) => name).filter(isUploadPin);
+  const ranked = uploads.filter((pin) => workerRankOfPin(pin) !== undefined);
   const kept: { checkpoint?: StoredBundle; output?: StoredBundle } = {};
   for (const folder of ["checkpoint", "output"] as const) {
     const digest: Digest | undefined = key[folder];
-    const trees = digest && (await new Material(blobs).treesOf(digest, key).catch(unlessAbsent));
+    const trees = digest && (await new TaskDataStore(blobs).treesOf(digest, key).catch(ignoreBlobNotFound));
     if (digest === undefined || trees === undefined) continue;
-    const pin = savedAs(lease, folder) + digest;
+    const pin = savedPinPrefixOfKind(lease, folder) + digest;
     // Snapshot chunks are uploaded per rank, separately from the inputs, unless the client is old or the snapshot has more
     // workers than this lease.
     const from = ranked.length > 0 && trees.length <= envelope.workers ? ranked : uploads;
@@ -42,9 +42,9 @@ export async function keepGiven(
     };
   }
   if ((kept.checkpoint ?? kept.output) === undefined) return undefined;
-  return { attempt: 0, ...kept, seconds: UNKNOWN_SECONDS, ...key.reached };
+  return { attempt: 0, ...kept, seconds: ASSUMED_RUNTIME_SECONDS, ...key.reached };
 }
 
-function unlessAbsent(error: unknown): undefined {
+function ignoreBlobNotFound(error: unknown): undefined {
   if (!isDekuperError(error, "BLOB_NOT_FOUND")) throw error;
 }

@@ -3,13 +3,13 @@ import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
-import { IDLE_MARGIN_SECONDS, type Silence, secondsUntilIdle, silenceOf } from "../plan/idle.ts";
+import { IDLE_MARGIN_SECONDS, type LogSilence, logSilenceSeconds, secondsUntilIdle } from "../plan/idle.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { LogCapture } from "./log-capture.ts";
-import type { Material } from "./material.ts";
+import type { TaskDataStore } from "./material.ts";
 
 export interface IdleWatchDeps {
-  readonly material: Pick<Material, "spec">;
+  readonly material: Pick<TaskDataStore, "spec">;
   readonly logs: Pick<LogCapture, "isFollowing" | "lastWrite" | "knownWrite">;
   /** Asks another provider of the run for how many seconds its log has been silent. */
   readonly ask: (lease: LeaseRef, member: Member, signal: AbortSignal) => Promise<number | undefined>;
@@ -20,12 +20,12 @@ export interface IdleWatchDeps {
 }
 
 /** How long another provider's report of a silent log is trusted. It is short because that log may grow at any time. */
-const FRESH_SECONDS = 10;
+const PEER_REPORT_TTL_SECONDS = 10;
 /** The delay before trying again after an error, or after a provider could not say how long its log has been silent. */
-const RETRY_SECONDS = 30;
+const RETRY_DELAY_SECONDS = 30;
 
 /** The idle tracking state of one attempt. Times are in Unix seconds. */
-interface Entry {
+interface AttemptIdleState {
   readonly attempt: number;
   /** The task's idle timeout, in seconds. Undefined until the task spec has been read. */
   limit?: number;
@@ -40,7 +40,7 @@ interface Entry {
 /** Measures how long the logs of runs with an idle timeout have been silent, on this node and at their other providers. */
 export class IdleWatch {
   private readonly deps: IdleWatchDeps;
-  private readonly entries = new Map<string, Entry>();
+  private readonly entries = new Map<string, AttemptIdleState>();
 
   constructor(deps: IdleWatchDeps) {
     this.deps = deps;
@@ -59,14 +59,14 @@ export class IdleWatch {
       return;
     }
     const known = this.entries.get(name);
-    const entry: Entry = known?.attempt === attempt ? known : { attempt, dueAt: 0 };
+    const entry: AttemptIdleState = known?.attempt === attempt ? known : { attempt, dueAt: 0 };
     this.entries.set(name, entry);
     if (logs.isFollowing(record, seen.workers)) entry.followedSince ??= this.now();
     else entry.followedSince = undefined;
     if (entry.limit === 0 || this.now() < entry.dueAt) return;
     entry.busy ??= (entry.limit === undefined ? this.read(entry, record) : this.ask(entry, record, signal))
       .catch((error: unknown) => {
-        entry.dueAt = this.now() + RETRY_SECONDS;
+        entry.dueAt = this.now() + RETRY_DELAY_SECONDS;
         if (!signal.aborted) log.warn({ lease: name, error: errorFields(error) }, "idle-unknown");
       })
       .finally(() => {
@@ -75,18 +75,19 @@ export class IdleWatch {
   }
 
   /** Returns how long the run's logs have been silent, for the planner. Undefined while no command is running. */
-  of(record: LeaseRecord): Silence | undefined {
+  of(record: LeaseRecord): LogSilence | undefined {
     const entry = this.entries.get(leaseName(record));
     if (entry?.limit === undefined || entry.attempt !== record.attempt || !isRunning(record))
       return undefined;
     const { limit, followedSince, heard } = entry;
     const attemptAt = record.attempts?.findLast(({ attempt }) => attempt === record.attempt)?.from;
     const writtenAt = this.deps.logs.knownWrite(record);
-    const fresh = heard !== undefined && this.now() <= heard.at + FRESH_SECONDS ? heard.seconds : undefined;
+    const fresh =
+      heard !== undefined && this.now() <= heard.at + PEER_REPORT_TTL_SECONDS ? heard.seconds : undefined;
     const sites = Array.from({ length: record.envelope.providers ?? 1 }, (_, site) => site);
     return {
       limit,
-      own: silenceOf({ followedSince, attemptAt, writtenAt }, this.now()),
+      own: logSilenceSeconds({ followedSince, attemptAt, writtenAt }, this.now()),
       others: sites.filter((site) => site !== (record.site ?? 0)).map((site) => fresh?.get(site)),
     };
   }
@@ -104,7 +105,7 @@ export class IdleWatch {
   }
 
   /** Reads the idle timeout from the task spec, and the time of the last log line from the disk. */
-  private async read(entry: Entry, record: LeaseRecord): Promise<void> {
+  private async read(entry: AttemptIdleState, record: LeaseRecord): Promise<void> {
     if (record.key === undefined) return;
     const { idle } = await this.deps.material.spec(record, record.key);
     await this.deps.logs.lastWrite(record, record.envelope.workers);
@@ -115,7 +116,7 @@ export class IdleWatch {
    * Once the local log is idle, asks the other providers about their logs, and schedules the next request for when all
    * could be idle.
    */
-  private async ask(entry: Entry, record: LeaseRecord, signal: AbortSignal): Promise<void> {
+  private async ask(entry: AttemptIdleState, record: LeaseRecord, signal: AbortSignal): Promise<void> {
     const { limit = 0, own } = this.of(record) ?? {};
     const { members = [] } = record;
     if (members.length === 0 || secondsUntilIdle(limit, own) > 0) return;
@@ -124,7 +125,7 @@ export class IdleWatch {
     );
     entry.heard = { at: this.now(), seconds: new Map(answers) };
     const waits = answers.map(([, seconds]) =>
-      seconds === undefined ? RETRY_SECONDS : secondsUntilIdle(limit, seconds),
+      seconds === undefined ? RETRY_DELAY_SECONDS : secondsUntilIdle(limit, seconds),
     );
     entry.dueAt = this.now() + Math.max(1, ...waits);
     this.deps.onChange();

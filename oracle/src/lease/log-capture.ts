@@ -1,11 +1,11 @@
 import { isAbsent, isDekuperError, type LeaseRef } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, WorkerObservation } from "../cluster/driver.ts";
-import { SilenceLimit } from "../progress/silence.ts";
+import { StallTimeout } from "../progress/silence.ts";
 import type { LogId, LogStore } from "../store/log-store.ts";
 
 /** How long to wait for more data while fetching the rest of a finished command's log. */
-const SILENT_MS = 30_000;
+const LOG_STALL_TIMEOUT_MS = 30_000;
 
 export interface LogCaptureDeps {
   readonly driver: Pick<ClusterDriver, "readLog">;
@@ -44,18 +44,18 @@ export class LogCapture {
   /** Tells whether the logs of all running commands are arriving. */
   isFollowing(lease: LeaseRef, workers: readonly Pick<WorkerObservation, "rank" | "state">[]): boolean {
     return workers.every(
-      (worker) => worker.state !== "running" || this.open.has(nameOf(logOf(lease, worker))),
+      (worker) => worker.state !== "running" || this.open.has(logKeyOf(logIdOf(lease, worker))),
     );
   }
 
   /** Returns the complete log of a worker whose command has ended. Fetches the missing rest from the cluster if possible. */
   async finish(lease: LeaseRef, worker: Worker, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
-    const { logs, silentMs = SILENT_MS } = this.deps;
-    const log = logOf(lease, worker);
-    const current = this.following.get(nameOf(log));
+    const { logs, silentMs = LOG_STALL_TIMEOUT_MS } = this.deps;
+    const log = logIdOf(lease, worker);
+    const current = this.following.get(logKeyOf(log));
     current?.stop.abort();
     await current?.done;
-    const limit = new SilenceLimit(signal, silentMs);
+    const limit = new StallTimeout(signal, silentMs);
     try {
       await this.copy(lease, worker, false, limit);
     } catch (error) {
@@ -87,7 +87,7 @@ export class LogCapture {
 
   /** Deletes the logs of commands that have ended. */
   clear(lease: LeaseRef, workers: number): void {
-    for (let rank = 0; rank < workers; rank++) this.deps.logs.remove(logOf(lease, { rank }));
+    for (let rank = 0; rank < workers; rank++) this.deps.logs.remove(logIdOf(lease, { rank }));
     this.forget(lease);
   }
 
@@ -102,8 +102,8 @@ export class LogCapture {
   }
 
   private followOne(lease: LeaseRef, worker: Worker, signal: AbortSignal): void {
-    const log = logOf(lease, worker);
-    const name = nameOf(log);
+    const log = logIdOf(lease, worker);
+    const name = logKeyOf(log);
     if (worker.podUid === undefined || this.following.has(name)) return;
     const stop = new AbortController();
     const either = AbortSignal.any([signal, stop.signal]);
@@ -128,7 +128,7 @@ export class LogCapture {
     const { driver, logs } = this.deps;
     const { rank, podUid: pod } = worker;
     if (pod === undefined) return;
-    const log = logOf(lease, worker);
+    const log = logIdOf(lease, worker);
     for (let before = -1; ; ) {
       const size = (await logs.size(log))?.bytes ?? 0;
       if (size === before) return;
@@ -141,7 +141,7 @@ export class LogCapture {
         limit.signal,
       );
       if (source?.pod !== pod) logs.setSource(log, { pod, base });
-      if (follow) this.open.add(nameOf(log));
+      if (follow) this.open.add(logKeyOf(log));
       let at = base + offset;
       for await (const part of bytes) {
         if (part.length === 0) continue;
@@ -159,5 +159,5 @@ export class LogCapture {
   }
 }
 
-const logOf = ({ taskId, index }: LeaseRef, { rank }: Worker): LogId => ({ taskId, index, rank });
-const nameOf = (log: LogId) => `${leaseName(log)}:${log.rank}`;
+const logIdOf = ({ taskId, index }: LeaseRef, { rank }: Worker): LogId => ({ taskId, index, rank });
+const logKeyOf = (log: LogId) => `${leaseName(log)}:${log.rank}`;

@@ -15,7 +15,7 @@ import { errorFields, type OracleLog } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
 import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import type { LeaseSteps } from "./steps.ts";
+import type { LeaseReconciler } from "./steps.ts";
 
 export interface LeaseLoopDeps {
   readonly reader: ChainReader;
@@ -24,7 +24,7 @@ export interface LeaseLoopDeps {
   readonly chain: ChainView;
   readonly cluster: ClusterView;
   readonly journal: Pick<LeaseJournal, "live">;
-  readonly steps: LeaseSteps;
+  readonly steps: LeaseReconciler;
   readonly waiting: Pick<WaitingPods, "look">;
   readonly metrics: Metrics;
   readonly health: Health;
@@ -35,17 +35,17 @@ export interface LeaseLoopDeps {
 }
 
 /** The chain is polled at these shorter intervals while a consumer is waiting, or while a transaction is pending. */
-const HURRY_MS = 200;
-const PENDING_MS = 1_000;
+const FAST_POLL_INTERVAL_MS = 200;
+const PENDING_TX_POLL_INTERVAL_MS = 1_000;
 /** Each poll reads and plans every lease, so the fast polling interval is at least this long per lease. */
-const LEASE_MS = 8;
+const POLL_MS_PER_LEASE = 8;
 /** How long fast polling lasts after a call of `hurry`. */
-const HURRY_FOR_MS = 15_000;
+const FAST_POLL_DURATION_MS = 15_000;
 /**
  * Once in this many polling intervals, the node scans for orders that it has no record of. An idle node reads the chain
  * only then.
  */
-const CALM_POLLS = 6;
+const SLOW_POLL_FACTOR = 6;
 
 /** Polls the chain and the cluster, and starts each lease's next action. Change notifications from the cluster wake it early. */
 export class LeaseLoop {
@@ -69,7 +69,7 @@ export class LeaseLoop {
 
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   hurry(): void {
-    this.hurryUntil = this.deps.clock.now() + HURRY_FOR_MS;
+    this.hurryUntil = this.deps.clock.now() + FAST_POLL_DURATION_MS;
     this.lookAt = 0;
     this.woken.abort();
   }
@@ -95,7 +95,7 @@ export class LeaseLoop {
     const isTime = clock.now() >= this.lookAt;
     const isCalmTime = isTime && clock.now() >= this.calmAt;
     if (isTime) this.lookAt = clock.now() + this.pause();
-    if (isCalmTime) this.calmAt = clock.now() + CALM_POLLS * pollMs;
+    if (isCalmTime) this.calmAt = clock.now() + SLOW_POLL_FACTOR * pollMs;
     const isDue = isCalmTime || (isTime && !this.isIdle());
     await Promise.all([isDue ? chain.look() : undefined, cluster.look(signal)]);
     this.show();
@@ -134,8 +134,8 @@ export class LeaseLoop {
   private pause(): number {
     const { clock, queue, journal, pollMs } = this.deps;
     if (clock.now() < this.hurryUntil)
-      return Math.min(pollMs, Math.max(HURRY_MS, LEASE_MS * journal.live().length));
-    return queue.pending > 0 ? Math.min(pollMs, PENDING_MS) : pollMs;
+      return Math.min(pollMs, Math.max(FAST_POLL_INTERVAL_MS, POLL_MS_PER_LEASE * journal.live().length));
+    return queue.pending > 0 ? Math.min(pollMs, PENDING_TX_POLL_INTERVAL_MS) : pollMs;
   }
 
   private show(): void {

@@ -12,13 +12,13 @@ import {
 import { hexToBytes } from "viem";
 import type { LeaseRecord, LeaseSecrets, Round } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { givenTo, type Owned, savedAs } from "../store/pins.ts";
+import { type ConsumerLease, inputPinPrefix, savedPinPrefixOfKind } from "../store/pins.ts";
 
 /** Gives access to the tasks' encrypted data on the node's disk. The daemon decrypts only task specs and bundle manifests. */
-export class Material {
+export class TaskDataStore {
   private readonly blobs: Pick<BlobStore, "lacks" | "read" | "add" | "sync">;
 
-  constructor(blobs: Material["blobs"]) {
+  constructor(blobs: TaskDataStore["blobs"]) {
     this.blobs = blobs;
   }
 
@@ -31,20 +31,23 @@ export class Material {
     secrets: LeaseSecrets,
   ): Promise<TaskSpec> {
     return decodeSpec(
-      await keyOf(secrets).open(await this.blobs.read(secrets.spec)),
+      await taskKeyFromSecrets(secrets).open(await this.blobs.read(secrets.spec)),
       (round ?? order).specDigest,
     );
   }
 
   /** Flushes a run's data to disk, and lets its consumer read the spec. Throws `BLOB_NOT_FOUND` if a file tree is missing. */
-  async keep(lease: Owned, secrets: LeaseSecrets): Promise<void> {
+  async keep(lease: ConsumerLease, secrets: LeaseSecrets): Promise<void> {
     // A volume's initial tree is deleted after the first save, so it is checked here rather than before each attempt.
     await this.requireTrees(
       secrets,
       (secrets.volumes ?? []).flatMap(({ from }) => from?.root ?? []),
     );
-    await this.blobs.add(savedAs(lease, "spec") + secrets.spec, [secrets.spec]);
-    await Promise.all([this.blobs.sync(savedAs(lease, "spec")), this.blobs.sync(givenTo(lease))]);
+    await this.blobs.add(savedPinPrefixOfKind(lease, "spec") + secrets.spec, [secrets.spec]);
+    await Promise.all([
+      this.blobs.sync(savedPinPrefixOfKind(lease, "spec")),
+      this.blobs.sync(inputPinPrefix(lease)),
+    ]);
   }
 
   /** Throws `BLOB_NOT_FOUND` unless the node has the spec and the root of every file tree that the run starts with. */
@@ -66,12 +69,12 @@ export class Material {
    * it.
    */
   async treesOf(bundle: Digest, secrets: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
-    const { workers } = await openBundle(keyOf(secrets), await this.blobs.read(bundle));
+    const { workers } = await openBundle(taskKeyFromSecrets(secrets), await this.blobs.read(bundle));
     return workers.map(({ tree }) => tree);
   }
 }
 
-export function keyOf({ seed, salt }: LeaseSecrets): TaskKey {
+export function taskKeyFromSecrets({ seed, salt }: LeaseSecrets): TaskKey {
   return new TaskKey(hexToBytes(seed), salt);
 }
 
@@ -79,7 +82,7 @@ export function keyOf({ seed, salt }: LeaseSecrets): TaskKey {
  * Returns the first field in which a decrypted spec differs from its envelope (its plaintext header), or undefined if they
  * match.
  */
-export function differenceOf(spec: TaskSpec, envelope: Envelope): string | undefined {
+export function findSpecMismatch(spec: TaskSpec, envelope: Envelope): string | undefined {
   const actual = envelopeOf(spec);
   const text = (value: unknown) => Buffer.from(canonicalJson(value ?? null)).toString();
   return (Object.keys(actual) as (keyof Envelope)[]).find((key) => text(actual[key]) !== text(envelope[key]));

@@ -8,17 +8,17 @@ import {
 } from "@dekuper/protocol";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { Answers, Caller } from "../peer/peer.ts";
-import { lastSeconds } from "../plan/run.ts";
+import type { Caller, RequestHandlers } from "../peer/peer.ts";
+import { leaseEndMarginSeconds } from "../plan/run.ts";
 import type { Health } from "../service/health.ts";
 import type { LogCapture } from "./log-capture.ts";
-import type { Material } from "./material.ts";
-import type { Runs, RunsDeps } from "./runs.ts";
+import type { TaskDataStore } from "./material.ts";
+import type { RunService, RunServiceDeps } from "./runs.ts";
 
-export interface RerunsDeps extends Pick<RunsDeps, "termsOf" | "hurry"> {
-  readonly runs: Pick<Runs, "find" | "status">;
+export interface RerunServiceDeps extends Pick<RunServiceDeps, "termsOf" | "hurry"> {
+  readonly runs: Pick<RunService, "find" | "status">;
   readonly journal: Pick<LeaseJournal, "find" | "recordRound" | "recordNote">;
-  readonly material: Pick<Material, "spec" | "keep">;
+  readonly material: Pick<TaskDataStore, "spec" | "keep">;
   readonly logs: Pick<LogCapture, "clear">;
   readonly reader: Pick<ChainReader, "now">;
   readonly health: Pick<Health, "drain">;
@@ -27,10 +27,10 @@ export interface RerunsDeps extends Pick<RunsDeps, "termsOf" | "hurry"> {
 }
 
 /** Starts follow-up runs in a lease's warm pods. */
-export class Reruns implements Pick<Answers, "rerun"> {
-  private readonly deps: RerunsDeps;
+export class RerunService implements Pick<RequestHandlers, "rerun"> {
+  private readonly deps: RerunServiceDeps;
 
-  constructor(deps: RerunsDeps) {
+  constructor(deps: RerunServiceDeps) {
     this.deps = deps;
   }
 
@@ -79,7 +79,7 @@ export class Reruns implements Pick<Answers, "rerun"> {
     if (difference !== undefined) return { reason: "other-pods", has: difference };
     await material.keep(record, key);
     const terms = termsOf(record);
-    const left = (terms?.endsAt ?? 0) - reader.now() - lastSeconds(record);
+    const left = (terms?.endsAt ?? 0) - reader.now() - leaseEndMarginSeconds(record);
     if (left < spec.duration) {
       hurry(); // a lease extension may have just been mined
       return {

@@ -13,34 +13,34 @@ import {
   siteOf,
 } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
-import { type HiredLease, leaseName } from "../chain/leases.ts";
+import { type ActiveLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { EarlierSave, LeaseJournal, LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
-import { infoOf, snapshotInfoOf } from "../journal/snapshots.ts";
-import type { Answers, Caller } from "../peer/peer.ts";
+import { bundleInfoOf, snapshotInfoOf } from "../journal/snapshots.ts";
+import type { Caller, RequestHandlers } from "../peer/peer.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { heldBy, savedAs } from "../store/pins.ts";
-import { deletionOf } from "./deletion.ts";
-import type { Extensions } from "./extensions.ts";
+import { digestOfPin, savedPinPrefixOfKind } from "../store/pins.ts";
+import { deletionTimeOf } from "./deletion.ts";
+import type { ExtensionSigner } from "./extensions.ts";
 import type { LogCapture } from "./log-capture.ts";
-import { differenceOf, type Material } from "./material.ts";
+import { findSpecMismatch, type TaskDataStore } from "./material.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
-export interface RunsDeps {
+export interface RunServiceDeps {
   readonly journal: LeaseJournal;
-  readonly material: Pick<Material, "spec" | "keep">;
+  readonly material: Pick<TaskDataStore, "spec" | "keep">;
   readonly blobs: Pick<BlobStore, "pins">;
   readonly logs: Pick<LogCapture, "lastWrite">;
   /** Returns the lease's terms as last read from the chain. */
-  readonly termsOf: (lease: LeaseRef) => HiredLease | undefined;
+  readonly termsOf: (lease: LeaseRef) => ActiveLease | undefined;
   /** Returns the lease's state as last observed in the cluster. */
   readonly seen: (lease: LeaseRef) => LeaseObservation | undefined;
   /** Returns the state of the connections to the run's other providers. */
   readonly linksOf: (lease: LeaseRef) => readonly SiteLink[];
   /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
   readonly hurry: () => void;
-  readonly extensions: Pick<Extensions, "sign">;
+  readonly extensions: Pick<ExtensionSigner, "sign">;
   /** Returns the Unix time at which all commands will be stopped, if the node is being drained. */
   readonly drainAt?: () => number | undefined;
   /** Returns the fields that other components of the daemon add to a run's status. */
@@ -49,17 +49,18 @@ export interface RunsDeps {
 }
 
 /** The maximum number of spec digests that fit in one response. */
-const MAX_SPECS = 200;
+const MAX_SPECS_PER_RESPONSE = 200;
 /** Exit code after SIGKILL. */
-const KILLED = 128 + 9;
+const SIGKILL_EXIT_CODE = 128 + 9;
 
 /** Answers consumers' requests about their runs. */
-export class Runs
-  implements Pick<Answers, "start" | "status" | "spec" | "note" | "stop" | "pause" | "extend" | "kept">
+export class RunService
+  implements
+    Pick<RequestHandlers, "start" | "status" | "spec" | "note" | "stop" | "pause" | "extend" | "kept">
 {
-  private readonly deps: RunsDeps;
+  private readonly deps: RunServiceDeps;
 
-  constructor(deps: RunsDeps) {
+  constructor(deps: RunServiceDeps) {
     this.deps = deps;
   }
 
@@ -96,9 +97,9 @@ export class Runs
     const extendedSeconds =
       steps.has("started") && keepsUntil === undefined ? applied : terms?.extendedSeconds;
     const traffic = (run ?? this.deps.seen(lease))?.traffic;
-    const wasKilled = this.deps.seen(lease)?.workers.some(({ exitCode }) => exitCode === KILLED);
+    const wasKilled = this.deps.seen(lease)?.workers.some(({ exitCode }) => exitCode === SIGKILL_EXIT_CODE);
     const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.() : undefined;
-    const deletesAt = deletionOf(record);
+    const deletesAt = deletionTimeOf(record);
     return {
       phase: phaseOf(record),
       ...(drainAt === undefined ? {} : { drainAt }),
@@ -111,15 +112,15 @@ export class Runs
       ...(fundedUntil === undefined ? {} : { fundedUntil }),
       ...(extendedSeconds === undefined ? {} : { extendedSeconds }),
       ...(traffic === undefined || destinationsOf(envelope).length === 0 ? {} : { traffic }),
-      ...(checkpoint === undefined ? {} : { checkpoint: infoOf(checkpoint) }),
-      ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: infoOf(previousCheckpoint) }),
-      ...(output === undefined ? {} : { output: infoOf(output) }),
+      ...(checkpoint === undefined ? {} : { checkpoint: bundleInfoOf(checkpoint) }),
+      ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: bundleInfoOf(previousCheckpoint) }),
+      ...(output === undefined ? {} : { output: bundleInfoOf(output) }),
       ...(record.snapshot && !record.snapshot.isGiven && { snapshot: record.snapshot }),
       ...(record.fallback && !record.fallback.isGiven && { fallback: snapshotInfoOf(record.fallback) }),
       ...(record.newer && {
         newer: { ...snapshotInfoOf(record.newer), isAtEnd: record.newer.attempt === attempt },
       }),
-      ...(record.earlier && { earlier: earlierOf(record, record.earlier) }),
+      ...(record.earlier && { earlier: earlierAttemptStatus(record, record.earlier) }),
       ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
       ...(result === undefined ? {} : { result }),
       ...(deletesAt && { deletesAt: Math.floor(deletesAt) }),
@@ -127,19 +128,19 @@ export class Runs
       ...(ended === undefined ? {} : { ended }),
       ...(record.pause?.sentAt !== undefined &&
         (result ?? left) === undefined && {
-          pause: { isSaved: isHeld(record), ...(wasKilled && { wasKilled }) },
+          pause: { isSaved: isPausedAndSaved(record), ...(wasKilled && { wasKilled }) },
         }),
       ...this.deps.moreOf?.(record),
     };
   }
 
-  async spec(lease: LeaseRef, caller: Caller): ReturnType<Answers["spec"]> {
-    const specs = await this.deps.blobs.pins(savedAs(this.find(lease, caller), "spec"));
+  async spec(lease: LeaseRef, caller: Caller): ReturnType<RequestHandlers["spec"]> {
+    const specs = await this.deps.blobs.pins(savedPinPrefixOfKind(this.find(lease, caller), "spec"));
     specs.sort((one, other) => other.changedAt - one.changedAt);
-    return { digests: specs.slice(0, MAX_SPECS).map(({ name }) => heldBy(name)) };
+    return { digests: specs.slice(0, MAX_SPECS_PER_RESPONSE).map(({ name }) => digestOfPin(name)) };
   }
 
-  async note(lease: LeaseRef, caller: Caller): ReturnType<Answers["note"]> {
+  async note(lease: LeaseRef, caller: Caller): ReturnType<RequestHandlers["note"]> {
     const { note } = this.find(lease, caller);
     return note === undefined ? {} : { note };
   }
@@ -160,7 +161,10 @@ export class Runs
     const { journal, reader, hurry } = this.deps;
     const record = this.find(lease, caller);
     if (phaseOf(record) === "running")
-      journal.recordPause(lease, { until: reader.now() + seconds, isFinal: isFinal && isHeld(record) });
+      journal.recordPause(lease, {
+        until: reader.now() + seconds,
+        isFinal: isFinal && isPausedAndSaved(record),
+      });
     hurry();
     return this.status(lease, caller);
   }
@@ -189,7 +193,7 @@ export class Runs
     const leave = (reason: string, has: string) => journal.recordLeft(record, { reason, has });
     try {
       const spec = await material.spec(record, secrets);
-      const difference = differenceOf(spec, envelope);
+      const difference = findSpecMismatch(spec, envelope);
       if (difference !== undefined) return leave("spec-differs", difference);
       await material.keep(record, secrets);
       if (spec.providers !== undefined) journal.recordMembers(record, siteOf(spec, index), members);
@@ -217,7 +221,7 @@ export function phaseOf({ steps, key, run, result, left }: LeaseRecord): RunStat
   return run === undefined ? "running" : "ending";
 }
 
-const isHeld = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
+const isPausedAndSaved = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
   pause?.sentAt !== undefined && savedAttempt === attempt;
 
 /** Returns why the commands were stopped, in cases where the result's outcome does not explain it. */
@@ -228,14 +232,14 @@ function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | u
   return stopCause === "disk-full" ? endedBecause("task-disk-full") : stopReason;
 }
 
-function earlierOf(
+function earlierAttemptStatus(
   { round }: LeaseRecord,
   { attempt, checkpoint, output, step }: EarlierSave,
 ): RunStatus["earlier"] {
   return {
     attempt: attempt - (round?.firstAttempt ?? 1) + 1,
-    ...(checkpoint && { checkpoint: infoOf(checkpoint) }),
-    ...(output && { output: infoOf(output) }),
+    ...(checkpoint && { checkpoint: bundleInfoOf(checkpoint) }),
+    ...(output && { output: bundleInfoOf(output) }),
     ...(step !== undefined && { step }),
   };
 }

@@ -2,46 +2,46 @@ import type { Envelope } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { EndedRun, LeaseRecord } from "../journal/leases.ts";
-import type { SilenceLimit } from "../progress/silence.ts";
-import { sealDelivery } from "../result/delivery.ts";
+import type { StallTimeout } from "../progress/silence.ts";
+import { storeResultBundle } from "../result/delivery.ts";
 import { signResult } from "../result/statement.ts";
-import { deliveryOf } from "../store/pins.ts";
+import { resultPinPrefix } from "../store/pins.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
-import { keyOf } from "./material.ts";
-import { placesOf } from "./places.ts";
+import { taskKeyFromSecrets } from "./material.ts";
+import { podRanksOf } from "./places.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
 /** Exit code after SIGTERM. */
-const TERMINATED = 128 + 15;
+const SIGTERM_EXIT_CODE = 128 + 15;
 
 /**
  * Stores the checkpoints, outputs and logs of all workers, then signs the result. `keepsUntil` returns when the warm pods
  * expire.
  */
-export async function sealResult(
+export async function storeAndSignResult(
   record: LeaseRecord,
   seen: LeaseObservation,
   deps: LeaseActionDeps,
-  limit: SilenceLimit,
+  limit: StallTimeout,
   keepsUntil?: () => number | undefined,
 ): Promise<void> {
   const { journal, snapshots, logs, blobs, clock } = deps;
   const { key, envelope } = record;
   if (key === undefined) return;
-  const ended = runOf(record, seen, Math.floor(clock.now() / 1000));
+  const ended = summarizeEndedRun(record, seen, Math.floor(clock.now() / 1000));
   journal.recordRun(record, ended);
   const { run = ended } = journal.find(record) ?? {};
-  const output = await snapshots.last(record, placesOf(seen), limit);
-  await deps.volumes.save(record, placesOf(seen)[0], limit);
+  const output = await snapshots.last(record, podRanksOf(seen), limit);
+  await deps.volumes.save(record, podRanksOf(seen)[0], limit);
   const resultOf = async (rank: number) => {
     limit.touch();
     const log = await logs.finish(record, seen.workers[rank] ?? { rank }, limit.signal);
     // If the pod agent noticed the full disk before an eviction, it has already said so in the log.
     const isEvicted = record.stopCause === "disk-full" && seen.workers[rank]?.state !== "ended";
-    return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEviction(log, envelope) : log };
+    return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEvictionNotice(log, envelope) : log };
   };
-  const pin = `${deliveryOf(record, record.round?.number)}logs`;
-  const delivery = await sealDelivery(keyOf(key), envelope.workers, resultOf, (...part) =>
+  const pin = `${resultPinPrefix(record, record.round?.number)}logs`;
+  const delivery = await storeResultBundle(taskKeyFromSecrets(key), envelope.workers, resultOf, (...part) =>
     blobs.put(pin, ...part),
   );
   await blobs.sync(pin);
@@ -50,7 +50,7 @@ export async function sealResult(
 }
 
 /** Appends an explanation to the log of a worker that the kubelet evicted for exceeding its storage. */
-async function* withEviction(
+async function* withEvictionNotice(
   log: AsyncIterable<Uint8Array>,
   { resources }: Envelope,
 ): AsyncIterable<Uint8Array> {
@@ -62,7 +62,7 @@ async function* withEviction(
 }
 
 /** Describes how a run ended. `now` (Unix seconds) is used as the end time if the run was stopped while a worker was missing. */
-function runOf(
+function summarizeEndedRun(
   { startedAt, envelope, stopCause }: LeaseRecord,
   seen: LeaseObservation,
   now: number,
@@ -72,7 +72,7 @@ function runOf(
   const exitCode = end?.exitCode ?? -1;
   return {
     // A full disk is a failure, but clients would read exit code 0 as success.
-    exitCode: stopCause === "disk-full" && exitCode === 0 ? TERMINATED : exitCode,
+    exitCode: stopCause === "disk-full" && exitCode === 0 ? SIGTERM_EXIT_CODE : exitCode,
     outOfMemory: end?.outOfMemory ?? false,
     ...(end?.noGpu !== undefined && { noGpu: end.noGpu }),
     timeLimit: end?.timeLimit ?? false,

@@ -8,19 +8,19 @@ import {
   type WorkerStats,
 } from "@dekuper/protocol";
 import type { ClusterDriver } from "../cluster/driver.ts";
-import type { PartDesk } from "../peer/part-desk.ts";
-import type { Answers, Caller, Sessions } from "../peer/peer.ts";
-import { phaseOf, type Runs } from "./runs.ts";
+import type { ChunkServer } from "../peer/part-desk.ts";
+import type { Caller, RequestHandlers, SessionHandlers } from "../peer/peer.ts";
+import { phaseOf, type RunService } from "./runs.ts";
 
-type Driver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
+type SessionDriver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
 
 /** Gives consumers shell, port and SSH access to their running workers, and reports the workers' resource usage. */
-export class WorkerSessions implements Sessions, Pick<Answers, "stats" | "ssh"> {
-  private readonly driver: Driver;
-  private readonly runs: Pick<Runs, "find">;
-  private readonly desk: Pick<PartDesk, "route">;
+export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "stats" | "ssh"> {
+  private readonly driver: SessionDriver;
+  private readonly runs: Pick<RunService, "find">;
+  private readonly desk: Pick<ChunkServer, "route">;
 
-  constructor(driver: Driver, runs: Pick<Runs, "find">, desk: Pick<PartDesk, "route">) {
+  constructor(driver: SessionDriver, runs: Pick<RunService, "find">, desk: Pick<ChunkServer, "route">) {
     this.desk = desk;
     this.driver = driver;
     this.runs = runs;

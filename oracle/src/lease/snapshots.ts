@@ -8,33 +8,33 @@ import { DekuperError, isDekuperError, type LeaseRef } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseRecord, SnapshotKind, StoredBundle, StoredSnapshot } from "../journal/leases.ts";
-import { currentOf, isSame } from "../journal/snapshots.ts";
-import { SilenceLimit } from "../progress/silence.ts";
+import { currentSnapshotOf, hasSameBundles } from "../journal/snapshots.ts";
+import { StallTimeout } from "../progress/silence.ts";
 import type { Health } from "../service/health.ts";
 import { errorFields } from "../service/log.ts";
-import { type BundleDeps, Bundles, FOLDERS } from "./bundles.ts";
-import { Freezing, type FreezingDeps, type Frozen } from "./freezing.ts";
-import type { Places } from "./places.ts";
+import { BundleCopier, type BundleDeps, SNAPSHOT_FOLDERS } from "./bundles.ts";
+import { FileFreezer, type FileFreezerDeps, type FrozenFiles } from "./freezing.ts";
+import type { PodRanks } from "./places.ts";
 
 export type SnapshotDeps = BundleDeps &
-  FreezingDeps & {
+  FileFreezerDeps & {
     readonly health: Pick<Health, "note">;
     /** The time between snapshots, in milliseconds. A new checkpoint may trigger an extra snapshot in between. */
     readonly intervalMs: number;
   };
 
 /** A snapshot is aborted if it makes no progress for this long. */
-const SILENT_MS = 2 * 60_000;
-/** The largest fraction of time spent copying snapshots, except that the cooldown after a copy is capped at `MOST_PAUSE_MS`. */
-const SHARE = 1 / 5;
-const MOST_PAUSE_MS = 30_000;
+const SNAPSHOT_STALL_TIMEOUT_MS = 2 * 60_000;
+/** The largest fraction of time spent copying snapshots, except that the cooldown after a copy is capped at `MAX_COPY_COOLDOWN_MS`. */
+const MAX_COPY_TIME_FRACTION = 1 / 5;
+const MAX_COPY_COOLDOWN_MS = 30_000;
 /** A snapshot is reported as overdue once the node has tried for this long to take it. */
-export const OVERDUE_MS = 10 * 60_000;
+export const SNAPSHOT_OVERDUE_MS = 10 * 60_000;
 /** How many times the node tries to take a run's final snapshot. */
-const LAST_TRIES = 3;
+const FINAL_SNAPSHOT_TRIES = 3;
 
 /** When a lease's next snapshot is due, and whether one is in progress. Times are in Unix milliseconds. */
-interface Schedule {
+interface SnapshotSchedule {
   dueAt: number;
   /** The earliest time at which a new checkpoint may trigger a snapshot ahead of `dueAt`. */
   earlyAt: number;
@@ -45,20 +45,20 @@ interface Schedule {
 }
 
 /** Takes snapshots of all workers' files: in the background while the commands run, and once more after they exit. */
-export class Snapshots {
+export class SnapshotScheduler {
   private readonly deps: SnapshotDeps;
-  private readonly schedules = new Map<string, Schedule>();
-  private readonly freezing: Freezing;
-  private readonly bundles: Bundles;
+  private readonly schedules = new Map<string, SnapshotSchedule>();
+  private readonly freezing: FileFreezer;
+  private readonly bundles: BundleCopier;
 
   constructor(deps: SnapshotDeps) {
     this.deps = deps;
-    this.freezing = new Freezing(deps);
-    this.bundles = new Bundles(deps);
+    this.freezing = new FileFreezer(deps);
+    this.bundles = new BundleCopier(deps);
   }
 
   /** Starts a snapshot in the background if one is due. */
-  consider(lease: LeaseRecord, places: Places, signal: AbortSignal, news?: LeaseObservation["news"]): void {
+  consider(lease: LeaseRecord, places: PodRanks, signal: AbortSignal, news?: LeaseObservation["news"]): void {
     const { clock, intervalMs } = this.deps;
     const [schedule, now] = [this.scheduleOf(lease), clock.now()];
     const isEarly = news === "commit" || (news === "save" && now >= schedule.earlyAt);
@@ -77,12 +77,12 @@ export class Snapshots {
   overdueSince(lease: LeaseRef): number | undefined {
     const { waitingSince, copying } = this.schedules.get(leaseName(lease)) ?? {};
     const isOverdue =
-      waitingSince !== undefined && !copying && this.deps.clock.now() - waitingSince >= OVERDUE_MS;
+      waitingSince !== undefined && !copying && this.deps.clock.now() - waitingSince >= SNAPSHOT_OVERDUE_MS;
     return isOverdue ? Math.floor(waitingSince / 1000) : undefined;
   }
 
   /** Takes an attempt's last snapshot. Logs failures, and throws only `DISK_FULL`. */
-  async save(lease: LeaseRecord, places: Places, signal: AbortSignal, onMoved?: () => void): Promise<void> {
+  async save(lease: LeaseRecord, places: PodRanks, signal: AbortSignal, onMoved?: () => void): Promise<void> {
     if (places.includes(undefined)) this.scheduleOf(lease).taking?.stop.abort(); // a snapshot in progress may hang on the lost worker
     await this.finished(lease, onMoved); // the final snapshot can then reuse the chunks already stored
     const error = await this.tryToTake(lease, places, signal, onMoved);
@@ -90,22 +90,22 @@ export class Snapshots {
   }
 
   /** Takes an attempt's final snapshot like `save`, but throws the cluster driver's errors instead of logging them. */
-  async takeAll(lease: LeaseRecord, places: Places, limit: SilenceLimit): Promise<void> {
+  async takeAll(lease: LeaseRecord, places: PodRanks, limit: StallTimeout): Promise<void> {
     await this.finished(lease, () => limit.touch());
     await this.take(lease, places, limit);
   }
 
   /** Takes the run's final snapshot and returns its output bundle, even if the checkpoint cannot be read. */
-  async last(lease: LeaseRecord, places: Places, limit: SilenceLimit): Promise<StoredBundle | undefined> {
+  async last(lease: LeaseRecord, places: PodRanks, limit: StallTimeout): Promise<StoredBundle | undefined> {
     await this.finished(lease, () => limit.touch());
     for (let tries = 1; ; tries++) {
       try {
-        const taken = await this.take(lease, places, limit, tries === LAST_TRIES);
+        const taken = await this.take(lease, places, limit, tries === FINAL_SNAPSHOT_TRIES);
         return (taken ?? this.deps.journal.find(lease))?.output;
       } catch (error) {
         limit.signal.throwIfAborted();
         // If the node's disk is full, the files stay in the pods until there is space.
-        if (isDekuperError(error, "DISK_FULL") || tries === LAST_TRIES) throw error;
+        if (isDekuperError(error, "DISK_FULL") || tries === FINAL_SNAPSHOT_TRIES) throw error;
         this.warn(lease, error);
       }
     }
@@ -123,7 +123,7 @@ export class Snapshots {
   async stop(lease: LeaseRecord): Promise<void> {
     await this.interrupt(lease);
     this.schedules.delete(leaseName(lease));
-    for (const folder of FOLDERS) await this.bundles.prune(lease, folder);
+    for (const folder of SNAPSHOT_FOLDERS) await this.bundles.prune(lease, folder);
     this.bundles.forget(lease);
     this.freezing.forget(lease);
   }
@@ -135,8 +135,8 @@ export class Snapshots {
   /** Takes one snapshot. Returns undefined if no safe moment came, or if a file changed during the copy. */
   private async take(
     given: LeaseRecord,
-    places: Places,
-    limit: SilenceLimit,
+    places: PodRanks,
+    limit: StallTimeout,
     mayLackCheckpoint = false,
   ): Promise<StoredSnapshot | undefined> {
     const { journal, clock, intervalMs } = this.deps;
@@ -146,7 +146,7 @@ export class Snapshots {
     if (lease.key === undefined || isBetween || places.every((rank) => rank === undefined)) return undefined;
     await this.bundles.keepGiven(lease);
     const schedule = this.scheduleOf(lease);
-    let frozen: Frozen | undefined;
+    let frozen: FrozenFiles | undefined;
     try {
       frozen = await this.freezing.freeze(lease, places, limit.signal);
       if (this.freezing.isStarting(lease)) schedule.waitingSince = undefined;
@@ -154,37 +154,37 @@ export class Snapshots {
       const began = clock.now();
       schedule.copying = frozen.kind;
       const taken = await this.copy(lease, places, frozen, limit, mayLackCheckpoint);
-      const rest = Math.min(MOST_PAUSE_MS, (clock.now() - began) * (1 / SHARE - 1));
+      const rest = Math.min(MAX_COPY_COOLDOWN_MS, (clock.now() - began) * (1 / MAX_COPY_TIME_FRACTION - 1));
       schedule.dueAt = clock.now() + Math.max(intervalMs, rest);
       schedule.earlyAt = Math.max(schedule.earlyAt, clock.now() + rest);
       if (taken !== undefined) schedule.waitingSince = undefined;
       return taken;
     } finally {
       schedule.copying = undefined;
-      await this.freezing.thaw(lease, places, AbortSignal.timeout(SILENT_MS / 2), frozen);
+      await this.freezing.thaw(lease, places, AbortSignal.timeout(SNAPSHOT_STALL_TIMEOUT_MS / 2), frozen);
     }
   }
 
   private async copy(
     lease: LeaseRecord,
-    places: Places,
-    frozen: Frozen,
-    limit: SilenceLimit,
+    places: PodRanks,
+    frozen: FrozenFiles,
+    limit: StallTimeout,
     mayLackCheckpoint: boolean,
   ): Promise<StoredSnapshot | undefined> {
     const { journal, clock, stepsOf, log } = this.deps;
     const [takenAt, steps] = [Math.floor(clock.now() / 1000), stepsOf(lease)];
     const copies = await Promise.allSettled(
-      FOLDERS.map((folder) => this.bundles.copy(lease, folder, places, frozen, limit)),
+      SNAPSHOT_FOLDERS.map((folder) => this.bundles.copy(lease, folder, places, frozen, limit)),
     );
     const [checkpoint, output] = copies.map((copy, at) => {
       if (copy.status === "fulfilled") return copy.value;
-      if (FOLDERS[at] === "output" || !mayLackCheckpoint) throw copy.reason;
+      if (SNAPSHOT_FOLDERS[at] === "output" || !mayLackCheckpoint) throw copy.reason;
       return "void" as const;
     });
     if (output === "void" || (checkpoint === "void" && !frozen.hasEnded)) return undefined;
     const before = journal.find(lease) ?? lease;
-    const current = currentOf(before);
+    const current = currentSnapshotOf(before);
     const taken: StoredSnapshot = {
       kind: checkpoint === "void" && frozen.kind !== "cut" ? "unsaved" : frozen.kind,
       takenAt,
@@ -192,10 +192,10 @@ export class Snapshots {
       checkpoint: checkpoint === "void" ? undefined : checkpoint,
       output,
     };
-    const hasNews = !isSame(taken, current);
+    const hasNews = !hasSameBundles(taken, current);
     if (hasNews || frozen.hasEnded || taken.kind === "commit" || before.fallback !== undefined)
       journal.recordSnapshot(lease, taken, steps !== undefined && steps.last > steps.first);
-    for (const folder of FOLDERS) {
+    for (const folder of SNAPSHOT_FOLDERS) {
       const { taskId, index } = lease;
       const { digest, size } = taken[folder] ?? {};
       if (digest !== undefined && digest !== current[folder]?.digest)
@@ -207,7 +207,7 @@ export class Snapshots {
 
   /** Waits for the snapshot in progress, which has its own timeout. */
   private async finished(lease: LeaseRef, onWaiting?: () => void): Promise<void> {
-    const waiting = setInterval(() => onWaiting?.(), SILENT_MS);
+    const waiting = setInterval(() => onWaiting?.(), SNAPSHOT_STALL_TIMEOUT_MS);
     await this.scheduleOf(lease).taking?.done;
     clearInterval(waiting);
   }
@@ -215,12 +215,16 @@ export class Snapshots {
   /** Takes a snapshot, and returns any error instead of throwing it. */
   private async tryToTake(
     lease: LeaseRecord,
-    places: Places,
+    places: PodRanks,
     signal: AbortSignal,
     onMoved?: () => void,
   ): Promise<unknown> {
     // An agent sends nothing while it scans the inputs for changes, so allow an extra millisecond per file.
-    const limit = new SilenceLimit(signal, SILENT_MS + (lease.envelope.inputFiles ?? 0), onMoved);
+    const limit = new StallTimeout(
+      signal,
+      SNAPSHOT_STALL_TIMEOUT_MS + (lease.envelope.inputFiles ?? 0),
+      onMoved,
+    );
     try {
       return void (await this.take(lease, places, limit));
     } catch (error) {
@@ -232,7 +236,7 @@ export class Snapshots {
     }
   }
 
-  private scheduleOf(lease: LeaseRef): Schedule {
+  private scheduleOf(lease: LeaseRef): SnapshotSchedule {
     const dueAt = this.deps.clock.now() + this.deps.intervalMs;
     const schedule = this.schedules.get(leaseName(lease)) ?? { dueAt, earlyAt: 0 };
     this.schedules.set(leaseName(lease), schedule);

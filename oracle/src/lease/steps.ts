@@ -8,7 +8,7 @@ import { type LeaseRef, loadingSeconds, savingSeconds } from "@dekuper/protocol"
 import { endedBecause } from "@dekuper/protocol/internal";
 import { zeroHash } from "viem";
 import { Backoff } from "../chain/backoff.ts";
-import type { Call } from "../chain/calls.ts";
+import type { ContractCall } from "../chain/calls.ts";
 import type { Clock } from "../chain/clock.ts";
 import { type ChainLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
@@ -16,12 +16,12 @@ import type { TransactionQueue } from "../chain/transactions.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { MeshService } from "../mesh/mesh.ts";
 import type { LeaseFacts } from "../plan/facts.ts";
-import { bytesAtStart, planLease } from "../plan/lease.ts";
-import { isClaimDue, moneyOf } from "../plan/money.ts";
+import { maxBytesLoadedAtStart, planLease } from "../plan/lease.ts";
+import { billingDeadlinesOf, isClaimDue } from "../plan/money.ts";
 import type { LeaseAction, Plan } from "../plan/plan.ts";
 import type { AttemptTimes } from "../progress/attempt-times.ts";
 import type { CopyProgress } from "../progress/copy-progress.ts";
-import { SilenceLimit } from "../progress/silence.ts";
+import { StallTimeout } from "../progress/silence.ts";
 import type { UsageMeter } from "../progress/usage-meter.ts";
 import type { Ledger } from "../sales/ledger.ts";
 import type { Health } from "../service/health.ts";
@@ -33,10 +33,10 @@ import type { ChainView } from "./chain-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { IdleWatch } from "./idle-watch.ts";
 import type { LogCapture } from "./log-capture.ts";
-import { placesOf } from "./places.ts";
-import type { Snapshots } from "./snapshots.ts";
+import { podRanksOf } from "./places.ts";
+import type { SnapshotScheduler } from "./snapshots.ts";
 
-export interface LeaseStepsDeps {
+export interface LeaseReconcilerDeps {
   readonly reader: Pick<ChainReader, "now">;
   readonly queue: Pick<TransactionQueue, "isPending" | "send">;
   readonly chain: ChainView;
@@ -47,7 +47,7 @@ export interface LeaseStepsDeps {
   readonly idle: Pick<IdleWatch, "consider" | "of" | "settled">;
   readonly times: Pick<AttemptTimes, "consider" | "forget">;
   readonly usage: Pick<UsageMeter, "consider" | "forget" | "settled">;
-  readonly snapshots: Pick<Snapshots, "consider" | "settled">;
+  readonly snapshots: Pick<SnapshotScheduler, "consider" | "settled">;
   readonly progress: Pick<CopyProgress, "of" | "forget">;
   readonly volumes: Pick<LeaseVolumes, "consider" | "settled">;
   /** The mesh that connects workers to other providers. Undefined if this node does not offer such connections. */
@@ -63,18 +63,18 @@ export interface LeaseStepsDeps {
 }
 
 /** An action is aborted if it makes no progress for this long. Actions that make progress have no time limit. */
-const SILENT_MS = 15 * 60_000;
-const RETRY_MS = 1_000;
-const MAX_RETRY_MS = 30_000;
+const ACTION_STALL_TIMEOUT_MS = 15 * 60_000;
+const FIRST_RETRY_DELAY_MS = 1_000;
+const MAX_RETRY_DELAY_MS = 30_000;
 
 /** Plans each lease and runs its next action. A slow action of one lease does not delay the others. */
-export class LeaseSteps {
-  private readonly deps: LeaseStepsDeps;
+export class LeaseReconciler {
+  private readonly deps: LeaseReconcilerDeps;
   private readonly busy = new Map<string, Promise<void>>();
-  private readonly retries = new Backoff(RETRY_MS, MAX_RETRY_MS);
+  private readonly retries = new Backoff(FIRST_RETRY_DELAY_MS, MAX_RETRY_DELAY_MS);
   private readonly warned = new Set<string>();
 
-  constructor(deps: LeaseStepsDeps) {
+  constructor(deps: LeaseReconcilerDeps) {
     this.deps = deps;
   }
 
@@ -159,7 +159,7 @@ export class LeaseSteps {
   }
 
   /** Sends a contract call without waiting for it. If it fails, a later pass of the loop sends it again. */
-  private send(call: Extract<Call, { name: "claim" | "complete" }>): void {
+  private send(call: Extract<ContractCall, { name: "claim" | "complete" }>): void {
     const { queue, log } = this.deps;
     const key = `${call.name}:${call.args[0]}:${call.args[1]}`;
     if (this.isWaiting(key)) return;
@@ -181,7 +181,7 @@ export class LeaseSteps {
     const { cluster, journal, reader, log, chain, logs, links } = this.deps;
     const { taskId, index } = record;
     const plan = planLease(facts, reader.now());
-    log.debug({ taskId, index, chain: facts.chain.kind, plan: describe(plan) }, "planned");
+    log.debug({ taskId, index, chain: facts.chain.kind, plan: describePlan(plan) }, "planned");
     this.attend(record, facts, signal);
     const seen = cluster.find(record);
     // A restart needs the attempt's last training step on record, even if a lost worker cut the attempt short.
@@ -191,7 +191,12 @@ export class LeaseSteps {
       isRestart || (seen?.stage === "ended" && seen.attempt === record.attempt),
     );
     const isRunning = seen?.stage === "running" && record.steps.has("started");
-    this.deps.usage.consider(record, isRunning ? placesOf(seen)[0] : undefined, signal, plan.kind === "act");
+    this.deps.usage.consider(
+      record,
+      isRunning ? podRanksOf(seen)[0] : undefined,
+      signal,
+      plan.kind === "act",
+    );
     if (plan.kind === "act") {
       this.busy.set(leaseName(record), this.take(plan.action, record, signal));
     } else if (plan.kind === "done") {
@@ -239,10 +244,10 @@ export class LeaseSteps {
     const seen = this.deps.cluster.find(record);
     logs.follow(record, seen?.workers ?? [], signal);
     if (seen?.attempt === record.attempt && record.pause?.sentAt === undefined) {
-      snapshots.consider(record, placesOf(seen), signal, seen.news);
-      volumes.consider(record, placesOf(seen)[0], signal);
+      snapshots.consider(record, podRanksOf(seen), signal, seen.news);
+      volumes.consider(record, podRanksOf(seen)[0], signal);
     }
-    const { warnAt } = moneyOf(terms, record);
+    const { warnAt } = billingDeadlinesOf(terms, record);
     const isShort = warnAt !== undefined && reader.now() >= warnAt && terms.paidUntil >= warnAt;
     const key = leaseName(record);
     if (isShort && !this.warned.has(key))
@@ -260,8 +265,10 @@ export class LeaseSteps {
     const end = metrics.actionSeconds.startTimer({ action: kind });
     // Agents report no progress while they decrypt the inputs and restore saved files.
     const openingMs =
-      kind === "run" ? 1000 * (loadingSeconds(bytesToOpen(record)) + savingSeconds(record.envelope)) : 0;
-    const limit = new SilenceLimit(signal, SILENT_MS + openingMs);
+      kind === "run"
+        ? 1000 * (loadingSeconds(maxBytesToDecrypt(record)) + savingSeconds(record.envelope))
+        : 0;
+    const limit = new StallTimeout(signal, ACTION_STALL_TIMEOUT_MS + openingMs);
     try {
       await actions.take(action, context, limit);
       this.retries.succeeded(key);
@@ -293,15 +300,15 @@ export class LeaseSteps {
 }
 
 /** Returns an upper bound on the bytes that a worker decrypts before an attempt. Restored files may fill its whole storage. */
-function bytesToOpen({ envelope, attempt, key }: LeaseRecord): number {
+function maxBytesToDecrypt({ envelope, attempt, key }: LeaseRecord): number {
   const hasSaved = attempt > 1 || (key?.output ?? key?.checkpoint) !== undefined;
   return Math.max(
     hasSaved ? envelope.resources.storageMiB * 2 ** 20 : 0,
-    bytesAtStart({ envelope, ...(key && { key }) }),
+    maxBytesLoadedAtStart({ envelope, ...(key && { key }) }),
   );
 }
 
-function describe(plan: Plan): string {
+function describePlan(plan: Plan): string {
   if (plan.kind === "act") return plan.action.kind;
   return plan.kind === "wait" ? `wait: ${plan.reason}` : "done";
 }

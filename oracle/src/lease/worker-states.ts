@@ -2,7 +2,7 @@ import type { WorkerState } from "@dekuper/protocol";
 import type { LeaseObservation } from "../cluster/driver.ts";
 
 /** Exit codes after SIGTERM or SIGKILL, which usually mean that another worker failed first. */
-const ENDED_BY_OTHERS: readonly number[] = [128 + 9, 128 + 15];
+const SIGNAL_EXIT_CODES: readonly number[] = [128 + 9, 128 + 15];
 
 /** Returns each worker's state as it is reported to the consumer, by rank. A worker that has no pod yet is `pending`. */
 export function workerStatesOf(
@@ -11,7 +11,7 @@ export function workerStatesOf(
 ): readonly WorkerState[] {
   const states: WorkerState[] = Array.from({ length: workers }, () => "pending");
   for (const { rank, state, exitCode = 0, isEvicted } of seen?.workers ?? []) {
-    const hasDecided = seen?.end?.rank === rank || !ENDED_BY_OTHERS.includes(exitCode);
+    const hasDecided = seen?.end?.rank === rank || !SIGNAL_EXIT_CODES.includes(exitCode);
     if (rank >= workers) continue;
     if (isEvicted && (state === "running" || seen?.end?.isEvicted)) states[rank] = "lost";
     else

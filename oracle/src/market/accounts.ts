@@ -2,23 +2,23 @@ import { type Deployment, isOpenAllowance, paymentEscrowAbi } from "@dekuper/pro
 import { type Address, getAddress, type PublicClient } from "viem";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
-import type { ReadPolicy } from "../peer/peer.ts";
-import type { DiskRoom } from "../store/disk-room.ts";
+import type { AccessPolicy } from "../peer/peer.ts";
+import type { DiskAllocator } from "../store/disk-room.ts";
 
 /** How long account data from the chain is cached. */
-const FRESH_MS = 3_000;
-const MAX_REMEMBERED = 1_024;
+const CACHE_TTL_MS = 3_000;
+const MAX_CACHE_ENTRIES = 1_024;
 
-type Contracts = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "token">;
+type ContractAddresses = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "token">;
 
 /** Reads consumers' escrow balances, and checks which account an allowance belongs to. */
 export class Accounts {
   private readonly reader: Pick<ChainReader, "read">;
-  private readonly deployment: Contracts;
+  private readonly deployment: ContractAddresses;
   private readonly clock: { now(): number };
   private readonly answers = new Map<string, { readonly at: number; readonly answer: Promise<unknown> }>();
 
-  constructor(reader: Pick<ChainReader, "read">, deployment: Contracts, clock: { now(): number }) {
+  constructor(reader: Pick<ChainReader, "read">, deployment: ContractAddresses, clock: { now(): number }) {
     this.reader = reader;
     this.deployment = deployment;
     this.clock = clock;
@@ -51,23 +51,23 @@ export class Accounts {
   private cached<Answer>(name: string, read: (client: PublicClient) => Promise<Answer>): Promise<Answer> {
     const at = this.clock.now();
     const known = this.answers.get(name);
-    if (known !== undefined && at - known.at < FRESH_MS) return known.answer as Promise<Answer>;
+    if (known !== undefined && at - known.at < CACHE_TTL_MS) return known.answer as Promise<Answer>;
     const answer = this.reader.read(read);
     answer.catch(() => this.answers.delete(name));
     this.answers.delete(name);
     this.answers.set(name, { at, answer });
     const [oldest] = this.answers.keys();
-    if (this.answers.size > MAX_REMEMBERED && oldest !== undefined) this.answers.delete(oldest);
+    if (this.answers.size > MAX_CACHE_ENTRIES && oldest !== undefined) this.answers.delete(oldest);
     return answer;
   }
 }
 
 /** Creates the policy for what consumers may read and upload. A customer is a consumer with a lease here or an escrow balance. */
-export function readPolicyOf(
+export function createAccessPolicy(
   journal: Pick<LeaseJournal, "find" | "ofConsumer">,
   accounts: Accounts,
-  room: Pick<DiskRoom, "grant">,
-): ReadPolicy {
+  room: Pick<DiskAllocator, "grant">,
+): AccessPolicy {
   return {
     consumerOf: (lease) => journal.find(lease)?.consumer,
     isCustomer: async (consumer) =>

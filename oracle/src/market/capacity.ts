@@ -2,8 +2,8 @@ import type { Machine } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterCapacity, ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { SellingFacts } from "../plan/quote.ts";
-import type { Need } from "../plan/room.ts";
+import type { OfferContext } from "../plan/quote.ts";
+import type { ResourceDemand } from "../plan/room.ts";
 
 export interface CapacityDeps {
   readonly driver: Pick<ClusterDriver, "capacity">;
@@ -14,10 +14,10 @@ export interface CapacityDeps {
 }
 
 /** The resources that a node can sell. */
-export type Room = Pick<SellingFacts, "isolation" | "machines" | "free" | "owed">;
+export type SellableCapacity = Pick<OfferContext, "isolation" | "machines" | "free" | "owed">;
 
 /** How long to cache the cluster's capacity, in milliseconds. */
-const FRESH_MS = 3_000;
+const CAPACITY_CACHE_TTL_MS = 3_000;
 
 /** Tracks the cluster's total resources, and how much of them active leases leave free. */
 export class Capacity {
@@ -33,22 +33,22 @@ export class Capacity {
 
   /** Returns the load to report in heartbeats, based on the last read of the cluster. */
   load(): { readonly freeGpus: number; readonly leases: number } {
-    const hired = this.deps.journal.live().filter(isHired);
+    const hired = this.deps.journal.live().filter(isLeaseOrdered);
     const owedGpus = this.owed(hired).reduce((sum, need) => sum + need.resources.gpus * need.workers, 0);
     const freeGpus = this.free.reduce((sum, { gpus, count }) => sum + gpus * count, 0);
     return { freeGpus: Math.max(0, freeGpus - owedGpus), leases: hired.length };
   }
 
   /** Reads the cluster's capacity, or returns a cached value younger than `maxAgeMs`. Throws `CLUSTER_UNREACHABLE`. */
-  async read(signal: AbortSignal, maxAgeMs = FRESH_MS): Promise<Room> {
+  async read(signal: AbortSignal, maxAgeMs = CAPACITY_CACHE_TTL_MS): Promise<SellableCapacity> {
     const live = this.deps.journal.live();
     const { isolation, machines, free } = await this.look(
-      live.filter((lease) => !isHired(lease)),
+      live.filter((lease) => !isLeaseOrdered(lease)),
       signal,
       maxAgeMs,
     );
     this.free = free;
-    return { isolation, machines, free, owed: this.owed(live.filter(isHired)) };
+    return { isolation, machines, free, owed: this.owed(live.filter(isLeaseOrdered)) };
   }
 
   private look(
@@ -69,7 +69,7 @@ export class Capacity {
   }
 
   /** Returns the resources promised to workers of active leases that have not been scheduled yet. */
-  private owed(hired: readonly LeaseRecord[]): Need[] {
+  private owed(hired: readonly LeaseRecord[]): ResourceDemand[] {
     const seen = new Map(this.deps.seen()?.map((lease) => [leaseName(lease), lease]));
     return hired.flatMap(({ taskId, index, steps, result, left, envelope, pools }) => {
       if (steps.has("torn_down") || result !== undefined || left !== undefined) return [];
@@ -83,4 +83,4 @@ export class Capacity {
   }
 }
 
-const isHired = ({ steps }: LeaseRecord) => steps.has("hired");
+const isLeaseOrdered = ({ steps }: LeaseRecord) => steps.has("hired");

@@ -29,35 +29,35 @@ import { systemClock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { Answers, Caller } from "../peer/peer.ts";
-import { choicesFor } from "../plan/prices.ts";
-import { type Offer, planOffer, planTerms, type SellingFacts } from "../plan/quote.ts";
-import { planTurn, type Unpaid } from "../plan/turns.ts";
-import { printable } from "../service/log.ts";
-import type { DiskRoom } from "../store/disk-room.ts";
+import type { Caller, RequestHandlers } from "../peer/peer.ts";
+import { placementOptionsFor } from "../plan/prices.ts";
+import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "../plan/quote.ts";
+import { planLeaseAdmission, type UnpaidLease } from "../plan/turns.ts";
+import { sanitizeText } from "../service/log.ts";
+import type { DiskAllocator } from "../store/disk-room.ts";
 import type { VolumeService } from "../volumes/volume-service.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Capacity } from "./capacity.ts";
 import type { GasWatch } from "./gas-watch.ts";
 import type { HostCheck } from "./host-check.ts";
 import type { ImageChecker } from "./images.ts";
-import { Patience } from "./patience.ts";
-import type { Slots } from "./slots.ts";
+import { ClusterOutageTolerance } from "./patience.ts";
+import type { QuoteNonceAllocator } from "./slots.ts";
 import type { WaitingPods } from "./waiting-pods.ts";
 
-export interface DeskDeps {
+export interface QuoteServiceDeps {
   readonly deployment: Deployment;
   readonly account: Pick<LocalAccount, "address" | "signTypedData">;
   readonly reader: Pick<ChainReader, "now">;
   readonly journal: Pick<LeaseJournal, "prepare" | "find" | "recordQuote">;
-  readonly room: Pick<DiskRoom, "refusalOf" | "spareStorageOf">;
+  readonly room: Pick<DiskAllocator, "refusalOf" | "spareStorageOf">;
   readonly gas: Pick<GasWatch, "refusalOf">;
   readonly accounts: Pick<Accounts, "freeOf" | "isServed">;
   readonly capacity: Pick<Capacity, "read">;
   readonly images: Pick<ImageChecker, "find" | "check">;
   readonly hosts: Pick<HostCheck, "unreachable">;
   readonly volumes: Pick<VolumeService, "offerFor" | "hasRoom">;
-  readonly slots: Pick<Slots, "choose">;
+  readonly slots: Pick<QuoteNonceAllocator, "choose">;
   readonly pods: Pick<
     WaitingPods,
     | "waiting"
@@ -71,7 +71,7 @@ export interface DeskDeps {
     | "features"
   >;
   /** Returns the current sales settings. If `consumers` is set, only those accounts and their allowances are served. */
-  readonly settings: () => Pick<SellingFacts, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
+  readonly settings: () => Pick<OfferContext, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
     readonly consumers?: readonly Address[] | undefined;
   };
   /** Returns the node's connectivity for multi-provider runs, or undefined if it cannot take part in them. */
@@ -83,20 +83,20 @@ export interface DeskDeps {
   readonly signal: AbortSignal;
 }
 
-type Progress = Omit<Extract<AnswerOf<"prepare">, { isReady: boolean }>, "ratePerHour">;
+type PrepareProgress = Omit<Extract<AnswerOf<"prepare">, { isReady: boolean }>, "ratePerHour">;
 
-type Wanted = Parameters<LeaseJournal["prepare"]>[0];
+type RequestedLease = Parameters<LeaseJournal["prepare"]>[0];
 
-type Judged =
-  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly room: SellingFacts })
+type OfferDecision =
+  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly room: OfferContext })
   | { readonly refused: Refusal };
 
 /** Answers requests for offers, prepares orders, and signs prices. */
-export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
-  private readonly deps: DeskDeps;
-  private readonly patience = new Patience(systemClock);
+export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" | "quote"> {
+  private readonly deps: QuoteServiceDeps;
+  private readonly patience = new ClusterOutageTolerance(systemClock);
 
-  constructor(deps: DeskDeps) {
+  constructor(deps: QuoteServiceDeps) {
     this.deps = deps;
   }
 
@@ -132,7 +132,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   }
 
   async prepare(request: RequestOf<"prepare">, caller: Caller): Promise<AnswerOf<"prepare">> {
-    const consumer = consumerOf(caller);
+    const consumer = requireConsumer(caller);
     const lease = { taskId: taskIdOf(this.deps.deployment, consumer, request.order), index: request.index };
     return this.patience.answer(leaseName(lease), this.prepareLease(lease, consumer, request));
   }
@@ -147,12 +147,12 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
-    const judged = await this.judge(whole(envelope), consumer, known?.pools);
+    const judged = await this.judge(withAllWorkersRequired(envelope), consumer, known?.pools);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, pools, room } = judged;
     const wanted = { ...lease, consumer, order, envelope, pools };
     const balance = await this.freeFor(wanted, room);
-    const terms = planTerms(order, envelope, ratePerHour, balance);
+    const terms = checkOrderTerms(order, envelope, ratePerHour, balance);
     if (terms !== undefined) return this.refuse(terms);
     // The node has no credentials for a private image, so it does not query the registry.
     const image = await images[envelope.isPrivate ? "find" : "check"](envelope.image, signal);
@@ -180,11 +180,11 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
     if (record === undefined || record.consumer !== caller.consumer || record.steps.has("hired"))
       return this.refuse({ reason: "not-prepared" });
     const { order, envelope } = record;
-    const judged = await this.judge(whole(envelope), caller.consumer, record.pools);
+    const judged = await this.judge(withAllWorkersRequired(envelope), caller.consumer, record.pools);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, room } = judged;
     const refused =
-      planTerms(order, envelope, ratePerHour, await this.freeFor(record, room)) ?? this.doubtOf(record);
+      checkOrderTerms(order, envelope, ratePerHour, await this.freeFor(record, room)) ?? this.doubtOf(record);
     if (refused !== undefined) return this.refuse(refused);
     const expiry = reader.now() + QUOTE_SECONDS;
     const nonce = await slots.choose(record, room, (nonce) => {
@@ -204,7 +204,11 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
    * Decides whether the node can run a task, and at what price. `consumer` is undefined for offers, which are anonymous.
    * `pools` lists the instance types on which the order's pods are already waiting.
    */
-  private async judge(envelope: Envelope, consumer?: Address, pools?: readonly string[]): Promise<Judged> {
+  private async judge(
+    envelope: Envelope,
+    consumer?: Address,
+    pools?: readonly string[],
+  ): Promise<OfferDecision> {
     const { capacity, links, problem, signal } = this.deps;
     const { consumers, ...settings } = this.deps.settings();
     if (consumer !== undefined && !(await this.deps.accounts.isServed(consumer, consumers)))
@@ -245,7 +249,7 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   /** Returns the consumer's balance, less the prepayments for the task's other leases that are waiting on this node. */
   private async freeFor(
     lease: Pick<LeaseRecord, "taskId" | "index" | "consumer">,
-    room: SellingFacts,
+    room: OfferContext,
   ): Promise<bigint> {
     const { accounts, pods } = this.deps;
     const others = pods
@@ -257,33 +261,33 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
   }
 
   /** Tells whether to prepare this lease now or queue it behind the account's other orders. It may displace some of them. */
-  private takesTurn(wanted: Wanted, room: SellingFacts, balance: bigint): boolean {
+  private takesTurn(wanted: RequestedLease, room: OfferContext, balance: bigint): boolean {
     const { pods, reader } = this.deps;
     const own = pods
       .waiting()
       .filter((lease) => lease.consumer === wanted.consumer && !pods.isDismissed(lease));
     if (own.some(({ taskId, index }) => taskId === wanted.taskId && index === wanted.index)) return true;
-    const unpaid = (lease: Wanted, askedAt: number): Wanted & Unpaid => {
+    const unpaid = (lease: RequestedLease, askedAt: number): RequestedLease & UnpaidLease => {
       const { resources, workers } = lease.envelope;
       return { ...lease, resources, workers, askedAt, cost: prepaymentOf(lease, room) };
     };
     const others = own
       .filter(({ taskId }) => taskId !== wanted.taskId)
       .map((lease) => unpaid(lease, pods.lastAsked(lease)));
-    const displaced = planTurn(unpaid(wanted, reader.now()), others, { ...room, balance });
+    const displaced = planLeaseAdmission(unpaid(wanted, reader.now()), others, { ...room, balance });
     if (displaced === "wait") return false;
     for (const lease of displaced) pods.dismiss(lease);
     return true;
   }
 
   /** Tells whether an order is ready, and what it is waiting for. The client says when it has sent all data. */
-  private standingOf(record: LeaseRecord): Progress | { readonly refused: Refusal } {
+  private standingOf(record: LeaseRecord): PrepareProgress | { readonly refused: Refusal } {
     const { pods } = this.deps;
     const standing = pods.standingOf(record);
     if (standing.kind === "refused") return standing;
     if (standing.kind === "coming") {
       const { doing, wantsLinks } = standing;
-      return { isReady: false, doing: phrase(doing), ...(wantsLinks && { wantsLinks }) };
+      return { isReady: false, doing: toSentenceFragment(doing), ...(wantsLinks && { wantsLinks }) };
     }
     if (!pods.hasGiven(record))
       return { isReady: false, doing: "waiting for the task's data", lacksData: true };
@@ -301,21 +305,24 @@ export class Desk implements Pick<Answers, "offer" | "prepare" | "quote"> {
 }
 
 /** Returns the amount that the order will lock in escrow for this lease. */
-function prepaymentOf({ order, envelope, pools }: Wanted, room: SellingFacts): bigint {
-  const { rate = 0n } = choicesFor(envelope.resources, room, pools)[0] ?? {};
+function prepaymentOf({ order, envelope, pools }: RequestedLease, room: OfferContext): bigint {
+  const { rate = 0n } = placementOptionsFor(envelope.resources, room, pools)[0] ?? {};
   return costOf(rate * BigInt(envelope.workers), Math.min(order.duration, order.prepaid));
 }
 
 /** Raises `minWorkers` to `workers`, because the offer has already fixed the number of workers. */
-const whole = (envelope: Envelope): Envelope => ({ ...envelope, minWorkers: envelope.workers });
+const withAllWorkersRequired = (envelope: Envelope): Envelope => ({
+  ...envelope,
+  minWorkers: envelope.workers,
+});
 
 /** Returns the caller's account. The channel server only passes these requests on for signed-in consumers. */
-function consumerOf({ consumer }: Caller): Address {
+function requireConsumer({ consumer }: Caller): Address {
   if (consumer === undefined) throw new Error("The caller has no consumer.");
   return consumer;
 }
 
 /** Lowercases a sentence's first letter and drops its period, so that it can be embedded in another message. */
-function phrase(sentence: string): string {
-  return printable(sentence.charAt(0).toLowerCase() + sentence.slice(1).replace(/\.$/, ""), 200);
+function toSentenceFragment(sentence: string): string {
+  return sanitizeText(sentence.charAt(0).toLowerCase() + sentence.slice(1).replace(/\.$/, ""), 200);
 }

@@ -11,22 +11,22 @@ import type { ChainReader } from "../chain/reader.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 
 /** Number of registry rows to read in one call. Rows beyond `MAX_PAGES` pages are ignored. */
-const ROWS = 5_000;
+const REGISTRY_PAGE_SIZE = 5_000;
 const MAX_PAGES = 20;
 /** The directory loads this many of the top-earning nodes, plus a random sample of the others. */
-const MAX_BEST = 400;
-const MAX_OTHERS = 100;
+const MAX_TOP_EARNING_NODES = 400;
+const RANDOM_NODE_SAMPLE_SIZE = 100;
 /** Number of nodes whose details are read in one call. */
-const DETAILS = 200;
+const NODE_DETAILS_BATCH_SIZE = 200;
 /** Nodes without an announcement for this long are ignored, in seconds. */
-const SILENT_SECONDS = 2 * 86_400;
-const LOOK_MS = 10 * 60_000;
+const MAX_ANNOUNCEMENT_AGE_SECONDS = 2 * 86_400;
+const REFRESH_INTERVAL_MS = 10 * 60_000;
 /** Interval between look-ups of unknown addresses, in milliseconds. */
-const LOOKUP_MS = 10_000;
+const NODE_LOOKUP_INTERVAL_MS = 10_000;
 /** Initial refresh interval while no other node is known. It keeps doubling, because a node that joins later finds this one. */
-const ALONE_MS = 3_000;
+const NO_PEERS_REFRESH_INTERVAL_MS = 3_000;
 
-interface Known extends DirectoryNode {
+interface CachedNode extends DirectoryNode {
   /** When the node last announced itself on the chain, in Unix seconds. */
   readonly seenAt: number;
 }
@@ -44,7 +44,7 @@ export interface NodeDirectoryDeps {
  */
 export class NodeDirectory implements PeerDirectory {
   private readonly deps: NodeDirectoryDeps;
-  private readonly nodes = new Map<Address, Known>();
+  private readonly nodes = new Map<Address, CachedNode>();
   /** Addresses of connected peers that are not in the directory and are waiting to be looked up. */
   private readonly asked = new Set<Address>();
 
@@ -55,7 +55,7 @@ export class NodeDirectory implements PeerDirectory {
   find(node: Address): DirectoryNode | undefined {
     const address = this.nodes.has(node) ? node : getAddress(node); // Checksumming is slower than the lookup.
     const known = this.nodes.get(address);
-    if (known === undefined && this.asked.size < DETAILS) this.asked.add(address);
+    if (known === undefined && this.asked.size < NODE_DETAILS_BATCH_SIZE) this.asked.add(address);
     return known;
   }
 
@@ -71,19 +71,22 @@ export class NodeDirectory implements PeerDirectory {
 
   /** Keeps the directory up to date until `signal` fires. */
   async run(signal: AbortSignal): Promise<void> {
-    let [lookAt, aloneMs] = [0, ALONE_MS];
+    let [lookAt, aloneMs] = [0, NO_PEERS_REFRESH_INTERVAL_MS];
     while (!signal.aborted) {
       try {
         if (this.deps.clock.now() >= lookAt) {
           await this.look();
-          lookAt = this.deps.clock.now() + (this.isAlone ? aloneMs : LOOK_MS);
-          aloneMs = Math.min(2 * aloneMs, LOOK_MS);
+          lookAt = this.deps.clock.now() + (this.isAlone ? aloneMs : REFRESH_INTERVAL_MS);
+          aloneMs = Math.min(2 * aloneMs, REFRESH_INTERVAL_MS);
         }
         await this.lookUpAsked();
       } catch (error) {
         if (!signal.aborted) this.warn(error);
       }
-      await this.deps.clock.sleep(this.isAlone ? ALONE_MS : LOOKUP_MS, signal);
+      await this.deps.clock.sleep(
+        this.isAlone ? NO_PEERS_REFRESH_INTERVAL_MS : NODE_LOOKUP_INTERVAL_MS,
+        signal,
+      );
     }
   }
 
@@ -94,12 +97,12 @@ export class NodeDirectory implements PeerDirectory {
 
   /** Lists the registry, and reads the details of nodes that are new or have made a new announcement. */
   async look(): Promise<void> {
-    const since = this.deps.reader.now() - SILENT_SECONDS;
+    const since = this.deps.reader.now() - MAX_ANNOUNCEMENT_AGE_SECONDS;
     const alive = (await this.rows()).filter(({ seenAt }) => seenAt > since);
     const seenAt = new Map(alive.map((row) => [row.node, row.seenAt]));
     for (const node of this.nodes.keys()) if (!seenAt.has(node)) this.nodes.delete(node);
-    const best = alive.sort((one, other) => Number(other.paid - one.paid)).splice(0, MAX_BEST);
-    const others = alive.filter(() => Math.random() * alive.length < MAX_OTHERS);
+    const best = alive.sort((one, other) => Number(other.paid - one.paid)).splice(0, MAX_TOP_EARNING_NODES);
+    const others = alive.filter(() => Math.random() * alive.length < RANDOM_NODE_SAMPLE_SIZE);
     const wanted = new Set([...this.nodes.keys(), ...[...best, ...others].map(({ node }) => node)]);
     await this.readInFull([...wanted].filter((node) => this.nodes.get(node)?.seenAt !== seenAt.get(node)));
   }
@@ -122,19 +125,19 @@ export class NodeDirectory implements PeerDirectory {
           address: this.deps.deployment.nodeRegistry,
           abi: nodeRegistryAbi,
           functionName: "list",
-          args: [BigInt(page * ROWS), BigInt(ROWS)],
+          args: [BigInt(page * REGISTRY_PAGE_SIZE), BigInt(REGISTRY_PAGE_SIZE)],
         }),
       );
       rows.push(...read);
-      if (read.length < ROWS) break;
+      if (read.length < REGISTRY_PAGE_SIZE) break;
     }
     return rows;
   }
 
   private async readInFull(nodes: readonly Address[]): Promise<void> {
-    const since = this.deps.reader.now() - SILENT_SECONDS;
-    for (let from = 0; from < nodes.length; from += DETAILS) {
-      const batch = nodes.slice(from, from + DETAILS);
+    const since = this.deps.reader.now() - MAX_ANNOUNCEMENT_AGE_SECONDS;
+    for (let from = 0; from < nodes.length; from += NODE_DETAILS_BATCH_SIZE) {
+      const batch = nodes.slice(from, from + NODE_DETAILS_BATCH_SIZE);
       const details = await this.deps.reader.read((client) =>
         client.readContract({
           address: this.deps.deployment.nodeRegistry,

@@ -7,24 +7,32 @@ import {
 } from "@dekuper/protocol";
 import { coinSpentOn, coinToSend, lacksCoin } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
-import type { Call } from "../chain/calls.ts";
+import type { ContractCall } from "../chain/calls.ts";
 import type { Clock } from "../chain/clock.ts";
-import type { HiredLease } from "../chain/leases.ts";
+import type { ActiveLease } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { GasBudget } from "../chain/transactions.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
 import type { Health } from "../service/health.ts";
 import type { OracleLog } from "../service/log.ts";
-import { coinToEnd, type GasFacts, gasHintOf, gasProblemOf, readGas, reserveOf } from "./gas-reserve.ts";
+import {
+  type GasState,
+  gasHintOf,
+  gasProblemOf,
+  readGasBalanceAndPrices,
+  requiredGasReserve,
+  weiToCompleteLeases,
+} from "./gas-reserve.ts";
 
-type Promised = LeaseRef & Pick<LeaseRecord, "order" | "quote" | "steps" | "result" | "left" | "keepsUntil">;
+type CommittedLease = LeaseRef &
+  Pick<LeaseRecord, "order" | "quote" | "steps" | "result" | "left" | "keepsUntil">;
 
 export interface GasWatchDeps {
   readonly node: Address;
   readonly network: Pick<Network, "chain" | "deployment">;
   readonly reader: Pick<ChainReader, "read" | "head" | "now">;
   readonly maxFeePerGas: bigint;
-  readonly leases: () => readonly Promised[];
+  readonly leases: () => readonly CommittedLease[];
   readonly health: Pick<Health, "gasProblem" | "hints">;
   /** Interval between two reads of the chain, in milliseconds. */
   readonly pollMs: number;
@@ -35,9 +43,9 @@ export interface GasWatchDeps {
 }
 
 /** The gas balance falls slowly, so while it is sufficient it is read only once in this many chain polls. */
-const CALM_POLLS = 12;
+const POLLS_PER_BALANCE_CHECK = 12;
 
-const PURPOSES: Readonly<Record<Call["name"], string>> = {
+const CALL_DESCRIPTIONS: Readonly<Record<ContractCall["name"], string>> = {
   register: "register",
   announce: "announce its offer and still end its leases",
   claim: "claim its pay and still end its leases",
@@ -50,14 +58,14 @@ const PURPOSES: Readonly<Record<Call["name"], string>> = {
  */
 export class GasWatch implements GasBudget {
   private readonly deps: GasWatchDeps;
-  private read: Pick<GasFacts, "coin" | "prices" | "baseFee"> | undefined;
-  private used: NonNullable<GasFacts["used"]> = {};
+  private read: Pick<GasState, "coin" | "prices" | "baseFee"> | undefined;
+  private used: NonNullable<GasState["used"]> = {};
   private lastClaim: bigint | undefined;
   private registration: bigint | undefined;
   /** Whether a refusal has been logged since the balance was last read. */
   private hasWarned = false;
   /** Returns a lease's on-chain terms. */
-  termsOf: (lease: LeaseRef) => Pick<HiredLease, "endsAt"> | undefined = () => undefined;
+  termsOf: (lease: LeaseRef) => Pick<ActiveLease, "endsAt"> | undefined = () => undefined;
 
   constructor(deps: GasWatchDeps) {
     this.deps = deps;
@@ -68,7 +76,7 @@ export class GasWatch implements GasBudget {
     const { health, pollMs, clock } = this.deps;
     for (;;) {
       const isCalm = this.read !== undefined && health.gasProblem === undefined;
-      await clock.sleep(isCalm ? CALM_POLLS * pollMs : pollMs, signal);
+      await clock.sleep(isCalm ? POLLS_PER_BALANCE_CHECK * pollMs : pollMs, signal);
       if (signal.aborted) return;
       await this.look();
     }
@@ -77,11 +85,11 @@ export class GasWatch implements GasBudget {
   /** Refreshes the gas balance and prices. If no RPC responds, it keeps the old values, and the lease loop reports the outage. */
   async look(): Promise<void> {
     const { reader, network, node, health, onReserve } = this.deps;
-    this.read = await readGas(reader, network.deployment, node).catch(() => this.read);
+    this.read = await readGasBalanceAndPrices(reader, network.deployment, node).catch(() => this.read);
     const facts = this.facts();
     if (facts === undefined) return;
     this.hasWarned = false;
-    onReserve(reserveOf(facts));
+    onReserve(requiredGasReserve(facts));
     health.gasProblem = gasProblemOf(facts);
     if (health.gasProblem !== undefined) health.hints[health.gasProblem] = gasHintOf(facts, node, network);
   }
@@ -99,7 +107,7 @@ export class GasWatch implements GasBudget {
     return { reason };
   }
 
-  async allow(call: Call["name"], estimate: bigint): Promise<void> {
+  async allow(call: ContractCall["name"], estimate: bigint): Promise<void> {
     // The reserve exists to complete leases, so that call is always allowed.
     if (call === "complete") return;
     if (this.lackFor(call, estimate) !== undefined) {
@@ -113,7 +121,7 @@ export class GasWatch implements GasBudget {
     this.read &&= { ...this.read, coin: this.read.coin - coinSpentOn(estimate, this.read.prices) };
   }
 
-  async explain(call: Call["name"], estimate: bigint): Promise<DekuperError | undefined> {
+  async explain(call: ContractCall["name"], estimate: bigint): Promise<DekuperError | undefined> {
     await this.look();
     return this.lackFor(call, estimate);
   }
@@ -128,16 +136,17 @@ export class GasWatch implements GasBudget {
     this.lastClaim = gasUsed;
   }
 
-  private lackFor(call: Call["name"], estimate: bigint): DekuperError | undefined {
+  private lackFor(call: ContractCall["name"], estimate: bigint): DekuperError | undefined {
     const facts = this.facts();
     if (facts === undefined) return undefined;
     const toSend = coinToSend(estimate, facts.prices);
-    const toKeep = call === "complete" ? 0n : coinSpentOn(estimate, facts.prices) + coinToEnd(facts);
+    const toKeep =
+      call === "complete" ? 0n : coinSpentOn(estimate, facts.prices) + weiToCompleteLeases(facts);
     const lack = { account: this.deps.node, has: facts.coin, needs: toSend > toKeep ? toSend : toKeep };
-    return lack.has < lack.needs ? lacksCoin(this.deps.network, PURPOSES[call], lack) : undefined;
+    return lack.has < lack.needs ? lacksCoin(this.deps.network, CALL_DESCRIPTIONS[call], lack) : undefined;
   }
 
-  private facts(): GasFacts | undefined {
+  private facts(): GasState | undefined {
     const { read, used, registration } = this;
     const { maxFeePerGas, leases } = this.deps;
     const left = leases().flatMap((lease) => this.secondsLeftOf(lease) ?? []);
@@ -145,7 +154,7 @@ export class GasWatch implements GasBudget {
   }
 
   /** Returns how long a lease may still run, or undefined if the node has no transactions to send for it. */
-  private secondsLeftOf(lease: Promised): number | undefined {
+  private secondsLeftOf(lease: CommittedLease): number | undefined {
     const { steps, quote, order, result, left, keepsUntil } = lease;
     const now = this.deps.reader.now();
     if (steps.has("completed") || !(steps.has("hired") || (quote?.expiry ?? 0) >= now)) return undefined;

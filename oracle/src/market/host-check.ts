@@ -3,7 +3,7 @@ import { isPublicAddress } from "@dekuper/protocol/node";
 import type { Clock } from "../chain/clock.ts";
 import type { PrivateHost } from "../cluster/driver.ts";
 import type { PodOptions } from "../cluster/objects/pod.ts";
-import { isInNetwork } from "../cluster/private-hosts.ts";
+import { isHostAllowlisted } from "../cluster/private-hosts.ts";
 
 interface HostCheckDeps {
   readonly clock: Pick<Clock, "now" | "sleep">;
@@ -16,15 +16,15 @@ interface HostCheckDeps {
   readonly resolve?: (host: string) => Promise<readonly string[]>;
 }
 
-/** Requests are anonymous, so the node resolves at most this many names per `KEPT_MS`. */
-const MAX_NAMES = 256;
-const KEPT_MS = 60_000;
+/** Requests are anonymous, so the node resolves at most this many names per `DNS_CACHE_TTL_MS`. */
+const MAX_CACHED_HOSTS = 256;
+const DNS_CACHE_TTL_MS = 60_000;
 /** How long an offer waits for DNS results. It is below the 800 ms that a client waits for further offers. */
-const PATIENCE_MS = 600;
-const RESOLVER_MS = 2_000;
+const HOST_CHECK_TIMEOUT_MS = 600;
+const DNS_TIMEOUT_MS = 2_000;
 
 /** Tells whether an allowlist entry is a literal host name, rather than a named set or a wildcard. */
-const isName = (word: string): boolean => word.includes(".") && !word.includes("*");
+const isLiteralHostName = (word: string): boolean => word.includes(".") && !word.includes("*");
 
 /**
  * Predicts, before an order is placed, which hosts the task's egress gateway would block. It only resolves names, and
@@ -45,9 +45,11 @@ export class HostCheck {
    */
   async unreachable(hosts: readonly string[], network?: readonly string[]): Promise<string[] | undefined> {
     const { clock, sets } = this.deps;
-    const asked = [...new Set(hosts)].filter((host) => isName(host) && isInNetwork(host, network, sets));
+    const asked = [...new Set(hosts)].filter(
+      (host) => isLiteralHostName(host) && isHostAllowlisted(host, network, sets),
+    );
     const answered = new AbortController();
-    const late = clock.sleep(PATIENCE_MS, answered.signal).then(() => undefined);
+    const late = clock.sleep(HOST_CHECK_TIMEOUT_MS, answered.signal).then(() => undefined);
     const answers = await Promise.all(
       asked.map((host) => Promise.race([this.isOpen(host), late]).catch(() => undefined)),
     );
@@ -61,8 +63,8 @@ export class HostCheck {
     const named = (await privateHosts()).filter((each) => each.host === host);
     if (named.length > 0) return named.some(({ addresses }) => addresses.length > 0);
     const at = clock.now();
-    for (const [name, entry] of this.known) if (at - entry.at >= KEPT_MS) this.known.delete(name);
-    if (!this.known.has(host) && this.known.size < MAX_NAMES)
+    for (const [name, entry] of this.known) if (at - entry.at >= DNS_CACHE_TTL_MS) this.known.delete(name);
+    if (!this.known.has(host) && this.known.size < MAX_CACHED_HOSTS)
       this.known.set(host, { at, isPublic: resolve(host).then((found) => found.some(isPublicAddress)) });
     return this.known.get(host)?.isPublic;
   }
@@ -73,7 +75,7 @@ export class HostCheck {
  * server could block the thread pool that file I/O uses.
  */
 async function resolveByDns(host: string): Promise<readonly string[]> {
-  const resolver = new Resolver({ timeout: RESOLVER_MS, tries: 2 });
+  const resolver = new Resolver({ timeout: DNS_TIMEOUT_MS, tries: 2 });
   const none = (error: NodeJS.ErrnoException): string[] => {
     if (error.code === "ENOTFOUND" || error.code === "ENODATA") return [];
     throw error;

@@ -9,7 +9,7 @@ import {
 } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { isLoopback, isPublic } from "../peer/reach/addresses.ts";
-import { type PriceList, priced } from "../plan/prices.ts";
+import { type PriceList, withGpuPrices } from "../plan/prices.ts";
 
 /** The settings that go into the node's on-chain offer. */
 export interface OfferSettings {
@@ -36,7 +36,7 @@ const MAX_MACHINES = 8;
  * Encodes the node's offer for the chain. `listening` holds the libp2p addresses that the node listens on. Throws
  * `CONFIG_INVALID` if the cluster has GPUs but no GPU has a price, or if the offer is too long.
  */
-export function offerOf(
+export function buildEncodedOffer(
   settings: OfferSettings,
   cluster: { readonly isolation: Isolation; readonly machines: readonly Machine[] },
   listening: readonly string[],
@@ -56,7 +56,7 @@ export function offerOf(
   const addresses = (announce.length > 0 ? announce : reachable)
     .map((address) => address.replace(/\/p2p\/[^/]+$/, ""))
     .slice(0, MAX_ADDRESSES);
-  const machines = priced(cluster.machines, rates);
+  const machines = withGpuPrices(cluster.machines, rates);
   const [gpuHour = rates.gpuHour] = machines
     .flatMap((machine) => machine.gpuHour ?? [])
     .sort((one, other) => Number(one - other));
@@ -71,14 +71,14 @@ export function offerOf(
     ...(relays.length > 0 && { relays: [...relays] }),
     ...(relay !== undefined && relay.filesPerDay > 0 && { relayBytesPerDay: relay.filesPerDay }),
   };
-  return fitted(
-    links === undefined ? offer : { ...offer, links: rough(links) },
+  return encodeWithinLimit(
+    links === undefined ? offer : { ...offer, links: roundBandwidth(links) },
     revision > 1 ? 2 * MAX_OFFER_BYTES : MAX_OFFER_BYTES,
   );
 }
 
 /** Rounds the upload bandwidth to one significant digit, because every change to the offer costs gas. */
-function rough({ door, uploadBytesPerSecond: rate }: LinksOffer): LinksOffer {
+function roundBandwidth({ door, uploadBytesPerSecond: rate }: LinksOffer): LinksOffer {
   return { door, ...(rate !== undefined && { uploadBytesPerSecond: Number(rate.toPrecision(1)) }) };
 }
 
@@ -86,16 +86,16 @@ function rough({ door, uploadBytesPerSecond: rate }: LinksOffer): LinksOffer {
  * Encodes an offer within `maxBytes`. To make it fit, it drops `links` (which clients can also get from the node), then
  * private addresses, then the smallest machines.
  */
-function fitted(offer: NodeOffer, maxBytes: number): Hex {
+function encodeWithinLimit(offer: NodeOffer, maxBytes: number): Hex {
   try {
     return encodeNodeOffer(offer, maxBytes);
   } catch (error) {
     const { links, ...rest } = offer;
-    if (links !== undefined) return fitted(rest, maxBytes);
+    if (links !== undefined) return encodeWithinLimit(rest, maxBytes);
     const last = offer.addresses.at(-1) ?? "";
     if (offer.addresses.length > 2 && !isPublic(last))
-      return fitted({ ...offer, addresses: offer.addresses.slice(0, -1) }, maxBytes);
+      return encodeWithinLimit({ ...offer, addresses: offer.addresses.slice(0, -1) }, maxBytes);
     if (offer.machines.length < 2) throw error;
-    return fitted({ ...offer, machines: offer.machines.slice(0, -1) }, maxBytes);
+    return encodeWithinLimit({ ...offer, machines: offer.machines.slice(0, -1) }, maxBytes);
   }
 }

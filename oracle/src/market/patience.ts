@@ -2,14 +2,14 @@ import type { AnswerOf } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 
 /** After this long, the client is told that the cluster is slow. The client's own timeout is three times as long. */
-const ANSWER_MS = 5_000;
+const SLOW_CLUSTER_THRESHOLD_MS = 5_000;
 /** How long an order tolerates an unresponsive cluster after its last successful `prepare` response. */
-export const PATIENCE_MS = 60_000;
+export const CLUSTER_OUTAGE_GRACE_MS = 60_000;
 
-type Answer = AnswerOf<"prepare">;
+type PrepareResponse = AnswerOf<"prepare">;
 
 /** Keeps an order's preparation alive while the API server is briefly slow or failing, as when many pods start at once. */
-export class Patience {
+export class ClusterOutageTolerance {
   private readonly clock: Clock;
   private readonly lastGood = new Map<string, { readonly at: number; readonly ratePerHour: bigint }>();
 
@@ -18,9 +18,10 @@ export class Patience {
   }
 
   /** Returns the `prepare` response for a lease. If the cluster is slow or unreachable, it tells the client to poll again. */
-  async answer(lease: string, coming: Promise<Answer>): Promise<Answer> {
+  async answer(lease: string, coming: Promise<PrepareResponse>): Promise<PrepareResponse> {
     const { clock, lastGood } = this;
-    for (const [name, { at }] of lastGood) if (clock.now() - at > PATIENCE_MS) lastGood.delete(name);
+    for (const [name, { at }] of lastGood)
+      if (clock.now() - at > CLUSTER_OUTAGE_GRACE_MS) lastGood.delete(name);
     const last = lastGood.get(lease);
     const noted = coming.then((answer) => {
       if ("isReady" in answer && !answer.isQueued)
@@ -29,8 +30,8 @@ export class Patience {
     });
     if (last === undefined) return noted;
     const done = new AbortController();
-    const answer = await Promise.race([noted, clock.sleep(ANSWER_MS, done.signal)]).finally(() =>
-      done.abort(),
+    const answer = await Promise.race([noted, clock.sleep(SLOW_CLUSTER_THRESHOLD_MS, done.signal)]).finally(
+      () => done.abort(),
     );
     if (answer && !("refused" in answer && answer.refused.reason === "cluster-unreachable")) return answer;
     return { isReady: false, doing: "waiting for its cluster", ratePerHour: last.ratePerHour };

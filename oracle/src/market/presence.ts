@@ -20,9 +20,9 @@ import type { TransactionQueue } from "../chain/transactions.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { Capacity } from "./capacity.ts";
-import { type OfferSettings, offerOf } from "./offer.ts";
+import { buildEncodedOffer, type OfferSettings } from "./offer.ts";
 
-export interface PresenceDeps {
+export interface NodeAnnouncerDeps {
   readonly deployment: Deployment;
   /** The revision of the contracts. Default: 1. */
   readonly revision?: number;
@@ -57,19 +57,19 @@ export interface PresenceDeps {
 }
 
 /** Maximum time between announcements, in seconds. Clients ignore nodes that were silent for two days. */
-const ANNOUNCE_SECONDS = 20 * 3_600;
+const ANNOUNCE_INTERVAL_SECONDS = 20 * 3_600;
 /** Offer changes are rate-limited, because each costs gas and a faulty machine may keep joining and leaving. */
-const CHANGES_AN_HOUR = 6;
+const MAX_OFFER_CHANGES_PER_HOUR = 6;
 const HOUR_MS = 3_600_000;
 /** Interval between two reads of the node's registration while nothing changes, in milliseconds. */
-const CHECK_MS = 10 * 60_000;
-const RETRY_MS = 10_000;
+const REGISTRATION_CHECK_INTERVAL_MS = 10 * 60_000;
+const RETRY_INTERVAL_MS = 10_000;
 /** Maximum age of the capacity data in heartbeats and offers. */
-const LOAD_MS = 20_000;
+const MAX_CAPACITY_AGE_MS = 20_000;
 
 /** Publishes the node's on-chain announcements and its heartbeats. */
-export class Presence {
-  private readonly deps: PresenceDeps;
+export class NodeAnnouncer {
+  private readonly deps: NodeAnnouncerDeps;
   /** The offer on the chain, when it was read, and the number of payments at that time. */
   private known:
     | { readonly offer: Hex; readonly at: number; readonly payments: number | undefined }
@@ -77,7 +77,7 @@ export class Presence {
   /** The times of the offer's changes within the last hour. */
   private changes: number[] = [];
 
-  constructor(deps: PresenceDeps) {
+  constructor(deps: NodeAnnouncerDeps) {
     this.deps = deps;
   }
 
@@ -94,7 +94,7 @@ export class Presence {
         if (signal.aborted || !isDekuperError(error) || !error.retryable) throw error;
         this.deps.log.warn({ error: errorFields(error) }, "not-registered-yet");
       }
-      await this.deps.clock.sleep(RETRY_MS, signal);
+      await this.deps.clock.sleep(RETRY_INTERVAL_MS, signal);
       signal.throwIfAborted();
     }
   }
@@ -105,7 +105,7 @@ export class Presence {
   }
 
   private async keepAnnounced(signal: AbortSignal): Promise<void> {
-    const { clock, log, lookMs = RETRY_MS } = this.deps;
+    const { clock, log, lookMs = RETRY_INTERVAL_MS } = this.deps;
     for (let waitMs = lookMs; ; ) {
       await clock.sleep(waitMs, signal);
       if (signal.aborted) return;
@@ -123,21 +123,25 @@ export class Presence {
   private async isDue(signal: AbortSignal): Promise<boolean> {
     const { clock, payments } = this.deps;
     const { known } = this;
-    if (known === undefined || known.payments !== payments?.() || clock.now() >= known.at + CHECK_MS)
+    if (
+      known === undefined ||
+      known.payments !== payments?.() ||
+      clock.now() >= known.at + REGISTRATION_CHECK_INTERVAL_MS
+    )
       return true;
     return this.mayChange() && (await this.offer(signal)) !== known.offer;
   }
 
   private mayChange(): boolean {
     this.changes = this.changes.filter((at) => at > this.deps.clock.now() - HOUR_MS);
-    return this.changes.length < CHANGES_AN_HOUR;
+    return this.changes.length < MAX_OFFER_CHANGES_PER_HOUR;
   }
 
   private async offer(signal: AbortSignal): Promise<Hex> {
     const { settings, links, revision = 1, capacity, peer } = this.deps;
-    return offerOf(
+    return buildEncodedOffer(
       { ...settings(), links: links(), revision },
-      await capacity.read(signal, LOAD_MS),
+      await capacity.read(signal, MAX_CAPACITY_AGE_MS),
       peer.multiaddrs,
     );
   }
@@ -171,7 +175,7 @@ export class Presence {
       return log.warn({ node: account.address }, "node-retired");
     }
     const isNew = node.offer !== offer && this.mayChange();
-    if (!isNew && reader.now() - node.seenAt < ANNOUNCE_SECONDS) return;
+    if (!isNew && reader.now() - node.seenAt < ANNOUNCE_INTERVAL_SECONDS) return;
     await queue.submit({ name: "announce", args: [isNew ? offer : "0x"] }, signal);
     if (isNew) this.changes.push(clock.now());
     if (isNew) this.known = { ...read, offer };
@@ -200,7 +204,7 @@ export class Presence {
       const issuedAt = clock.now();
       try {
         if (maySign()) {
-          await capacity.read(signal, LOAD_MS).catch(() => undefined); // Fall back to the last known capacity.
+          await capacity.read(signal, MAX_CAPACITY_AGE_MS).catch(() => undefined); // Fall back to the last known capacity.
           const { address: node } = account;
           await peer.publishHeartbeat({ version: 1, node, instanceId, seq, issuedAt, ...capacity.load() });
         }
@@ -217,7 +221,7 @@ export class Presence {
  * ownership transfer.
  */
 export async function requireFormerOwner(
-  { reader, deployment, revision = 1 }: Pick<PresenceDeps, "reader" | "deployment" | "revision">,
+  { reader, deployment, revision = 1 }: Pick<NodeAnnouncerDeps, "reader" | "deployment" | "revision">,
   node: Address,
   { given, owner }: { readonly given: Address; readonly owner: Address },
 ): Promise<void> {

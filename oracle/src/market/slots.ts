@@ -3,15 +3,15 @@ import type { Address } from "viem";
 import { leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import { type LiveQuote, planSlot, type SellingFacts } from "../plan/quote.ts";
-import type { Need } from "../plan/room.ts";
+import { chooseNonceSlot, type LiveQuote, type OfferContext } from "../plan/quote.ts";
+import type { ResourceDemand } from "../plan/room.ts";
 
 /** A quote's nonce has a counter in this many low bits, and its slot in the bits above. */
-const NUMBER_BITS = 64n;
+const NONCE_COUNTER_BITS = 64n;
 /** How long a quote counts as usable after its expiry, in seconds, because blocks may be late. */
-const LATE_SECONDS = 60;
+const QUOTE_EXPIRY_GRACE_SECONDS = 60;
 
-export interface SlotsDeps {
+export interface QuoteNonceAllocatorDeps {
   readonly reader: Pick<ChainReader, "read" | "now">;
   readonly deployment: Pick<Deployment, "taskRegistry">;
   readonly node: Address;
@@ -22,12 +22,12 @@ export interface SlotsDeps {
  * Assigns each quote a nonce, which consists of a slot and that slot's counter. The first order to use a nonce invalidates
  * all other quotes that share it.
  */
-export class Slots {
-  private readonly deps: SlotsDeps;
+export class QuoteNonceAllocator {
+  private readonly deps: QuoteNonceAllocatorDeps;
   /** Quotes that have a slot, but whose nonce is still being read from the chain. */
   private readonly choosing = new Map<string, LiveQuote>();
 
-  constructor(deps: SlotsDeps) {
+  constructor(deps: QuoteNonceAllocatorDeps) {
     this.deps = deps;
   }
 
@@ -36,14 +36,14 @@ export class Slots {
    * `RPC_UNAVAILABLE` if the slot's counter cannot be read.
    */
   async choose<Result>(
-    lease: LeaseRef & Pick<Need, "pools"> & { readonly envelope: Need },
-    room: Pick<SellingFacts, "free" | "owed">,
+    lease: LeaseRef & Pick<ResourceDemand, "pools"> & { readonly envelope: ResourceDemand },
+    room: Pick<OfferContext, "free" | "owed">,
     record: (nonce: bigint) => Result,
   ): Promise<Result> {
     const { resources, workers } = lease.envelope;
     const name = leaseName(lease);
     const need = { resources, workers, pools: lease.pools };
-    const slot = planSlot(need, room, this.liveBut(name));
+    const slot = chooseNonceSlot(need, room, this.liveBut(name));
     this.choosing.set(name, { slot, ...need });
     try {
       // The contract returns the complete nonce, with the slot and its counter combined.
@@ -65,12 +65,12 @@ export class Slots {
   private liveBut(name: string): LiveQuote[] {
     const now = this.deps.reader.now();
     const isLive = ({ steps, quote }: LeaseRecord) =>
-      !steps.has("hired") && quote !== undefined && quote.expiry + LATE_SECONDS >= now;
+      !steps.has("hired") && quote !== undefined && quote.expiry + QUOTE_EXPIRY_GRACE_SECONDS >= now;
     const quotes = new Map(this.choosing);
     for (const record of this.deps.journal.live())
       if (isLive(record) && !quotes.has(leaseName(record)))
         quotes.set(leaseName(record), {
-          slot: (record.quote?.nonce ?? 0n) >> NUMBER_BITS,
+          slot: (record.quote?.nonce ?? 0n) >> NONCE_COUNTER_BITS,
           resources: record.envelope.resources,
           workers: record.envelope.workers,
           pools: record.pools,

@@ -1,7 +1,7 @@
 import { type AnswerOf, isDekuperError, parseImage, parseTag } from "@dekuper/protocol";
 import { type RegistryFetch, resolveImage } from "@dekuper/protocol/node";
 import type { Clock } from "../chain/clock.ts";
-import { isHostOf } from "./images.ts";
+import { matchesHostPattern } from "./images.ts";
 
 interface TagResolverDeps {
   readonly clock: Pick<Clock, "now">;
@@ -10,9 +10,9 @@ interface TagResolverDeps {
   readonly fetch?: RegistryFetch;
 }
 
-/** Requests are anonymous, so the node resolves at most this many tags per `KEPT_MS`, or registries might block it. */
-const MAX_TAGS = 30;
-const KEPT_MS = 60_000;
+/** Requests are anonymous, so the node resolves at most this many tags per `TAG_CACHE_TTL_MS`, or registries might block it. */
+const MAX_CACHED_TAGS = 30;
+const TAG_CACHE_TTL_MS = 60_000;
 
 /** Resolves public image tags to digests on behalf of browsers. It queries only the registries that the node allows. */
 export class TagResolver {
@@ -28,11 +28,11 @@ export class TagResolver {
 
   async resolve(image: string): Promise<AnswerOf<"resolve">> {
     const { host } = parseTag(image);
-    if (!this.deps.imageHosts.some((pattern) => isHostOf(pattern, host)))
+    if (!this.deps.imageHosts.some((pattern) => matchesHostPattern(pattern, host)))
       return { refused: { reason: "image-host", needs: host.slice(0, 128) } };
     const now = this.deps.clock.now();
-    for (const [name, { at }] of this.known) if (now - at >= KEPT_MS) this.known.delete(name);
-    if (!this.known.has(image) && this.known.size < MAX_TAGS)
+    for (const [name, { at }] of this.known) if (now - at >= TAG_CACHE_TTL_MS) this.known.delete(name);
+    if (!this.known.has(image) && this.known.size < MAX_CACHED_TAGS)
       this.known.set(image, { at: now, answer: this.ask(image) });
     return this.known.get(image)?.answer ?? { refused: { reason: "image-unchecked" } };
   }

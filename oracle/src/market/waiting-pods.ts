@@ -1,7 +1,7 @@
 /**
  * Manages the pods of leases that a client has prepared but not yet ordered. The pods are created and loaded with inputs
  * in advance, so that the command can start as soon as billing does. Nobody pays for them yet, so they are deleted when
- * the client stops polling or their capacity is needed. `planWaiting` makes those decisions, and this module applies them.
+ * the client stops polling or their capacity is needed. `planWaitingLeases` makes those decisions, and this module applies them.
  */
 
 import {
@@ -15,14 +15,14 @@ import {
 } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
-import type { DownloadStanding, Downloads } from "../downloads/downloads.ts";
-import { keepFetched } from "../downloads/keep-fetched.ts";
+import type { DownloadStatus, Downloads } from "../downloads/downloads.ts";
+import { pinDownloadsForLease } from "../downloads/keep-fetched.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { SellingFacts } from "../plan/quote.ts";
-import { type Fate, planWaiting, type WaitingLease } from "../plan/waiting.ts";
-import { errorFields, type OracleLog, printable } from "../service/log.ts";
+import type { OfferContext } from "../plan/quote.ts";
+import { planWaitingLeases, type WaitingLease, type WaitingLeaseAction } from "../plan/waiting.ts";
+import { errorFields, type OracleLog, sanitizeText } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { givenTo, isUpload, rankOf } from "../store/pins.ts";
+import { inputPinPrefix, isUploadPin, workerRankOfPin } from "../store/pins.ts";
 import type { Pin } from "../store/store-process.ts";
 
 export interface WaitingPodsDeps {
@@ -35,7 +35,7 @@ export interface WaitingPodsDeps {
   readonly downloads: Pick<Downloads, "of" | "placed" | "tidy">;
   readonly journal: Pick<LeaseJournal, "live" | "find" | "forget" | "recordFetched">;
   /** Returns the capacity that active leases leave free. */
-  readonly room: (signal: AbortSignal) => Promise<Pick<SellingFacts, "free" | "owed">>;
+  readonly room: (signal: AbortSignal) => Promise<Pick<OfferContext, "free" | "owed">>;
   /** Returns the chain's time, in Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
@@ -44,18 +44,18 @@ export interface WaitingPodsDeps {
 }
 
 /** How long a pod may have a problem before the node refuses the order, in seconds. */
-const PROBLEM_SECONDS = 30;
+const POD_FAILURE_GRACE_SECONDS = 30;
 /** Number of chunks that are copied into the pods in one batch. */
-const LOADED_AT_ONCE = 512;
+const PRELOAD_BATCH_SIZE = 512;
 
-interface Entry {
+interface WaitingLeaseState {
   askedAt: number;
-  fate?: Fate;
+  fate?: WaitingLeaseAction;
   /** True if this process has created the pods. */
   isNew?: boolean;
   problemSince?: number | undefined;
   refused?: Refusal;
-  download?: DownloadStanding;
+  download?: DownloadStatus;
   /** The pins that hold the lease's data, as of the last reconcile pass. */
   given?: readonly Pin[];
   /** What these pods have received so far: the number of chunks from each pin, and the number of downloaded inputs. */
@@ -65,7 +65,7 @@ interface Entry {
 }
 
 /** The state of a waiting lease's pods. */
-export type PodStanding =
+export type PodReadiness =
   /** `hasInputs` is true once every pod has all the inputs that the consumer has uploaded so far. */
   | { readonly kind: "ready"; readonly hasInputs: boolean }
   | { readonly kind: "yielding" }
@@ -75,7 +75,7 @@ export type PodStanding =
 /** Creates pods for expected orders, and deletes them when the client stops polling. */
 export class WaitingPods {
   private readonly deps: WaitingPodsDeps;
-  private readonly entries = new Map<string, Entry>();
+  private readonly entries = new Map<string, WaitingLeaseState>();
   private readonly busy = new Map<string, Promise<void>>();
   private readonly startedAt: number;
   private agentFeatures: readonly string[] | undefined;
@@ -107,7 +107,7 @@ export class WaitingPods {
     entry.askedAt = now();
     if (lease.envelope.remoteInputs === undefined || lease.fetched !== undefined) return;
     entry.download = downloads.of(lease, inputLinks);
-    if (entry.download.kind === "ready") await keepFetched(this.deps, lease, entry.download.trees);
+    if (entry.download.kind === "ready") await pinDownloadsForLease(this.deps, lease, entry.download.trees);
   }
 
   /** Marks a lease as abandoned by its client. */
@@ -126,10 +126,10 @@ export class WaitingPods {
 
   /** Tells whether the consumer had uploaded any data for a lease as of the last reconcile pass. */
   hasGiven(lease: LeaseRef): boolean {
-    return this.entryOf(lease).given?.some(({ name }) => isUpload(name)) ?? false;
+    return this.entryOf(lease).given?.some(({ name }) => isUploadPin(name)) ?? false;
   }
 
-  standingOf(lease: LeaseRef): PodStanding {
+  standingOf(lease: LeaseRef): PodReadiness {
     const { fate, refused, download } = this.entryOf(lease);
     if (refused !== undefined) return { kind: "refused", refused };
     if (download !== undefined && download.kind !== "ready") return download;
@@ -137,16 +137,16 @@ export class WaitingPods {
     const leases = this.deps.seen();
     if (leases === undefined) return { kind: "coming", doing: "The node cannot reach its cluster." };
     const seen = leases.find((other) => leaseName(other) === leaseName(lease));
-    if (seen !== undefined && areWaiting(seen) && !seen.terminating)
+    if (seen !== undefined && arePodsReady(seen) && !seen.terminating)
       return { kind: "ready", hasInputs: this.isLoaded(seen) };
-    return { kind: "coming", doing: seen?.message ?? progressOf(seen) };
+    return { kind: "coming", doing: seen?.message ?? describePodProgress(seen) };
   }
 
   /** Runs one reconcile pass, which creates missing pods and deletes unwanted ones. It does not wait for those operations. */
   async look(signal: AbortSignal): Promise<void> {
     const { journal, now } = this.deps;
     for (const record of this.waiting())
-      this.entryOf(record).given = await this.deps.blobs.pins(givenTo(record));
+      this.entryOf(record).given = await this.deps.blobs.pins(inputPinPrefix(record));
     const seen = this.deps.seen();
     this.deps.downloads.tidy();
     const waiting = this.waiting();
@@ -177,7 +177,7 @@ export class WaitingPods {
       (lease) => lease.reason === "Unschedulable" && journal.find(lease)?.steps.has("hired") === true,
     );
     const room = await this.deps.room(signal);
-    for (const [{ record }, fate] of planWaiting(leases, { ...room, isStuck }, now()))
+    for (const [{ record }, fate] of planWaitingLeases(leases, { ...room, isStuck }, now()))
       this.follow(record, fate, seenOf.get(leaseName(record)), signal);
   }
 
@@ -188,7 +188,7 @@ export class WaitingPods {
 
   private follow(
     record: LeaseRecord,
-    fate: Fate,
+    fate: WaitingLeaseAction,
     seen: LeaseObservation | undefined,
     signal: AbortSignal,
   ): void {
@@ -205,7 +205,7 @@ export class WaitingPods {
     } else if (seen === undefined) this.make(record, entry, signal);
     else if (seen.stage === "gone")
       this.tearDown(record, signal); // A later pass recreates the pods.
-    else if (areWaiting(seen)) this.load(seen, entry, signal);
+    else if (arePodsReady(seen)) this.load(seen, entry, signal);
   }
 
   private learn(features: readonly string[]): void {
@@ -216,22 +216,22 @@ export class WaitingPods {
   }
 
   /** Refuses the order if the cluster has been unable to start its pods for too long. */
-  private watch(lease: LeaseRef, entry: Entry, seen: LeaseObservation | undefined): void {
+  private watch(lease: LeaseRef, entry: WaitingLeaseState, seen: LeaseObservation | undefined): void {
     const now = this.deps.now();
     // No command has started yet, so a container that has ended has failed to start.
     const problem =
       seen?.stage === "ended" ? "StartError" : seen?.stage === "pending" ? seen.reason : undefined;
     entry.problemSince = problem === undefined ? undefined : (entry.problemSince ?? now);
-    if (problem !== undefined && now - (entry.problemSince ?? now) >= PROBLEM_SECONDS)
+    if (problem !== undefined && now - (entry.problemSince ?? now) >= POD_FAILURE_GRACE_SECONDS)
       this.refuse(lease, entry, problem, seen?.message ?? problem);
   }
 
-  private refuse(lease: LeaseRef, entry: Entry, reason: string, message: string): void {
+  private refuse(lease: LeaseRef, entry: WaitingLeaseState, reason: string, message: string): void {
     if (entry.refused === undefined) this.deps.onFailure?.(lease, reason, message);
-    entry.refused = { reason: "pod-refused", has: printable(message) };
+    entry.refused = { reason: "pod-refused", has: sanitizeText(message) };
   }
 
-  private make(record: LeaseRecord, entry: Entry, signal: AbortSignal): void {
+  private make(record: LeaseRecord, entry: WaitingLeaseState, signal: AbortSignal): void {
     const { driver } = this.deps;
     const { taskId, index, envelope, pools } = record;
     entry.isNew = true;
@@ -244,14 +244,14 @@ export class WaitingPods {
   }
 
   /** Copies the inputs received so far into the pods, so that the command can start as soon as the order is placed. */
-  private load(seen: LeaseObservation, entry: Entry, signal: AbortSignal): void {
+  private load(seen: LeaseObservation, entry: WaitingLeaseState, signal: AbortSignal): void {
     const { driver, blobs, journal, downloads } = this.deps;
     const record = journal.find(seen);
     if (record === undefined || this.isLoaded(seen)) return;
     const until = AbortSignal.any([signal, entry.gone.signal]);
     const parts = blobs.forPods({ onMoved: () => undefined });
     const work = async (): Promise<void> => {
-      const pods = podsOf(seen);
+      const pods = joinedPodUids(seen);
       const loaded =
         entry.loaded?.pods === pods ? entry.loaded : { pods, parts: new Map<string, number>(), trees: 0 };
       entry.loaded = loaded;
@@ -260,14 +260,14 @@ export class WaitingPods {
       loaded.trees = trees.length;
       const send = async ({ name: pin }: Pin): Promise<void> => {
         const offset = loaded.parts.get(pin) ?? 0;
-        const names = (await blobs.page(pin, offset, LOADED_AT_ONCE)).map(({ name }) => name);
-        await driver.preload(seen, { names, rank: rankOf(pin) }, parts, until);
+        const names = (await blobs.page(pin, offset, PRELOAD_BATCH_SIZE)).map(({ name }) => name);
+        await driver.preload(seen, { names, rank: workerRankOfPin(pin) }, parts, until);
         loaded.parts.set(pin, offset + names.length);
       };
       // Loop, because chunks keep arriving while a run is being moved from another provider.
       for (let pins = this.missingIn(seen); pins.length > 0; pins = this.missingIn(seen)) {
         await Promise.all(pins.map(send));
-        entry.given = await blobs.pins(givenTo(record));
+        entry.given = await blobs.pins(inputPinPrefix(record));
         until.throwIfAborted();
       }
     };
@@ -280,15 +280,15 @@ export class WaitingPods {
 
   private isLoaded(seen: LeaseObservation): boolean {
     const { loaded } = this.entryOf(seen);
-    const trees = loaded?.pods === podsOf(seen) ? loaded.trees : 0;
+    const trees = loaded?.pods === joinedPodUids(seen) ? loaded.trees : 0;
     return this.missingIn(seen).length === 0 && trees >= (this.deps.journal.find(seen)?.fetched?.length ?? 0);
   }
 
   /** Returns the pins of uploads that still have chunks to be copied into the pods. */
   private missingIn(seen: LeaseObservation): readonly Pin[] {
     const { loaded, given = [] } = this.entryOf(seen);
-    const countOf = (pin: string) => (loaded?.pods === podsOf(seen) && loaded.parts.get(pin)) || 0;
-    return given.filter(({ name, parts }) => isUpload(name) && countOf(name) < parts);
+    const countOf = (pin: string) => (loaded?.pods === joinedPodUids(seen) && loaded.parts.get(pin)) || 0;
+    return given.filter(({ name, parts }) => isUploadPin(name) && countOf(name) < parts);
   }
 
   private tearDown(lease: LeaseRef, signal: AbortSignal): void {
@@ -305,7 +305,7 @@ export class WaitingPods {
     this.busy.set(name, done);
   }
 
-  private entryOf(lease: LeaseRef): Entry {
+  private entryOf(lease: LeaseRef): WaitingLeaseState {
     const name = leaseName(lease);
     const entry = this.entries.get(name) ?? { askedAt: this.startedAt, gone: new AbortController() };
     this.entries.set(name, entry);
@@ -317,12 +317,13 @@ export class WaitingPods {
  * Tells whether a lease's pods are ready. The agent's report counts without waiting for the kubelet's, because a ready
  * agent has its image and has detected its GPUs.
  */
-const areWaiting = ({ stage, isReadyEarly }: LeaseObservation) => stage === "ready" || isReadyEarly === true;
+const arePodsReady = ({ stage, isReadyEarly }: LeaseObservation) =>
+  stage === "ready" || isReadyEarly === true;
 
 /** Returns a key that changes when a pod is replaced, because a new pod needs its inputs loaded again. */
-const podsOf = ({ workers }: LeaseObservation) => workers.map(({ podUid }) => podUid).join();
+const joinedPodUids = ({ workers }: LeaseObservation) => workers.map(({ podUid }) => podUid).join();
 
-function progressOf(seen: LeaseObservation | undefined): string {
+function describePodProgress(seen: LeaseObservation | undefined): string {
   const { workers = [] } = seen ?? {};
   const ready = workers.filter(({ state }) => state === "waiting").length;
   return workers.length < 2 ? "Preparing the machine." : `${ready} of ${workers.length} workers are ready.`;

@@ -1,5 +1,5 @@
 import type { SiteLink } from "@dekuper/protocol";
-import { printable } from "../service/log.ts";
+import { sanitizeText } from "../service/log.ts";
 import type { RelayConnection } from "./relay-messages.ts";
 
 /** A longer pause in traffic starts a new transfer and resets the peak rate. An active relay reports once a second. */
@@ -70,7 +70,7 @@ export class ConnectionCache {
         bytesPerSecond,
         ...(movedAt === undefined ? {} : { movedAt: Math.floor(movedAt / 1000) }),
         ...(roundTripMs === undefined ? {} : { roundTripMs: Math.ceil(roundTripMs) }),
-        ...(up || error === undefined ? {} : { problem: printable(error, 200) }),
+        ...(up || error === undefined ? {} : { problem: sanitizeText(error, 200) }),
       }),
     );
   }

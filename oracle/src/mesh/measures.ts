@@ -2,7 +2,7 @@ import { type AnswerOf, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import type { Clock } from "../chain/clock.ts";
 import type { NodeDirectory } from "../market/directory.ts";
-import { printable } from "../service/log.ts";
+import { sanitizeText } from "../service/log.ts";
 import type { MeshRelay } from "./relay.ts";
 
 type MeasureResponse = AnswerOf<"measure">;
@@ -112,6 +112,6 @@ export class BandwidthMeter {
 
 function noRouteRefusal(node: Address, why: string): MeasureResponse {
   return {
-    refused: { reason: "no-direct-way", needs: node, has: printable(why) },
+    refused: { reason: "no-direct-way", needs: node, has: sanitizeText(why) },
   };
 }

@@ -17,11 +17,11 @@ import {
   type SiteLink,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { type ChainLease, type HiredLease, leaseName } from "../chain/leases.ts";
+import { type ActiveLease, type ChainLease, leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { Caller } from "../peer/peer.ts";
-import { mayGoOn, type SiteState } from "../plan/sites.ts";
+import { hasQuorum, type SiteState } from "../plan/sites.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { ConnectionCache } from "./connection-cache.ts";
 import type { MeshKeys } from "./keys.ts";
@@ -105,7 +105,7 @@ export class MeshService {
   consider(
     record: LeaseRecord,
     seen: LeaseObservation | undefined,
-    terms: HiredLease | undefined,
+    terms: ActiveLease | undefined,
     signal: AbortSignal,
   ): void {
     if (record.envelope.providers === undefined || terms === undefined) return;
@@ -210,7 +210,7 @@ export class MeshService {
     this.deps.book.note(name, []);
   }
 
-  private isOpen({ result, left }: LeaseRecord, { endsAt }: HiredLease): boolean {
+  private isOpen({ result, left }: LeaseRecord, { endsAt }: ActiveLease): boolean {
     return result === undefined && left === undefined && this.deps.now() < endsAt;
   }
 
@@ -229,7 +229,8 @@ export class MeshService {
       entry.cutOffAt = undefined; // a new member gets the full grace period
     }
     const { providers = 1, minProviders = providers } = record.envelope;
-    if (mayGoOn(this.statesOf(entry, record), Math.min(providers, minProviders))) entry.cutOffAt = undefined;
+    if (hasQuorum(this.statesOf(entry, record), Math.min(providers, minProviders)))
+      entry.cutOffAt = undefined;
     else entry.cutOffAt ??= this.deps.now();
   }
 

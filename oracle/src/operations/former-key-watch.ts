@@ -1,15 +1,15 @@
 import type { Clock } from "../chain/clock.ts";
-import type { FormerKey } from "../doctor/former-keys.ts";
+import type { FormerOperatorKey } from "../doctor/former-keys.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 
 const POLL_INTERVAL_MS = 60_000;
 
 /** Polls for operator keys that this cluster used earlier, and logs a warning when one is found or its status changes. */
 export class FormerKeyWatch {
-  found: readonly FormerKey[] = [];
+  found: readonly FormerOperatorKey[] = [];
 
   async run(
-    find: () => Promise<readonly FormerKey[]>,
+    find: () => Promise<readonly FormerOperatorKey[]>,
     { clock, log }: { readonly clock: Pick<Clock, "sleep">; readonly log: Pick<OracleLog, "debug" | "warn"> },
     signal: AbortSignal,
   ): Promise<void> {

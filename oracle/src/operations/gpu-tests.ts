@@ -2,10 +2,15 @@ import type { Clock } from "../chain/clock.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { GpuVerdict } from "../cluster/gpu-verdicts.ts";
 import { checkGpuPrice } from "../doctor/cluster-facts.ts";
-import { type GpuFindings, type GpuMachine, MOST_GPU_TESTS, testableOf } from "../doctor/gpu-probe.ts";
+import {
+  type GpuFindings,
+  type GpuMachine,
+  MAX_CONCURRENT_GPU_TESTS,
+  testableGpuMachines,
+} from "../doctor/gpu-probe.ts";
 import type { DoctorCheck } from "../doctor/report.ts";
 import type { PriceList } from "../plan/prices.ts";
-import type { Warning } from "../service/health.ts";
+import type { HealthWarning } from "../service/health.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 
 export interface GpuTestsDeps {
@@ -61,7 +66,7 @@ export class GpuTests {
     return this.withoutUsers.values().next().value;
   }
 
-  get warnings(): Warning[] {
+  get warnings(): HealthWarning[] {
     const all = [...this.known.values()];
     const checks = [this.price, ...(this.failure ? [] : all.map(({ found }) => found?.check))];
     const waiting = all.filter(({ found }) => found?.state === "untested").map(({ host }) => host);
@@ -92,14 +97,14 @@ export class GpuTests {
     const price = checkGpuPrice(sets.size > 0, settings().rates);
     if (price && !this.price) log.warn({ hint: price.hint }, "no-gpus");
     this.price = price;
-    const due = testableOf(free).flatMap((machine) => {
+    const due = testableGpuMachines(free).flatMap((machine) => {
       const known = this.known.get(machine.id);
       return known && known.nextAt <= clock.now() && !this.running.has(machine.host)
         ? { machine, known }
         : [];
     });
     due.sort((one, other) => one.known.nextAt - other.known.nextAt);
-    for (const { machine, known } of due.slice(0, MOST_GPU_TESTS - this.running.size)) {
+    for (const { machine, known } of due.slice(0, MAX_CONCURRENT_GPU_TESTS - this.running.size)) {
       const test = this.test(machine, known, userNamespaces, signal);
       this.running.set(
         machine.host,

@@ -1,13 +1,13 @@
 import type { Clock } from "../chain/clock.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
-import type { ClusterTest } from "../doctor/doctor.ts";
+import type { ClusterTestResult } from "../doctor/doctor.ts";
 import type { Health } from "../service/health.ts";
 import { errorFields } from "../service/log.ts";
 import { GpuTests, type GpuTestsDeps, RETEST_DELAY_MS } from "./gpu-tests.ts";
 
 export interface SelfTestDeps extends GpuTestsDeps {
   /** Tests the cluster. Returns undefined if no machine has enough free capacity for the test. */
-  readonly test: (signal: AbortSignal) => Promise<ClusterTest | undefined>;
+  readonly test: (signal: AbortSignal) => Promise<ClusterTestResult | undefined>;
   readonly driver: Pick<ClusterDriver, "useUserNamespaces" | "capacity">;
   readonly health: Pick<Health, "testProblem" | "hints" | "gpuWarnings">;
   readonly clock: Clock;
@@ -24,7 +24,7 @@ export class SelfTest {
   private readonly deps: SelfTestDeps;
   private readonly gpus: GpuTests;
   private readonly tried = Promise.withResolvers<void>();
-  private found: ClusterTest | undefined;
+  private found: ClusterTestResult | undefined;
   private hasSeenGpus = false;
   private hasUserNamespaces = true;
   private testedAt = 0;

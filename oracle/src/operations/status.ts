@@ -1,12 +1,12 @@
 import type { LeaseRef, RunStatus } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { FormerKey } from "../doctor/former-keys.ts";
+import type { FormerOperatorKey } from "../doctor/former-keys.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
 import { phaseOf } from "../lease/runs.ts";
 import type { Reachability } from "../peer/reach/reach.ts";
-import { modelOf } from "../sales/ledger.ts";
+import { leaseGpuModel } from "../sales/ledger.ts";
 import type { Drain } from "../service/drain.ts";
-import type { Problem, Warning } from "../service/health.ts";
+import type { HealthProblem, HealthWarning } from "../service/health.ts";
 
 /** The response of the `/status` endpoint. */
 export interface NodeStatus {
@@ -19,12 +19,12 @@ export interface NodeStatus {
   /** The message of the first entry in `problems`. */
   readonly problem: string | undefined;
   /** The reasons why the node is not accepting orders. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly HealthProblem[];
   /** Not reported by release 0.2.0 of the daemon or earlier. */
-  readonly gpuWarnings?: readonly Warning[];
+  readonly gpuWarnings?: readonly HealthWarning[];
   readonly drain: Drain | undefined;
   /** Not reported by release 0.2.0 of the daemon or earlier. */
-  readonly formerKeys?: readonly FormerKey[];
+  readonly formerKeys?: readonly FormerOperatorKey[];
   readonly leases: readonly LeaseStatus[];
   readonly gpus: { readonly sold: number; readonly free: number };
   readonly heartbeats: { readonly peers: number; readonly received: number };
@@ -54,7 +54,7 @@ export function leaseStatusOf(record: LeaseRecord): LeaseStatus {
     consumer,
     hiredAt,
     gpus: envelope.resources.gpus * envelope.workers,
-    model: modelOf(record),
+    model: leaseGpuModel(record),
     ratePerHour: quote?.ratePerHour.toString(),
   };
 }

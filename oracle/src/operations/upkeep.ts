@@ -6,13 +6,20 @@
 
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import type { Clock } from "../chain/clock.ts";
-import { holdersOf, type LeaseJournal, type LeaseRecord } from "../journal/leases.ts";
-import { bundlesOf } from "../journal/snapshots.ts";
-import { deletionOf } from "../lease/deletion.ts";
+import { bundleAndTreeDigests, type LeaseJournal, type LeaseRecord } from "../journal/leases.ts";
+import { retainedBundlesOf } from "../journal/snapshots.ts";
+import { deletionTimeOf } from "../lease/deletion.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
-import { deliveryOf, givenTo, heldBy, holderOf, SPARE, savedAs } from "../store/pins.ts";
+import {
+  digestOfPin,
+  inputPinPrefix,
+  ownerOfPin,
+  resultPinPrefix,
+  savedPinPrefixOfKind,
+  TEMPORARY_PIN_PREFIX,
+} from "../store/pins.ts";
 import type { Pin } from "../store/store-process.ts";
 
 export interface UpkeepDeps {
@@ -45,11 +52,11 @@ export async function runCleanupLoop(deps: UpkeepDeps, signal: AbortSignal): Pro
 export async function deleteExpiredData({ blobs, logs, journal, holders, clock }: UpkeepDeps): Promise<void> {
   const now = clock.now();
   const seconds = Math.floor(now / 1000);
-  const byLease = Map.groupBy(await blobs.pins(""), ({ name }) => JSON.stringify(holderOf(name).lease));
+  const byLease = Map.groupBy(await blobs.pins(""), ({ name }) => JSON.stringify(ownerOfPin(name).lease));
   for (const pins of byLease.values()) {
-    const { lease } = holderOf(pins[0]?.name ?? "");
+    const { lease } = ownerOfPin(pins[0]?.name ?? "");
     const record = lease && journal.find(lease);
-    const isSpare = ({ name }: Pin) => lease !== undefined || name === `${SPARE}orphans`;
+    const isSpare = ({ name }: Pin) => lease !== undefined || name === `${TEMPORARY_PIN_PREFIX}orphans`;
     await blobs.drop(
       pins.filter((pin) =>
         record ? !isPinNeeded(pin, record, now) : isSpare(pin) && now - pin.changedAt > ABANDONED_DATA_TTL_MS,
@@ -65,13 +72,13 @@ export async function deleteExpiredData({ blobs, logs, journal, holders, clock }
 /** Returns true if a lease still needs this pin. While the lease is active, `Bundles` drops superseded trees itself. */
 function isPinNeeded({ name }: Pin, record: LeaseRecord, now: number): boolean {
   const { closedAt, round, previousCheckpoint } = record;
-  if (name.startsWith(givenTo(record))) return closedAt === undefined;
-  if (closedAt !== undefined && now / 1000 > (deletionOf(record) as number)) return false;
-  if (name.includes("/delivery/")) return name.startsWith(deliveryOf(record, round?.number));
-  if (closedAt === undefined || name.startsWith(savedAs(record, "spec"))) return true;
-  return holdersOf(
+  if (name.startsWith(inputPinPrefix(record))) return closedAt === undefined;
+  if (closedAt !== undefined && now / 1000 > (deletionTimeOf(record) as number)) return false;
+  if (name.includes("/delivery/")) return name.startsWith(resultPinPrefix(record, round?.number));
+  if (closedAt === undefined || name.startsWith(savedPinPrefixOfKind(record, "spec"))) return true;
+  return bundleAndTreeDigests(
     previousCheckpoint,
-    ...bundlesOf(record, "checkpoint"),
-    ...bundlesOf(record, "output"),
-  ).has(heldBy(name));
+    ...retainedBundlesOf(record, "checkpoint"),
+    ...retainedBundlesOf(record, "output"),
+  ).has(digestOfPin(name));
 }

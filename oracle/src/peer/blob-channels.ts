@@ -1,31 +1,31 @@
 import { DekuperError, encodeAnswer, type RequestOf } from "@dekuper/protocol";
 import type { BlobStore } from "../store/blob-store.ts";
-import { readableBy } from "../store/pins.ts";
-import type { Call } from "./call.ts";
-import type { Place } from "./limits/places.ts";
-import type { Shares } from "./limits/shares.ts";
-import type { CountPeer } from "./options.ts";
+import { readablePinPrefix } from "../store/pins.ts";
+import type { IncomingCall } from "./call.ts";
+import type { PoolSlot } from "./limits/places.ts";
+import type { FairSharePool } from "./limits/shares.ts";
+import type { IncrementPeerCounter } from "./options.ts";
 import { requireCustomer } from "./part-desk.ts";
-import type { ReadPolicy } from "./peer.ts";
+import type { AccessPolicy } from "./peer.ts";
 
-interface Parts {
+interface ChunkHandlerDeps {
   readonly store: BlobStore;
-  readonly policy: ReadPolicy;
-  readonly count: CountPeer;
+  readonly policy: AccessPolicy;
+  readonly count: IncrementPeerCounter;
   /** Limits the number of chunks held in memory. */
-  readonly memory: Shares;
+  readonly memory: FairSharePool;
 }
 
 /** Handles a chunk upload. If the chunk is missing, it first asks for the bytes, then confirms once they are on disk. */
-export function servePut({ store, policy, count, memory }: Parts) {
-  return async (request: RequestOf<"put">, call: Call): Promise<void> => {
+export function serveChunkUpload({ store, policy, count, memory }: ChunkHandlerDeps) {
+  return async (request: RequestOf<"put">, call: IncomingCall): Promise<void> => {
     const { digest, size } = request;
     const { caller, stream } = call;
     const owner = await requireCustomer(policy, caller.consumer);
     const { pin } = await policy.grant(owner, request, 0);
     if ((await store.add(pin, [digest])).length > 0) {
       await policy.grant(owner, request, size);
-      await inMemory(memory, owner, call, async (place) => {
+      await withMemorySlot(memory, owner, call, async (place) => {
         await stream.writeFrame(encodeAnswer("put", { isThere: false }, stream));
         const part = new Uint8Array(size);
         let at = 0;
@@ -44,16 +44,16 @@ export function servePut({ store, policy, count, memory }: Parts) {
 }
 
 /** Handles a chunk download: sends the size and then the bytes of a chunk that the caller may read. */
-export function serveGet({ store, count, memory }: Parts) {
-  return async ({ digest }: RequestOf<"get">, call: Call): Promise<void> => {
+export function serveChunkDownload({ store, count, memory }: ChunkHandlerDeps) {
+  return async ({ digest }: RequestOf<"get">, call: IncomingCall): Promise<void> => {
     const { caller, stream } = call;
     const reader = caller.consumer ?? "0x";
-    await inMemory(memory, reader, call, async (place) => {
-      const part = await store.read(digest, { prefix: readableBy(reader) });
+    await withMemorySlot(memory, reader, call, async (place) => {
+      const part = await store.read(digest, { prefix: readablePinPrefix(reader) });
       await stream.writeFrame(encodeAnswer("get", { size: part.length }, stream));
       try {
-        for (let from = 0; from < part.length; from += STEP_BYTES) {
-          const bytes = part.subarray(from, from + STEP_BYTES);
+        for (let from = 0; from < part.length; from += BYTES_PER_WRITE) {
+          const bytes = part.subarray(from, from + BYTES_PER_WRITE);
           await stream.write(bytes, caller.signal);
           count("blob_bytes_out", bytes.length);
           call.touch();
@@ -68,13 +68,13 @@ export function serveGet({ store, count, memory }: Parts) {
 }
 
 /** Number of bytes to send before reporting progress. */
-const STEP_BYTES = 256 * 1024;
+const BYTES_PER_WRITE = 256 * 1024;
 
-async function inMemory(
-  memory: Shares,
+async function withMemorySlot(
+  memory: FairSharePool,
   owner: string,
-  { caller, stream }: Call,
-  work: (place: Place) => Promise<void>,
+  { caller, stream }: IncomingCall,
+  work: (place: PoolSlot) => Promise<void>,
 ): Promise<void> {
   const evict = () =>
     stream.abort(new DekuperError("TIMED_OUT", "The node needed the memory for other consumers. Try again."));

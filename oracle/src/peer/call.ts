@@ -3,7 +3,7 @@ import type { PeerId } from "@libp2p/interface";
 import type { Caller } from "./peer.ts";
 
 /** The context of one incoming request from a peer. */
-export interface Call {
+export interface IncomingCall {
   readonly caller: Caller;
   readonly peer: PeerId;
   /** The network address that the peer connects from. See `hostOf`. */

@@ -1,14 +1,14 @@
 import { DekuperError, isNewerRelease, linkSigner, type RequestOf } from "@dekuper/protocol";
 import type { PeerId } from "@libp2p/interface";
 import type { Address } from "viem";
-import type { Standing } from "./limits/pools.ts";
+import type { TrustLevel } from "./limits/pools.ts";
 import type { PeerContext } from "./options.ts";
 import { registeredNode } from "./remote.ts";
 
 /** How long to cache whether a consumer is a customer, meaning that it has a lease here or an escrow balance. */
-const LOOK_MS = 15_000;
+const CUSTOMER_STATUS_TTL_MS = 15_000;
 
-interface Link {
+interface PeerSession {
   readonly consumer: Address;
   /** True if the client has features that this Dekuper version lacks. */
   readonly isNewer: boolean;
@@ -18,10 +18,10 @@ interface Link {
 }
 
 /** Tracks which consumer each peer has signed in as, and whether that consumer is a customer (has a lease or a balance). */
-export class Callers {
+export class PeerSessions {
   private readonly context: PeerContext;
   private readonly onCustomer: (peer: PeerId) => void;
-  private readonly links = new Map<string, Link>();
+  private readonly links = new Map<string, PeerSession>();
 
   /** `onCustomer` is called when a peer turns out to be a customer. */
   constructor(context: PeerContext, onCustomer: (peer: PeerId) => void) {
@@ -65,7 +65,7 @@ export class Callers {
   }
 
   /** Returns a peer's trust level, and the account or host that its usage is counted against. */
-  rank(peer: PeerId, host: string): { readonly standing: Standing; readonly owner: string } {
+  rank(peer: PeerId, host: string): { readonly standing: TrustLevel; readonly owner: string } {
     const node = registeredNode(peer, this.context.directory);
     if (node !== undefined) return { standing: "node", owner: node.node };
     const link = this.links.get(peer.toString());
@@ -77,9 +77,9 @@ export class Callers {
   }
 
   /** Checks the balance in the background, so that a slow RPC does not delay requests. */
-  private look(peer: PeerId, link: Link): Promise<void> | undefined {
+  private look(peer: PeerId, link: PeerSession): Promise<void> | undefined {
     const now = performance.now();
-    if (link.lookedAt > 0 && now - link.lookedAt < LOOK_MS) return link.looking;
+    if (link.lookedAt > 0 && now - link.lookedAt < CUSTOMER_STATUS_TTL_MS) return link.looking;
     link.lookedAt = now;
     link.looking = this.context.readPolicy.isCustomer(link.consumer).then(
       (isCustomer) => {

@@ -20,23 +20,26 @@ import {
   requestBytesOf,
 } from "@dekuper/protocol";
 import type { Connection, PeerId, Stream } from "@libp2p/interface";
-import { serveGet, servePut } from "./blob-channels.ts";
-import type { Call } from "./call.ts";
-import type { Callers } from "./callers.ts";
+import { serveChunkDownload, serveChunkUpload } from "./blob-channels.ts";
+import type { IncomingCall } from "./call.ts";
+import type { PeerSessions } from "./callers.ts";
 import type { HeartbeatGossip } from "./gossip/heartbeats.ts";
-import type { Pools } from "./limits/pools.ts";
-import { Shares } from "./limits/shares.ts";
+import type { PoolsByTrustLevel } from "./limits/pools.ts";
+import { FairSharePool } from "./limits/shares.ts";
 import { serveLogs } from "./logs-channel.ts";
 import type { PeerContext } from "./options.ts";
-import type { AnsweredKind, Caller } from "./peer.ts";
+import type { Caller, UnaryRequestKind } from "./peer.ts";
 import type { RelayMeter } from "./reach/relay-meter.ts";
-import { hostOf, registeredNode } from "./remote.ts";
+import { connectionSourceOf, registeredNode } from "./remote.ts";
 import { serveSession } from "./session-channels.ts";
 
-type Serve<Kind extends ChannelKind> = (request: RequestOf<Kind>, call: Call) => Promise<void>;
+type ChannelHandler<Kind extends ChannelKind> = (
+  request: RequestOf<Kind>,
+  call: IncomingCall,
+) => Promise<void>;
 
 /** How many ordinary requests each expensive one counts as for rate limiting. A signature alone takes milliseconds. */
-const PRICES: Partial<Record<ChannelKind, number>> = {
+const RATE_LIMIT_COSTS: Partial<Record<ChannelKind, number>> = {
   hello: 8,
   offer: 2,
   quote: 8,
@@ -46,22 +49,24 @@ const PRICES: Partial<Record<ChannelKind, number>> = {
   resolve: 16,
 };
 /** How long the peer has to close the stream after the response has been sent. */
-const LINGER_MS = 5_000;
-const LINGER_BYTES = 4 * 1024 * 1024;
+const STREAM_CLOSE_TIMEOUT_MS = 5_000;
+const MAX_DRAINED_BYTES = 4 * 1024 * 1024;
 
 /** Serves all channels: applies the limits, parses requests, and turns errors into error responses. */
 export class ChannelServer {
   private readonly context: PeerContext;
-  private readonly callers: Callers;
-  private readonly pools: Pools;
+  private readonly callers: PeerSessions;
+  private readonly pools: PoolsByTrustLevel;
   private readonly onRequest: (peer: PeerId) => void;
   /** Handlers that need the stream or the peer itself. All other requests go to `context.answers`. */
-  private readonly serving: { readonly [Kind in Exclude<ChannelKind, AnsweredKind>]: Serve<Kind> };
+  private readonly serving: {
+    readonly [Kind in Exclude<ChannelKind, UnaryRequestKind>]: ChannelHandler<Kind>;
+  };
 
   constructor(
     context: PeerContext,
-    callers: Callers,
-    pools: Pools,
+    callers: PeerSessions,
+    pools: PoolsByTrustLevel,
     { meter, gossip }: { readonly meter: RelayMeter; readonly gossip: Pick<HeartbeatGossip, "lastOf"> },
     onRequest: (peer: PeerId) => void,
   ) {
@@ -70,7 +75,7 @@ export class ChannelServer {
     this.pools = pools;
     this.onRequest = onRequest;
     const { readPolicy, blobStore, sessions, count } = context;
-    const memory = new Shares(this.context.limits.partsInMemory);
+    const memory = new FairSharePool(this.context.limits.partsInMemory);
     const blobs = { store: blobStore, policy: readPolicy, count, memory };
     this.serving = {
       hello: async (request, { peer, stream, caller }) => {
@@ -87,19 +92,19 @@ export class ChannelServer {
       shell: serveSession("shell", sessions, count),
       dial: serveSession("dial", sessions, count),
       logs: serveLogs(context),
-      put: servePut(blobs),
-      get: serveGet(blobs),
+      put: serveChunkUpload(blobs),
+      get: serveChunkDownload(blobs),
     };
   }
 
   /** Returns the libp2p stream handler for one kind of request. */
   handler(kind: ChannelKind): (stream: Stream, connection: Connection) => void {
     const special = (this.serving as Partial<Record<ChannelKind, unknown>>)[kind];
-    const serve = (special ?? this.answer(kind as AnsweredKind)) as Serve<ChannelKind>;
-    const limits = { price: PRICES[kind] ?? 1, mostBytes: requestBytesOf(kind) };
+    const serve = (special ?? this.answer(kind as UnaryRequestKind)) as ChannelHandler<ChannelKind>;
+    const limits = { price: RATE_LIMIT_COSTS[kind] ?? 1, mostBytes: requestBytesOf(kind) };
     return (stream, connection) =>
       this.take(stream, connection, limits, async (frame, call) => {
-        requireCaller(kind, call.caller);
+        requireAuthorizedCaller(kind, call.caller);
         await serve(this.read(kind, frame, call.peer), call);
       });
   }
@@ -109,7 +114,7 @@ export class ChannelServer {
     raw: Stream,
     connection: Connection,
     { price = 1, mostBytes = MAX_HEADER_BYTES },
-    serve: (frame: Uint8Array, call: Call) => Promise<void>,
+    serve: (frame: Uint8Array, call: IncomingCall) => Promise<void>,
   ): void {
     const stream = new FramedStream(raw, { idleMs: this.context.limits.streamIdleMs });
     const gone = new AbortController();
@@ -117,14 +122,14 @@ export class ChannelServer {
       gone.abort(new DekuperError("PEER_UNREACHABLE", "The peer is gone.")),
     );
     const peer = connection.remotePeer;
-    const host = hostOf(connection.remoteAddr);
+    const host = connectionSourceOf(connection.remoteAddr);
     const { standing, owner } = this.callers.rank(peer, host);
     this.context.count("channel_requests");
-    const place = this.pools[standing].streams.take(owner, () => stream.abort(busy()));
+    const place = this.pools[standing].streams.take(owner, () => stream.abort(tooManyRequestsError()));
     const answered = async () => {
       const mostMs = standing === "stranger" ? 0 : this.context.limits.requestWaitMs;
       const waitMs = this.pools[standing].requests.take(owner, price, mostMs);
-      if (waitMs === undefined) throw busy();
+      if (waitMs === undefined) throw tooManyRequestsError();
       if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
       const inTime = AbortSignal.any([gone.signal, AbortSignal.timeout(this.context.limits.headerMs)]);
       const frame = await stream.readFrame(mostBytes, inTime);
@@ -138,7 +143,7 @@ export class ChannelServer {
     void answered()
       .catch((error: unknown) => this.refuse(stream, { peer: peer.toString(), owner }, error))
       .finally(() => place.leave())
-      .then(() => linger(stream));
+      .then(() => closeGracefully(stream));
   }
 
   /** Parses a request. If that fails and the client is newer than this node, the error says that the node needs an upgrade. */
@@ -151,7 +156,7 @@ export class ChannelServer {
     }
   }
 
-  private answer<Kind extends AnsweredKind>(kind: Kind): Serve<Kind> {
+  private answer<Kind extends UnaryRequestKind>(kind: Kind): ChannelHandler<Kind> {
     return async (request, { caller, stream }) => {
       const answer = await this.context.answers[kind](request, caller);
       await stream.writeFrame(encodeAnswer(kind, answer, stream));
@@ -168,7 +173,7 @@ export class ChannelServer {
 }
 
 /** Throws `NOT_ALLOWED` unless the caller may send requests of this kind. */
-function requireCaller(kind: ChannelKind, { consumer, node }: Caller): void {
+function requireAuthorizedCaller(kind: ChannelKind, { consumer, node }: Caller): void {
   const { caller } = channels[kind];
   if (caller === "consumer" && consumer === undefined)
     throw new DekuperError("NOT_ALLOWED", `The ${kind} request needs a link that a consumer has signed.`);
@@ -177,11 +182,11 @@ function requireCaller(kind: ChannelKind, { consumer, node }: Caller): void {
 }
 
 /** Half-closes the stream and gives the peer time to read the response, which an immediate reset would discard. */
-async function linger(stream: FramedStream): Promise<void> {
+async function closeGracefully(stream: FramedStream): Promise<void> {
   try {
     await stream.end();
-    const signal = AbortSignal.timeout(LINGER_MS);
-    for (let bytes = 0; bytes < LINGER_BYTES; ) {
+    const signal = AbortSignal.timeout(STREAM_CLOSE_TIMEOUT_MS);
+    for (let bytes = 0; bytes < MAX_DRAINED_BYTES; ) {
       const part = await stream.read(64 * 1024, signal);
       if (part === undefined) break;
       bytes += part.length;
@@ -192,6 +197,6 @@ async function linger(stream: FramedStream): Promise<void> {
   stream.abort(new Error("done"));
 }
 
-function busy(): DekuperError {
+function tooManyRequestsError(): DekuperError {
   return new DekuperError("TIMED_OUT", "The node has too many requests of this address. Try again later.");
 }

@@ -8,7 +8,7 @@ import type { PeerContext } from "./options.ts";
 import { addressOfPeer, connectedPeers } from "./remote.ts";
 
 const FIRST_BACKOFF_MS = 1_000;
-const LAST_BACKOFF_MS = 60_000;
+const MAX_BACKOFF_MS = 60_000;
 const PARALLEL_DIALS = 8;
 const DIAL_TIMEOUT_MS = 10_000;
 /** Maximum number of addresses to try for one node. */
@@ -84,7 +84,7 @@ export class Dialer {
     } catch (error) {
       const times = (this.failures.get(node.node)?.times ?? 0) + 1;
       const backoff =
-        Math.min(LAST_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** (times - 1)) * (0.75 + Math.random() / 2);
+        Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** (times - 1)) * (0.75 + Math.random() / 2);
       this.failures.set(node.node, { times, nextAt: Date.now() + backoff });
       this.context.count("dials_failed");
       this.context.log.debug({ node: node.node, times, reason: String(error) }, "node-dial-failed");

@@ -24,9 +24,9 @@ import { webRtcTransports } from "./reach/webrtc.ts";
 
 /** Set far above the daemon's own limits, because libp2p would refuse new connections where the daemon evicts idle ones. */
 const MAX_CONNECTIONS = 4096;
-const PING_MS = 30_000;
+const PING_INTERVAL_MS = 30_000;
 /** These nominal limits only make libp2p mark a connection as relayed. `RelayMeter` enforces the real ones. */
-const CIRCUIT = { defaultDurationLimit: 24 * 3_600_000, defaultDataLimit: 2n ** 50n };
+const NOMINAL_RELAY_LIMITS = { defaultDurationLimit: 24 * 3_600_000, defaultDataLimit: 2n ** 50n };
 /** A stream is reset when this much data is buffered, because libp2p's relay applies no backpressure to the sender. */
 const MAX_UNSENT_BYTES = 32 * 2 ** 20;
 
@@ -44,7 +44,7 @@ export interface DaemonLibp2p {
   useCertificate(certificate: TlsCertificate): void;
 }
 
-interface Parts {
+interface DaemonLibp2pDeps {
   readonly gater: ConnectionGater;
   readonly gossip: HeartbeatGossip;
   /** Called with each stream on which a peer asks this node to relay. */
@@ -52,7 +52,10 @@ interface Parts {
 }
 
 /** Creates the daemon's libp2p instance: TCP, WebSockets, WebRTC, noise, yamux, gossipsub, a metered relay and hole punching. */
-export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Promise<DaemonLibp2p> {
+export async function createDaemonLibp2p(
+  options: PeerContext,
+  parts: DaemonLibp2pDeps,
+): Promise<DaemonLibp2p> {
   const webRtc = await webRtcTransports(options);
   const listen = options.listen.filter((address) => webRtc.length > 0 || !address.includes("/webrtc"));
   const inner = Promise.withResolvers<Omit<DaemonLibp2p, "libp2p">>();
@@ -74,7 +77,7 @@ export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Pr
     addresses: { listen, appendAnnounce: [...(options.announce ?? [])] },
     transports: [tcp(), webSockets(), ...webRtc, circuits],
     connectionEncrypters: [noise()],
-    ...livenessOptions(yamux({ streamOptions, maxInboundStreams: 256 }), PING_MS),
+    ...livenessOptions(yamux({ streamOptions, maxInboundStreams: 256 }), PING_INTERVAL_MS),
     connectionGater: parts.gater,
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
@@ -92,8 +95,8 @@ export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Pr
         circuitRelayServer({
           maxInboundHopStreams: 64,
           maxOutboundStopStreams: 64,
-          reservations: { maxReservations: 32, ...CIRCUIT },
-        })(watched(components, parts.onCircuit)),
+          reservations: { maxReservations: 32, ...NOMINAL_RELAY_LIMITS },
+        })(withStreamObserver(components, parts.onCircuit)),
       pubsub: parts.gossip.service(),
     },
   });
@@ -105,9 +108,9 @@ export async function createDaemonLibp2p(options: PeerContext, parts: Parts): Pr
  * Passes each relay stream to `watch` before its handler. The middleware of libp2p 3.3 is unsuitable, because every stream
  * adds another call of the handler.
  */
-function watched(
+function withStreamObserver(
   components: CircuitRelayServerComponents,
-  watch: Parts["onCircuit"],
+  watch: DaemonLibp2pDeps["onCircuit"],
 ): CircuitRelayServerComponents {
   const { registrar } = components;
   const value: Pick<typeof registrar, "handle" | "unhandle"> = {

@@ -1,5 +1,5 @@
 import { DekuperError, encodeAnswer, MAX_LOG_FRAME_BYTES, type RequestOf } from "@dekuper/protocol";
-import type { Call } from "./call.ts";
+import type { IncomingCall } from "./call.ts";
 import type { PeerContext } from "./options.ts";
 
 /**
@@ -7,7 +7,7 @@ import type { PeerContext } from "./options.ts";
  * connection.
  */
 export function serveLogs({ logStore: store, readPolicy: policy, count }: PeerContext) {
-  return async (request: RequestOf<"logs">, { caller, stream, touch }: Call): Promise<void> => {
+  return async (request: RequestOf<"logs">, { caller, stream, touch }: IncomingCall): Promise<void> => {
     const { taskId, index, rank, offset, follow } = request;
     if (caller.consumer === undefined || policy.consumerOf(request) !== caller.consumer)
       throw new DekuperError("READ_DENIED", "This node has no such run of this consumer's.");

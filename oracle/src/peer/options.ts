@@ -3,8 +3,8 @@ import type { PrivateKey } from "@libp2p/interface";
 import type { Hex } from "viem";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
-import type { Allowance, Standing } from "./limits/pools.ts";
-import type { Answers, ReadPolicy, Sessions } from "./peer.ts";
+import type { TrustLevel, TrustLevelLimits } from "./limits/pools.ts";
+import type { AccessPolicy, RequestHandlers, SessionHandlers } from "./peer.ts";
 import type { TlsFiles } from "./reach/tls-certificate.ts";
 
 /** A structured logger, compatible with pino. */
@@ -33,10 +33,10 @@ export const peerCounters = {
   dials_failed: "Dials of registered nodes that failed",
 } as const;
 export type PeerCounter = keyof typeof peerCounters;
-export type CountPeer = (counter: PeerCounter, by?: number) => void;
+export type IncrementPeerCounter = (counter: PeerCounter, by?: number) => void;
 
 /** Limits on the resources that peers can use on this node. */
-export interface PeerLimits extends Readonly<Record<Standing, Allowance>> {
+export interface PeerLimits extends Readonly<Record<TrustLevel, TrustLevelLimits>> {
   /** The rate limit for new inbound connections from one host. */
   readonly newConnections: { readonly burst: number; readonly perSecond: number };
   /** Maximum delay for a rate-limited request from a customer or node. Anonymous requests are refused instead of delayed. */
@@ -105,15 +105,15 @@ export interface PeerNodeOptions {
   readonly directory: PeerDirectory & {
     readonly lookUp: (node: Address) => Promise<DirectoryNode | undefined>;
   };
-  readonly answers: Answers;
-  readonly sessions: Sessions;
+  readonly answers: RequestHandlers;
+  readonly sessions: SessionHandlers;
   readonly blobStore: BlobStore;
   readonly logStore: LogStore;
-  readonly readPolicy: ReadPolicy;
+  readonly readPolicy: AccessPolicy;
   readonly log: PeerLog;
   /** The source of the current time, in milliseconds. */
   readonly clock?: { now(): number };
-  readonly count?: CountPeer;
+  readonly count?: IncrementPeerCounter;
   readonly limits?: Partial<PeerLimits>;
   /** How often to dial nodes that are not connected, in milliseconds. Default: 3000. */
   readonly dialIntervalMs?: number;
@@ -126,6 +126,6 @@ export interface PeerContext extends PeerNodeOptions {
   readonly self: Address;
   readonly key: PrivateKey;
   readonly clock: { now(): number };
-  readonly count: CountPeer;
+  readonly count: IncrementPeerCounter;
   readonly limits: PeerLimits;
 }

@@ -9,16 +9,16 @@ import {
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, zeroHash } from "viem";
 import type { BlobStore } from "../store/blob-store.ts";
-import { readableBy } from "../store/pins.ts";
-import type { Grant } from "../store/store-process.ts";
-import type { CountPeer } from "./options.ts";
-import type { ReadPolicy } from "./peer.ts";
+import { readablePinPrefix } from "../store/pins.ts";
+import type { UploadGrant } from "../store/store-process.ts";
+import type { IncrementPeerCounter } from "./options.ts";
+import type { AccessPolicy } from "./peer.ts";
 
 /** The lease that chunks are uploaded for. `rank` is set if only one worker needs them. */
-type Sent = LeaseRef & { readonly rank?: number | undefined };
+type UploadDestination = LeaseRef & { readonly rank?: number | undefined };
 
 /** Returns the consumer if it has an escrow balance or a lease here. Otherwise throws `INSUFFICIENT_FUNDS`. */
-export async function requireCustomer(policy: ReadPolicy, consumer: Address | undefined): Promise<Address> {
+export async function requireCustomer(policy: AccessPolicy, consumer: Address | undefined): Promise<Address> {
   if (consumer !== undefined && (await policy.isCustomer(consumer))) return consumer;
   throw new DekuperError(
     "INSUFFICIENT_FUNDS",
@@ -26,18 +26,18 @@ export async function requireCustomer(policy: ReadPolicy, consumer: Address | un
   );
 }
 
-export interface PartDeskOptions {
+export interface ChunkServerOptions {
   /** The address to listen on. Default: all addresses of this machine. */
   readonly host?: string | undefined;
   /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly store: BlobStore;
-  readonly policy: ReadPolicy;
-  readonly count: CountPeer;
+  readonly policy: AccessPolicy;
+  readonly count: IncrementPeerCounter;
 }
 
 /** Controls access to the chunk store's HTTPS server by issuing access tickets. */
-export interface PartDesk {
+export interface ChunkServer {
   readonly port: number;
   /**
    * Issues an access ticket for a consumer. With `tree`, the ticket lets another node read just that tree of the
@@ -56,10 +56,13 @@ export interface PartDesk {
 }
 
 /** Starts the chunk server. The store process moves the data, and the daemon only authorizes it. Throws `PORT_TAKEN`. */
-export async function openPartDesk(options: PartDeskOptions): Promise<PartDesk> {
+export async function startChunkServer(options: ChunkServerOptions): Promise<ChunkServer> {
   const { host = "", store, policy, count } = options;
-  const grant = async (consumer: Address | undefined, sent: Sent, size: number): Promise<Grant> =>
-    policy.grant(await requireCustomer(policy, consumer), sent, size);
+  const grant = async (
+    consumer: Address | undefined,
+    sent: UploadDestination,
+    size: number,
+  ): Promise<UploadGrant> => policy.grant(await requireCustomer(policy, consumer), sent, size);
   const { port, certificate } = await store.listen({
     host,
     port: options.port,
@@ -77,7 +80,7 @@ export async function openPartDesk(options: PartDeskOptions): Promise<PartDesk> 
     port,
     access: async (consumer, tree) => {
       const customer = await requireCustomer(policy, consumer);
-      if (tree !== undefined && (await store.pins(readableBy(customer), tree)).length === 0)
+      if (tree !== undefined && (await store.pins(readablePinPrefix(customer), tree)).length === 0)
         throw new DekuperError("BLOB_NOT_FOUND", `This node has no part ${tree} of this consumer's.`);
       const identity = tree === undefined ? customer : `${customer}:${tree}`;
       const key = createHmac("sha256", store.secret).update(`dekuper part server 2 ticket ${identity}`);

@@ -25,7 +25,7 @@ import {
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { type Address, hexToBytes } from "viem";
-import { Callers } from "./callers.ts";
+import { PeerSessions } from "./callers.ts";
 import { ChannelServer } from "./channel-server.ts";
 import { Dialer, peerIdOfNode } from "./dialer.ts";
 import { HeartbeatGossip } from "./gossip/heartbeats.ts";
@@ -33,14 +33,14 @@ import { checkSignaturesNatively } from "./gossip/native-signatures.ts";
 import { PeerExchange } from "./gossip/peer-exchange.ts";
 import { createDaemonLibp2p, type DekuperLibp2p } from "./libp2p-node.ts";
 import { ConnectionLimits } from "./limits/connections.ts";
-import { createPools, type Pools } from "./limits/pools.ts";
+import { createPools, type PoolsByTrustLevel } from "./limits/pools.ts";
 import { DEFAULT_PEER_LIMITS, type PeerContext, type PeerNodeOptions } from "./options.ts";
-import { Reach, type Reachability } from "./reach/reach.ts";
+import { type Reachability, ReachabilityMaintainer } from "./reach/reach.ts";
 import { RelayMeter } from "./reach/relay-meter.ts";
-import { connectedPeers, hostOf, registeredNode } from "./remote.ts";
+import { connectedPeers, connectionSourceOf, registeredNode } from "./remote.ts";
 
 const DIAL_INTERVAL_MS = 3_000;
-const EXCHANGE_INTERVAL_MS = 30_000;
+const PEER_EXCHANGE_INTERVAL_MS = 30_000;
 const MAX_STREAMS_PER_CONNECTION = 64;
 
 /** Creates the daemon's libp2p node. It does nothing until `start` is called. */
@@ -52,14 +52,14 @@ export function createPeerNode(options: PeerNodeOptions): PeerNode {
 export class PeerNode {
   private readonly context: PeerContext;
   readonly peerId: string;
-  private readonly pools: Pools;
-  private readonly callers: Callers;
+  private readonly pools: PoolsByTrustLevel;
+  private readonly callers: PeerSessions;
   private readonly connections: ConnectionLimits;
   private readonly gossip: HeartbeatGossip;
   private readonly exchange: PeerExchange;
   private readonly dialer: Dialer;
   private readonly meter: RelayMeter;
-  private reach: Reach | undefined;
+  private reach: ReachabilityMaintainer | undefined;
   private readonly timers: NodeJS.Timeout[] = [];
   private running: DekuperLibp2p | undefined;
 
@@ -72,7 +72,7 @@ export class PeerNode {
     this.context = context;
     this.peerId = peerIdFromPrivateKey(key).toString();
     this.pools = createPools(limits);
-    this.callers = new Callers(context, (peer) => this.connections.regrade(peer));
+    this.callers = new PeerSessions(context, (peer) => this.connections.regrade(peer));
     this.connections = new ConnectionLimits(context, this.pools, (peer, host) =>
       this.callers.rank(peer, host),
     );
@@ -109,7 +109,7 @@ export class PeerNode {
       gater: this.connections.gater(),
       gossip: this.gossip,
       onCircuit: (stream, { remotePeer, remoteAddr }) => {
-        const host = hostOf(remoteAddr);
+        const host = connectionSourceOf(remoteAddr);
         this.meter.watch(stream, host, () => this.callers.rank(remotePeer, host).standing === "customer");
       },
     });
@@ -118,7 +118,7 @@ export class PeerNode {
     await this.serve(libp2p);
     try {
       await libp2p.start();
-      this.reach = new Reach(context, made);
+      this.reach = new ReachabilityMaintainer(context, made);
     } catch (error) {
       await stopLibp2p(libp2p);
       throw listenError(error, context.listen);
@@ -130,7 +130,7 @@ export class PeerNode {
       void this.reach?.tend();
     });
     this.every(
-      context.exchangeIntervalMs ?? EXCHANGE_INTERVAL_MS,
+      context.exchangeIntervalMs ?? PEER_EXCHANGE_INTERVAL_MS,
       () => void this.exchange.ask(libp2p, this.nodesOf(libp2p)),
     );
     this.dialer.tick(libp2p, Date.now());
@@ -168,7 +168,7 @@ export class PeerNode {
     const raw = await libp2p
       .dialProtocol(peer, channelNames(kind, this.context.deployment), { signal })
       .catch((cause: unknown) => {
-        throw unreachable(node, "does not answer", cause);
+        throw peerUnreachableError(node, "does not answer", cause);
       });
     const stream = new FramedStream(raw, { idleMs: this.context.limits.streamIdleMs });
     try {
@@ -200,7 +200,7 @@ export class PeerNode {
       const host = directHost(remoteAddr.getComponents());
       if (host !== undefined) return host;
     }
-    throw unreachable(node, "can only be reached through a relay");
+    throw peerUnreachableError(node, "can only be reached through a relay");
   }
 
   /** Calls `listener` when another daemon sends heartbeats under this node's own key. Returns a function that unsubscribes. */
@@ -213,11 +213,11 @@ export class PeerNode {
     const { running: libp2p, context } = this;
     const { directory } = context;
     const entry = this.connectedNodes().includes(node) ? directory.find(node) : await directory.lookUp(node);
-    if (entry === undefined || libp2p === undefined) throw unreachable(node, "is not registered");
+    if (entry === undefined || libp2p === undefined) throw peerUnreachableError(node, "is not registered");
     const peer = peerIdOfNode(entry);
     if (libp2p.getConnections(peer).length === 0)
       await this.dialer.dial(libp2p, entry, signal).catch((cause: unknown) => {
-        throw unreachable(node, "does not answer", cause);
+        throw peerUnreachableError(node, "does not answer", cause);
       });
     return { libp2p, peer };
   }
@@ -250,7 +250,7 @@ export class PeerNode {
   }
 }
 
-function unreachable(node: Address, why: string, cause?: unknown): DekuperError {
+function peerUnreachableError(node: Address, why: string, cause?: unknown): DekuperError {
   return new DekuperError("PEER_UNREACHABLE", `The node ${node} ${why}.`, { cause });
 }
 

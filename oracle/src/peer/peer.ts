@@ -9,7 +9,7 @@ import type {
   RequestOf,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { Grant } from "../store/store-process.ts";
+import type { UploadGrant } from "../store/store-process.ts";
 
 export type { DirectoryNode, PeerDirectory, Presence };
 
@@ -24,7 +24,7 @@ export interface Caller {
 }
 
 /** The requests that a node answers with one message. */
-export type AnsweredKind = Exclude<
+export type UnaryRequestKind = Exclude<
   ChannelKind,
   SessionKind | "hello" | "allowance" | "heartbeats" | "logs" | "put" | "get"
 >;
@@ -33,8 +33,8 @@ export type AnsweredKind = Exclude<
  * A handler for each kind of request. If a kind is restricted to consumers or nodes, `caller.consumer` or `caller.node` is
  * set.
  */
-export type Answers = {
-  readonly [Kind in AnsweredKind]: (request: RequestOf<Kind>, caller: Caller) => Promise<AnswerOf<Kind>>;
+export type RequestHandlers = {
+  readonly [Kind in UnaryRequestKind]: (request: RequestOf<Kind>, caller: Caller) => Promise<AnswerOf<Kind>>;
 };
 
 /** The requests that open a session with a worker. */
@@ -44,12 +44,12 @@ export type SessionKind = "shell" | "dial";
  * Handlers that open a session with a worker. Each stream carries `WorkerSession` frames, and ends when the caller's
  * signal fires.
  */
-export type Sessions = {
+export type SessionHandlers = {
   readonly [Kind in SessionKind]: (request: RequestOf<Kind>, caller: Caller) => Promise<Duplex>;
 };
 
 /** Decides which consumers may read logs and store chunks. */
-export interface ReadPolicy {
+export interface AccessPolicy {
   /** Returns a lease's consumer, or undefined if the node has no record of the lease. */
   consumerOf(lease: LeaseRef): Address | undefined;
   /**
@@ -62,5 +62,5 @@ export interface ReadPolicy {
     consumer: Address,
     sent: LeaseRef & { readonly rank?: number | undefined },
     size: number,
-  ): Promise<Grant>;
+  ): Promise<UploadGrant>;
 }

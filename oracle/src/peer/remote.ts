@@ -8,18 +8,19 @@ import type { Address } from "viem";
  * Addresses are cached because deriving one takes half a millisecond, and rate limiting and peer scoring need them
  * constantly.
  */
-const MAX_REMEMBERED = 16_384;
-const addresses = new Map<string, Address | undefined>();
+const MAX_CACHED_ADDRESSES = 16_384;
+const chainAddressCache = new Map<string, Address | undefined>();
 
 /** Derives a peer's chain address from its peer id. Returns undefined if its key is not secp256k1. */
 export function addressOfPeer(peer: PeerId | string): Address | undefined {
   const text = peer.toString();
-  if (addresses.has(text)) return addresses.get(text);
+  if (chainAddressCache.has(text)) return chainAddressCache.get(text);
   const id = typeof peer === "string" ? peerIdFromString(peer) : peer;
   const address = id.type === "secp256k1" ? addressOfPublicKey(id.publicKey.raw) : undefined;
-  const [oldest] = addresses.keys();
-  if (addresses.size >= MAX_REMEMBERED && oldest !== undefined) addresses.delete(oldest);
-  addresses.set(text, address);
+  const [oldest] = chainAddressCache.keys();
+  if (chainAddressCache.size >= MAX_CACHED_ADDRESSES && oldest !== undefined)
+    chainAddressCache.delete(oldest);
+  chainAddressCache.set(text, address);
   return address;
 }
 
@@ -39,16 +40,16 @@ export function registeredNode(
 }
 
 /** Identifies a connection's source: its IPv4 address, its IPv6 /64 prefix (one subscriber's range), or its relay. */
-export function hostOf(address: Multiaddr): string {
+export function connectionSourceOf(address: Multiaddr): string {
   const parts = address.getComponents();
   if (parts.some((part) => part.name === "p2p-circuit"))
     return `relay:${parts.find((part) => part.name === "p2p")?.value}`;
   const host = parts.find((part) => part.name === "ip4" || part.name === "ip6");
   if (host?.value === undefined) return "unknown";
-  return host.name === "ip4" ? host.value : prefix64(host.value);
+  return host.name === "ip4" ? host.value : ipv6Prefix64(host.value);
 }
 
-function prefix64(ip6: string): string {
+function ipv6Prefix64(ip6: string): string {
   const [head = "", tail] = ip6.toLowerCase().split("::");
   const front = head === "" ? [] : head.split(":");
   const back = tail === undefined || tail === "" ? [] : tail.split(":");

@@ -1,24 +1,24 @@
-import type { ChainLease, HiredLease } from "../chain/leases.ts";
+import type { ActiveLease, ChainLease } from "../chain/leases.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
-import type { Silence } from "./idle.ts";
+import type { LogSilence } from "./idle.ts";
 
 /** A time by the chain's clock, in Unix seconds. */
-export type Seconds = number;
+export type ChainTimeSeconds = number;
 
 /** Everything that the planner needs to know to decide a lease's next action. */
 export interface LeaseFacts {
   /** The lease's on-chain state, as the RPCs currently report it. */
   readonly chain: ChainLease;
   /** The last terms read from the chain. They stay available while no RPC answers. */
-  readonly terms: HiredLease | undefined;
-  readonly record: RecordFacts;
+  readonly terms: ActiveLease | undefined;
+  readonly record: JournalFacts;
   readonly cluster: ClusterFacts;
   readonly node: NodeFacts;
 }
 
 /** The fields of a lease's journal record that the planner reads. */
-export type RecordFacts = Pick<
+export type JournalFacts = Pick<
   LeaseRecord,
   | "order"
   | "envelope"
@@ -47,7 +47,7 @@ export type RecordFacts = Pick<
 >;
 
 /** The workers of a lease, as the cluster shows them. */
-export type SeenLease = Pick<
+export type ObservedLease = Pick<
   LeaseObservation,
   "stage" | "attempt" | "workers" | "end" | "reason" | "diskFull" | "terminating" | "extendedSeconds"
 >;
@@ -64,7 +64,7 @@ export type ClusterFacts =
        * The lease's workers. Undefined if the cluster has no objects for the lease; `missingFor` then says for how many
        * seconds.
        */
-      readonly lease?: SeenLease | undefined;
+      readonly lease?: ObservedLease | undefined;
       readonly missingFor: number;
       /** How many seconds some workers have been missing or not ready. 0 while all are present. */
       readonly pendingFor: number;
@@ -82,11 +82,11 @@ export interface NodeFacts {
   /** True if the lease's workers can reach those of the run's other providers, or if there are no others. */
   readonly isLinked: boolean;
   /** When a network partition left the workers with too few of the run's other providers to continue. */
-  readonly cutOffAt?: Seconds | undefined;
+  readonly cutOffAt?: ChainTimeSeconds | undefined;
   /** Seconds since a chunk was last transferred from or to the pods. */
   readonly copiedAgo?: number | undefined;
   /** How long the run's logs have been silent. Undefined while no command is running, and until the task spec has been read. */
-  readonly silence?: Silence | undefined;
+  readonly silence?: LogSilence | undefined;
   /** True while a claim for this lease is in the transaction queue. */
   readonly isClaiming: boolean;
   /** True while the lease's final claim is in the transaction queue. */

@@ -4,10 +4,10 @@ export const IDLE_MARGIN_SECONDS = 15;
  * How long the node must have been streaming the workers' logs before it trusts their silence. This gives a backlog time
  * to arrive.
  */
-export const CATCH_UP_SECONDS = 10;
+export const LOG_CATCH_UP_SECONDS = 10;
 
 /** How many seconds a run's logs have been silent at each provider. A value is undefined if it is not known. */
-export interface Silence {
+export interface LogSilence {
   /** The task's idle timeout in seconds, or 0 for no limit. */
   readonly limit: number;
   readonly own: number | undefined;
@@ -25,11 +25,11 @@ export interface LogTimes {
 }
 
 /** Returns for how many seconds an attempt has written nothing, or undefined if the node may have missed lines. */
-export function silenceOf(
+export function logSilenceSeconds(
   { followedSince, attemptAt, writtenAt = 0 }: LogTimes,
   now: number,
 ): number | undefined {
-  if (followedSince === undefined || now < followedSince + CATCH_UP_SECONDS) return undefined;
+  if (followedSince === undefined || now < followedSince + LOG_CATCH_UP_SECONDS) return undefined;
   return Math.max(0, now - Math.max(writtenAt, attemptAt ?? followedSince));
 }
 
@@ -43,6 +43,6 @@ export function secondsUntilIdle(limit: number, silentFor: number | undefined): 
 }
 
 /** Tells whether the logs of all providers are known to be silent for longer than the task allows. */
-export function isIdle({ limit, own, others }: Silence): boolean {
+export function isIdle({ limit, own, others }: LogSilence): boolean {
   return [own, ...others].every((silentFor) => secondsUntilIdle(limit, silentFor) === 0);
 }

@@ -11,30 +11,30 @@ import type { SnapshotKind } from "../journal/leases.ts";
  * How long to wait for a safe moment before forcing a snapshot. `large` applies to large files, unless the last snapshot
  * was forced too.
  */
-export const FORCE_SECONDS = { usual: 60, large: 300 } as const;
+export const FORCE_SNAPSHOT_AFTER_SECONDS = { usual: 60, large: 300 } as const;
 /**
  * Seconds without writes after which a checkpoint counts as complete, if neither earlier checkpoints nor a later training
  * step show that it is.
  */
-export const QUIET_SECONDS = { alone: 2, usual: 4, large: 45 } as const;
+export const CHECKPOINT_SETTLE_SECONDS = { alone: 2, usual: 4, large: 45 } as const;
 /**
  * Workers are assumed to checkpoint independently once they have been out of sync for this long, or for this many saves of
  * the slowest.
  */
-export const APART = { seconds: 600, saves: 5 } as const;
+export const CHECKPOINT_SKEW_LIMITS = { seconds: 600, saves: 5 } as const;
 
 /**
  * Tracks workers that are at different checkpoints: since when, the slowest worker's number of saves, and how often that
  * number has risen.
  */
-export interface Apart {
+export interface CheckpointSkew {
   readonly since: number;
   readonly count: number;
   readonly changes: number;
 }
 
 /** What the timing of a snapshot depends on, besides the workers' file activity. Times are in Unix seconds. */
-export interface Circumstances {
+export interface SnapshotTimingContext {
   readonly now: number;
   /** When the node began waiting for a safe moment to take the snapshot. */
   readonly since: number;
@@ -44,22 +44,28 @@ export interface Circumstances {
   readonly graceSeconds: number;
   /** The kind of the snapshot that a restart would currently resume from. */
   readonly current?: SnapshotKind | undefined;
-  readonly apart?: Apart | undefined;
+  readonly apart?: CheckpointSkew | undefined;
 }
 
 /** Returns the kind that a snapshot taken now would have, or undefined if the node should wait for a better moment. */
-export function judgeInstant(moments: readonly Moment[], facts: Circumstances): SnapshotKind | undefined {
+export function decideSnapshotKind(
+  moments: readonly Moment[],
+  facts: SnapshotTimingContext,
+): SnapshotKind | undefined {
   const { now, since, steppedAt, graceSeconds, current, apart } = facts;
-  const all = moments.map((moment) => activityOf(moment, moments));
+  const all = moments.map((moment) => writeActivityOf(moment, moments));
   const has = (phase: string): boolean => all.some((one) => one.phase === phase);
-  const isApart = apart !== undefined && now - apart.since < APART.seconds && apart.changes < APART.saves;
+  const isApart =
+    apart !== undefined &&
+    now - apart.since < CHECKPOINT_SKEW_LIMITS.seconds &&
+    apart.changes < CHECKPOINT_SKEW_LIMITS.saves;
 
   if (moments.every(({ hasEnded }) => hasEnded)) {
     const end = current === "commit" ? current : "end"; // so that the next attempt also waits for the script's commits
     if (all.every(({ phase }) => phase === "finished")) return end;
     if (has("starting")) return "unsaved";
     if (has("saving") || isApart) return "cut";
-    const haveSaversFinished = moments.every(({ isFinished, saves }) => isFinished || isBlank(saves));
+    const haveSaversFinished = moments.every(({ isFinished, saves }) => isFinished || hasNoSaves(saves));
     if (has("finished") && !has("unsure") && haveSaversFinished) return end;
     if (current === "commit") return "unsaved";
     return has("unsure") ? "forced" : "preferred";
@@ -69,14 +75,16 @@ export function judgeInstant(moments: readonly Moment[], facts: Circumstances): 
   if (moments.some(({ isCommitting }) => isCommitting)) return "commit";
   if (current === "commit") return undefined;
   const isAlone = moments.length === 1 && steppedAt === undefined;
-  const isSettled = ({ phase, quietMs, isLarge }: Activity): boolean => {
+  const isSettled = ({ phase, quietMs, isLarge }: WriteActivity): boolean => {
     if (phase !== "unsure") return phase !== "saving";
     const patience = isLarge && steppedAt !== undefined ? "large" : isAlone ? "alone" : "usual";
-    return (steppedAt ?? 0) > now - quietMs / 1000 || quietMs / 1000 >= QUIET_SECONDS[patience];
+    return (steppedAt ?? 0) > now - quietMs / 1000 || quietMs / 1000 >= CHECKPOINT_SETTLE_SECONDS[patience];
   };
   if (all.every(isSettled) && !isApart) return "preferred";
   const isLong = current !== "forced" && all.some(({ isLarge }) => isLarge);
-  const patience = isLong ? Math.max(FORCE_SECONDS.large, graceSeconds) : FORCE_SECONDS.usual;
+  const patience = isLong
+    ? Math.max(FORCE_SNAPSHOT_AFTER_SECONDS.large, graceSeconds)
+    : FORCE_SNAPSHOT_AFTER_SECONDS.usual;
   return now - since >= patience ? "forced" : undefined;
 }
 
@@ -84,11 +92,11 @@ export function judgeInstant(moments: readonly Moment[], facts: Circumstances): 
  * Tracks whether workers are at different checkpoints. Returns undefined if they are in sync, meaning that they have all
  * written each shared series of files the same number of times.
  */
-export function apartOf(
+export function trackCheckpointSkew(
   moments: readonly Moment[],
-  before: Apart | undefined,
+  before: CheckpointSkew | undefined,
   now: number,
-): Apart | undefined {
+): CheckpointSkew | undefined {
   const counts = Map.groupBy(
     moments.flatMap(({ saves }) => Object.entries(saves)),
     ([series]) => series,
@@ -102,13 +110,13 @@ export function apartOf(
   return { since, count, changes: changes + Number(before !== undefined && count > before.count) };
 }
 
-type Activity = NonNullable<Moment["activity"]>;
+type WriteActivity = NonNullable<Moment["activity"]>;
 
 /**
  * Returns a worker's write activity, inferring it for agents of Dekuper 0.3.0. Those edit their copy of the files while a
  * checkpoint is being written, so any sign of such edits counts as saving.
  */
-function activityOf(moment: Moment, all: readonly Moment[]): Activity {
+function writeActivityOf(moment: Moment, all: readonly Moment[]): WriteActivity {
   const { activity, isSaving, isRepaired, isFinished, heldBack, numbered } = moment;
   if (activity !== undefined) return activity;
   const isAhead = Object.entries(numbered).some(([series, [newest]]) =>
@@ -118,4 +126,4 @@ function activityOf(moment: Moment, all: readonly Moment[]): Activity {
   return { phase: isFinished ? "finished" : phase, quietMs: 0, isLarge: true, events: 0 };
 }
 
-const isBlank = (saves: Moment["saves"]): boolean => Object.keys(saves).length === 0;
+const hasNoSaves = (saves: Moment["saves"]): boolean => Object.keys(saves).length === 0;

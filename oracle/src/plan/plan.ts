@@ -60,15 +60,15 @@ export type Plan =
   | { readonly kind: "wait"; readonly reason: WaitReason }
   | { readonly kind: "done" };
 
-export const act = (kind: Exclude<LeaseAction["kind"], "stop" | "leave">): Plan => ({
+export const actionPlan = (kind: Exclude<LeaseAction["kind"], "stop" | "leave">): Plan => ({
   kind: "act",
   action: { kind },
 });
-export const stop = (cause: StopCause): Plan => ({ kind: "act", action: { kind: "stop", cause } });
+export const stopPlan = (cause: StopCause): Plan => ({ kind: "act", action: { kind: "stop", cause } });
 /** Returns a plan to abort the lease without a result. `has` is the observed value that led to the decision. */
-export const leave = (reason: string, has?: string): Plan => ({
+export const abortPlan = (reason: string, has?: string): Plan => ({
   kind: "act",
   action: { kind: "leave", left: { reason, ...(has === undefined ? {} : { has: has.slice(0, 128) }) } },
 });
-export const wait = (reason: WaitReason): Plan => ({ kind: "wait", reason });
-export const done: Plan = { kind: "done" };
+export const waitPlan = (reason: WaitReason): Plan => ({ kind: "wait", reason });
+export const DONE_PLAN: Plan = { kind: "done" };

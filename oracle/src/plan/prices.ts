@@ -8,7 +8,7 @@ import {
   roomFor,
   workerRateOn,
 } from "@dekuper/protocol";
-import { type ClusterMachine, poolOf } from "../cluster/pools.ts";
+import { type ClusterMachine, machinePoolOf } from "../cluster/pools.ts";
 
 /** A provider's prices, in token base units per hour. `gpuHour` applies to GPU models that are not listed in `gpus`. */
 export interface PriceList extends Rates {
@@ -20,7 +20,7 @@ export interface PriceList extends Rates {
  * Returns the hourly price of a GPU. If several entries match, one that names the model wins, then the one with the most
  * memory.
  */
-export function gpuHourOf(kind: GpuKind, { gpuHour, gpus = {} }: PriceList): bigint {
+export function gpuHourlyPrice(kind: GpuKind, { gpuHour, gpus = {} }: PriceList): bigint {
   const memoryOf = (model: string) => Number(/(\d+)GB\+$/.exec(model)?.[1] ?? 0);
   const isNamed = (model: string) => Number(!/^\d+GB\+$/.test(model));
   const [best] = Object.entries(gpus)
@@ -30,13 +30,13 @@ export function gpuHourOf(kind: GpuKind, { gpuHour, gpus = {} }: PriceList): big
 }
 
 /** Adds the GPU price to each machine type. Machines whose GPUs have no price are not for sale, and are left out. */
-export function priced<Kind extends Machine>(
+export function withGpuPrices<Kind extends Machine>(
   machines: readonly Kind[],
   rates: PriceList,
 ): (Kind & PricedMachine)[] {
   return machines.flatMap((machine) => {
     if (machine.gpus === 0) return [machine];
-    const gpuHour = gpuHourOf(machine, rates);
+    const gpuHour = gpuHourlyPrice(machine, rates);
     return gpuHour === 0n ? [] : [{ ...machine, gpuHour }];
   });
 }
@@ -45,12 +45,12 @@ export function priced<Kind extends Machine>(
  * A set of machine pools (instance types) that could run a lease, and the price per worker there, in token base units per
  * hour.
  */
-export interface Choice {
+export interface PlacementOption {
   readonly pools: readonly string[];
   readonly rate: bigint;
 }
 
-interface Stock {
+interface MachineInventory {
   /** The cluster's machine types at full capacity, ignoring current usage. */
   readonly machines: readonly ClusterMachine[];
   readonly rates: PriceList;
@@ -61,10 +61,14 @@ interface Stock {
  * worker is charged at the highest price in the set. Workers that need RDMA stay on one fabric. `only` restricts the
  * choice to the pools already assigned to the lease.
  */
-export function choicesFor(need: Resources, { machines, rates }: Stock, only?: readonly string[]): Choice[] {
+export function placementOptionsFor(
+  need: Resources,
+  { machines, rates }: MachineInventory,
+  only?: readonly string[],
+): PlacementOption[] {
   const pools = new Map<string, { readonly rate: bigint; readonly fabric: string | undefined }>();
-  for (const machine of priced(machines, rates)) {
-    const pool = poolOf(machine);
+  for (const machine of withGpuPrices(machines, rates)) {
+    const pool = machinePoolOf(machine);
     if (roomFor(need, machine) === 0 || only?.includes(pool) === false) continue;
     // The scheduler may pick any machine in a pool, so use the pool's highest rate.
     const rate = workerRateOn(machine, rates, need);

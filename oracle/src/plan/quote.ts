@@ -1,7 +1,7 @@
 /**
- * Pure rules for selling capacity. `planOffer` decides whether a task fits the cluster and at what price, and `planTerms`
+ * Pure rules for selling capacity. `planOffer` decides whether a task fits the cluster and at what price, and `checkOrderTerms`
  * checks the order before the node signs that price as a quote. Several consumers may hold quotes for the same machines,
- * so `planSlot` picks nonces that let the first order invalidate the competing quotes.
+ * so `chooseNonceSlot` picks nonces that let the first order invalidate the competing quotes.
  */
 
 import {
@@ -21,13 +21,13 @@ import {
   type Refusal,
   type Resources,
 } from "@dekuper/protocol";
-import { type ClusterMachine, poolOf } from "../cluster/pools.ts";
-import { isUnfitFor } from "../cluster/unfit-image.ts";
-import { choicesFor, type PriceList, priced } from "./prices.ts";
-import { holdsAll, type Need } from "./room.ts";
+import { type ClusterMachine, machinePoolOf } from "../cluster/pools.ts";
+import { usesIncompatibleImage } from "../cluster/unfit-image.ts";
+import { type PriceList, placementOptionsFor, withGpuPrices } from "./prices.ts";
+import { hasCapacityForAll, type ResourceDemand } from "./room.ts";
 
 /** The node's prices, limits and capacity, from which it computes an offer. */
-export interface SellingFacts {
+export interface OfferContext {
   /** Why the node currently refuses all tasks, such as `stopping`. */
   readonly problem: string | undefined;
   readonly rates: PriceList;
@@ -39,7 +39,7 @@ export interface SellingFacts {
   /** The free resources of each machine. Resources held by pods that are still waiting for an order count as free. */
   readonly free: readonly ClusterMachine[];
   /** The workers of ordered leases that have not been scheduled on a machine yet. */
-  readonly owed: readonly Need[];
+  readonly owed: readonly ResourceDemand[];
   readonly maxInputBytes: number;
   /** The egress allowlist: the Internet destinations that tasks may reach. */
   readonly network: readonly string[];
@@ -57,24 +57,24 @@ export type Offer =
  * workers gets as many as are free in the cheapest machine pools that have enough. `only` restricts the choice to the
  * pools where its pods are already waiting. Whether the image exists is checked separately.
  */
-export function planOffer(envelope: Envelope, node: SellingFacts, only?: readonly string[]): Offer {
-  const fits = ({ unfit }: ClusterMachine) => !isUnfitFor(unfit, envelope);
-  const offer = planAmong(envelope, node, only);
+export function planOffer(envelope: Envelope, node: OfferContext, only?: readonly string[]): Offer {
+  const fits = ({ unfit }: ClusterMachine) => !usesIncompatibleImage(unfit, envelope);
+  const offer = planOfferOnMachines(envelope, node, only);
   const { needs = "", has = "" } = node.machines.find((machine) => !fits(machine))?.unfit ?? {};
   if (needs === "") return offer;
   const machines = node.machines.filter(fits);
   const isPossible = (among: readonly ClusterMachine[]) =>
-    !("refused" in planAmong(envelope, { ...node, machines: among, free: among, owed: [] }, only));
+    !("refused" in planOfferOnMachines(envelope, { ...node, machines: among, free: among, owed: [] }, only));
   if (isPossible(machines))
-    return planAmong(envelope, { ...node, machines, free: node.free.filter(fits) }, only);
-  return isPossible(node.machines) ? refused("image-unfit", needs, has) : offer;
+    return planOfferOnMachines(envelope, { ...node, machines, free: node.free.filter(fits) }, only);
+  return isPossible(node.machines) ? refusedOffer("image-unfit", needs, has) : offer;
 }
 
-function planAmong(envelope: Envelope, node: SellingFacts, only?: readonly string[]): Offer {
+function planOfferOnMachines(envelope: Envelope, node: OfferContext, only?: readonly string[]): Offer {
   const { resources, inputBytes } = envelope;
   const duration = envelope.duration + (envelope.keep ?? 0);
   const { isolation, maxDuration = duration } = node;
-  const machines = priced(node.machines, node.rates);
+  const machines = withGpuPrices(node.machines, node.rates);
   if (node.problem !== undefined) return { refused: { reason: node.problem } };
   // All machines are cordoned or not ready, or their kubelets have just started and have not found their GPUs yet.
   if (node.machines.length === 0) return { refused: { reason: "no-machines" } };
@@ -84,26 +84,32 @@ function planAmong(envelope: Envelope, node: SellingFacts, only?: readonly strin
     misfitOf(resources, fewestOf(envelope), { isolation, machines }) ??
     closedTo(destinationsOf(envelope), node.network);
   if (misfit !== undefined) return { refused: misfit };
-  if (duration > maxDuration) return refused("too-long", formatSeconds(duration), formatSeconds(maxDuration));
+  if (duration > maxDuration)
+    return refusedOffer("too-long", formatSeconds(duration), formatSeconds(maxDuration));
   const storageBytes = resources.storageMiB * 2 ** 20;
   if (inputBytes > storageBytes)
-    return refused("inputs-exceed-storage", `${inputBytes} bytes`, `${storageBytes} bytes`);
+    return refusedOffer("inputs-exceed-storage", `${inputBytes} bytes`, `${storageBytes} bytes`);
   if (leaseInputBytes(envelope) > node.maxInputBytes)
-    return refused("inputs-too-large", `${leaseInputBytes(envelope)} bytes`, `${node.maxInputBytes} bytes`);
-  const choices = choicesFor(resources, node, only);
+    return refusedOffer(
+      "inputs-too-large",
+      `${leaseInputBytes(envelope)} bytes`,
+      `${node.maxInputBytes} bytes`,
+    );
+  const choices = placementOptionsFor(resources, node, only);
   for (const { pools, rate } of choices) {
-    const workers = mostThatFit({ ...envelope, pools }, node);
+    const workers = maxWorkersThatFit({ ...envelope, pools }, node);
     if (workers > 0) return { workers, ratePerHour: rate * BigInt(workers), pools };
   }
   // The cluster may have enough machines in total, but too few on any single RDMA fabric.
   const empty = { free: machines, owed: [] };
   const most = Math.max(
     0,
-    ...choices.map(({ pools }) => mostThatFit({ ...envelope, minWorkers: 1, pools }, empty)),
+    ...choices.map(({ pools }) => maxWorkersThatFit({ ...envelope, minWorkers: 1, pools }, empty)),
   );
   if (only === undefined && most < fewestOf(envelope))
-    return refused("workers", `${fewestOf(envelope)}`, `${most}`);
-  const isWanted = (machine: ClusterMachine) => choices.some(({ pools }) => pools.includes(poolOf(machine)));
+    return refusedOffer("workers", `${fewestOf(envelope)}`, `${most}`);
+  const isWanted = (machine: ClusterMachine) =>
+    choices.some(({ pools }) => pools.includes(machinePoolOf(machine)));
   const states =
     resources.gpus === 0 ? [] : node.free.filter(isWanted).map(({ withheld }) => withheld?.state);
   if (states.includes("untested")) return { refused: { reason: "untested" } };
@@ -112,12 +118,15 @@ function planAmong(envelope: Envelope, node: SellingFacts, only?: readonly strin
 }
 
 /** Returns how many of a task's workers fit now, or 0 if that is fewer than it needs. */
-function mostThatFit(envelope: Envelope & Need, { free, owed }: Pick<SellingFacts, "free" | "owed">): number {
+function maxWorkersThatFit(
+  envelope: Envelope & ResourceDemand,
+  { free, owed }: Pick<OfferContext, "free" | "owed">,
+): number {
   const { resources, pools } = envelope;
   let [fits, most] = [fewestOf(envelope) - 1, envelope.workers];
   while (fits < most) {
     const workers = Math.ceil((fits + most) / 2);
-    if (holdsAll(free, [...owed, { resources, workers, pools }])) fits = workers;
+    if (hasCapacityForAll(free, [...owed, { resources, workers, pools }])) fits = workers;
     else most = workers - 1;
   }
   return fits < fewestOf(envelope) ? 0 : fits;
@@ -127,7 +136,7 @@ function mostThatFit(envelope: Envelope & Need, { free, owed }: Pick<SellingFact
  * Returns why the node refuses to quote for an order, if it does. `ratePerHour` and `free` (the consumer's balance) are in
  * token base units.
  */
-export function planTerms(
+export function checkOrderTerms(
   order: Pick<Order, "duration" | "prepaid">,
   envelope: Pick<Envelope, "duration" | "keep">,
   ratePerHour: bigint,
@@ -135,15 +144,15 @@ export function planTerms(
 ): Refusal | undefined {
   const { duration, prepaid } = order;
   const needed = leaseSeconds(envelope);
-  if (duration < needed) return refused("duration", `${duration}`, `${needed}`).refused;
+  if (duration < needed) return refusedOffer("duration", `${duration}`, `${needed}`).refused;
   const paidAhead = Math.min(duration, PREPAID_SECONDS);
-  if (prepaid < paidAhead) return refused("prepaid", `${paidAhead}`, `${prepaid}`).refused;
+  if (prepaid < paidAhead) return refusedOffer("prepaid", `${paidAhead}`, `${prepaid}`).refused;
   const cost = costOf(ratePerHour, Math.min(duration, prepaid));
-  return free < cost ? refused("balance", `${cost}`, `${free}`).refused : undefined;
+  return free < cost ? refusedOffer("balance", `${cost}`, `${free}`).refused : undefined;
 }
 
 /** A quote that can still be used. */
-export interface LiveQuote extends Need {
+export interface LiveQuote extends ResourceDemand {
   /** The upper 192 bits of the quote's nonce. Of all quotes that share this value, only one can be ordered. */
   readonly slot: bigint;
 }
@@ -154,14 +163,15 @@ export interface LiveQuote extends Need {
  * quote that it could replace. If there is none, it gets its own slot, and if both are ordered, the node ends the newer
  * lease at once.
  */
-export function planSlot(
-  need: Need,
-  node: Pick<SellingFacts, "free" | "owed">,
+export function chooseNonceSlot(
+  need: ResourceDemand,
+  node: Pick<OfferContext, "free" | "owed">,
   quotes: readonly LiveQuote[],
 ): bigint {
-  const slots = new Map<bigint, Need>();
-  for (const quote of quotes) slots.set(quote.slot, largest(slots.get(quote.slot) ?? quote, quote));
-  const fitsBeside = (others: readonly Need[]) => holdsAll(node.free, [...node.owed, ...others, need]);
+  const slots = new Map<bigint, ResourceDemand>();
+  for (const quote of quotes) slots.set(quote.slot, maxResourceDemand(slots.get(quote.slot) ?? quote, quote));
+  const fitsBeside = (others: readonly ResourceDemand[]) =>
+    hasCapacityForAll(node.free, [...node.owed, ...others, need]);
   if (!fitsBeside([...slots.values()]))
     for (const slot of slots.keys()) {
       const others = [...slots].filter(([other]) => other !== slot).map(([, other]) => other);
@@ -171,7 +181,7 @@ export function planSlot(
 }
 
 /** Returns resource requirements large enough to cover either of two leases. */
-function largest(one: Need, other: Need): Need {
+function maxResourceDemand(one: ResourceDemand, other: ResourceDemand): ResourceDemand {
   const [a, b] = [one.resources, other.resources];
   const resources: Resources = {
     ...a,
@@ -184,4 +194,4 @@ function largest(one: Need, other: Need): Need {
   return { resources, workers: Math.max(one.workers, other.workers), pools: one.pools };
 }
 
-const refused = (reason: string, needs: string, has: string) => ({ refused: { reason, needs, has } });
+const refusedOffer = (reason: string, needs: string, has: string) => ({ refused: { reason, needs, has } });

@@ -1,5 +1,5 @@
 /** How long a node may be partitioned from a run's other providers before it stops its own workers. */
-export const CUT_OFF_SECONDS = 600;
+export const PARTITION_TIMEOUT_SECONDS = 600;
 
 /**
  * What a node knows about another provider of the same run.
@@ -15,7 +15,7 @@ export type SiteState = "linked" | "finished" | "unreachable" | "gone";
  * they must outnumber the unreachable ones. In a tie, the half with the lowest site index continues. `states` lists all
  * sites in order, with the node's own as `linked`.
  */
-export function mayGoOn(states: readonly SiteState[], needed: number): boolean {
+export function hasQuorum(states: readonly SiteState[], needed: number): boolean {
   const count = (wanted: SiteState) => states.filter((state) => state === wanted).length;
   const lead = count("linked") - count("unreachable");
   const isLeading = lead > 0 || (lead === 0 && states.indexOf("linked") < states.indexOf("unreachable"));

@@ -1,15 +1,15 @@
 import { PREPARED_SECONDS } from "@dekuper/protocol";
-import type { SellingFacts } from "./quote.ts";
-import { holdsAll, type Need } from "./room.ts";
+import type { OfferContext } from "./quote.ts";
+import { hasCapacityForAll, type ResourceDemand } from "./room.ts";
 
 /** How long a lease is remembered after its last quote expires, in case a chain reorganization brings back its order. */
-const REMEMBERED_SECONDS = 600;
+const EXPIRED_QUOTE_RETENTION_SECONDS = 600;
 
 /** Pods that have waited this long for an order yield to newer ones, so that a consumer cannot block a machine without paying. */
-const TURN_SECONDS = 1_800;
+const UNPAID_POD_PRIORITY_SECONDS = 1_800;
 
 /** A lease that has been prepared but not yet ordered. Times are in Unix seconds. */
-export interface WaitingLease extends Need {
+export interface WaitingLease extends ResourceDemand {
   /** When the client first asked the node to prepare the lease. */
   readonly preparedAt: number;
   /** When the client last asked about the lease. */
@@ -28,27 +28,28 @@ export interface WaitingLease extends Need {
  * - `drop`: delete its pods, because its client has stopped polling
  * - `forget`: delete the lease, because it can no longer be ordered
  */
-export type Fate = "hold" | "yield" | "drop" | "forget";
+export type WaitingLeaseAction = "hold" | "yield" | "drop" | "forget";
 
 /**
  * Decides which leases get pods while they wait for an order. Ordered leases take precedence. Next come waiting leases
  * that already have pods, then the oldest, and last those that have waited for half an hour. `isStuck` means that an
  * ordered lease's pods cannot be scheduled.
  */
-export function planWaiting<Lease extends WaitingLease>(
+export function planWaitingLeases<Lease extends WaitingLease>(
   leases: readonly Lease[],
-  node: Pick<SellingFacts, "free" | "owed"> & { readonly isStuck: boolean },
+  node: Pick<OfferContext, "free" | "owed"> & { readonly isStuck: boolean },
   now: number,
-): ReadonlyMap<Lease, Fate> {
-  const fates = new Map<Lease, Fate>();
-  const held: Need[] = [...node.owed];
-  const rank = ({ preparedAt, hasPods }: Lease) => (now > preparedAt + TURN_SECONDS ? 0 : hasPods ? 2 : 1);
+): ReadonlyMap<Lease, WaitingLeaseAction> {
+  const fates = new Map<Lease, WaitingLeaseAction>();
+  const held: ResourceDemand[] = [...node.owed];
+  const rank = ({ preparedAt, hasPods }: Lease) =>
+    now > preparedAt + UNPAID_POD_PRIORITY_SECONDS ? 0 : hasPods ? 2 : 1;
   for (const lease of leases.toSorted((one, other) => rank(other) - rank(one))) {
     const { askedAt, quotedUntil } = lease;
     if (now > Math.max(askedAt + PREPARED_SECONDS, quotedUntil)) {
-      const isPast = quotedUntil === 0 || now > quotedUntil + REMEMBERED_SECONDS;
+      const isPast = quotedUntil === 0 || now > quotedUntil + EXPIRED_QUOTE_RETENTION_SECONDS;
       fates.set(lease, isPast ? "forget" : "drop");
-    } else if (lease.isPrivate !== true && !node.isStuck && holdsAll(node.free, [...held, lease])) {
+    } else if (lease.isPrivate !== true && !node.isStuck && hasCapacityForAll(node.free, [...held, lease])) {
       held.push(lease);
       fates.set(lease, "hold");
     } else fates.set(lease, "yield");

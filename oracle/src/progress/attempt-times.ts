@@ -2,14 +2,14 @@ import { type AttemptTime, type LeaseRef, MAX_ATTEMPT_TIMES } from "@dekuper/pro
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import { StepReader } from "./step-reader.ts";
+import { TrainingStepReader } from "./step-reader.ts";
 
 /** How often a running attempt's training progress is written to the journal. */
-const WRITE_SECONDS = 300;
+const JOURNAL_WRITE_INTERVAL_SECONDS = 300;
 
-interface Reading {
+interface AttemptLogScan {
   readonly attempt: number;
-  readonly reader: StepReader;
+  readonly reader: TrainingStepReader;
   written: AttemptTime["steps"];
   writtenAt: number;
 }
@@ -18,7 +18,7 @@ interface Reading {
 export class AttemptTimes {
   private readonly journal: Pick<LeaseJournal, "recordAttempts" | "find">;
   private readonly clock: Pick<Clock, "now">;
-  private readonly readings = new Map<string, Reading>();
+  private readonly readings = new Map<string, AttemptLogScan>();
 
   constructor(journal: Pick<LeaseJournal, "recordAttempts" | "find">, clock: Pick<Clock, "now">) {
     this.journal = journal;
@@ -42,7 +42,10 @@ export class AttemptTimes {
     const isOver = hasEnded || last.attempt < record.attempt || (record.run ?? record.left) !== undefined;
     const hasNews = reading?.attempt === last.attempt && reading.written !== reading.reader.steps;
     const isDue =
-      hasNews && (isOver || reading.written === undefined || this.now() >= reading.writtenAt + WRITE_SECONDS);
+      hasNews &&
+      (isOver ||
+        reading.written === undefined ||
+        this.now() >= reading.writtenAt + JOURNAL_WRITE_INTERVAL_SECONDS);
     if (!isDue && !(isOver && last.to === undefined)) return;
     const attempts = this.of(record);
     const newest = attempts.at(-1) ?? last;
@@ -68,12 +71,12 @@ export class AttemptTimes {
     this.readings.delete(leaseName(lease));
   }
 
-  private readingOf(record: LeaseRecord): Reading {
+  private readingOf(record: LeaseRecord): AttemptLogScan {
     const { attempt, attempts } = record;
     const known = this.readings.get(leaseName(record));
     if (known?.attempt === attempt) return known;
     const written = attempts?.find((one) => one.attempt === attempt)?.steps;
-    const reading = { attempt, reader: new StepReader(written), written, writtenAt: this.now() };
+    const reading = { attempt, reader: new TrainingStepReader(written), written, writtenAt: this.now() };
     this.readings.set(leaseName(record), reading);
     return reading;
   }

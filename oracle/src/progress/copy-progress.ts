@@ -2,16 +2,16 @@ import { type AnswerOf, type LeaseRef, MAX_SAVING_PARTS } from "@dekuper/protoco
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseRecord } from "../journal/leases.ts";
-import type { StoredPart } from "../store/store-process.ts";
+import type { StoredChunk } from "../store/store-process.ts";
 
-type Arrival = AnswerOf<"saving">["parts"][number];
+type ReceivedChunk = AnswerOf<"saving">["parts"][number];
 
-interface Progress {
+interface LeaseCopyState {
   bytes: number;
   /** When a chunk was last transferred, in Unix milliseconds. */
   movedAt: number;
   /** The chunks received since the run was paused to move to another provider. */
-  arrivals: Arrival[];
+  arrivals: ReceivedChunk[];
 }
 
 /**
@@ -20,14 +20,14 @@ interface Progress {
  */
 export class CopyProgress {
   private readonly clock: Pick<Clock, "now">;
-  private readonly leases = new Map<string, Progress>();
+  private readonly leases = new Map<string, LeaseCopyState>();
 
   constructor(clock: Pick<Clock, "now">) {
     this.clock = clock;
   }
 
   /** Records transferred chunks. `from` identifies the worker that sent them and the pin that holds them. */
-  note(lease: LeaseRecord, parts: readonly StoredPart[], from?: Omit<Arrival, "name">): void {
+  note(lease: LeaseRecord, parts: readonly StoredChunk[], from?: Omit<ReceivedChunk, "name">): void {
     const progress = this.leases.get(leaseName(lease)) ?? { bytes: 0, movedAt: 0, arrivals: [] };
     this.leases.set(leaseName(lease), progress);
     progress.movedAt = this.clock.now();

@@ -1,7 +1,7 @@
 import { DekuperError } from "@dekuper/protocol";
 
 /** Aborts work that makes no progress. Work that makes progress has no time limit. */
-export class SilenceLimit {
+export class StallTimeout {
   readonly signal: AbortSignal;
   private readonly silent = new AbortController();
   private readonly timer: NodeJS.Timeout;

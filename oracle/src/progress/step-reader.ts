@@ -1,21 +1,22 @@
 import type { AttemptSteps } from "@dekuper/protocol";
 
-const NAMED = /(?<![a-z_])(?:global_)?(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d{1,12})(?![.\d])/i;
+const STEP_NUMBER_PATTERN =
+  /(?<![a-z_])(?:global_)?(?:step|iter(?:ation)?)['"]? ?[:=#]? {0,8}(\d{1,12})(?![.\d])/i;
 /** Matches a tqdm progress bar without a description, as the Hugging Face Trainer prints it. */
-const BAR = /^ *\d+%\|[^|]*\| ([1-9]\d{0,11})\/(\d+) \[/;
+const TQDM_BAR_PATTERN = /^ *\d+%\|[^|]*\| ([1-9]\d{0,11})\/(\d+) \[/;
 /** Only this many bytes at the end of each piece of a log are searched, so that a flood of output stays cheap. */
-const SEARCHED_BYTES = 4_096;
+const LOG_TAIL_SEARCH_BYTES = 4_096;
 const MAX_LINE_LENGTH = 1_000;
 /**
  * Parsing stops after this many rising step numbers below the highest one seen: the log must have another counter, such as
  * steps per epoch.
  */
-const MAX_FALLS = 3;
+const MAX_OUT_OF_ORDER_STEPS = 3;
 /** Training counts as stalled when steps take longer than `factor` times their usual duration plus `seconds`. */
-const STALL = { factor: 3, seconds: 5 } as const;
+const STALL_THRESHOLD = { factor: 3, seconds: 5 } as const;
 
 /** Extracts training step numbers and their times from the log of one attempt. */
-export class StepReader {
+export class TrainingStepReader {
   /** The first and last training steps found, with their times. Undefined while the log shows no rising step numbers. */
   steps: AttemptSteps | undefined;
   private rest = "";
@@ -29,9 +30,11 @@ export class StepReader {
 
   /** Parses the next bytes of the log. `at` is when they arrived, in Unix seconds. */
   read(bytes: Uint8Array, at: number): void {
-    if (this.falls >= MAX_FALLS) return;
-    const before = bytes.length > SEARCHED_BYTES ? "" : this.rest;
-    const lines = (before + Buffer.from(bytes.subarray(-SEARCHED_BYTES)).toString("latin1")).split(/[\r\n]/);
+    if (this.falls >= MAX_OUT_OF_ORDER_STEPS) return;
+    const before = bytes.length > LOG_TAIL_SEARCH_BYTES ? "" : this.rest;
+    const lines = (before + Buffer.from(bytes.subarray(-LOG_TAIL_SEARCH_BYTES)).toString("latin1")).split(
+      /[\r\n]/,
+    );
     this.rest = (lines.pop() ?? "").slice(0, MAX_LINE_LENGTH);
     const found = lines.flatMap((line) => this.stepIn(line) ?? []);
     let highest = this.steps?.last ?? -1;
@@ -41,9 +44,9 @@ export class StepReader {
       this.previous = step;
     }
     const [first] = found;
-    if (this.falls >= MAX_FALLS) this.steps = undefined;
+    if (this.falls >= MAX_OUT_OF_ORDER_STEPS) this.steps = undefined;
     else if (first !== undefined)
-      this.steps = advanced(
+      this.steps = advanceToStep(
         this.steps ?? { first, firstAt: at, last: first, lastAt: at, stalled: 0 },
         highest,
         at,
@@ -51,19 +54,19 @@ export class StepReader {
   }
 
   private stepIn(line: string): number | undefined {
-    const [, done, total] = BAR.exec(line) ?? [];
+    const [, done, total] = TQDM_BAR_PATTERN.exec(line) ?? [];
     this.barTotal ??= total; // track only the first bar; evaluation bars have a different total
-    const step = NAMED.exec(line)?.[1] ?? (total === this.barTotal ? done : undefined);
+    const step = STEP_NUMBER_PATTERN.exec(line)?.[1] ?? (total === this.barTotal ? done : undefined);
     return step === undefined ? undefined : Number(step);
   }
 }
 
-function advanced(steps: AttemptSteps, step: number, at: number): AttemptSteps {
+function advanceToStep(steps: AttemptSteps, step: number, at: number): AttemptSteps {
   const { first, firstAt, last, lastAt, stalled } = steps;
   if (step <= last) return steps;
   const worked = lastAt - firstAt - stalled;
   const usual = (worked * (step - last)) / (last - first);
-  const hasStalled = worked > 0 && at - lastAt > STALL.factor * usual + STALL.seconds;
+  const hasStalled = worked > 0 && at - lastAt > STALL_THRESHOLD.factor * usual + STALL_THRESHOLD.seconds;
   return {
     ...steps,
     last: step,

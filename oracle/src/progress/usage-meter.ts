@@ -14,13 +14,13 @@ export interface UsageMeterDeps {
 }
 
 /** The sampling interval starts at `first` seconds and grows by a tenth of the run's age, up to `last`. */
-const PAUSE = { first: 5, last: 60 } as const;
+const SAMPLE_INTERVAL_SECONDS = { first: 5, last: 60 } as const;
 /** How often a running lease's usage history is written to the journal. */
-const WRITE_SECONDS = 300;
-const ANSWER_MS = 20_000;
+const JOURNAL_WRITE_INTERVAL_SECONDS = 300;
+const STATS_TIMEOUT_MS = 20_000;
 
 /** One run's resource usage history and sampling schedule. Times are in Unix seconds. */
-interface Entry {
+interface RunUsageHistory {
   readonly round: number | undefined;
   readonly since: number;
   usage: Usage | undefined;
@@ -33,7 +33,7 @@ interface Entry {
 /** Samples the resource usage of each lease's first worker, so that the consumer can view the history later, from any machine. */
 export class UsageMeter {
   private readonly deps: UsageMeterDeps;
-  private readonly entries = new Map<string, Entry>();
+  private readonly entries = new Map<string, RunUsageHistory>();
 
   constructor(deps: UsageMeterDeps) {
     this.deps = deps;
@@ -48,13 +48,14 @@ export class UsageMeter {
     const isOver = (record.run ?? record.left) !== undefined;
     const entry = this.entryOf(record) ?? (rank === undefined || isOver ? undefined : this.begin(record));
     if (entry === undefined) return;
-    const isDue = isActing || isOver || now >= entry.writtenAt + WRITE_SECONDS;
+    const isDue = isActing || isOver || now >= entry.writtenAt + JOURNAL_WRITE_INTERVAL_SECONDS;
     if (isDue && entry.usage && entry.usage !== entry.written) {
       this.deps.journal.recordUsage(record, entry.usage);
       [entry.written, entry.writtenAt] = [entry.usage, now];
     }
     if (rank === undefined || isOver || now < entry.dueAt || entry.busy !== undefined) return;
-    entry.dueAt = now + Math.min(PAUSE.last, PAUSE.first + (now - entry.since) / 10);
+    entry.dueAt =
+      now + Math.min(SAMPLE_INTERVAL_SECONDS.last, SAMPLE_INTERVAL_SECONDS.first + (now - entry.since) / 10);
     entry.busy = this.measure(entry, record, rank, signal).finally(() => {
       entry.busy = undefined;
     });
@@ -72,9 +73,14 @@ export class UsageMeter {
     await Promise.all([...this.entries.values()].map(({ busy }) => busy));
   }
 
-  private async measure(entry: Entry, lease: LeaseRef, rank: number, signal: AbortSignal): Promise<void> {
+  private async measure(
+    entry: RunUsageHistory,
+    lease: LeaseRef,
+    rank: number,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { driver, log } = this.deps;
-    const until = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]);
+    const until = AbortSignal.any([signal, AbortSignal.timeout(STATS_TIMEOUT_MS)]);
     try {
       const stats = await driver.stats(lease, rank, until, false);
       entry.usage = withStats(entry.usage, stats, this.now());
@@ -86,16 +92,20 @@ export class UsageMeter {
   }
 
   /** Returns the history of the lease's current run. Each run that reuses warm pods has its own history. */
-  private entryOf(record: LeaseRecord): Entry | undefined {
+  private entryOf(record: LeaseRecord): RunUsageHistory | undefined {
     const entry = this.entries.get(leaseName(record));
     return entry?.round === record.round?.number ? entry : undefined;
   }
 
   /** Starts a run's history. The first sample is delayed, so that it does not slow the command's start. */
-  private begin(record: LeaseRecord): Entry {
+  private begin(record: LeaseRecord): RunUsageHistory {
     const { usage, round } = record;
     const now = this.now();
-    const times = { since: usage?.samples[0]?.[0] ?? now, writtenAt: now, dueAt: now + PAUSE.first };
+    const times = {
+      since: usage?.samples[0]?.[0] ?? now,
+      writtenAt: now,
+      dueAt: now + SAMPLE_INTERVAL_SECONDS.first,
+    };
     const entry = { round: round?.number, usage, written: usage, ...times };
     this.entries.set(leaseName(record), entry);
     return entry;

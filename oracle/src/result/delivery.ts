@@ -10,7 +10,7 @@ export interface WorkerResult {
 }
 
 /** The encrypted bundle of a run's outputs and logs, stored on the node's disk. */
-export interface SealedDelivery {
+export interface ResultBundle {
   /** The content hash that identifies the bundle. */
   readonly digest: Digest;
   /** The total encrypted size of the bundle, its outputs and its logs, in bytes. */
@@ -21,18 +21,18 @@ export interface SealedDelivery {
  * Encrypts the logs, and stores one bundle that lists them and the outputs. `resultOf` is called for each rank in order,
  * starting at 0.
  */
-export async function sealDelivery(
+export async function storeResultBundle(
   key: TaskKey,
   workers: number,
   resultOf: (rank: number) => Promise<WorkerResult>,
   put: (name: Digest, bytes: Uint8Array) => Promise<void>,
-): Promise<SealedDelivery> {
+): Promise<ResultBundle> {
   const entries: Bundle["workers"] = [];
   let size = 0;
   for (let rank = 0; rank < workers; rank++) {
     const { tree, log } = await resultOf(rank);
     const names: Digest[] = [];
-    for await (const plain of inParts(log)) {
+    for await (const plain of splitIntoChunks(log)) {
       const { name, bytes } = await key.seal(plain);
       await put(name, bytes);
       names.push(name);
@@ -50,7 +50,7 @@ export async function sealDelivery(
 }
 
 /** Regroups a byte stream into full-size chunks. Only the last chunk may be smaller. */
-async function* inParts(log: WorkerResult["log"]): AsyncGenerator<Uint8Array, void, undefined> {
+async function* splitIntoChunks(log: WorkerResult["log"]): AsyncGenerator<Uint8Array, void, undefined> {
   let pieces: Uint8Array[] = [];
   let room = MAX_PART_BYTES;
   for await (let piece of log) {

@@ -2,7 +2,7 @@ import { type Deployment, type Outcome, type ResultStatement, resultTypedData } 
 import { type Hex, zeroHash } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
 import type { EndedRun, LeaseRecord, LeaseSecrets, SignedResult, StopCause } from "../journal/leases.ts";
-import type { SealedDelivery } from "./delivery.ts";
+import type { ResultBundle } from "./delivery.ts";
 
 /** Returns the outcome to report in a run's signed result. */
 export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcome {
@@ -27,7 +27,7 @@ export async function signResult(
     round,
   }: Pick<LeaseRecord, "taskId" | "index" | "order" | "stopCause" | "round"> & Pick<LeaseSecrets, "inputs">,
   run: EndedRun,
-  delivery: Pick<SealedDelivery, "digest" | "size">,
+  delivery: Pick<ResultBundle, "digest" | "size">,
   { account, deployment }: { readonly account: PrivateKeyAccount; readonly deployment: Deployment },
 ): Promise<SignedResult> {
   const statement: ResultStatement = {

@@ -9,7 +9,7 @@ import {
 import { type Log, parseEventLogs } from "viem";
 import type { Database } from "../journal/database.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import type { Outcome } from "./tables.ts";
+import type { OfferRequestOutcome } from "./tables.ts";
 
 export interface LedgerDeps {
   readonly db: Pick<Database, "run" | "get">;
@@ -20,9 +20,9 @@ export interface LedgerDeps {
 }
 
 /** Requests about the same task count as one if they are less than this far apart. */
-const SAME_SECONDS = 600;
+const REQUEST_DEDUP_WINDOW_SECONDS = 600;
 /** Anyone can request an offer, so only this many of the newest requests are stored. */
-const MOST_REQUESTS = 50_000;
+const MAX_STORED_REQUESTS = 50_000;
 
 /**
  * Records payments and offer requests for the node owner's reports. It never throws, so a full disk cannot block a lease's
@@ -56,7 +56,7 @@ export class Ledger {
         db.run(
           "INSERT OR REPLACE INTO payments VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
           ...[taskId, index, from, until, String(amount), String(fee)],
-          ...[record?.consumer ?? "unknown", record === undefined ? "unknown" : modelOf(record), gpus],
+          ...[record?.consumer ?? "unknown", record === undefined ? "unknown" : leaseGpuModel(record), gpus],
         );
       }
     });
@@ -64,25 +64,25 @@ export class Ledger {
 
   /** Records whether the node made an offer for a task or refused it. */
   answered(envelope: Envelope, refused: Refusal | undefined): void {
-    this.record(envelope, refused === undefined ? "offered" : outcomeOf(refused));
+    this.record(envelope, refused === undefined ? "offered" : classifyRefusal(refused));
   }
 
   hired(envelope: Envelope): void {
     this.record(envelope, "taken");
   }
 
-  private record({ image, resources, duration, inputBytes }: Envelope, outcome: Outcome): void {
+  private record({ image, resources, duration, inputBytes }: Envelope, outcome: OfferRequestOutcome): void {
     const { db, now } = this.deps;
     const at = Math.floor(now() / 1000);
     this.quietly(() => {
       const task = digestOf(canonicalJson({ image, resources, duration, inputBytes }));
       const changed = db.run(
         "UPDATE requests SET asked_at = ?, outcome = ? WHERE task = ? AND asked_at > ? AND outcome != 'taken'",
-        ...[at, outcome, task, at - SAME_SECONDS],
+        ...[at, outcome, task, at - REQUEST_DEDUP_WINDOW_SECONDS],
       );
       if (changed > 0) return;
       db.run("INSERT INTO requests (task, asked_at, outcome) VALUES (?, ?, ?)", task, at, outcome);
-      db.run("DELETE FROM requests WHERE id <= last_insert_rowid() - ?", MOST_REQUESTS);
+      db.run("DELETE FROM requests WHERE id <= last_insert_rowid() - ?", MAX_STORED_REQUESTS);
     });
   }
 
@@ -96,7 +96,7 @@ export class Ledger {
 }
 
 /** Returns the name of a lease's GPU model, or `CPU` if it has no GPUs. */
-export function modelOf({
+export function leaseGpuModel({
   envelope: { resources },
   pools = [],
 }: Pick<LeaseRecord, "envelope" | "pools">): string {
@@ -105,7 +105,7 @@ export function modelOf({
   return [...models].filter(Boolean).join(" or ") || resources.gpuModel || "GPU";
 }
 
-function outcomeOf({ reason, needs = "", has = "" }: Refusal): Outcome {
+function classifyRefusal({ reason, needs = "", has = "" }: Refusal): OfferRequestOutcome {
   const names = needs.replace(/ ?\d+GB\+/g, "");
   const [gpuModel = ""] = has.split(" ");
   const lacksMemory =

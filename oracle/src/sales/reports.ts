@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Database } from "../journal/database.ts";
 import type { Row } from "../journal/tables.ts";
-import { type Outcome, salesTables } from "./tables.ts";
+import { type OfferRequestOutcome, salesTables } from "./tables.ts";
 
 /** What one consumer paid for one GPU model on one day. Amounts are in token base units. */
 export interface Earning {
@@ -23,17 +23,17 @@ export interface Period {
   readonly until: number;
 }
 
-const DAY = 86_400;
+const SECONDS_PER_DAY = 86_400;
 
 /** Reads a node's earnings, oldest first. A payment that spans two days is split between them. */
 export function readEarnings(stateDir: string, period: Period): Earning[] {
   const sums = new Map<string, Earning>();
   const sql = "SELECT * FROM payments WHERE until > ? AND since < ? ORDER BY since";
-  for (const row of rowsOf(stateDir, sql, period)) {
+  for (const row of querySalesRows(stateDir, sql, period)) {
     const [since, until] = [Number(row.since), Number(row.until)];
     const last = Math.min(until, period.until);
     for (let from = Math.max(since, period.from); from < last; ) {
-      const to = Math.min(last, (Math.floor(from / DAY) + 1) * DAY);
+      const to = Math.min(last, (Math.floor(from / SECONDS_PER_DAY) + 1) * SECONDS_PER_DAY);
       const upTo = (amount: unknown, time: number) =>
         (BigInt(String(amount)) * BigInt(time - since)) / BigInt(until - since);
       const partOf = (amount: unknown) => upTo(amount, to) - upTo(amount, from);
@@ -56,16 +56,19 @@ export function readEarnings(stateDir: string, period: Period): Earning[] {
 }
 
 /** Counts a period's offer requests by outcome, most frequent first. */
-export function readRequests(stateDir: string, period: Period): { outcome: Outcome; count: number }[] {
+export function readRequests(
+  stateDir: string,
+  period: Period,
+): { outcome: OfferRequestOutcome; count: number }[] {
   const sql = `SELECT outcome, count(*) AS count FROM requests WHERE asked_at >= ? AND asked_at < ?
                GROUP BY outcome ORDER BY count DESC, outcome`;
-  return rowsOf(stateDir, sql, period).map((row) => ({
+  return querySalesRows(stateDir, sql, period).map((row) => ({
     outcome: String(row.outcome),
     count: Number(row.count),
   }));
 }
 
-function rowsOf(stateDir: string, sql: string, { from, until }: Period): Row[] {
+function querySalesRows(stateDir: string, sql: string, { from, until }: Period): Row[] {
   if (!existsSync(join(stateDir, salesTables.file))) return [];
   const db = new Database(stateDir, salesTables);
   try {

@@ -1,4 +1,4 @@
-import type { Tables } from "../journal/tables.ts";
+import type { DatabaseDefinition } from "../journal/tables.ts";
 
 const schema = `
   -- One row for each payment to this node. since, until: the Unix times that it pays for. Amounts in token base units.
@@ -21,10 +21,15 @@ const schema = `
 `;
 
 /** The database of a node's payments and offer requests. It serves only reports: no lease depends on it. */
-export const salesTables: Tables = { file: "sales.sqlite", schema, version: 1, synchronous: "NORMAL" };
+export const salesTables: DatabaseDefinition = {
+  file: "sales.sqlite",
+  schema,
+  version: 1,
+  synchronous: "NORMAL",
+};
 
 /**
  * The outcome of an offer request: `taken` (ordered), `offered` (but not ordered), `gpu-memory` (too little of it), or
  * another refusal reason.
  */
-export type Outcome = string;
+export type OfferRequestOutcome = string;

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
-import { diskError } from "../journal/database.ts";
+import { translateDiskFullError } from "../journal/database.ts";
 
 const drainSchema = z.object({
   /** The deadline at which running commands are stopped, as a Unix time. Without one, they run to completion. */
@@ -14,13 +14,13 @@ const drainSchema = z.object({
  */
 export type Drain = z.output<typeof drainSchema>;
 
-const pathIn = (stateDir: string): string => join(stateDir, "drain.json");
+const drainFilePath = (stateDir: string): string => join(stateDir, "drain.json");
 
 /** Returns the drain request, if there is one. An unreadable file counts as a drain without a deadline, so it stops no run. */
 export function readDrain(stateDir: string): Drain | undefined {
-  if (!existsSync(pathIn(stateDir))) return undefined;
+  if (!existsSync(drainFilePath(stateDir))) return undefined;
   try {
-    return drainSchema.parse(tryParseJson(readFileSync(pathIn(stateDir), "utf8")));
+    return drainSchema.parse(tryParseJson(readFileSync(drainFilePath(stateDir), "utf8")));
   } catch {
     return {};
   }
@@ -32,13 +32,13 @@ export function writeDrain(stateDir: string, drain: Drain | undefined): void {
     throw new DekuperError("NOT_FOUND", `The node has never run here: there is no ${stateDir}.`, {
       hint: "Run this command where the daemon runs.",
     });
-  const path = pathIn(stateDir);
+  const path = drainFilePath(stateDir);
   try {
     if (drain !== undefined) {
       writeFileSync(`${path}.draft`, JSON.stringify(drain), { flush: true });
       renameSync(`${path}.draft`, path);
     } else rmSync(path, { force: true });
   } catch (error) {
-    throw diskError(error);
+    throw translateDiskFullError(error);
   }
 }

@@ -4,7 +4,7 @@ import type { OracleConfig } from "../config/schema.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
 /** The settings that take effect without a restart when the configuration file changes. */
-export const LIVE_SETTINGS: readonly (keyof OracleConfig)[] = [
+export const RELOADABLE_SETTINGS: readonly (keyof OracleConfig)[] = [
   "provider",
   "region",
   "rates",
@@ -15,7 +15,7 @@ export const LIVE_SETTINGS: readonly (keyof OracleConfig)[] = [
 ];
 
 /** Applies changes to the configuration file while the daemon runs. An invalid file is ignored with a warning. */
-export class FollowedConfig {
+export class ConfigWatcher {
   private readonly log: Pick<OracleLog, "info" | "warn">;
   private warned = "";
   current: OracleConfig;
@@ -43,7 +43,7 @@ export class FollowedConfig {
       const fresh = await read();
       const keys = Object.keys({ ...this.current, ...fresh }) as (keyof OracleConfig)[];
       const changed = keys.filter((key) => !isDeepStrictEqual(fresh[key], this.current[key]));
-      const live = changed.filter((key) => LIVE_SETTINGS.includes(key));
+      const live = changed.filter((key) => RELOADABLE_SETTINGS.includes(key));
       this.current = { ...this.current, ...Object.fromEntries(live.map((key) => [key, fresh[key]])) };
       if (live.length > 0) this.log.info({ settings: live }, "settings-changed");
       const settings = changed.filter((key) => !live.includes(key));

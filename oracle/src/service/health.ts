@@ -3,13 +3,13 @@ import type { Clock } from "../chain/clock.ts";
 import type { Drain } from "./drain.ts";
 
 /** How long the disk counts as full after a `DISK_FULL` error. */
-const DISK_RETRY_MS = 10_000;
+const DISK_FULL_RETRY_DELAY_MS = 10_000;
 
 /**
  * The suggested fix for each reason why a node may not be taking orders, most important first. `refusalWords` uses the
  * same keys.
  */
-export const FIXES = {
+export const SUGGESTED_FIXES = {
   stopping: "Start the daemon again.",
   "another-daemon": "Stop the other daemon and restart this one. If it is not yours, retire the node.",
   retired: "Start a new node with a new key.",
@@ -24,21 +24,21 @@ export const FIXES = {
   untested: "This takes a minute, and a machine for sale with room for three small pods.",
   "not-registered": "It registers by itself, after the test of its cluster.",
 } as const;
-export type Reason = keyof typeof FIXES;
+export type NotSellingReason = keyof typeof SUGGESTED_FIXES;
 
 /** Why a node could not pay for its transactions. */
 export type GasProblem = "no-gas" | "gas-too-dear";
 
 /** A reason why the node is not taking orders, as shown to the provider. */
-export interface Problem {
-  readonly reason: Reason;
+export interface HealthProblem {
+  readonly reason: NotSellingReason;
   /** A description of the problem, phrased to be embedded in a sentence. */
   readonly words: string;
   readonly hint: string;
 }
 
 /** An issue that the provider should know about, but that does not stop the node from taking orders. */
-export type Warning = Omit<Problem, "reason">;
+export type HealthWarning = Omit<HealthProblem, "reason">;
 
 /**
  * The node's shared health state. Each component updates its own fields, and together they decide whether the node takes
@@ -60,10 +60,10 @@ export class Health {
   maySign = true;
   gasProblem: GasProblem | undefined;
   testProblem: "untested" | "test-failed" | undefined;
-  gpuWarnings: readonly Warning[] = [];
+  gpuWarnings: readonly HealthWarning[] = [];
   drain: Drain | undefined;
-  /** More specific advice that overrides the defaults in `FIXES`. */
-  readonly hints: Partial<Record<Reason, string>> = {};
+  /** More specific advice that overrides the defaults in `SUGGESTED_FIXES`. */
+  readonly hints: Partial<Record<NotSellingReason, string>> = {};
 
   constructor(clock: Pick<Clock, "now">) {
     this.clock = clock;
@@ -74,12 +74,12 @@ export class Health {
   }
 
   /** The most important reason why the node is not taking orders, or undefined if it is taking them. */
-  get problem(): Reason | undefined {
+  get problem(): NotSellingReason | undefined {
     return this.problems[0]?.reason;
   }
 
-  get problems(): readonly Problem[] {
-    const reasons: readonly (Reason | false | undefined)[] = [
+  get problems(): readonly HealthProblem[] {
+    const reasons: readonly (NotSellingReason | false | undefined)[] = [
       this.isStopping && "stopping",
       !this.maySign && "another-daemon",
       this.isRetired && "retired",
@@ -92,12 +92,14 @@ export class Health {
       !this.isRegistered && "not-registered",
     ];
     return reasons.flatMap((reason) =>
-      reason ? { reason, words: refusalWords({ reason }), hint: this.hints[reason] ?? FIXES[reason] } : [],
+      reason
+        ? { reason, words: refusalWords({ reason }), hint: this.hints[reason] ?? SUGGESTED_FIXES[reason] }
+        : [],
     );
   }
 
   /** Marks the disk as full for a while if `error` is `DISK_FULL`. */
   note(error: unknown): void {
-    if (isDekuperError(error, "DISK_FULL")) this.diskFullUntil = this.clock.now() + DISK_RETRY_MS;
+    if (isDekuperError(error, "DISK_FULL")) this.diskFullUntil = this.clock.now() + DISK_FULL_RETRY_DELAY_MS;
   }
 }

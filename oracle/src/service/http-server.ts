@@ -19,9 +19,9 @@ export async function startHttpServer(
   source: StatusSource,
 ): Promise<{ url: string; stop(): Promise<void> }> {
   const server = createServer((request, response) => {
-    const send = ({ code, type, body }: Answer) =>
+    const send = ({ code, type, body }: HttpResponse) =>
       response.writeHead(code, { "content-type": type }).end(body);
-    answer(request.url ?? "/", source).then(send, (error: unknown) =>
+    handleRequest(request.url ?? "/", source).then(send, (error: unknown) =>
       send({ code: 500, type: "text/plain", body: `${String(error)}\n` }),
     );
   });
@@ -39,13 +39,13 @@ export async function startHttpServer(
   };
 }
 
-interface Answer {
+interface HttpResponse {
   readonly code: number;
   readonly type: string;
   readonly body: string;
 }
 
-async function answer(target: string, source: StatusSource): Promise<Answer> {
+async function handleRequest(target: string, source: StatusSource): Promise<HttpResponse> {
   const text = (code: number, body: string) => ({ code, type: "text/plain", body: `${body}\n` });
   switch (target.split("?", 1)[0]) {
     case "/healthz":

@@ -13,7 +13,7 @@ export function errorFields(error: unknown): object {
 }
 
 /** Truncates untrusted text and replaces its control characters, so that it is safe to log or send to a client. */
-export function printable(text: string, most = 128): string {
+export function sanitizeText(text: string, most = 128): string {
   const cut = text.length <= most ? text : `${text.slice(0, most - 1)}…`;
   return cut.replace(/\p{C}+/gu, " ");
 }

@@ -7,28 +7,28 @@ import { DekuperError } from "@dekuper/protocol";
 import type { OracleConfig } from "../config/schema.ts";
 
 /** Path of the Go binary named `internet` that ships with this package. */
-export const PACKED_PROGRAM: string = fileURLToPath(
+export const BUNDLED_BINARY_PATH: string = fileURLToPath(
   new URL(`../../agent/${process.arch === "x64" ? "amd64" : process.arch}/internet`, import.meta.url),
 );
 
-const SOURCES = fileURLToPath(new URL("../../../agent", import.meta.url));
+const GO_SOURCE_DIR = fileURLToPath(new URL("../../../agent", import.meta.url));
 
 /**
  * Returns the path of the chunk store's binary. It must match the daemon's version, so the bundled binary is preferred. In
  * a source checkout, it is built with Go. Throws `PART_MISSING`.
  */
-export async function programOf({
+export async function findOrBuildStoreBinary({
   links,
   stateDir,
 }: Pick<OracleConfig, "links" | "stateDir">): Promise<string> {
-  const found = [PACKED_PROGRAM, links.program].find((path) => path !== undefined && existsSync(path));
+  const found = [BUNDLED_BINARY_PATH, links.program].find((path) => path !== undefined && existsSync(path));
   if (found !== undefined) return found;
   const built = join(stateDir, "internet");
   try {
-    await promisify(execFile)("go", ["build", "-o", built, "./cmd/internet"], { cwd: SOURCES });
+    await promisify(execFile)("go", ["build", "-o", built, "./cmd/internet"], { cwd: GO_SOURCE_DIR });
     return built;
   } catch (cause) {
-    throw new DekuperError("PART_MISSING", `The daemon's chunk store is missing: ${PACKED_PROGRAM}.`, {
+    throw new DekuperError("PART_MISSING", `The daemon's chunk store is missing: ${BUNDLED_BINARY_PATH}.`, {
       cause,
       hint: "Install @dekuper/node, which has it. A checkout needs Go to build it.",
     });

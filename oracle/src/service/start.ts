@@ -8,13 +8,13 @@ import type { OracleConfig } from "../config/schema.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
 /** Delay between attempts to reach the cluster or an RPC. */
-const WAIT_MS = 2_000;
+const RETRY_INTERVAL_MS = 2_000;
 
 /** Retries a call while the cluster or the RPC is unreachable. Rethrows any other error. */
-export async function untilReachable<Result>(
+export async function retryUntilReachable<Result>(
   reach: () => Promise<Result>,
   log: Pick<OracleLog, "warn">,
-  { signal, waitMs = WAIT_MS }: { readonly signal: AbortSignal; readonly waitMs?: number },
+  { signal, waitMs = RETRY_INTERVAL_MS }: { readonly signal: AbortSignal; readonly waitMs?: number },
 ): Promise<Result> {
   for (;;) {
     try {
@@ -46,7 +46,7 @@ export function statusUrlOf({ httpHost, httpPort }: Pick<OracleConfig, "httpHost
 }
 
 /** The keystore's password, from the setting or the file. */
-export function passwordOf({ password, passwordFile }: OracleConfig): Secret {
+export function readKeystorePassword({ password, passwordFile }: OracleConfig): Secret {
   if (password !== undefined) return password;
   const details = { key: "passwordFile" };
   if (passwordFile === undefined)

@@ -5,7 +5,7 @@ import { ChainReader } from "../chain/reader.ts";
 import { TransactionQueue } from "../chain/transactions.ts";
 import { NodeDirectory } from "../market/directory.ts";
 import { GasWatch } from "../market/gas-watch.ts";
-import { untilReachable } from "../service/start.ts";
+import { retryUntilReachable } from "../service/start.ts";
 import type { ChainServices, DaemonContext } from "./components.ts";
 
 /** Waits for an RPC server on the expected chain, then creates the services that read from and write to that chain. */
@@ -13,9 +13,9 @@ export async function connectChain(base: DaemonContext): Promise<ChainServices> 
   const { config, network, state, clock, log, life, onStep } = base;
   const { deployment } = network;
   const reader = new ChainReader({ rpcUrls: config.rpcUrls ?? network.rpcUrls, clock });
-  await untilReachable(() => checkNetwork(reader, deployment), log, life);
+  await retryUntilReachable(() => checkNetwork(reader, deployment), log, life);
   await reader.look();
-  const revision = await untilReachable(
+  const revision = await retryUntilReachable(
     () => reader.read((client) => readRevision(client, deployment)),
     log,
     life,

@@ -1,7 +1,7 @@
 import { DekuperError } from "@dekuper/protocol";
-import { followKubeconfig } from "../cluster/api/kubeconfig.ts";
+import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
-import { ownAddressesOf } from "../cluster/api/own-address.ts";
+import { announcedIpsOf } from "../cluster/api/own-address.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { GpuVerdict, GpuVerdicts } from "../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver } from "../cluster/kubernetes-driver.ts";
@@ -11,7 +11,7 @@ import { testGpus } from "../doctor/gpu-probe.ts";
 import { ClusterView } from "../lease/cluster-view.ts";
 import { FormerKeyWatch } from "../operations/former-key-watch.ts";
 import { SelfTest } from "../operations/self-test.ts";
-import { untilReachable } from "../service/start.ts";
+import { retryUntilReachable } from "../service/start.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
 /** Time limit for pulling the market's PyTorch image. After a timeout, the next test reuses the layers already pulled. */
@@ -28,10 +28,10 @@ export async function connectCluster(
   const isTested = given === undefined && (base.config.selfTest || !base.network.local);
   const gpuVerdicts = isTested ? new Map<string, GpuVerdict>() : undefined;
   const driver = given ?? kubernetesDriver(base, gpuVerdicts);
-  await untilReachable(() => driver.start(signal), log, { signal });
+  await retryUntilReachable(() => driver.start(signal), log, { signal });
   life.onStop(() => driver.stop());
   const { instanceId } = state;
-  const lock = await untilReachable(() => driver.acquireLeaderLock({ node, instanceId }, signal), log, {
+  const lock = await retryUntilReachable(() => driver.acquireLeaderLock({ node, instanceId }, signal), log, {
     signal,
   });
   life.onStop(() => lock.release());
@@ -45,7 +45,7 @@ export async function connectCluster(
 
 function watchFormerKeys(base: DaemonContext, { reader }: ChainServices): FormerKeyWatch {
   const { config, network, node, life } = base;
-  const api = new KubernetesApi(followKubeconfig(config.kubeconfig));
+  const api = new KubernetesApi(reloadingKubeconfig(config.kubeconfig));
   const find = () => findFormerKeys({ api, reader, deployment: network.deployment, node }, life.signal);
   const watch = new FormerKeyWatch();
   life.run(watch.run(find, base, life.signal));
@@ -93,7 +93,7 @@ function kubernetesDriver(
     privateHosts: config.internet.privateHosts,
     privateCa: config.internet.privateCa,
     proxy: config.internet.proxy,
-    ownAddresses: ownAddressesOf(config),
+    ownAddresses: announcedIpsOf(config),
     onTraffic: ({ sent, received }) => {
       metrics.traffic.inc({ direction: "sent" }, sent);
       metrics.traffic.inc({ direction: "received" }, received);

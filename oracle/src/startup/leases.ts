@@ -1,19 +1,19 @@
 import { join } from "node:path";
 import type { LeaseRef } from "@dekuper/protocol";
-import { type BucketLine, bucketLine } from "../bucket/bucket-line.ts";
+import { type BucketTransport, createBucketTransport } from "../bucket/bucket-line.ts";
 import { Buckets } from "../bucket/buckets.ts";
-import { HireWatch } from "../chain/hires.ts";
+import { NewLeaseWatcher } from "../chain/hires.ts";
 import { LeaseActions } from "../lease/actions.ts";
 import { ChainView } from "../lease/chain-view.ts";
-import { Extensions } from "../lease/extensions.ts";
+import { ExtensionSigner } from "../lease/extensions.ts";
 import { IdleWatch } from "../lease/idle-watch.ts";
 import { LogCapture } from "../lease/log-capture.ts";
 import { LeaseLoop } from "../lease/loop.ts";
-import { Material } from "../lease/material.ts";
-import { Reruns } from "../lease/reruns.ts";
-import { Runs } from "../lease/runs.ts";
-import { Snapshots } from "../lease/snapshots.ts";
-import { LeaseSteps } from "../lease/steps.ts";
+import { TaskDataStore } from "../lease/material.ts";
+import { RerunService } from "../lease/reruns.ts";
+import { RunService } from "../lease/runs.ts";
+import { SnapshotScheduler } from "../lease/snapshots.ts";
+import { LeaseReconciler } from "../lease/steps.ts";
 import { runCleanupLoop } from "../operations/upkeep.ts";
 import { AttemptTimes } from "../progress/attempt-times.ts";
 import { CopyProgress } from "../progress/copy-progress.ts";
@@ -32,8 +32,8 @@ export function runLeases(
   { accounts, waiting, downloads, capacity, disk, room, volumeService, ownAddresses }: MarketServices,
   nodeLinks: NodeMesh | undefined,
 ): {
-  readonly runs: Runs;
-  readonly reruns: Reruns;
+  readonly runs: RunService;
+  readonly reruns: RerunService;
   readonly buckets: Buckets;
   readonly progress: CopyProgress;
   readonly usage: UsageMeter;
@@ -59,12 +59,12 @@ export function runLeases(
   };
   const times = new AttemptTimes(journal, base.clock);
   const usage = new UsageMeter(shared);
-  let line: BucketLine | undefined;
+  let line: BucketTransport | undefined;
   const buckets = new Buckets({
     ...shared,
     dir: join(config.stateDir, "buckets"),
     line: async () => {
-      line ??= bucketLine(blobs, await ownAddresses());
+      line ??= createBucketTransport(blobs, await ownAddresses());
       return line;
     },
   });
@@ -76,12 +76,12 @@ export function runLeases(
     onFailure: (of, error) => log.warn({ ...of, error: errorFields(error) }, "log-capture-broke"),
   });
   life.onStop(() => logs.stop());
-  const snapshots = new Snapshots({
+  const snapshots = new SnapshotScheduler({
     ...shared,
     stepsOf: (record) => times.of(record).find(({ attempt }) => attempt === record.attempt)?.steps,
     intervalMs: config.snapshotInterval * 1000,
   });
-  const material = new Material(blobs);
+  const material = new TaskDataStore(blobs);
   const volumes = new LeaseVolumes({
     ...shared,
     volumes: state.volumes,
@@ -90,7 +90,7 @@ export function runLeases(
     intervalMs: 4 * config.snapshotInterval * 1000,
   });
   const actions = new LeaseActions({ ...shared, logs, material, downloads, snapshots, volumes });
-  const hires = new HireWatch(chain.reader, deployment, node);
+  const hires = new NewLeaseWatcher(chain.reader, deployment, node);
   const leases = new ChainView({ ...shared, hires });
   chain.gas.termsOf = (lease) => leases.termsOf(lease);
   const idle = new IdleWatch({
@@ -100,7 +100,7 @@ export function runLeases(
     ask: async (lease, member, until) => nodeLinks?.links.silenceAt(lease, member, until),
     onChange: () => loop.wake(),
   });
-  const steps = new LeaseSteps({
+  const steps = new LeaseReconciler({
     ...shared,
     chain: leases,
     actions,
@@ -130,9 +130,9 @@ export function runLeases(
     termsOf: (lease: LeaseRef) => leases.termsOf(lease),
     hurry: () => loop.hurry(),
   };
-  const runs = new Runs({
+  const runs = new RunService({
     ...asked,
-    extensions: new Extensions({ ...shared, accounts, capacity }),
+    extensions: new ExtensionSigner({ ...shared, accounts, capacity }),
     drainAt: () => base.health.drain?.by,
     moreOf: (record) => {
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];
@@ -150,5 +150,11 @@ export function runLeases(
     seen: (lease) => view.find(lease),
     linksOf: (lease) => nodeLinks?.links.statusOf(lease) ?? [],
   });
-  return { runs, buckets, progress, usage, reruns: new Reruns({ ...asked, runs, wake: () => loop.wake() }) };
+  return {
+    runs,
+    buckets,
+    progress,
+    usage,
+    reruns: new RerunService({ ...asked, runs, wake: () => loop.wake() }),
+  };
 }

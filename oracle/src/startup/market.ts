@@ -1,20 +1,20 @@
 import { formatBytes } from "@dekuper/protocol";
 import { systemClock } from "../chain/clock.ts";
-import { ownAddressesOf } from "../cluster/api/own-address.ts";
-import { isInNetwork } from "../cluster/private-hosts.ts";
+import { announcedIpsOf } from "../cluster/api/own-address.ts";
+import { isHostAllowlisted } from "../cluster/private-hosts.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { judgePrivateHosts } from "../doctor/private-hosts.ts";
 import { Downloads } from "../downloads/downloads.ts";
 import { Accounts } from "../market/accounts.ts";
 import { Capacity } from "../market/capacity.ts";
-import { Desk } from "../market/desk.ts";
+import { QuoteService } from "../market/desk.ts";
 import { HostCheck } from "../market/host-check.ts";
 import { ImageChecker } from "../market/images.ts";
-import { Slots } from "../market/slots.ts";
+import { QuoteNonceAllocator } from "../market/slots.ts";
 import { WaitingPods } from "../market/waiting-pods.ts";
-import { printable } from "../service/log.ts";
-import { diskLimitsOf, readDisk } from "../store/disk-limits.ts";
-import { DiskRoom } from "../store/disk-room.ts";
+import { sanitizeText } from "../service/log.ts";
+import { diskLimitsOf, measureDisk } from "../store/disk-limits.ts";
+import { DiskAllocator } from "../store/disk-room.ts";
 import { VolumeService } from "../volumes/volume-service.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { NodeMesh } from "./mesh.ts";
@@ -39,8 +39,8 @@ export function createMarketServices(
   const shared = { ...base, deployment, account, reader, driver, journal, seen: () => view.leases };
   const accounts = new Accounts(reader, deployment, clock);
   const capacity = new Capacity(shared);
-  const ownAddresses = async () => [...ownAddressesOf(config), ...(await driver.addresses(life.signal))];
-  const disk = diskLimitsOf(config, readDisk(config.stateDir));
+  const ownAddresses = async () => [...announcedIpsOf(config), ...(await driver.addresses(life.signal))];
+  const disk = diskLimitsOf(config, measureDisk(config.stateDir));
   if (disk.isShared)
     health.hints["disk-full"] =
       `The node keeps ${formatBytes(disk.reserveBytes)} free, so that the kubelet evicts no pod. Free some space on the disk of the state folder, or lower diskReserve.`;
@@ -52,7 +52,7 @@ export function createMarketServices(
     reserveBytes: disk.reserveBytes,
     now: clock.now,
   });
-  const room: DiskRoom = new DiskRoom({
+  const room: DiskAllocator = new DiskAllocator({
     blobs,
     journal,
     freeCaches: (bytes) => volumeService.free(bytes, Math.floor(clock.now() / 1000)),
@@ -71,7 +71,7 @@ export function createMarketServices(
     maxBytes: disk.downloadBytes,
     ownAddresses,
     openedHosts: async () => ({
-      hosts: (await privateHosts()).filter(({ host }) => isInNetwork(host, ["*"])),
+      hosts: (await privateHosts()).filter(({ host }) => isHostAllowlisted(host, ["*"])),
       ca: config.internet.privateCa,
     }),
     now: () => Math.floor(clock.now() / 1000),
@@ -87,7 +87,7 @@ export function createMarketServices(
     onFailure: ({ taskId, index }, reason, message) => {
       const hint =
         "The task's image may be at fault. If other tasks fail too, `dekuper node doctor` finds the cause.";
-      log.warn({ taskId, index, reason, message: printable(message, 500), hint }, "pod-not-started");
+      log.warn({ taskId, index, reason, message: sanitizeText(message, 500), hint }, "pod-not-started");
       metrics.podFailures.inc();
       selfTest?.doubt();
     },
@@ -98,7 +98,7 @@ export function createMarketServices(
     if (!ok) log.warn({ detail, hint }, "private-host-closed");
   };
   privateHosts().then(warnOfProblems, () => undefined); // an unreachable cluster is reported elsewhere
-  const desk = new Desk({
+  const desk = new QuoteService({
     hosts: new HostCheck({ clock: systemClock, sets: config.internet.sets, privateHosts }),
     volumes: volumeService,
     room,
@@ -107,7 +107,7 @@ export function createMarketServices(
     gas,
     capacity,
     images: new ImageChecker({ ...shared, settings: { ...config, isLocalNetwork: network.local } }),
-    slots: new Slots(shared),
+    slots: new QuoteNonceAllocator(shared),
     pods: waiting,
     settings: () => {
       const { rates, consumers, maxDuration, maxInputBytes, internet } = base.settings();

@@ -8,7 +8,7 @@ import { BandwidthMeter } from "../mesh/measures.ts";
 import { MeshService } from "../mesh/mesh.ts";
 import { MeshRelay } from "../mesh/relay.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
-import { PACKED_PROGRAM } from "../service/program.ts";
+import { BUNDLED_BINARY_PATH } from "../service/program.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
 /** The services that connect this provider's workers to those of other providers. */
@@ -32,7 +32,7 @@ export async function openMesh(
   { driver }: ClusterServices,
 ): Promise<NodeMesh | undefined> {
   const { config, network, node, state, clock, log, life, metrics } = base;
-  const { host, port, announce, program = PACKED_PROGRAM } = config.links;
+  const { host, port, announce, program = BUNDLED_BINARY_PATH } = config.links;
   if (!existsSync(program)) {
     log.info({ program }, "no-links");
     return undefined;

@@ -8,16 +8,16 @@ import {
 } from "@dekuper/protocol";
 import { formatUnits, type Hex } from "viem";
 import { WorkerSessions } from "../lease/sessions.ts";
-import { readPolicyOf } from "../market/accounts.ts";
-import { Presence } from "../market/presence.ts";
+import { createAccessPolicy } from "../market/accounts.ts";
+import { NodeAnnouncer } from "../market/presence.ts";
 import { TagResolver } from "../market/tags.ts";
-import type { CountPeer } from "../peer/options.ts";
-import { openPartDesk } from "../peer/part-desk.ts";
-import type { Answers } from "../peer/peer.ts";
+import type { IncrementPeerCounter } from "../peer/options.ts";
+import { startChunkServer } from "../peer/part-desk.ts";
+import type { RequestHandlers } from "../peer/peer.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { createPeerNode } from "../peer/peer-node.ts";
 import { isLoopback } from "../peer/reach/addresses.ts";
-import { Witness } from "../peer/witness.ts";
+import { PeerProber } from "../peer/witness.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { runLeases } from "./leases.ts";
 import { egressAllowlistOf, type MarketServices } from "./market.ts";
@@ -36,14 +36,14 @@ export async function startPeerService(
   const { deployment } = network;
   const { accounts, desk, volumeService } = market;
   const { leases: journal, blobs } = state;
-  const readPolicy = readPolicyOf(journal, accounts, market.room);
-  const count: CountPeer = (event, by = 1) => metrics.peer.inc({ event }, by);
+  const readPolicy = createAccessPolicy(journal, accounts, market.room);
+  const count: IncrementPeerCounter = (event, by = 1) => metrics.peer.inc({ event }, by);
   const { partsHost: host, partsPort: port } = config;
-  const parts = await openPartDesk({ host, port, store: blobs, policy: readPolicy, count });
+  const parts = await startChunkServer({ host, port, store: blobs, policy: readPolicy, count });
   const sessions = new WorkerSessions(driver, runs, parts);
   const tags = new TagResolver({ clock, imageHosts: config.imageHosts });
-  const witness: Witness = new Witness(() => peer);
-  const answers: Answers = {
+  const witness: PeerProber = new PeerProber(() => peer);
+  const answers: RequestHandlers = {
     offer: async (request) => {
       const alive = [...peer.presence().keys()].slice(0, MAX_ALIVE);
       const answer = await desk.offer(request);
@@ -158,7 +158,7 @@ export async function registerAndAnnounce(
   links: NodeMesh | undefined,
 ): Promise<void> {
   const { config, network, state, clock, log, life, metrics, health } = base;
-  const presence = new Presence({
+  const presence = new NodeAnnouncer({
     deployment: network.deployment,
     revision,
     account: state.account,

@@ -2,7 +2,7 @@ import { formatEther } from "viem";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import { leaseStatusOf, type NodeStatus } from "../operations/status.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
-import { FIXES } from "../service/health.ts";
+import { SUGGESTED_FIXES } from "../service/health.ts";
 import { startHttpServer } from "../service/http-server.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { MarketServices } from "./market.ts";
@@ -72,7 +72,7 @@ async function refreshMetrics(
 ): Promise<void> {
   const { metrics, state, health } = base;
   const reasons: readonly string[] = health.problems.map(({ reason }) => reason);
-  for (const reason of Object.keys(FIXES))
+  for (const reason of Object.keys(SUGGESTED_FIXES))
     metrics.notSelling.set({ reason }, Number(reasons.includes(reason)));
   for (const answer of ["offered", "refused"]) metrics.requests.inc({ answer }, 0);
   metrics.diskFree.set(await state.blobs.freeBytes());

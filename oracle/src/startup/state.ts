@@ -14,15 +14,15 @@ import { MeshKeys } from "../mesh/keys.ts";
 import { salesTables } from "../sales/tables.ts";
 import type { Lifetime } from "../service/lifetime.ts";
 import type { OracleLog } from "../service/log.ts";
-import { programOf } from "../service/program.ts";
-import { passwordOf } from "../service/start.ts";
+import { findOrBuildStoreBinary } from "../service/program.ts";
+import { readKeystorePassword } from "../service/start.ts";
 import { applyStagedBackup } from "../state/restore.ts";
 import { deploymentIdOf, openStateFolder, requireDeployment } from "../state/state-folder.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { createBlobStore } from "../store/blob-store.ts";
 import type { LogStore } from "../store/log-store.ts";
 import { createLogStore } from "../store/log-store.ts";
-import { pinReleasedParts } from "../store/released-parts.ts";
+import { migrateChunkRowsToPins } from "../store/released-parts.ts";
 import { VolumeStore, volumeTables } from "../volumes/volume-store.ts";
 
 /** Everything that the daemon keeps on disk, and the operator's key. */
@@ -52,7 +52,7 @@ export async function openState(
   const { stateDir } = config;
   const folder = openStateFolder(stateDir, () => applyStagedBackup(config));
   life.onStop(() => folder.release());
-  const key = await readKeystore(config.keystore, passwordOf(config));
+  const key = await readKeystore(config.keystore, readKeystorePassword(config));
   const secret = key.reveal() as Hex;
   const db = new Database(stateDir);
   life.onStop(() => db.close());
@@ -64,7 +64,7 @@ export async function openState(
   const dir = join(stateDir, "blobs");
   const blobs = await createBlobStore({
     dir,
-    program: await programOf(config),
+    program: await findOrBuildStoreBinary(config),
     onProblem: (words) => log.warn({ words }, "store-problem"),
   });
   life.onStop(() => blobs.close());
@@ -74,7 +74,7 @@ export async function openState(
   const logs = createLogStore({ dir: join(stateDir, "logs"), secret: secretFor("logs") });
   life.onStop(() => logs.close());
   const leases = new LeaseJournal(db, secretFor("journal"), now, onStep);
-  await pinReleasedParts({ blobs, dir, leases, journal: db, volumes });
+  await migrateChunkRowsToPins({ blobs, dir, leases, journal: db, volumes });
   return {
     instanceId: folder.instanceId,
     key,

@@ -7,8 +7,8 @@ import { pipeline } from "node:stream/promises";
 import { inParallel } from "@dekuper/protocol";
 import { pack } from "tar-stream";
 import { downloadTables } from "../downloads/file-cache.ts";
-import { diskError } from "../journal/database.ts";
-import { CACHE, SPARE } from "../store/pins.ts";
+import { translateDiskFullError } from "../journal/database.ts";
+import { CACHE_PIN_PREFIX, TEMPORARY_PIN_PREFIX } from "../store/pins.ts";
 import { volumeTables } from "../volumes/volume-store.ts";
 import { databasesIn } from "./databases.ts";
 import { BACKUPS_FOLDER, DRAFT_PREFIX, KEYSTORE_ENTRY, type NodeFiles, PASSWORD_ENTRY } from "./layout.ts";
@@ -37,7 +37,7 @@ export async function writeBackup(node: NodeFiles, to: Writable, signal: AbortSi
     if (node.passwordFile !== undefined) files.set(PASSWORD_ENTRY, node.passwordFile);
     return await writeTar(files.set(KEYSTORE_ENTRY, node.keystore), to, signal);
   } catch (error) {
-    throw diskError(error);
+    throw translateDiskFullError(error);
   } finally {
     process.off("exit", remove);
     remove();
@@ -76,7 +76,10 @@ function executeSql(path: string, sql: string, ...values: string[]): void {
 async function hardLinkPinnedChunks(store: string, to: string, linked: Set<string>): Promise<void> {
   for (const folder of ["pins", "parts"]) await mkdir(join(to, folder), { recursive: true });
   for (const pin of (await readdir(join(store, "pins")).catch(ignoreNotFound)) ?? []) {
-    if ([CACHE, SPARE].some((prefix) => pin.replaceAll("_", "/").startsWith(prefix))) continue;
+    if (
+      [CACHE_PIN_PREFIX, TEMPORARY_PIN_PREFIX].some((prefix) => pin.replaceAll("_", "/").startsWith(prefix))
+    )
+      continue;
     const records = await readFile(join(store, "pins", pin)).catch(ignoreNotFound);
     if (records === undefined) continue;
     await writeFile(join(to, "pins", pin), records);

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { downloadTables } from "../downloads/file-cache.ts";
 import { journal } from "../journal/schema.ts";
-import type { Tables } from "../journal/tables.ts";
+import type { DatabaseDefinition } from "../journal/tables.ts";
 import { salesTables } from "../sales/tables.ts";
 import { logTables } from "../store/log-store.ts";
 import { volumeTables } from "../volumes/volume-store.ts";
@@ -9,7 +9,7 @@ import { volumeTables } from "../volumes/volume-store.ts";
 /** Lists every database in a state folder, with the folder that contains it. */
 export function databasesIn(
   stateDir: string,
-): readonly { readonly folder: string; readonly tables: Tables }[] {
+): readonly { readonly folder: string; readonly tables: DatabaseDefinition }[] {
   return [
     { folder: stateDir, tables: journal },
     { folder: join(stateDir, "logs"), tables: logTables },

@@ -23,7 +23,7 @@ import { pipeline } from "node:stream/promises";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { extract } from "tar-stream";
 import type { Address } from "viem";
-import { diskError } from "../journal/database.ts";
+import { translateDiskFullError } from "../journal/database.ts";
 import { pendingMigrations } from "../journal/migrations.ts";
 import { nodeAddressOf } from "../service/start.ts";
 import { databasesIn } from "./databases.ts";
@@ -55,7 +55,7 @@ export async function stageBackup(
     renameSync(draft, join(work, WAITING));
     return node;
   } catch (error) {
-    const cause = diskError(error);
+    const cause = translateDiskFullError(error);
     if (isDekuperError(cause) || signal.aborted) throw cause;
     const why = (cause as Error).message.replace(/\.$/, "");
     throw new DekuperError("STATE_DAMAGED", `This is no whole backup of a node: ${why}.`, {

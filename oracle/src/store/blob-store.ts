@@ -8,15 +8,15 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { DekuperError, type Digest } from "@dekuper/protocol";
-import type { DataPlane, Parts } from "../cluster/driver.ts";
-import { diskError } from "../journal/database.ts";
+import type { ChunkDataPlane, ChunkStorage } from "../cluster/driver.ts";
+import { translateDiskFullError } from "../journal/database.ts";
 import {
   type Pin,
-  type Scope,
-  type StoredPart,
+  type PinFilter,
+  type StoreCallbacks,
+  type StoredChunk,
   StoreProcess,
-  type StoreRequests,
-  type StoreWork,
+  type StoreProcessApi,
 } from "./store-process.ts";
 
 export interface BlobStoreOptions {
@@ -29,18 +29,18 @@ export interface BlobStoreOptions {
 }
 
 /** The pins to use when transferring chunks to or from pods, and a progress callback. */
-export interface Traffic {
+export interface PodTransferOptions {
   /** Prefixes of the pins whose chunks the node already has, so that a pod need not send them. */
   readonly known?: readonly string[];
   /** The pin for newly received chunks, so that an interrupted snapshot need not send them again. */
   readonly arriving?: string;
   /** Prefix of the pins for complete trees. Each tree's root digest is appended to it. */
   readonly trees?: string;
-  readonly onMoved: (parts: readonly StoredPart[]) => void;
+  readonly onMoved: (parts: readonly StoredChunk[]) => void;
 }
 
 /** Maximum number of digests in one call to the store process. It limits how long the event loop is blocked. */
-const PAGE = 8_192;
+const DIGESTS_PER_CALL = 8_192;
 
 /** Starts the store. Throws `COMPONENT_FAILED` if its process cannot be started. */
 export async function createBlobStore(options: BlobStoreOptions): Promise<BlobStore> {
@@ -56,10 +56,10 @@ export class BlobStore {
   /** The secret from which the keys of all access tickets are derived. */
   readonly secret: Buffer = randomBytes(32);
   private readonly options: BlobStoreOptions;
-  private readonly transfers = new Map<number, Traffic["onMoved"]>();
+  private readonly transfers = new Map<number, PodTransferOptions["onMoved"]>();
   private lastTransfer = 0;
   private process: StoreProcess | undefined;
-  private served: (Pick<StoreRequests, "grant" | "counted"> & { host: string; port: number }) | undefined;
+  private served: (Pick<StoreCallbacks, "grant" | "counted"> & { host: string; port: number }) | undefined;
   private isClosed = false;
 
   constructor(options: BlobStoreOptions) {
@@ -78,7 +78,7 @@ export class BlobStore {
   }
 
   /** Reads a chunk, which must belong to a pin that matches `scope`. Throws `BLOB_NOT_FOUND`. */
-  async read(name: Digest, scope: Scope = {}): Promise<Uint8Array> {
+  async read(name: Digest, scope: PinFilter = {}): Promise<Uint8Array> {
     return readFile(await this.work.find({ ...scope, name })).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "ENOENT") throw error;
       throw new DekuperError("BLOB_NOT_FOUND", `This node does not have the part ${name} any more.`);
@@ -87,7 +87,7 @@ export class BlobStore {
 
   /** Returns the chunks among `names` that the store does not have. */
   lacks(names: readonly Digest[]): Promise<Digest[]> {
-    return inPages(names, (page) => this.work.lacks({ names: page }));
+    return callInBatches(names, (page) => this.work.lacks({ names: page }));
   }
 
   /** Stores a chunk and pins it. Throws `BLOB_CORRUPT` if `name` is not its digest, or `DISK_FULL`. */
@@ -99,7 +99,7 @@ export class BlobStore {
       await this.adopt(pin, name, file);
     } catch (error) {
       await rm(file, { force: true });
-      throw diskError(error);
+      throw translateDiskFullError(error);
     }
   }
 
@@ -113,7 +113,7 @@ export class BlobStore {
    * missing.
    */
   add(pin: string, names: readonly Digest[], from: readonly string[] = []): Promise<Digest[]> {
-    return inPages(names, (page) => this.work.add({ pin, names: page, from }));
+    return callInBatches(names, (page) => this.work.add({ pin, names: page, from }));
   }
 
   /** Pins the chunks that were encrypted with `salt`, taking them from the pins with a prefix in `from`. */
@@ -123,7 +123,7 @@ export class BlobStore {
 
   /** Removes chunks from a pin. */
   async remove(pin: string, names: readonly Digest[]): Promise<void> {
-    await inPages(names, (page) => this.work.remove({ pin, names: page }).then(() => []));
+    await callInBatches(names, (page) => this.work.remove({ pin, names: page }).then(() => []));
   }
 
   /** Removes pins, and resolves once the chunks that no other pin holds have been deleted. */
@@ -136,7 +136,7 @@ export class BlobStore {
   }
 
   /** Returns one page of a pin's chunks, in the order in which they were added. */
-  page(pin: string, offset: number, limit: number = PAGE): Promise<StoredPart[]> {
+  page(pin: string, offset: number, limit: number = DIGESTS_PER_CALL): Promise<StoredChunk[]> {
     return this.work.page({ pin, offset, limit });
   }
 
@@ -145,7 +145,7 @@ export class BlobStore {
     const sizes = new Map<Digest, number>();
     for (const prefix of prefixes)
       for (const pin of await this.pins(prefix))
-        for (let offset = 0; offset < pin.parts; offset += PAGE)
+        for (let offset = 0; offset < pin.parts; offset += DIGESTS_PER_CALL)
           for (const { name, size } of await this.page(pin.name, offset)) sizes.set(name, size);
     return sizes;
   }
@@ -179,17 +179,17 @@ export class BlobStore {
   }
 
   /** Copies an upload's chunks from another node's store. */
-  copy(...order: Parameters<StoreWork["copy"]>): Promise<void> {
+  copy(...order: Parameters<StoreProcessApi["copy"]>): Promise<void> {
     return this.work.copy(...order);
   }
 
   /** Uploads chunks as one object to a consumer's bucket. */
-  push(...order: Parameters<StoreWork["push"]>): Promise<void> {
+  push(...order: Parameters<StoreProcessApi["push"]>): Promise<void> {
     return this.work.push(...order);
   }
 
   /** Downloads a chunk from an object in a consumer's bucket, and stores it. */
-  pull(...order: Parameters<StoreWork["pull"]>): Promise<void> {
+  pull(...order: Parameters<StoreProcessApi["pull"]>): Promise<void> {
     return this.work.pull(...order);
   }
 
@@ -199,17 +199,17 @@ export class BlobStore {
   }
 
   /** Returns the interface through which a cluster driver transfers chunks to and from pods. */
-  forPods({ known = [], arriving = "", trees = "", onMoved }: Traffic): Parts {
+  forPods({ known = [], arriving = "", trees = "", onMoved }: PodTransferOptions): ChunkStorage {
     const reported = async <Result>(move: (transfer: number) => Promise<Result>): Promise<Result> => {
       const transfer = ++this.lastTransfer;
       this.transfers.set(transfer, onMoved);
       return move(transfer).finally(() => this.transfers.delete(transfer));
     };
-    const plane: DataPlane = {
+    const plane: ChunkDataPlane = {
       known: async () => [...(await this.partsOf([...known, arriving])).keys()],
       send: (pod, names, signal) =>
         reported(async (transfer) => {
-          await inPages(names, (page) =>
+          await callInBatches(names, (page) =>
             this.work.send({ transfer, pod, names: page }, signal).then(() => []),
           );
         }),
@@ -235,11 +235,11 @@ export class BlobStore {
     return this.options.minFreeBytes ?? 64 * 2 ** 20;
   }
 
-  private listenIn(work: StoreWork, { host, port }: { host: string; port: number }) {
+  private listenIn(work: StoreProcessApi, { host, port }: { host: string; port: number }) {
     return work.listen({ host, port, secret: this.secret.toString("base64") });
   }
 
-  private get work(): StoreWork {
+  private get work(): StoreProcessApi {
     if (this.process !== undefined) return this.process.work;
     const { program, dir, onProblem = () => undefined } = this.options;
     const process = new StoreProcess(program, dir, this.minFreeBytes, {
@@ -261,12 +261,12 @@ export class BlobStore {
 }
 
 /** Calls `ask` on batches of `names`, and joins the results. It makes one call even if `names` is empty. */
-async function inPages(
+async function callInBatches(
   names: readonly Digest[],
   ask: (page: readonly Digest[]) => Promise<Digest[]>,
 ): Promise<Digest[]> {
   const answers: Digest[][] = [];
-  for (let at = 0; at === 0 || at < names.length; at += PAGE)
-    answers.push(await ask(names.slice(at, at + PAGE)));
+  for (let at = 0; at === 0 || at < names.length; at += DIGESTS_PER_CALL)
+    answers.push(await ask(names.slice(at, at + DIGESTS_PER_CALL)));
   return answers.flat();
 }

@@ -3,24 +3,24 @@ import { DekuperError } from "@dekuper/protocol/thread";
 type ErrorCode = DekuperError["code"];
 
 /** Functions that a thread or a process offers to another one. Arguments and results are copied. */
-export type Work = {
+export type RemoteMethods = {
   // biome-ignore lint/suspicious/noExplicitAny: each piece of work has a request of its own
   readonly [Name in string]: (request: any, signal: AbortSignal) => Promise<unknown>;
 };
 
 /** A `Worker`, its `parentPort`, or the pipes of a process. */
-export interface CallPort {
-  on(event: "message", listener: (message: Message) => void): unknown;
-  postMessage(message: Message): void;
+export interface RemoteCallPort {
+  on(event: "message", listener: (message: RemoteCallMessage) => void): unknown;
+  postMessage(message: RemoteCallMessage): void;
 }
 
-type Message =
+type RemoteCallMessage =
   | { readonly kind: "ask"; readonly id: number; readonly name: string; readonly request: unknown }
   | { readonly kind: "stop"; readonly id: number }
   | { readonly kind: "answer"; readonly id: number; readonly answer: unknown }
   | { readonly kind: "failure"; readonly id: number; readonly code?: ErrorCode; readonly message: string };
 
-interface Asked {
+interface PendingCall {
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -29,10 +29,14 @@ interface Asked {
  * Sets up two-way remote calls over a message port. It serves the functions in `own`, and returns a proxy for the other
  * side's functions. A `DekuperError` keeps its code across the port. Once `gone` fires, all calls reject with its reason.
  */
-export function connectCalls<Other extends Work>(port: CallPort, own: Work, gone?: AbortSignal): Other {
-  const asked = new Map<number, Asked>();
+export function connectRemoteCalls<Other extends RemoteMethods>(
+  port: RemoteCallPort,
+  own: RemoteMethods,
+  gone?: AbortSignal,
+): Other {
+  const asked = new Map<number, PendingCall>();
   const doing = new Map<number, AbortController>();
-  const send = (message: Message) => port.postMessage(message);
+  const send = (message: RemoteCallMessage) => port.postMessage(message);
 
   const work = async (id: number, name: string, request: unknown): Promise<void> => {
     const stop = new AbortController();
@@ -51,7 +55,7 @@ export function connectCalls<Other extends Work>(port: CallPort, own: Work, gone
     if (kind === "ask") void work(id, message.name, message.request);
     else if (kind === "stop") doing.get(id)?.abort(new DekuperError("TIMED_OUT", "The work was given up."));
     else if (kind === "answer") asked.get(id)?.resolve(message.answer);
-    else asked.get(id)?.reject(errorOf(message));
+    else asked.get(id)?.reject(deserializeError(message));
   });
 
   gone?.addEventListener("abort", () => {
@@ -83,6 +87,6 @@ export function connectCalls<Other extends Work>(port: CallPort, own: Work, gone
   });
 }
 
-function errorOf({ code, message }: { readonly code?: ErrorCode; readonly message: string }): Error {
+function deserializeError({ code, message }: { readonly code?: ErrorCode; readonly message: string }): Error {
   return code === undefined ? new Error(message) : new DekuperError(code, message);
 }

@@ -28,11 +28,11 @@ export type DiskSettings = Pick<OracleConfig, "diskReserve" | "maxDownloadedByte
 };
 
 /** Stays above the kubelet's default eviction thresholds: 15% free for imagefs and 10% for nodefs (5% on k3s). */
-const SHARED_RESERVE = { share: 0.2 };
-const OWN_RESERVE = { bytes: 2 ** 30 };
+const SHARED_DISK_RESERVE = { share: 0.2 };
+const DEDICATED_DISK_RESERVE = { bytes: 2 ** 30 };
 
 export function diskLimitsOf(settings: DiskSettings, { sizeBytes, isShared }: Disk): DiskLimits {
-  const reserve = settings.diskReserve ?? (isShared ? SHARED_RESERVE : OWN_RESERVE);
+  const reserve = settings.diskReserve ?? (isShared ? SHARED_DISK_RESERVE : DEDICATED_DISK_RESERVE);
   return {
     sizeBytes,
     isShared,
@@ -48,7 +48,7 @@ const kubeletPaths = (): readonly string[] =>
   process.env.KUBERNETES_SERVICE_HOST ? ["/", "/etc/hosts"] : ["/var/lib/kubelet"];
 
 /** Measures the disk of a folder, which need not exist yet. */
-export function readDisk(stateDir: string, ofKubelet: readonly string[] = kubeletPaths()): Disk {
+export function measureDisk(stateDir: string, ofKubelet: readonly string[] = kubeletPaths()): Disk {
   let folder = resolve(stateDir);
   while (!existsSync(folder)) folder = dirname(folder);
   const { blocks, bavail, bsize } = statfsSync(folder);

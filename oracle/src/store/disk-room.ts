@@ -16,12 +16,22 @@ import {
 import type { Address } from "viem";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
-import { bundlesOf } from "../journal/snapshots.ts";
+import { retainedBundlesOf } from "../journal/snapshots.ts";
 import type { BlobStore } from "./blob-store.ts";
-import { CACHE, DOWNLOADS, givenTo, holderOf, isUpload, SPARE, savedAs, savedBy, uploadsOf } from "./pins.ts";
-import type { Grant, Pin } from "./store-process.ts";
+import {
+  CACHE_PIN_PREFIX,
+  DOWNLOAD_CACHE_PIN,
+  inputPinPrefix,
+  isUploadPin,
+  ownerOfPin,
+  savedPinPrefix,
+  savedPinPrefixOfKind,
+  TEMPORARY_PIN_PREFIX,
+  uploadPinOf,
+} from "./pins.ts";
+import type { Pin, UploadGrant } from "./store-process.ts";
 
-export interface DiskRoomDeps {
+export interface DiskAllocatorDeps {
   readonly blobs: Pick<BlobStore, "freeBytes" | "bytesOf" | "pins" | "drop">;
   readonly journal: Pick<LeaseJournal, "live" | "find" | "recordSuperseded">;
   /** Frees `bytes` by deleting caches and inputs retained from earlier runs. */
@@ -38,29 +48,29 @@ export interface DiskRoomDeps {
 }
 
 /** An upload must request a new grant after this many bytes. */
-const GRANT_BYTES = 256 * 2 ** 20;
+const MAX_UPLOAD_GRANT_BYTES = 256 * 2 ** 20;
 /** Extra upload quota for task manifests, indexes and chunk headers. */
-const BESIDE_BYTES = 64 * 2 ** 20;
+const METADATA_OVERHEAD_BYTES = 64 * 2 ** 20;
 /** How long a lease's measured disk usage is cached. */
-const FRESH_MS = 1_000;
+const DISK_USAGE_TTL_MS = 1_000;
 
 /** Returns a lease's worst-case disk need: its inputs, plus `copies` times the storage of all its workers. */
-export function diskNeedOf(envelope: Envelope, copies = 2): number {
+export function requiredDiskBytes(envelope: Envelope, copies = 2): number {
   return leaseInputBytes(envelope) + copies * envelope.workers * envelope.resources.storageMiB * 2 ** 20;
 }
 
-const isHired = ({ steps }: LeaseRecord): boolean => steps.has("hired");
-const maySave = (record: LeaseRecord): boolean =>
-  isHired(record) && ((record.result ?? record.left) === undefined || record.keepsUntil !== undefined);
+const isLeaseOrdered = ({ steps }: LeaseRecord): boolean => steps.has("hired");
+const canStillSaveFiles = (record: LeaseRecord): boolean =>
+  isLeaseOrdered(record) && ((record.result ?? record.left) === undefined || record.keepsUntil !== undefined);
 
 /** Reserves disk space for active leases, and reclaims it from caches and other expendable data. */
-export class DiskRoom {
-  private readonly deps: DiskRoomDeps;
+export class DiskAllocator {
+  private readonly deps: DiskAllocatorDeps;
   private readonly minFreeBytes: number;
   private readonly copies: number;
   private readonly used = new Map<string, { readonly at: number; readonly bytes: Promise<number> }>();
 
-  constructor(deps: DiskRoomDeps) {
+  constructor(deps: DiskAllocatorDeps) {
     this.deps = deps;
     this.minFreeBytes = deps.minFreeBytes ?? 2 ** 30;
     this.copies = deps.copies ?? 2;
@@ -69,13 +79,18 @@ export class DiskRoom {
   /** Returns a refusal if the disk cannot hold this order, or undefined if it can. */
   async refusalOf(envelope: Envelope): Promise<Refusal | undefined> {
     const { blobs, journal, overcommit } = this.deps;
-    const needs = diskNeedOf(envelope, this.copies) / overcommit();
+    const needs = requiredDiskBytes(envelope, this.copies) / overcommit();
     const [owed, free] = [await this.owed(), (await blobs.freeBytes()) - this.minFreeBytes];
     if (needs <= free - owed) return undefined;
     const unhired = (await blobs.pins("given/")).filter((pin) => !this.isOfHired(pin));
-    const room = free + (await blobs.bytesOf([SPARE, CACHE, ...unhired.map(({ name }) => name)], true));
+    const room =
+      free +
+      (await blobs.bytesOf(
+        [TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX, ...unhired.map(({ name }) => name)],
+        true,
+      ));
     if (needs <= room - owed) return undefined;
-    const held = await blobs.bytesOf(journal.live().filter(isHired).map(givenTo), true);
+    const held = await blobs.bytesOf(journal.live().filter(isLeaseOrdered).map(inputPinPrefix), true);
     if (needs <= room + held) return { reason: "disk-reserved" };
     const [wanted, has] = [needs, Math.max(0, room)].map((bytes) =>
       formatBytes(Math.floor(bytes * overcommit())),
@@ -95,7 +110,7 @@ export class DiskRoom {
       );
     const free = (await blobs.freeBytes()) - this.minFreeBytes - (await this.owed());
     if (storageIn(free) >= envelope.resources.storageMiB) return undefined;
-    const spare = storageIn(free + (await blobs.bytesOf([SPARE, CACHE], true)));
+    const spare = storageIn(free + (await blobs.bytesOf([TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX], true)));
     return spare < envelope.resources.storageMiB ? Math.max(0, spare) : undefined;
   }
 
@@ -104,27 +119,28 @@ export class DiskRoom {
     consumer: Address,
     sent: LeaseRef & { readonly rank?: number | undefined },
     size: number,
-  ): Promise<Grant> {
+  ): Promise<UploadGrant> {
     const { journal, blobs } = this.deps;
     const record = journal.find(sent);
     if (record === undefined || record.consumer !== consumer)
       throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(sent)} of this consumer's.`);
-    const pin = uploadsOf(
+    const pin = uploadPinOf(
       record,
       sent.rank !== undefined && sent.rank < record.envelope.workers ? sent.rank : undefined,
     );
     if (size === 0) return { pin, bytes: 0 };
-    const has = (await blobs.pins(givenTo(record)))
-      .filter(({ name }) => isUpload(name))
+    const has = (await blobs.pins(inputPinPrefix(record)))
+      .filter(({ name }) => isUploadPin(name))
       .reduce((sum, { bytes }) => sum + bytes, 0);
     // Each run on a kept (warm) machine uploads its own inputs, so the quota grows with the number of runs.
-    const most = (diskNeedOf(record.envelope) + BESIDE_BYTES) * ((record.round?.number ?? 1) + 1);
+    const most =
+      (requiredDiskBytes(record.envelope) + METADATA_OVERHEAD_BYTES) * ((record.round?.number ?? 1) + 1);
     if (has + size > most)
       throw new DekuperError("BLOB_QUOTA", `The node takes at most ${formatBytes(most)} for this order.`);
-    const spoken = isHired(record) ? 0 : await this.owed();
-    const room = await this.make(spoken + size, isHired(record) ? undefined : consumer);
+    const spoken = isLeaseOrdered(record) ? 0 : await this.owed();
+    const room = await this.make(spoken + size, isLeaseOrdered(record) ? undefined : consumer);
     if (room < spoken + size) throw new DekuperError("DISK_FULL", "The node's disk is nearly full.");
-    return { pin, bytes: Math.min(GRANT_BYTES, room - spoken, most - has) };
+    return { pin, bytes: Math.min(MAX_UPLOAD_GRANT_BYTES, room - spoken, most - has) };
   }
 
   /**
@@ -140,7 +156,11 @@ export class DiskRoom {
   /** Returns the space above the reserve that is free or could be freed by evicting caches. */
   async availableBytes(): Promise<number> {
     const { blobs } = this.deps;
-    return (await blobs.freeBytes()) - this.minFreeBytes + (await blobs.bytesOf([SPARE, CACHE], true));
+    return (
+      (await blobs.freeBytes()) -
+      this.minFreeBytes +
+      (await blobs.bytesOf([TEMPORARY_PIN_PREFIX, CACHE_PIN_PREFIX], true))
+    );
   }
 
   /**
@@ -160,9 +180,9 @@ export class DiskRoom {
     const { blobs, freeCaches } = this.deps;
     const steps: readonly ((lacking: number) => Promise<void>)[] = [
       async () => blobs.drop((await blobs.pins("given/")).filter((pin) => this.recordOf(pin) === undefined)),
-      async () => blobs.drop(await blobs.pins(`${SPARE}orphans`)),
+      async () => blobs.drop(await blobs.pins(`${TEMPORARY_PIN_PREFIX}orphans`)),
       freeCaches,
-      () => blobs.drop([DOWNLOADS]),
+      () => blobs.drop([DOWNLOAD_CACHE_PIN]),
       ...further,
     ];
     for (let at = 0; ; at++) {
@@ -175,28 +195,32 @@ export class DiskRoom {
   /** Returns the bytes that active leases have reserved but not yet used. */
   private async owed(): Promise<number> {
     const { journal, blobs, overcommit, now } = this.deps;
-    for (const [name, { at }] of this.used) if (now() - at > FRESH_MS) this.used.delete(name);
+    for (const [name, { at }] of this.used) if (now() - at > DISK_USAGE_TTL_MS) this.used.delete(name);
     let owed = 0;
-    for (const record of journal.live().filter(maySave)) {
-      const use = this.used.get(leaseName(record)) ?? { at: now(), bytes: blobs.bytesOf([savedBy(record)]) };
+    for (const record of journal.live().filter(canStillSaveFiles)) {
+      const use = this.used.get(leaseName(record)) ?? {
+        at: now(),
+        bytes: blobs.bytesOf([savedPinPrefix(record)]),
+      };
       this.used.set(leaseName(record), use);
       const { envelope } = record;
       owed += Math.max(
         0,
-        (diskNeedOf(envelope, this.copies) - leaseInputBytes(envelope)) / overcommit() - (await use.bytes),
+        (requiredDiskBytes(envelope, this.copies) - leaseInputBytes(envelope)) / overcommit() -
+          (await use.bytes),
       );
     }
     return owed;
   }
 
   private recordOf({ name }: Pin): LeaseRecord | undefined {
-    const { lease } = holderOf(name);
+    const { lease } = ownerOfPin(name);
     return lease && this.deps.journal.find(lease);
   }
 
   private isOfHired(pin: Pin): boolean {
     const record = this.recordOf(pin);
-    return record !== undefined && isHired(record);
+    return record !== undefined && isLeaseOrdered(record);
   }
 
   /** Finds the consumer with the most data uploaded for unquoted orders, and deletes that data unless it is `orderer`'s. */
@@ -204,11 +228,11 @@ export class DiskRoom {
     const { blobs } = this.deps;
     const unpaid = (await blobs.pins("given/")).filter((pin) => this.recordOf(pin)?.quote === undefined);
     const bytesOf = (pins: readonly Pin[]) => pins.reduce((sum, { bytes }) => sum + bytes, 0);
-    const [greediest] = [...Map.groupBy(unpaid, ({ name }) => holderOf(name).consumer)].sort(
+    const [greediest] = [...Map.groupBy(unpaid, ({ name }) => ownerOfPin(name).consumer)].sort(
       ([, one], [, other]) => bytesOf(other) - bytesOf(one),
     );
     if (greediest === undefined || greediest[0] === orderer) return;
-    for (const { lease } of greediest[1].map(({ name }) => holderOf(name)))
+    for (const { lease } of greediest[1].map(({ name }) => ownerOfPin(name)))
       if (lease) this.deps.onEvicted(lease);
     await blobs.drop(greediest[1]);
   }
@@ -218,11 +242,13 @@ export class DiskRoom {
     for (const record of journal.live()) {
       const { previousCheckpoint } = record;
       if (previousCheckpoint === undefined) continue;
-      const needed = bundlesOf(record, "checkpoint").flatMap((bundle) => bundle?.trees ?? []);
+      const needed = retainedBundlesOf(record, "checkpoint").flatMap((bundle) => bundle?.trees ?? []);
       const alone = previousCheckpoint.trees.filter(
         (tree) => !needed.some((one) => one?.root === tree?.root),
       );
-      await blobs.drop(alone.flatMap((tree) => (tree ? savedAs(record, "checkpoint") + tree.root : [])));
+      await blobs.drop(
+        alone.flatMap((tree) => (tree ? savedPinPrefixOfKind(record, "checkpoint") + tree.root : [])),
+      );
       journal.recordSuperseded(record, "previousCheckpoint");
     }
   }

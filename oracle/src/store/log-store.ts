@@ -1,8 +1,8 @@
 import { EventEmitter, once } from "node:events";
 import type { LeaseRef } from "@dekuper/protocol";
 import { Database } from "../journal/database.ts";
-import { open, seal } from "../journal/sealed.ts";
-import type { Tables } from "../journal/tables.ts";
+import { decrypt, encrypt } from "../journal/sealed.ts";
+import type { DatabaseDefinition } from "../journal/tables.ts";
 
 /** Identifies the log of one worker of a lease. */
 export interface LogId extends LeaseRef {
@@ -16,7 +16,7 @@ export interface LogSource {
 }
 
 /** How much of a long log is retained, in bytes. */
-export interface LogBounds {
+export interface LogRetentionLimits {
   /** Minimum number of bytes to retain from the start (`first`) and the end (`last`) of a log. */
   readonly first: number;
   readonly last: number;
@@ -25,11 +25,11 @@ export interface LogBounds {
 }
 
 const MIB = 2 ** 20;
-const BOUNDS: LogBounds = { first: 8 * MIB, last: 56 * MIB, record: 64 * 1024 };
+const DEFAULT_RETENTION_LIMITS: LogRetentionLimits = { first: 8 * MIB, last: 56 * MIB, record: 64 * 1024 };
 /** How long to keep logs, in seconds: longer than any run and the time for fetching its result. */
-const KEPT_SECONDS = 60 * 86_400;
+const LOG_RETENTION_SECONDS = 60 * 86_400;
 /** Number of records that one query reads. */
-const AT_ONCE = 16;
+const RECORDS_PER_READ = 16;
 
 /**
  * `bytes` is the total ever appended, and `at` is a record's offset in its log. For `pod` and `base`, see `LogSource`.
@@ -48,7 +48,12 @@ const schema = `
     PRIMARY KEY (log, at)
   ) STRICT;
 `;
-export const logTables: Tables = { file: "logs.sqlite", schema, version: 1, synchronous: "NORMAL" };
+export const logTables: DatabaseDefinition = {
+  file: "logs.sqlite",
+  schema,
+  version: 1,
+  synchronous: "NORMAL",
+};
 
 interface LogRow {
   readonly id: number;
@@ -59,7 +64,7 @@ interface LogRow {
   readonly base: number;
 }
 
-interface Piece {
+interface LogSegment {
   readonly at: number;
   readonly bytes: Uint8Array;
 }
@@ -71,9 +76,13 @@ interface Piece {
 export function createLogStore(options: {
   readonly dir: string;
   readonly secret: Uint8Array;
-  readonly bounds?: LogBounds;
+  readonly bounds?: LogRetentionLimits;
 }): LogStore {
-  return new LogStore(new Database(options.dir, logTables), options.secret, options.bounds ?? BOUNDS);
+  return new LogStore(
+    new Database(options.dir, logTables),
+    options.secret,
+    options.bounds ?? DEFAULT_RETENTION_LIMITS,
+  );
 }
 
 /**
@@ -83,11 +92,11 @@ export function createLogStore(options: {
 export class LogStore {
   private readonly db: Database;
   private readonly secret: Uint8Array;
-  private readonly bounds: LogBounds;
+  private readonly bounds: LogRetentionLimits;
   /** Emits a log's name when it has grown or ended. */
   private readonly news = new EventEmitter().setMaxListeners(0);
 
-  constructor(db: Database, secret: Uint8Array, bounds: LogBounds) {
+  constructor(db: Database, secret: Uint8Array, bounds: LogRetentionLimits) {
     this.db = db;
     this.secret = secret;
     this.bounds = bounds;
@@ -99,7 +108,7 @@ export class LogStore {
    * is beyond the end, the bytes in between are recorded as a gap.
    */
   async append(log: LogId, bytes: Uint8Array, at?: number): Promise<void> {
-    const name = nameOf(log);
+    const name = logKeyOf(log);
     const end = this.find(name)?.bytes ?? 0;
     const offset = Math.max(at ?? end, end);
     const fresh = bytes.subarray(at === undefined ? 0 : offset - at);
@@ -113,20 +122,20 @@ export class LogStore {
     this.db.run(
       `INSERT INTO logs (name, pod, base) VALUES (?, ?, ?)
        ON CONFLICT (name) DO UPDATE SET pod = excluded.pod, base = excluded.base`,
-      nameOf(log),
+      logKeyOf(log),
       pod,
       base,
     );
   }
 
   sourceOf(log: LogId): LogSource | undefined {
-    const { pod = null, base = 0 } = this.find(nameOf(log)) ?? {};
+    const { pod = null, base = 0 } = this.find(logKeyOf(log)) ?? {};
     return pod === null ? undefined : { pod, base };
   }
 
   /** Deletes a log, so that the next run in the same pods starts with an empty one. */
   remove(log: LogId): void {
-    this.db.run("DELETE FROM logs WHERE name = ?", nameOf(log));
+    this.db.run("DELETE FROM logs WHERE name = ?", logKeyOf(log));
     this.db.sync();
   }
 
@@ -134,11 +143,11 @@ export class LogStore {
   async end(log: LogId): Promise<void> {
     this.db.run(
       "INSERT INTO logs (name, ended_at) VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET ended_at = excluded.ended_at",
-      nameOf(log),
-      seconds(),
+      logKeyOf(log),
+      nowInSeconds(),
     );
     this.db.sync();
-    this.news.emit(nameOf(log));
+    this.news.emit(logKeyOf(log));
   }
 
   /**
@@ -146,7 +155,7 @@ export class LogStore {
    * such log.
    */
   async size(log: LogId): Promise<{ bytes: number; ended: boolean; writtenAt?: number } | undefined> {
-    const row = this.find(nameOf(log));
+    const row = this.find(logKeyOf(log));
     if (row === undefined) return undefined;
     const { bytes, written_at: writtenAt, ended_at: endedAt } = row;
     return { bytes, ended: endedAt !== null, ...(writtenAt === null ? {} : { writtenAt }) };
@@ -160,8 +169,8 @@ export class LogStore {
     log: LogId,
     options: { offset: number; follow: boolean; signal: AbortSignal },
   ): Promise<{ offset: number; bytes: AsyncIterable<Uint8Array> }> {
-    const offset = this.piecesFrom(nameOf(log), options.offset, 1)[0]?.at ?? options.offset;
-    return { offset, bytes: this.bytesFrom(nameOf(log), { ...options, offset }) };
+    const offset = this.piecesFrom(logKeyOf(log), options.offset, 1)[0]?.at ?? options.offset;
+    return { offset, bytes: this.bytesFrom(logKeyOf(log), { ...options, offset }) };
   }
 
   /**
@@ -170,7 +179,7 @@ export class LogStore {
    */
   async *whole(log: LogId): AsyncGenerator<Uint8Array, void, undefined> {
     for (let next = 0; ; ) {
-      const pieces = this.piecesFrom(nameOf(log), next);
+      const pieces = this.piecesFrom(logKeyOf(log), next);
       if (pieces.length === 0) return;
       for (const { at, bytes } of pieces) {
         if (at > next) yield Buffer.from(`\n[${at - next} bytes of the log are left out here]\n`);
@@ -187,7 +196,7 @@ export class LogStore {
   async sweep(now: number): Promise<number> {
     const deleted = this.db.run(
       "DELETE FROM logs WHERE max(coalesce(written_at, 0), coalesce(ended_at, 0)) BETWEEN 1 AND ?",
-      now - KEPT_SECONDS,
+      now - LOG_RETENTION_SECONDS,
     );
     this.db.shrink();
     return deleted;
@@ -228,19 +237,19 @@ export class LogStore {
        ON CONFLICT (name) DO UPDATE SET bytes = excluded.bytes, written_at = excluded.written_at`,
       name,
       end,
-      seconds(),
+      nowInSeconds(),
     );
     const id = this.find(name)?.id ?? 0;
     for (let from = 0; from < bytes.length; from += record) {
       const [at, piece] = [offset + from, bytes.subarray(from, from + record)];
-      const sealed = seal(this.secret, piece, `${name} ${at}`);
+      const sealed = encrypt(this.secret, piece, `${name} ${at}`);
       this.db.run("INSERT INTO records VALUES (?, ?, ?, ?)", id, at, piece.length, sealed);
     }
     this.db.run("DELETE FROM records WHERE log = ? AND at >= ? AND at <= ?", id, first, end - last - record);
   }
 
   /** Reads and decrypts the next retained records, starting at `offset`. */
-  private piecesFrom(name: string, offset: number, most = AT_ONCE): Piece[] {
+  private piecesFrom(name: string, offset: number, most = RECORDS_PER_READ): LogSegment[] {
     const rows = this.db.all(
       `SELECT at, sealed FROM records WHERE log = (SELECT id FROM logs WHERE name = ?)
        AND at > ? AND at + length > ? ORDER BY at LIMIT ?`,
@@ -251,10 +260,10 @@ export class LogStore {
     ) as unknown as { at: number; sealed: Uint8Array }[];
     return rows.map(({ at, sealed }) => {
       const skipped = Math.max(0, offset - at);
-      return { at: at + skipped, bytes: open(this.secret, sealed, `${name} ${at}`).subarray(skipped) };
+      return { at: at + skipped, bytes: decrypt(this.secret, sealed, `${name} ${at}`).subarray(skipped) };
     });
   }
 }
 
-const nameOf = ({ taskId, index, rank }: LogId) => `${taskId} ${index} ${rank}`;
-const seconds = () => Math.floor(Date.now() / 1000);
+const logKeyOf = ({ taskId, index, rank }: LogId) => `${taskId} ${index} ${rank}`;
+const nowInSeconds = () => Math.floor(Date.now() / 1000);

@@ -9,59 +9,63 @@ import type { Digest, LeaseRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 
 /** A lease and its consumer. */
-export type Owned = LeaseRef & { readonly consumer: Address };
+export type ConsumerLease = LeaseRef & { readonly consumer: Address };
 
-const leaseOf = ({ consumer, taskId, index }: Owned): string => `${consumer}/${taskId}-${index}/`;
+const leasePathOf = ({ consumer, taskId, index }: ConsumerLease): string => `${consumer}/${taskId}-${index}/`;
 
 /** Returns the prefix of all pins that a consumer may read. */
-export const readableBy = (consumer: Address): string => `saved/${consumer}/`;
+export const readablePinPrefix = (consumer: Address): string => `saved/${consumer}/`;
 /** Returns the prefix of the pins that hold a lease's outputs and task manifests. */
-export const savedBy = (lease: Owned): string => `saved/${leaseOf(lease)}`;
+export const savedPinPrefix = (lease: ConsumerLease): string => `saved/${leasePathOf(lease)}`;
 /** Returns the prefix of a lease's saved pins of one kind. Each bundle or tree has a pin that ends with its digest. */
-export const savedAs = (lease: Owned, kind: "spec" | "checkpoint" | "output"): string =>
-  `${savedBy(lease)}${kind}/`;
+export const savedPinPrefixOfKind = (lease: ConsumerLease, kind: "spec" | "checkpoint" | "output"): string =>
+  `${savedPinPrefix(lease)}${kind}/`;
 /** Returns the prefix of the pins that hold the logs and the result bundle of a lease's nth run. */
-export const deliveryOf = (lease: Owned, round = 1): string => `${savedBy(lease)}delivery/${round}/`;
+export const resultPinPrefix = (lease: ConsumerLease, round = 1): string =>
+  `${savedPinPrefix(lease)}delivery/${round}/`;
 
 /** Returns the prefix of the pins that hold a lease's input data. */
-export const givenTo = (lease: Owned): string => `given/${leaseOf(lease)}`;
+export const inputPinPrefix = (lease: ConsumerLease): string => `given/${leasePathOf(lease)}`;
 /** Returns the pin for a consumer's uploads to one worker, or to all workers if `rank` is omitted. */
-export const uploadsOf = (lease: Owned, rank?: number): string => `${givenTo(lease)}${rank ?? "all"}`;
+export const uploadPinOf = (lease: ConsumerLease, rank?: number): string =>
+  `${inputPinPrefix(lease)}${rank ?? "all"}`;
 /** Returns the pin for the remote inputs that the node has downloaded for a lease. */
-export const fetchedFor = (lease: Owned): string => `${givenTo(lease)}fetched`;
+export const downloadPinOf = (lease: ConsumerLease): string => `${inputPinPrefix(lease)}fetched`;
 
 /** Returns the pin for the uploads of a lease that are retained for the project's next run. */
-export const keptInputsOf = (lease: Owned): string => `${givenTo(lease)}kept`;
+export const retainedInputsPinOf = (lease: ConsumerLease): string => `${inputPinPrefix(lease)}kept`;
 
 /**
  * Returns the pin that holds a volume's initial content until its first snapshot. The lease's upload pins hold these
  * chunks too.
  */
-export const startOfVolume = (lease: Owned, id: Hex): string => `${givenTo(lease)}volume-${id}`;
+export const initialVolumePinOf = (lease: ConsumerLease, id: Hex): string =>
+  `${inputPinPrefix(lease)}volume-${id}`;
 /** Returns the prefix of the pins for volume copies that are still being received from the pod. */
-export const copiesOfVolume = (lease: Owned, id: Hex): string => `${givenTo(lease)}copy-${id.slice(2, 18)}/`;
+export const volumeCopyPinPrefix = (lease: ConsumerLease, id: Hex): string =>
+  `${inputPinPrefix(lease)}copy-${id.slice(2, 18)}/`;
 
 /** Tells whether an input pin holds uploads, which are copied into the pods as they arrive. */
-export const isUpload = (pin: string): boolean => /\/(all|\d+)$/.test(pin);
+export const isUploadPin = (pin: string): boolean => /\/(all|\d+)$/.test(pin);
 
 /** Returns the rank of the only worker that needs an input pin's chunks, or undefined if all workers do. */
-export function rankOf(pin: string): number | undefined {
+export function workerRankOfPin(pin: string): number | undefined {
   const [, rank] = /\/(\d+)$/.exec(pin) ?? [];
   return rank === undefined ? undefined : Number(rank);
 }
 
 /** Prefix of the pins for cached data, which is evicted when disk space runs low. */
-export const CACHE = "cache/";
-export const DOWNLOADS = `${CACHE}downloads`;
+export const CACHE_PIN_PREFIX = "cache/";
+export const DOWNLOAD_CACHE_PIN = `${CACHE_PIN_PREFIX}downloads`;
 /** Prefix of the pins for short-lived data: unfinished downloads, and chunks that had no pin at startup. */
-export const SPARE = "spare/";
+export const TEMPORARY_PIN_PREFIX = "spare/";
 
 /** Returns the prefix of the pins that hold a volume's content. */
-export const treesOfVolume = (volume: { consumer: Address; id: Hex; isNamed: boolean }): string =>
-  `${volume.isNamed ? readableBy(volume.consumer) : `${CACHE}${volume.consumer}/`}volume-${volume.id}/`;
+export const volumePinPrefix = (volume: { consumer: Address; id: Hex; isNamed: boolean }): string =>
+  `${volume.isNamed ? readablePinPrefix(volume.consumer) : `${CACHE_PIN_PREFIX}${volume.consumer}/`}volume-${volume.id}/`;
 
 /** Parses a pin's name to find the consumer and the lease or volume that it belongs to, if any. */
-export function holderOf(pin: string): {
+export function ownerOfPin(pin: string): {
   readonly consumer?: Address;
   readonly lease?: LeaseRef;
   readonly volume?: Hex;
@@ -73,4 +77,4 @@ export function holderOf(pin: string): {
 }
 
 /** Returns the digest of the tree or bundle that a pin holds, which is the last segment of its name. */
-export const heldBy = (pin: string): Digest => pin.slice(pin.lastIndexOf("/") + 1) as Digest;
+export const digestOfPin = (pin: string): Digest => pin.slice(pin.lastIndexOf("/") + 1) as Digest;

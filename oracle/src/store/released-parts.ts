@@ -6,9 +6,15 @@ import type { Database } from "../journal/database.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { Row } from "../journal/tables.ts";
 import type { BlobStore } from "./blob-store.ts";
-import { deliveryOf, fetchedFor, savedAs, treesOfVolume, uploadsOf } from "./pins.ts";
+import {
+  downloadPinOf,
+  resultPinPrefix,
+  savedPinPrefixOfKind,
+  uploadPinOf,
+  volumePinPrefix,
+} from "./pins.ts";
 
-interface Released {
+interface ChunkMigrationDeps {
   readonly blobs: BlobStore;
   /** The store's folder. */
   readonly dir: string;
@@ -21,7 +27,13 @@ interface Released {
  * Migrates from Dekuper 0.2.0 and older, which stored a database row for each chunk of a lease or volume. It converts the
  * rows into pins and only then deletes them, so it is safe to run again.
  */
-export async function pinReleasedParts({ blobs, dir, leases, journal, volumes }: Released): Promise<void> {
+export async function migrateChunkRowsToPins({
+  blobs,
+  dir,
+  leases,
+  journal,
+  volumes,
+}: ChunkMigrationDeps): Promise<void> {
   const pin = async (name: string, { digests }: Row): Promise<void> => {
     await blobs.add(name, JSON.parse(String(digests)) as Digest[]);
   };
@@ -37,10 +49,12 @@ export async function pinReleasedParts({ blobs, dir, leases, journal, volumes }:
     ];
     if (record === undefined) continue;
     if (kind === "input")
-      await pin(record.fetched?.includes(tree) ? fetchedFor(record) : uploadsOf(record), row);
+      await pin(record.fetched?.includes(tree) ? downloadPinOf(record) : uploadPinOf(record), row);
     else
       await pin(
-        (kind === "delivery" ? deliveryOf(record, record.round?.number) : savedAs(record, kind)) + tree,
+        (kind === "delivery"
+          ? resultPinPrefix(record, record.round?.number)
+          : savedPinPrefixOfKind(record, kind)) + tree,
         row,
       );
   }
@@ -50,7 +64,7 @@ export async function pinReleasedParts({ blobs, dir, leases, journal, volumes }:
   );
   for (const row of ofVolumes) {
     const volume = { consumer: row.consumer as Address, id: row.id as Hex, isNamed: row.is_named === 1 };
-    await pin(treesOfVolume(volume) + (row.root ?? "inputs"), row);
+    await pin(volumePinPrefix(volume) + (row.root ?? "inputs"), row);
   }
   if (ofLeases.length + ofVolumes.length > 0) {
     await blobs.sync("");

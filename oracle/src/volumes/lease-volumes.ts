@@ -14,24 +14,30 @@ import {
 } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
-import type { ClusterDriver, KeyedTree, Snapshot, SnapshotWish, VolumeOrder } from "../cluster/driver.ts";
+import type {
+  ClusterDriver,
+  InputTreeWithKey,
+  Snapshot,
+  SnapshotRequest,
+  WorkerVolume,
+} from "../cluster/driver.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { CopyProgress } from "../progress/copy-progress.ts";
-import { SilenceLimit } from "../progress/silence.ts";
+import { StallTimeout } from "../progress/silence.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import {
-  copiesOfVolume,
-  heldBy,
-  keptInputsOf,
-  startOfVolume,
-  treesOfVolume,
-  uploadsOf,
+  digestOfPin,
+  initialVolumePinOf,
+  retainedInputsPinOf,
+  uploadPinOf,
+  volumeCopyPinPrefix,
+  volumePinPrefix,
 } from "../store/pins.ts";
-import { originOf } from "./origin.ts";
-import type { Line } from "./save-store.ts";
-import type { Saving, VolumeStore } from "./volume-store.ts";
+import { volumeOriginOf } from "./origin.ts";
+import type { VolumeHistoryEntry } from "./save-store.ts";
+import type { CacheUpdate, VolumeStore } from "./volume-store.ts";
 import type { VolumeTrees } from "./volume-trees.ts";
 
 export interface LeaseVolumesDeps {
@@ -49,11 +55,11 @@ export interface LeaseVolumesDeps {
 }
 
 /** After copying the volumes, the node waits at least this many times as long as the copy took. */
-const PAUSE_FACTOR = 10;
-const SILENT_MS = 2 * 60_000;
+const COPY_COOLDOWN_FACTOR = 10;
+const COPY_STALL_TIMEOUT_MS = 2 * 60_000;
 
-const isNamed = ({ folder }: Pick<VolumeKey, "folder">): boolean => /^volume\/\d$/.test(folder);
-const isCache = ({ folder }: VolumeKey): boolean => CACHES.some((name) => folder === `cache/${name}`);
+const isNamedVolume = ({ folder }: Pick<VolumeKey, "folder">): boolean => /^volume\/\d$/.test(folder);
+const isCacheVolume = ({ folder }: VolumeKey): boolean => CACHES.some((name) => folder === `cache/${name}`);
 
 /** Populates the volumes in a lease's pods, and copies the first worker's volumes back to the node. */
 export class LeaseVolumes {
@@ -65,13 +71,13 @@ export class LeaseVolumes {
   }
 
   /** Caches an ordered lease's inputs for the next run. Returns their file tree if they are encrypted with a key of their own. */
-  async keepInputs(lease: LeaseRecord): Promise<KeyedTree | undefined> {
+  async keepInputs(lease: LeaseRecord): Promise<InputTreeWithKey | undefined> {
     const { inputs: root, volumes = [] } = lease.key ?? {};
     const key = volumes.find(({ folder }) => folder === "inputs");
     if (key === undefined || root === undefined) return undefined;
     const { blobs, clock } = this.deps;
-    const trees = treesOfVolume({ consumer: lease.consumer, id: key.id, isNamed: false });
-    await blobs.add(`${trees}day-${Math.floor(clock.now() / 86_400_000)}`, [], [keptInputsOf(lease)]);
+    const trees = volumePinPrefix({ consumer: lease.consumer, id: key.id, isNamed: false });
+    await blobs.add(`${trees}day-${Math.floor(clock.now() / 86_400_000)}`, [], [retainedInputsPinOf(lease)]);
     this.keep(lease, key, { bytes: await blobs.bytesOf([trees]) });
     return { root, to: "", seed: key.seed, salt: key.id };
   }
@@ -80,23 +86,24 @@ export class LeaseVolumes {
    * Returns the volumes and caches to mount for an attempt, skipping caches that do not fit. `features` lists what the pod
    * agents support.
    */
-  async open(lease: LeaseRecord, features: readonly string[] = []): Promise<readonly VolumeOrder[]> {
+  async open(lease: LeaseRecord, features: readonly string[] = []): Promise<readonly WorkerVolume[]> {
     const { volumes, journal, blobs } = this.deps;
     const { consumer, envelope, key } = lease;
-    const orders: VolumeOrder[] = [];
+    const orders: WorkerVolume[] = [];
     let room = cacheBytesOf(envelope.resources);
     for (const volume of (features.includes("volumes") && key?.volumes) || []) {
       const { id, seed, folder } = volume;
-      if (!isCache(volume) && !(isNamed(volume) && envelope.mounts?.[Number(folder.at(-1))])) continue;
-      const line = isNamed(volume) ? this.lineOf(lease, volume, features.includes("saves")) : undefined;
+      if (!isCacheVolume(volume) && !(isNamedVolume(volume) && envelope.mounts?.[Number(folder.at(-1))]))
+        continue;
+      const line = isNamedVolume(volume) ? this.lineOf(lease, volume, features.includes("saves")) : undefined;
       const { root, bytes = 0 } = line ?? volumes.find(consumer, id) ?? {};
-      if (isCache(volume) && bytes > room) continue;
-      if (isCache(volume)) room -= bytes;
+      if (isCacheVolume(volume) && bytes > room) continue;
+      if (isCacheVolume(volume)) room -= bytes;
       if (line || journal.find(lease)?.volumes?.[id] === undefined)
         journal.recordVolume(lease, id, root ?? null);
       volumes.keepUntil(consumer, id, this.until() + envelope.duration);
-      const trees = treesOfVolume({ consumer, id, isNamed: isNamed(volume) });
-      if (root && !line?.number) await blobs.add(startOfVolume(lease, id), [], [trees + root]);
+      const trees = volumePinPrefix({ consumer, id, isNamed: isNamedVolume(volume) });
+      if (root && !line?.number) await blobs.add(initialVolumePinOf(lease, id), [], [trees + root]);
       const by = line?.number ? stampOf(line) : line?.by;
       const from = root === volume.from?.root ? volume.from : root && { root, seed, salt: id, by };
       orders.push({ folder, seed, salt: id, line: line && `${line.replica}.${line.line}`, from });
@@ -113,12 +120,12 @@ export class LeaseVolumes {
     if (!this.turns.has(leaseName(lease))) this.turns.set(leaseName(lease), { dueAt });
     if (began < dueAt) return;
     const stop = new AbortController();
-    const limit = new SilenceLimit(AbortSignal.any([signal, stop.signal]), SILENT_MS);
+    const limit = new StallTimeout(AbortSignal.any([signal, stop.signal]), COPY_STALL_TIMEOUT_MS);
     const done = this.copy(lease, rank, limit, false)
       .catch((error: unknown) => void (limit.signal.aborted || this.warn(lease, error)))
       .finally(() => {
         limit.end();
-        const pause = Math.max(intervalMs, PAUSE_FACTOR * (clock.now() - began));
+        const pause = Math.max(intervalMs, COPY_COOLDOWN_FACTOR * (clock.now() - began));
         this.turns.set(leaseName(lease), { dueAt: clock.now() + pause });
       });
     this.turns.set(leaseName(lease), { dueAt: Number.POSITIVE_INFINITY, stop, done });
@@ -128,7 +135,7 @@ export class LeaseVolumes {
    * Copies the volumes a final time, after the commands have exited. Throws the cluster driver's errors for named volumes,
    * but not for caches.
    */
-  async save(lease: LeaseRecord, rank: number | undefined, limit: SilenceLimit): Promise<void> {
+  async save(lease: LeaseRecord, rank: number | undefined, limit: StallTimeout): Promise<void> {
     await this.turns.get(leaseName(lease))?.done;
     if (rank !== undefined) await this.copy(lease, rank, limit, true);
     await this.stop(lease);
@@ -150,7 +157,7 @@ export class LeaseVolumes {
    * Finds or creates the current run's entry in a volume's history. `canRefill` is true if a warm pod can replace the
    * volume's contents.
    */
-  private lineOf(lease: LeaseRecord, volume: VolumeKey, canRefill: boolean): Line {
+  private lineOf(lease: LeaseRecord, volume: VolumeKey, canRefill: boolean): VolumeHistoryEntry {
     const { volumes, journal } = this.deps;
     const { consumer, taskId, index } = lease;
     const { id, label } = volume;
@@ -159,7 +166,7 @@ export class LeaseVolumes {
     const own = lines.find((line) => line.taskId === taskId && line.index === index && line.round === round);
     if (own !== undefined) return own;
     const inPods = journal.find(lease)?.volumes?.[id];
-    const origin = originOf(volume, lines, { last: volumes.find(consumer, id), inPods, canRefill });
+    const origin = volumeOriginOf(volume, lines, { last: volumes.find(consumer, id), inPods, canRefill });
     volumes.saves.begin(
       { consumer, id, label, keptUntil: this.until() },
       { taskId, index, round, ...origin },
@@ -167,7 +174,7 @@ export class LeaseVolumes {
     return this.lineOf(lease, volume, canRefill);
   }
 
-  private async copy(lease: LeaseRecord, rank: number, limit: SilenceLimit, isLast: boolean): Promise<void> {
+  private async copy(lease: LeaseRecord, rank: number, limit: StallTimeout, isLast: boolean): Promise<void> {
     const { volumes, trees, journal, blobs, clock } = this.deps;
     const { consumer, envelope, key } = lease;
     let room = cacheBytesOf(envelope.resources);
@@ -175,27 +182,27 @@ export class LeaseVolumes {
       const { id, folder } = volume;
       const before = journal.find(lease)?.volumes?.[id];
       if (before === undefined) continue;
-      const line = isNamed(volume) ? this.lineOf(lease, volume, false) : undefined;
+      const line = isNamedVolume(volume) ? this.lineOf(lease, volume, false) : undefined;
       const next = line && { ...line, number: line.number + 1 };
       const wish = next
         ? { folder, maxBytes: Number.MAX_SAFE_INTEGER, stamp: stampOf(next) }
         : { folder, maxBytes: Math.max(0, room) };
       const taken = await this.take(lease, volume, rank, wish, limit).catch((error: unknown) => {
-        if (isNamed(volume) || limit.signal.aborted) throw error;
+        if (isNamedVolume(volume) || limit.signal.aborted) throw error;
         this.warn(lease, error);
         return "failed" as const;
       });
       if (taken === "failed") continue;
       const { root, size: bytes = 0 } = taken ?? {};
-      if (isCache(volume)) room -= bytes;
+      if (isCacheVolume(volume)) room -= bytes;
       // Only the final copy of a cache is recorded. Earlier copies just reduce what it has to transfer.
-      if (isCache(volume) && !isLast) continue;
-      const copies = copiesOfVolume(lease, id);
+      if (isCacheVolume(volume) && !isLast) continue;
+      const copies = volumeCopyPinPrefix(lease, id);
       // An unchanged copy is not recorded as a save, unless it is a merge, which must supersede the saves that it merged.
       const isMerge = line?.number === 0 && volume.from?.keys !== undefined;
       if (line ? isMerge || root !== line.root : (root ?? null) !== before) {
         await trees.keep(
-          { consumer, id, isNamed: isNamed(volume) },
+          { consumer, id, isNamed: isNamedVolume(volume) },
           root && { root, from: copies + root },
           () => {
             const savedAt = Math.floor(clock.now() / 1000);
@@ -205,8 +212,8 @@ export class LeaseVolumes {
             journal.recordVolume(lease, id, root ?? null);
           },
         );
-        const start = startOfVolume(lease, id);
-        await blobs.remove(uploadsOf(lease), [...(await blobs.partsOf([start])).keys()]);
+        const start = initialVolumePinOf(lease, id);
+        await blobs.remove(uploadPinOf(lease), [...(await blobs.partsOf([start])).keys()]);
         await blobs.drop([start]);
       }
       volumes.keepUntil(consumer, id, this.until());
@@ -219,18 +226,18 @@ export class LeaseVolumes {
     lease: LeaseRecord,
     { id, from, ...volume }: VolumeKey,
     rank: number,
-    wish: SnapshotWish,
-    limit: SilenceLimit,
+    wish: SnapshotRequest,
+    limit: StallTimeout,
   ): Promise<Snapshot | undefined> {
     const { driver, blobs, progress } = this.deps;
-    const copies = copiesOfVolume(lease, id);
+    const copies = volumeCopyPinPrefix(lease, id);
     // A tree must not refer to chunks that are encrypted with another key.
     const hasOneKey = from === undefined || (from.salt === id && !from.keys?.length);
     const store = blobs.forPods({
       known: [
-        treesOfVolume({ consumer: lease.consumer, id, isNamed: isNamed(volume) }),
+        volumePinPrefix({ consumer: lease.consumer, id, isNamed: isNamedVolume(volume) }),
         copies,
-        ...(hasOneKey ? [startOfVolume(lease, id)] : []),
+        ...(hasOneKey ? [initialVolumePinOf(lease, id)] : []),
       ],
       arriving: `${copies}arriving`,
       trees: copies,
@@ -243,14 +250,14 @@ export class LeaseVolumes {
     const [lost] = taken ? await blobs.add(copies + taken.root, taken.parts) : [];
     if (lost !== undefined)
       throw new DekuperError("OUTPUT_UNREADABLE", `The part ${lost} was deleted while the folder was read.`);
-    await blobs.drop((await blobs.pins(copies)).filter(({ name }) => heldBy(name) !== taken?.root));
+    await blobs.drop((await blobs.pins(copies)).filter(({ name }) => digestOfPin(name) !== taken?.root));
     return taken;
   }
 
   private keep(
     { consumer, taskId }: LeaseRecord,
     volume: VolumeKey,
-    state: Pick<Saving, "root" | "bytes">,
+    state: Pick<CacheUpdate, "root" | "bytes">,
   ): void {
     const { id, label } = volume;
     const times = { savedAt: Math.floor(this.deps.clock.now() / 1000), keptUntil: this.until() };

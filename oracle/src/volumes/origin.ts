@@ -6,11 +6,11 @@ import {
   stampOf,
   type VolumeKey,
 } from "@dekuper/protocol";
-import type { Line } from "./save-store.ts";
+import type { VolumeHistoryEntry } from "./save-store.ts";
 
-type Origin = Pick<Line, "root" | "parents" | "isBlind" | "hasConflicts" | "by">;
+type VolumeOrigin = Pick<VolumeHistoryEntry, "root" | "parents" | "isBlind" | "hasConflicts" | "by">;
 
-interface Known {
+interface LocalVolumeState {
   /** The volume's latest save on this node, if any. */
   readonly last: Pick<KeptVolume, "root"> | undefined;
   /** The Merkle root of the volume's contents already in the lease's pods. Null if the volume is empty there. */
@@ -23,11 +23,11 @@ interface Known {
  * Returns a volume's initial contents for a run, and the saves that they descend from. Clients up to Dekuper 0.2.0 leave
  * this choice to the node.
  */
-export function originOf(
+export function volumeOriginOf(
   { from, parents, hasConflicts }: VolumeKey,
-  lines: readonly Line[],
-  { last, inPods, canRefill }: Known,
-): Origin {
+  lines: readonly VolumeHistoryEntry[],
+  { last, inPods, canRefill }: LocalVolumeState,
+): VolumeOrigin {
   if (parents !== undefined && (canRefill || inPods === undefined))
     return { root: from?.root, parents, hasConflicts };
   const saveWith = (root: Digest | null | undefined) =>

@@ -14,20 +14,20 @@ export interface VolumeRef {
  * One run's entry (its "line") in a named volume's history, with the run's latest save. Before the first save, `number` is
  * 0 and `root` refers to the contents that the run started with.
  */
-export interface Line extends KeptSave, LeaseRef {
+export interface VolumeHistoryEntry extends KeptSave, LeaseRef {
   readonly replica: string;
   readonly round: number;
   /** The version stamp to assume for files in the initial contents that have none. */
   readonly by?: string | undefined;
 }
 
-const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
+const VOLUME_NUMBER_SUBQUERY = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
 
 /**
  * Stores which runs have used each named volume, and what they saved (see the protocol's `lineage.ts`). `VolumeStore`
  * stores the volumes themselves.
  */
-export class SaveStore {
+export class VolumeHistoryStore {
   private readonly db: Database;
 
   constructor(db: Database) {
@@ -35,20 +35,23 @@ export class SaveStore {
   }
 
   /** Returns the entries of the runs that have used a volume, oldest first. */
-  linesOf({ consumer, id }: VolumeRef): Line[] {
-    const sql = `SELECT saves.*, replica FROM saves JOIN volumes ON volume = volumes.number WHERE volume = ${ONE} ORDER BY line`;
-    return this.db.all(sql, consumer, id).map(lineOf);
+  linesOf({ consumer, id }: VolumeRef): VolumeHistoryEntry[] {
+    const sql = `SELECT saves.*, replica FROM saves JOIN volumes ON volume = volumes.number WHERE volume = ${VOLUME_NUMBER_SUBQUERY} ORDER BY line`;
+    return this.db.all(sql, consumer, id).map(historyEntryFromRow);
   }
 
   /** Returns the sequence number of the latest run that used a volume, or 0 if none has. */
   countOf({ consumer, id }: VolumeRef): number {
-    return Number(this.db.get(`SELECT lines FROM volumes WHERE number = ${ONE}`, consumer, id)?.lines ?? 0);
+    return Number(
+      this.db.get(`SELECT lines FROM volumes WHERE number = ${VOLUME_NUMBER_SUBQUERY}`, consumer, id)
+        ?.lines ?? 0,
+    );
   }
 
   /** Adds a run to a volume's history, creating the volume if necessary. */
   begin(
     { consumer, id, label, keptUntil }: VolumeRef & { readonly label: Hex; readonly keptUntil: number },
-    line: Omit<Line, "replica" | "line" | "number" | "bytes" | "savedAt">,
+    line: Omit<VolumeHistoryEntry, "replica" | "line" | "number" | "bytes" | "savedAt">,
   ): void {
     const { taskId, index, round, root = null, parents, isBlind, hasConflicts, by } = line;
     this.db.transaction(() => {
@@ -59,29 +62,37 @@ export class SaveStore {
       );
       this.db.run(
         `INSERT INTO saves (volume, line, task_id, lease_index, round, root, origin)
-         SELECT number, lines, ?, ?, ?, ?, ? FROM volumes WHERE number = ${ONE}`,
+         SELECT number, lines, ?, ?, ?, ?, ? FROM volumes WHERE number = ${VOLUME_NUMBER_SUBQUERY}`,
         ...[taskId, index, round, root, JSON.stringify({ parents, isBlind, hasConflicts, by }), consumer, id],
       );
     });
   }
 
   /** Records a run's new save, and makes it the volume's latest, which is the only save that clients up to Dekuper 0.2.0 see. */
-  save({ consumer, id }: VolumeRef, { line, number, taskId, root, bytes, savedAt }: Line): void {
+  save(
+    { consumer, id }: VolumeRef,
+    { line, number, taskId, root, bytes, savedAt }: VolumeHistoryEntry,
+  ): void {
     const state = [root ?? null, bytes, savedAt];
     this.db.transaction(() => {
       this.db.run(
-        `UPDATE saves SET root = ?, bytes = ?, saved_at = ?, number = ? WHERE volume = ${ONE} AND line = ?`,
+        `UPDATE saves SET root = ?, bytes = ?, saved_at = ?, number = ? WHERE volume = ${VOLUME_NUMBER_SUBQUERY} AND line = ?`,
         ...[...state, number, consumer, id, line],
       );
       this.db.run(
-        `UPDATE volumes SET root = ?, bytes = ?, saved_at = ?, task_id = ? WHERE number = ${ONE}`,
+        `UPDATE volumes SET root = ?, bytes = ?, saved_at = ?, task_id = ? WHERE number = ${VOLUME_NUMBER_SUBQUERY}`,
         ...[...state, taskId, consumer, id],
       );
     });
   }
 
   remove({ consumer, id }: VolumeRef, line: number): void {
-    this.db.run(`DELETE FROM saves WHERE volume = ${ONE} AND line = ?`, consumer, id, line);
+    this.db.run(
+      `DELETE FROM saves WHERE volume = ${VOLUME_NUMBER_SUBQUERY} AND line = ?`,
+      consumer,
+      id,
+      line,
+    );
   }
 
   /** Records the combined size of all of a volume's saves, in bytes. */
@@ -93,7 +104,7 @@ export class SaveStore {
   }
 }
 
-const lineOf = (row: Row): Line => ({
+const historyEntryFromRow = (row: Row): VolumeHistoryEntry => ({
   replica: row.replica as string,
   line: row.line as number,
   number: row.number as number,
@@ -103,5 +114,8 @@ const lineOf = (row: Row): Line => ({
   ...(row.root !== null && { root: row.root as Digest }),
   bytes: row.bytes as number,
   savedAt: row.saved_at as number,
-  ...(JSON.parse(row.origin as string) as Pick<Line, "parents" | "isBlind" | "hasConflicts" | "by">),
+  ...(JSON.parse(row.origin as string) as Pick<
+    VolumeHistoryEntry,
+    "parents" | "isBlind" | "hasConflicts" | "by"
+  >),
 });

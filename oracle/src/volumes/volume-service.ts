@@ -8,16 +8,16 @@ import {
 import type { Address, Hex } from "viem";
 import { leaseName } from "../chain/leases.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
-import type { Answers, Caller } from "../peer/peer.ts";
+import type { Caller, RequestHandlers } from "../peer/peer.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import {
-  CACHE,
-  heldBy,
-  holderOf,
-  keptInputsOf,
-  startOfVolume,
-  treesOfVolume,
-  uploadsOf,
+  CACHE_PIN_PREFIX,
+  digestOfPin,
+  initialVolumePinOf,
+  ownerOfPin,
+  retainedInputsPinOf,
+  uploadPinOf,
+  volumePinPrefix,
 } from "../store/pins.ts";
 import type { VolumeStore } from "./volume-store.ts";
 import { VolumeTrees } from "./volume-trees.ts";
@@ -35,16 +35,16 @@ export interface VolumeServiceDeps {
 }
 
 /** The number of volumes per response. This many fit in a message header even with the longest labels. */
-const PAGE = 8;
+const VOLUMES_PER_PAGE = 8;
 /** The size limit for the list of a volume's saves in one response. */
-const SAVES_BYTES = MAX_HEADER_BYTES - 1_024;
+const MAX_SAVES_PAGE_BYTES = MAX_HEADER_BYTES - 1_024;
 /** The fraction of the node's volume storage that one consumer's named volumes may use. */
-const CONSUMER_SHARE = 1 / 4;
+const MAX_STORAGE_SHARE_PER_CONSUMER = 1 / 4;
 /** Caches and cached inputs are evicted while the disk has less than this much free space beyond its reserve. */
-const SPARE_BYTES = 8 * 2 ** 30;
+const DISK_HEADROOM_BYTES = 8 * 2 ** 30;
 
 /** Handles consumers' requests about their volumes, and keeps volume storage within the provider's limits. */
-export class VolumeService implements Pick<Answers, "volumes" | "saves" | "discard" | "reuse"> {
+export class VolumeService implements Pick<RequestHandlers, "volumes" | "saves" | "discard" | "reuse"> {
   readonly trees: VolumeTrees;
   private readonly deps: VolumeServiceDeps;
 
@@ -66,12 +66,14 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
   hasRoom(consumer: Address | undefined): boolean {
     const { volumes, settings } = this.deps;
     const own = consumer === undefined ? 0 : volumes.namedBytes(consumer);
-    return volumes.namedBytes() < settings.maxBytes && own < settings.maxBytes * CONSUMER_SHARE;
+    return (
+      volumes.namedBytes() < settings.maxBytes && own < settings.maxBytes * MAX_STORAGE_SHARE_PER_CONSUMER
+    );
   }
 
   async volumes(request: RequestOf<"volumes">, { consumer = "0x" }: Caller): Promise<AnswerOf<"volumes">> {
-    const found = this.deps.volumes.list(consumer, request, PAGE + 1);
-    return { volumes: found.slice(0, PAGE), hasMore: found.length > PAGE };
+    const found = this.deps.volumes.list(consumer, request, VOLUMES_PER_PAGE + 1);
+    return { volumes: found.slice(0, VOLUMES_PER_PAGE), hasMore: found.length > VOLUMES_PER_PAGE };
   }
 
   async saves(
@@ -80,7 +82,7 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
   ): Promise<AnswerOf<"saves">> {
     const { saves } = this.deps.volumes;
     const rest = saves.linesOf({ consumer, id }).filter(({ line }) => line > after);
-    let room = SAVES_BYTES;
+    let room = MAX_SAVES_PAGE_BYTES;
     const page = rest
       .map((line) => {
         const { replica: _replica, index: _index, round: _round, by: _by, ...save } = line;
@@ -107,7 +109,7 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
       );
     for (const id of ids) {
       volumes.remove(consumer, id);
-      for (const prefix of prefixesOf(consumer, id)) await blobs.drop(await blobs.pins(prefix));
+      for (const prefix of volumePinPrefixes(consumer, id)) await blobs.drop(await blobs.pins(prefix));
     }
     return {};
   }
@@ -118,11 +120,11 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
     const record = journal.find(request);
     if (record === undefined || record.consumer !== consumer || record.isClosed)
       throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(request)} of this consumer's.`);
-    const start = startOfVolume(record, id);
+    const start = initialVolumePinOf(record, id);
     if (parts !== undefined) {
-      const missing = new Set(await blobs.add(isStart ? start : keptInputsOf(record), parts));
+      const missing = new Set(await blobs.add(isStart ? start : retainedInputsPinOf(record), parts));
       await blobs.add(
-        uploadsOf(record, rank !== undefined && rank < record.envelope.workers ? rank : undefined),
+        uploadPinOf(record, rank !== undefined && rank < record.envelope.workers ? rank : undefined),
         parts,
       );
       return { has: parts.map((name) => Number(!missing.has(name))).join("") };
@@ -132,44 +134,44 @@ export class VolumeService implements Pick<Answers, "volumes" | "saves" | "disca
     const { resources, mounts } = record.envelope;
     const most = mounts === undefined ? cacheBytesOf(resources) : resources.storageMiB * 2 ** 20;
     if (root === undefined || (!isStart && (kept?.bytes ?? 0) > most)) return { has: "" };
-    const trees = prefixesOf(consumer, id).map((prefix) => prefix + root);
+    const trees = volumePinPrefixes(consumer, id).map((prefix) => prefix + root);
     await blobs.add(start, [], trees);
-    await blobs.add(uploadsOf(record), [], trees);
+    await blobs.add(uploadPinOf(record), [], trees);
     // A tree's pin is only ever dropped as a whole, so if it still exists, the calls above saw the complete tree.
-    const isHere = (await blobs.pins(treesOfVolume({ consumer, id, isNamed: true }) + root)).length > 0;
+    const isHere = (await blobs.pins(volumePinPrefix({ consumer, id, isNamed: true }) + root)).length > 0;
     return { has: isStart ? String(Number(isHere)) : "" };
   }
 
   /** Removes expired volumes, and evicts caches if disk space is short. `now` is in Unix seconds. */
   async tidy(now: number): Promise<void> {
     const { blobs, reserveBytes = 0 } = this.deps;
-    await this.free(Math.max(0, reserveBytes + SPARE_BYTES - (await blobs.freeBytes())), now);
+    await this.free(Math.max(0, reserveBytes + DISK_HEADROOM_BYTES - (await blobs.freeBytes())), now);
   }
 
   /** Evicts caches and cached inputs to free `bytes`, and removes volumes that have expired by `now` (Unix seconds). */
   async free(bytes: number, now: number): Promise<void> {
     const { volumes, blobs, journal, settings } = this.deps;
     volumes.sweep(now, Math.min(settings.maxBytes, volumes.bytes - bytes));
-    const pins = [...(await blobs.pins("saved/")), ...(await blobs.pins(CACHE))];
+    const pins = [...(await blobs.pins("saved/")), ...(await blobs.pins(CACHE_PIN_PREFIX))];
     const inUse = new Set(journal.live().flatMap(({ key }) => key?.volumes?.map(({ id }) => id) ?? []));
     const released = new Set<string>();
     for (const { name, changedAt } of pins) {
-      const { consumer, volume: id } = holderOf(name);
+      const { consumer, volume: id } = ownerOfPin(name);
       if (consumer === undefined || id === undefined) continue;
-      const volume = { consumer, id, isNamed: !name.startsWith(CACHE) };
-      if (heldBy(name).startsWith("0x")) {
-        if (!released.has(treesOfVolume(volume))) await this.trees.release(volume);
-        released.add(treesOfVolume(volume));
+      const volume = { consumer, id, isNamed: !name.startsWith(CACHE_PIN_PREFIX) };
+      if (digestOfPin(name).startsWith("0x")) {
+        if (!released.has(volumePinPrefix(volume))) await this.trees.release(volume);
+        released.add(volumePinPrefix(volume));
         continue;
       }
       // Cached inputs are pinned per day, and each day's pin expires separately.
       const found = volumes.find(consumer, id);
       if (inUse.has(id) || (found && changedAt / 1000 + settings.keep > now)) continue;
       await blobs.drop([name]);
-      if (found) volumes.resize(consumer, id, await blobs.bytesOf(prefixesOf(consumer, id)));
+      if (found) volumes.resize(consumer, id, await blobs.bytesOf(volumePinPrefixes(consumer, id)));
     }
   }
 }
 
-const prefixesOf = (consumer: Address, id: Hex): string[] =>
-  [true, false].map((isNamed) => treesOfVolume({ consumer, id, isNamed }));
+const volumePinPrefixes = (consumer: Address, id: Hex): string[] =>
+  [true, false].map((isNamed) => volumePinPrefix({ consumer, id, isNamed }));

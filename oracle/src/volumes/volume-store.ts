@@ -1,15 +1,15 @@
 import type { Digest, KeptVolume, VolumeKey } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import type { Database } from "../journal/database.ts";
-import type { Row, Tables } from "../journal/tables.ts";
-import { SaveStore } from "./save-store.ts";
+import type { DatabaseDefinition, Row } from "../journal/tables.ts";
+import { VolumeHistoryStore } from "./save-store.ts";
 
 /**
  * Schema version 1. Times are in Unix seconds. A volume with `is_named` must be retained until `kept_until`, while others
  * may be evicted earlier. `volume_parts` only holds rows written by Dekuper 0.2.0, until the daemon has converted them to
  * pins.
  */
-const firstSchema = `
+const schemaV1 = `
   CREATE TABLE volumes (
     number INTEGER PRIMARY KEY, consumer TEXT NOT NULL, id TEXT NOT NULL, label TEXT NOT NULL, is_named INTEGER NOT NULL,
     root TEXT, bytes INTEGER NOT NULL DEFAULT 0, task_id TEXT NOT NULL, saved_at INTEGER NOT NULL, kept_until INTEGER NOT NULL,
@@ -27,7 +27,7 @@ const firstSchema = `
  * the first. `side_bytes` is the extra space that its other saves use. Volumes from Dekuper 0.2.0 get the `replica` and
  * `line` values that clients assume for them.
  */
-const withSaves = `
+const migrationToV2 = `
   ALTER TABLE volumes ADD COLUMN replica TEXT;
   ALTER TABLE volumes ADD COLUMN lines INTEGER NOT NULL DEFAULT 0;
   ALTER TABLE volumes ADD COLUMN side_bytes INTEGER NOT NULL DEFAULT 0;
@@ -41,16 +41,16 @@ const withSaves = `
     json_object('isBlind', json('true'), 'parents', json_object(replica, json_object('lines', lines - 1, 'counts', json_object())))
     FROM volumes WHERE is_named;
 `;
-export const volumeTables: Tables = {
+export const volumeTables: DatabaseDefinition = {
   file: "volumes.sqlite",
-  schema: firstSchema + withSaves,
+  schema: schemaV1 + migrationToV2,
   version: 2,
-  migrations: { 2: withSaves },
+  migrations: { 2: migrationToV2 },
   synchronous: "FULL",
 };
 
 /** A new version of a cache, or of a project's cached inputs. */
-export interface Saving extends Pick<VolumeKey, "id" | "label"> {
+export interface CacheUpdate extends Pick<VolumeKey, "id" | "label"> {
   readonly consumer: Address;
   readonly taskId: Hex;
   readonly root?: Digest | undefined;
@@ -60,22 +60,22 @@ export interface Saving extends Pick<VolumeKey, "id" | "label"> {
   readonly keptUntil: number;
 }
 
-const ONE = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
+const VOLUME_NUMBER_SUBQUERY = "(SELECT number FROM volumes WHERE consumer = ? AND id = ?)";
 
 /**
  * Stores the metadata of volumes. Their chunks are pinned in the blob store (see `treesOfVolume`). The node has a volume's
  * key only while a run uses it.
  */
 export class VolumeStore {
-  readonly saves: SaveStore;
+  readonly saves: VolumeHistoryStore;
   private readonly db: Database;
 
   constructor(db: Database) {
     this.db = db;
-    this.saves = new SaveStore(db);
+    this.saves = new VolumeHistoryStore(db);
   }
 
-  save(saving: Saving): void {
+  save(saving: CacheUpdate): void {
     const { consumer, id, label, root = null, bytes, taskId, savedAt, keptUntil } = saving;
     this.db.run(
       `INSERT INTO volumes (consumer, id, label, is_named, root, bytes, task_id, saved_at, kept_until) VALUES (?, ?, ?, 0, ?, ?, ?, ?, ?)
@@ -86,13 +86,13 @@ export class VolumeStore {
   }
 
   resize(consumer: Address, id: Hex, bytes: number): void {
-    this.db.run(`UPDATE volumes SET bytes = ? WHERE number = ${ONE}`, bytes, consumer, id);
+    this.db.run(`UPDATE volumes SET bytes = ? WHERE number = ${VOLUME_NUMBER_SUBQUERY}`, bytes, consumer, id);
   }
 
   /** Extends a volume's retention to `until` (Unix seconds). Never shortens it. */
   keepUntil(consumer: Address, id: Hex, until: number): void {
     this.db.run(
-      `UPDATE volumes SET kept_until = max(kept_until, ?) WHERE number = ${ONE}`,
+      `UPDATE volumes SET kept_until = max(kept_until, ?) WHERE number = ${VOLUME_NUMBER_SUBQUERY}`,
       until,
       consumer,
       id,
@@ -100,8 +100,8 @@ export class VolumeStore {
   }
 
   find(consumer: Address, id: Hex): KeptVolume | undefined {
-    const row = this.db.get(`SELECT * FROM volumes WHERE number = ${ONE}`, consumer, id);
-    return row && volumeOf(row);
+    const row = this.db.get(`SELECT * FROM volumes WHERE number = ${VOLUME_NUMBER_SUBQUERY}`, consumer, id);
+    return row && volumeFromRow(row);
   }
 
   /** Returns up to `most` of a consumer's volumes, ordered by id. */
@@ -116,7 +116,7 @@ export class VolumeStore {
          ORDER BY id LIMIT ?4`,
         ...[consumer, after, ids === undefined ? null : JSON.stringify(ids), most],
       )
-      .map(volumeOf);
+      .map(volumeFromRow);
   }
 
   remove(consumer: Address, id: Hex): void {
@@ -153,7 +153,7 @@ export class VolumeStore {
   }
 }
 
-const volumeOf = (row: Row): KeptVolume => ({
+const volumeFromRow = (row: Row): KeptVolume => ({
   id: row.id as Hex,
   label: row.label as Hex,
   ...(row.root !== null && { root: row.root as Digest }),

@@ -1,8 +1,8 @@
 import { type Digest, newestSaves } from "@dekuper/protocol";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import { heldBy, treesOfVolume } from "../store/pins.ts";
-import type { Line, SaveStore, VolumeRef } from "./save-store.ts";
+import { digestOfPin, volumePinPrefix } from "../store/pins.ts";
+import type { VolumeHistoryEntry, VolumeHistoryStore, VolumeRef } from "./save-store.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
 export interface VolumeTreesDeps {
@@ -13,15 +13,15 @@ export interface VolumeTreesDeps {
   readonly now: () => number;
 }
 
-type Kind = VolumeRef & { readonly isNamed: boolean };
+type VolumeOrCacheRef = VolumeRef & { readonly isNamed: boolean };
 
 /** A superseded save is retained for this long after it was last read, so that a transfer to another node can finish. */
-const READ_MS = 60_000;
+const RETAIN_AFTER_READ_MS = 60_000;
 
 /** Pins the file trees of volumes and caches in the blob store, and releases them once they are no longer needed. */
 export class VolumeTrees {
   private readonly deps: VolumeTreesDeps;
-  private readonly saves: SaveStore;
+  private readonly saves: VolumeHistoryStore;
   private readonly turns = new Map<string, Promise<unknown>>();
 
   constructor(deps: VolumeTreesDeps) {
@@ -30,7 +30,7 @@ export class VolumeTrees {
   }
 
   /** Tells whether the run behind a history entry is still active, and so may save the volume again. */
-  isOpen(line: Line): boolean {
+  isOpen(line: VolumeHistoryEntry): boolean {
     const record = this.deps.journal.find(line);
     return (
       record?.isClosed === false && record.result === undefined && (record.round?.number ?? 1) === line.round
@@ -38,11 +38,15 @@ export class VolumeTrees {
   }
 
   /** Pins a tree for the volume, taking its chunks from the pin `from`. Then calls `record`, and drops superseded trees. */
-  keep(volume: Kind, tree: { readonly root: Digest; readonly from: string } | undefined, record: () => void) {
+  keep(
+    volume: VolumeOrCacheRef,
+    tree: { readonly root: Digest; readonly from: string } | undefined,
+    record: () => void,
+  ) {
     return this.inTurn(volume, async (): Promise<void> => {
       if (tree !== undefined) {
-        await this.deps.blobs.add(treesOfVolume(volume) + tree.root, [], [tree.from]);
-        await this.deps.blobs.sync(treesOfVolume(volume) + tree.root);
+        await this.deps.blobs.add(volumePinPrefix(volume) + tree.root, [], [tree.from]);
+        await this.deps.blobs.sync(volumePinPrefix(volume) + tree.root);
       }
       record();
       await this.dropSuperseded(volume);
@@ -50,28 +54,31 @@ export class VolumeTrees {
   }
 
   /** Drops a volume's trees that are not needed by a future merge, a running lease or a transfer. */
-  release(volume: Kind): Promise<void> {
+  release(volume: VolumeOrCacheRef): Promise<void> {
     return this.inTurn(volume, () => this.dropSuperseded(volume));
   }
 
-  private async dropSuperseded(volume: Kind): Promise<void> {
+  private async dropSuperseded(volume: VolumeOrCacheRef): Promise<void> {
     const { volumes, blobs, now } = this.deps;
-    const pins = await blobs.pins(treesOfVolume(volume));
+    const pins = await blobs.pins(volumePinPrefix(volume));
     const lines = this.saves.linesOf(volume);
     const newest = newestSaves(lines.filter(({ number }) => number > 0));
     const staying = lines.filter((line) => newest.includes(line) || this.isOpen(line));
     for (const line of lines) if (!staying.includes(line)) this.saves.remove(volume, line.line);
     const kept = volumes.find(volume.consumer, volume.id);
     const roots = volume.isNamed ? staying.map(({ number, root }) => number > 0 && root) : [kept?.root];
-    const isRead = (readAt: number) => volume.isNamed && kept !== undefined && now() - readAt < READ_MS;
-    await blobs.drop(pins.filter(({ name, readAt }) => !roots.includes(heldBy(name)) && !isRead(readAt)));
+    const isRead = (readAt: number) =>
+      volume.isNamed && kept !== undefined && now() - readAt < RETAIN_AFTER_READ_MS;
+    await blobs.drop(
+      pins.filter(({ name, readAt }) => !roots.includes(digestOfPin(name)) && !isRead(readAt)),
+    );
     if (volume.isNamed && (pins.length > 1 || staying.length < lines.length))
-      this.saves.measure(volume, await blobs.bytesOf([treesOfVolume(volume)]));
+      this.saves.measure(volume, await blobs.bytesOf([volumePinPrefix(volume)]));
   }
 
   /** Serializes work on a volume. A tree is pinned before it is recorded, so no cleanup may run in between. */
-  private inTurn(volume: Kind, work: () => Promise<void>): Promise<void> {
-    const name = treesOfVolume(volume);
+  private inTurn(volume: VolumeOrCacheRef, work: () => Promise<void>): Promise<void> {
+    const name = volumePinPrefix(volume);
     const done = (this.turns.get(name) ?? Promise.resolve()).then(work);
     const turn: Promise<unknown> = done
       .catch(() => undefined)

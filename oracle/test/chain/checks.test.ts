@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { type Deployment, isDekuperError } from "@dekuper/protocol";
-import { checkNetwork, origin } from "../../src/chain/checks.ts";
+import { checkNetwork, redactRpcUrl } from "../../src/chain/checks.ts";
 import { aDeployment, readerOf } from "./builders.ts";
 import { FakeChain } from "./fake-chain.ts";
 import { RpcFault } from "./rpc-server.ts";
@@ -77,5 +77,5 @@ describe("the network check", () => {
   });
 
   it("names an RPC without the key that its path or query carries", () =>
-    assert.equal(origin("https://rpc.example/v3/secret?key=secret"), "https://rpc.example"));
+    assert.equal(redactRpcUrl("https://rpc.example/v3/secret?key=secret"), "https://rpc.example"));
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import type { Call } from "../../src/chain/calls.ts";
+import type { ContractCall } from "../../src/chain/calls.ts";
 import { TransactionQueue, type TransactionSettings } from "../../src/chain/transactions.ts";
 import { TransactionJournal } from "../../src/journal/transactions.ts";
 import { bytes32 } from "../journal/builders.ts";
@@ -13,7 +13,10 @@ import { FakeChain } from "./fake-chain.ts";
 /** Time after which a test fails if its call is never mined, in milliseconds. */
 const PATIENCE_MS = 400_000;
 
-export const claim = (task: number): Call => ({ name: "claim", args: [bytes32(task), 0n, bytes32(0)] });
+export const claim = (task: number): ContractCall => ({
+  name: "claim",
+  args: [bytes32(task), 0n, bytes32(0)],
+});
 
 /** A queue on a chain made by hand, with what a test needs to move both. */
 export async function startQueue(t: TestContext, change: Partial<TransactionSettings> = {}) {
@@ -43,7 +46,7 @@ export async function startQueue(t: TestContext, change: Partial<TransactionSett
   const queue = queueOn(journal);
   const signal = AbortSignal.timeout(PATIENCE_MS);
   /** Submits a call. Its failure shows only to a caller that awaits it. */
-  const submit = (call: Call, to = queue) => {
+  const submit = (call: ContractCall, to = queue) => {
     const mined = to.submit(call, signal);
     mined.catch(() => undefined);
     return mined;

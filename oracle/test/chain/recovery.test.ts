@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SETTLED_DEPTH } from "../../src/chain/transactions.ts";
+import { FINALITY_DEPTH_BLOCKS } from "../../src/chain/transactions.ts";
 import { until } from "../until.ts";
 import { claim, sends, startQueue } from "./queue.ts";
 
@@ -73,7 +73,7 @@ describe("a reorg", () => {
     assert.ok(events.includes("transaction-reorged"));
     assert.equal(journal.get(1)?.state, "pending");
     assert.deepEqual([...chain.mempool.keys()], [hash]);
-    for (let block = 0; block <= SETTLED_DEPTH; block++) await mine();
+    for (let block = 0; block <= FINALITY_DEPTH_BLOCKS; block++) await mine();
     assert.equal(journal.get(1)?.state, "mined");
     const receipts = rpc.count("eth_getTransactionReceipt");
     await look();
@@ -92,7 +92,7 @@ describe("a reorg", () => {
       const { hash } = await mined;
       await look();
       chain.drop(1);
-      for (let block = 0; block < 2 * SETTLED_DEPTH; block++) chain.mine("fork");
+      for (let block = 0; block < 2 * FINALITY_DEPTH_BLOCKS; block++) chain.mine("fork");
       const after = isRestarted ? restart() : { queue, journal };
       await look(after.queue);
       await look(after.queue);

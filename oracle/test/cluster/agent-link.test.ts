@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import type { ServerHttp2Stream } from "node:http2";
 import { describe, it, type TestContext } from "node:test";
-import { AgentLink } from "../../src/cluster/agents/agent-link.ts";
+import { AgentConnection } from "../../src/cluster/agents/agent-link.ts";
 import { until } from "../until.ts";
 import { FakeAgent } from "./fake-agent.ts";
 
@@ -10,13 +10,13 @@ const signal = () => AbortSignal.timeout(180_000);
 
 function connect(t: TestContext, agent = new FakeAgent()) {
   const heard: (string | undefined)[] = [];
-  const link: AgentLink = new AgentLink(agent.open, () => heard.push(link.state?.phase));
+  const link: AgentConnection = new AgentConnection(agent.open, () => heard.push(link.state?.phase));
   t.after(() => link.stop());
   return { agent, link, heard };
 }
 
 /** Returns both ends of an answer of which only the head has arrived. */
-async function begunAnswer(agent: FakeAgent, link: AgentLink) {
+async function begunAnswer(agent: FakeAgent, link: AgentConnection) {
   const begun = Promise.withResolvers<ServerHttp2Stream>();
   agent.answer = () => (stream) => {
     stream.respond();
@@ -42,7 +42,7 @@ describe("the connection to a pod's agent", () => {
     const { agent, link } = connect(t);
     await link.firstTry;
     assert.equal(agent.isHeld, false);
-    const holding = new AgentLink(agent.open, () => undefined, { holdsEvicted: true });
+    const holding = new AgentConnection(agent.open, () => undefined, { holdsEvicted: true });
     t.after(() => holding.stop());
     await holding.firstTry;
     assert.equal(agent.isHeld, true);

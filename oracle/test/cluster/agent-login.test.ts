@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { V1Secret } from "@kubernetes/client-node";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { applyAgentLogin } from "../../src/cluster/agent-login.ts";
+import { applyAgentPullSecret } from "../../src/cluster/agent-login.ts";
 import { renderGateway } from "../../src/cluster/objects/gateway.ts";
 import { anOrder, jobOf, node } from "./builders.ts";
 
@@ -18,7 +18,7 @@ async function applied(content: object | string | undefined, image = agentImage)
   const pullSecretFile = join(scratchFolder(text === undefined ? {} : { config: text }), "config");
   const secrets: V1Secret[] = [];
   const api = { apply: async (secret: V1Secret) => void secrets.push(secret) };
-  await applyAgentLogin(
+  await applyAgentPullSecret(
     api as never,
     "dkp-1",
     { agentImage: image, pullSecretFile },

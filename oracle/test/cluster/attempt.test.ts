@@ -3,10 +3,10 @@ import { randomBytes } from "node:crypto";
 import { describe, it, type TestContext } from "node:test";
 import { type Digest, sealAll, TaskKey } from "@dekuper/protocol";
 import { bytesToHex, type Hex, hexToBytes } from "viem";
-import { AgentLink } from "../../src/cluster/agents/agent-link.ts";
+import { AgentConnection } from "../../src/cluster/agents/agent-link.ts";
 import { startAttempt } from "../../src/cluster/agents/attempt.ts";
 import { receiveSnapshot } from "../../src/cluster/agents/snapshot.ts";
-import { MemoryParts } from "../../src/doctor/memory-parts.ts";
+import { InMemoryChunkStorage } from "../../src/doctor/memory-parts.ts";
 import { aTaskSpec } from "../task-spec.ts";
 import { storeTree } from "../trees.ts";
 import { anOrder } from "./builders.ts";
@@ -38,7 +38,7 @@ class OpeningAgent extends FakeAgent {
 }
 
 async function anInput() {
-  const parts = new MemoryParts();
+  const parts = new InMemoryChunkStorage();
   const { root, parts: names } = await storeTree(key, [["a", randomBytes(3 * 2 ** 20)]], parts);
   const spec = aTaskSpec({ salt, workers: 2 });
   return {
@@ -54,7 +54,7 @@ async function anInput() {
 async function workersWith(t: TestContext, agents: readonly FakeAgent[]) {
   return Promise.all(
     agents.map(async (agent, rank) => {
-      const link = new AgentLink(agent.open, () => undefined);
+      const link = new AgentConnection(agent.open, () => undefined);
       t.after(() => link.stop());
       return { rank, address: `10.0.0.${rank + 1}`, link, state: await link.heard(signal()) };
     }),
@@ -109,7 +109,7 @@ describe("an attempt", () => {
     const { names, order } = await anInput();
     const calls: string[] = [];
     const workers = await workersWith(t, [new OpeningAgent([names], calls)]);
-    await assert.rejects(startAttempt(anOrder(), workers, order, new MemoryParts(), signal()), {
+    await assert.rejects(startAttempt(anOrder(), workers, order, new InMemoryChunkStorage(), signal()), {
       code: "BLOB_NOT_FOUND",
     });
     assert.ok(!calls.includes("/start"));
@@ -135,7 +135,7 @@ describe("a snapshot", () => {
   }
 
   const read = (pieces: Buffer[], held: Digest[] = []) =>
-    receiveSnapshot(split(Buffer.concat(pieces)), new MemoryParts(), new Set(held));
+    receiveSnapshot(split(Buffer.concat(pieces)), new InMemoryChunkStorage(), new Set(held));
 
   it("stores what is new, and names every part with the size of all", async () => {
     const { part, sent, named, last } = await frames();

@@ -1,11 +1,11 @@
 import { envelopeOf, type Resources } from "@dekuper/protocol";
 import type { V1PodSpec } from "@kubernetes/client-node";
 import type { AgentState } from "../../src/cluster/agents/agent-state.ts";
-import type { WireJob, WireNamespace, WireNode, WirePod } from "../../src/cluster/api/kubernetes-api.ts";
-import type { PodOrder } from "../../src/cluster/driver.ts";
+import type { JobJson, KubeNodeJson, NamespaceJson, PodJson } from "../../src/cluster/api/kubernetes-api.ts";
+import type { LeasePodsRequest } from "../../src/cluster/driver.ts";
 import { renderNamespace } from "../../src/cluster/objects/fences.ts";
 import { renderJob } from "../../src/cluster/objects/job.ts";
-import { placeOf } from "../../src/cluster/objects/place.ts";
+import { podPlacementOf } from "../../src/cluster/objects/place.ts";
 import type { PodOptions } from "../../src/cluster/objects/pod.ts";
 import type { LeaseObjects } from "../../src/cluster/workers/observe.ts";
 import { aTaskSpec } from "../task-spec.ts";
@@ -13,7 +13,7 @@ import { aTaskSpec } from "../task-spec.ts";
 export const node = `0x${"ab".repeat(20)}` as const;
 export const agentImage = `localhost/dekuper/agent@sha256:${"cd".repeat(32)}`;
 
-export function anOrder(resources: Partial<Resources> = {}, workers = 1): PodOrder {
+export function anOrder(resources: Partial<Resources> = {}, workers = 1): LeasePodsRequest {
   return {
     taskId: `0x${"33".repeat(32)}`,
     index: 0,
@@ -24,9 +24,9 @@ export function anOrder(resources: Partial<Resources> = {}, workers = 1): PodOrd
 /** The Job of an order, and the parts of its pods. */
 export function jobOf(
   order = anOrder(),
-  options: Partial<PodOptions & { gangs: boolean; nodes: readonly WireNode[] }> = {},
+  options: Partial<PodOptions & { gangs: boolean; nodes: readonly KubeNodeJson[] }> = {},
 ) {
-  const place = placeOf(order, options.nodes ?? [], options);
+  const place = podPlacementOf(order, options.nodes ?? [], options);
   const wanted = { agentImage, userNamespaces: true, gangs: false, ...options };
   const job = renderJob(node, order, place, wanted).spec;
   const spec: V1PodSpec | undefined = job?.template.spec;
@@ -38,15 +38,15 @@ export function jobOf(
 }
 
 /** The namespace of `anOrder()`, as the API server shows it. */
-export function aNamespace(change: { jobUid?: string; deletionTimestamp?: string } = {}): WireNamespace {
+export function aNamespace(change: { jobUid?: string; deletionTimestamp?: string } = {}): NamespaceJson {
   const { jobUid, ...metadata } = change;
   const rendered = renderNamespace(node, anOrder(), jobUid);
   const { labels = {}, annotations = {}, name = "" } = rendered.metadata ?? {};
   return { metadata: { name, labels, annotations, creationTimestamp: "2026-01-01T00:00:00Z", ...metadata } };
 }
 
-export function aJob(workers = 1, change: Partial<WireJob["spec"]> = {}, conditions: object[] = []): WireJob {
-  return { spec: { completions: workers, ...change }, status: { conditions } } as WireJob;
+export function aJob(workers = 1, change: Partial<JobJson["spec"]> = {}, conditions: object[] = []): JobJson {
+  return { spec: { completions: workers, ...change }, status: { conditions } } as JobJson;
 }
 
 export const running = { running: { startedAt: "2026-01-01T00:00:10Z" } };
@@ -65,7 +65,7 @@ export function aPod(
   states: { prepare?: object; main?: object; helper?: object } = {},
   status: object = {},
   metadata: object = {},
-): WirePod {
+): PodJson {
   const container = (name: string, state: object = running) => ({
     name,
     state,
@@ -89,11 +89,11 @@ export function aPod(
       ),
       ...status,
     },
-  } as object as WirePod;
+  } as object as PodJson;
 }
 
 /** A lease whose Job was made, with these pods. */
-export function aLease(pods: readonly WirePod[], change: Partial<LeaseObjects> = {}): LeaseObjects {
+export function aLease(pods: readonly PodJson[], change: Partial<LeaseObjects> = {}): LeaseObjects {
   return { namespace: aNamespace({ jobUid: "j1" }), job: aJob(pods.length), pods, ...change };
 }
 

@@ -1,26 +1,26 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { WireNode, WirePod } from "../../src/cluster/api/kubernetes-api.ts";
-import { capacityOf, imagesOf, requestOf } from "../../src/cluster/capacity.ts";
-import { helperRoom } from "../../src/cluster/objects/resources.ts";
+import type { KubeNodeJson, PodJson } from "../../src/cluster/api/kubernetes-api.ts";
+import { capacityOf, imagesOf, podResourceRequest } from "../../src/cluster/capacity.ts";
+import { sidecarResources } from "../../src/cluster/objects/resources.ts";
 
 const H100 = "NVIDIA-H100-80GB-HBM3";
 
-function aMachine(name: string, allocatable: Record<string, string> = {}, model = ""): WireNode {
+function aMachine(name: string, allocatable: Record<string, string> = {}, model = ""): KubeNodeJson {
   return {
     metadata: { name, labels: model === "" ? {} : { "nvidia.com/gpu.product": model } },
     status: {
       allocatable: { cpu: "8", memory: "16Gi", "ephemeral-storage": "100Gi", pods: "110", ...allocatable },
     },
-  } as WireNode;
+  } as KubeNodeJson;
 }
 
-function aPodOn(nodeName: string, requests: Record<string, string>, owner = "ReplicaSet"): WirePod {
+function aPodOn(nodeName: string, requests: Record<string, string>, owner = "ReplicaSet"): PodJson {
   const ownerReferences = [{ kind: owner, name: "x", apiVersion: "v1", uid: "u" }];
   return {
     metadata: { ownerReferences },
     spec: { nodeName, containers: [{ name: "main", resources: { requests } }] },
-  } as WirePod;
+  } as PodJson;
 }
 
 describe("what tasks can have of a cluster", () => {
@@ -32,8 +32,8 @@ describe("what tasks can have of a cluster", () => {
       aPodOn("elsewhere", { cpu: "8" }),
     ];
     const { free, machines } = capacityOf(nodes, pods, "container");
-    const memory = (gib: number) => gib * 1024 - helperRoom.memoryMiB;
-    const storage = (gib: number) => gib * 1024 - helperRoom.storageMiB;
+    const memory = (gib: number) => gib * 1024 - sidecarResources.memoryMiB;
+    const storage = (gib: number) => gib * 1024 - sidecarResources.storageMiB;
     const a = { gpuModel: "H100", gpuMemoryMiB: 76_294, storageMiB: storage(99), count: 1 };
     const b = { gpus: 0, gpuModel: "", vCpus: 8, memoryMiB: memory(16), storageMiB: storage(100), count: 1 };
     assert.deepEqual(free, [{ ...a, gpus: 5, vCpus: 6, memoryMiB: memory(14) }, b]);
@@ -52,7 +52,7 @@ describe("what tasks can have of a cluster", () => {
       machines.map(({ gpus, vCpus, memoryMiB, count }) => [
         gpus,
         vCpus,
-        memoryMiB + helperRoom.memoryMiB,
+        memoryMiB + sidecarResources.memoryMiB,
         count,
       ]),
       [
@@ -90,7 +90,7 @@ describe("what tasks can have of a cluster", () => {
 });
 
 describe("a pod's requests", () => {
-  const cpuOf = (spec: object) => requestOf({ spec } as WirePod, "cpu");
+  const cpuOf = (spec: object) => podResourceRequest({ spec } as PodJson, "cpu");
   const container = (cpu: string, more: object = {}) => ({ resources: { requests: { cpu } }, ...more });
 
   it("are those of its containers together, or of one init container that needs more", () => {
@@ -113,7 +113,7 @@ describe("a pod's requests", () => {
 });
 
 describe("the images of a cluster", () => {
-  const withImages = (...images: string[][]): WireNode => ({
+  const withImages = (...images: string[][]): KubeNodeJson => ({
     status: { images: images.map((names) => ({ names })) },
   });
 

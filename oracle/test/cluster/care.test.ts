@@ -1,17 +1,22 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { AgentLink } from "../../src/cluster/agents/agent-link.ts";
-import type { Reach } from "../../src/cluster/agents/direct-way.ts";
-import { careFor } from "../../src/cluster/workers/care.ts";
+import type { AgentConnection } from "../../src/cluster/agents/agent-link.ts";
+import type { AgentReachability } from "../../src/cluster/agents/direct-way.ts";
+import { planRemediation } from "../../src/cluster/workers/care.ts";
 import { type LeaseObjects, workersOf } from "../../src/cluster/workers/observe.ts";
-import { LOST_MS, LOST_UNHEARD_MS, LOST_UNSURE_MS, Pulse } from "../../src/cluster/workers/pulse.ts";
+import {
+  DISCONNECTED_WORKER_TIMEOUT_MS,
+  SILENT_WORKER_TIMEOUT_MS,
+  UNREACHABLE_WORKER_TIMEOUT_MS,
+  WorkerLivenessMonitor,
+} from "../../src/cluster/workers/pulse.ts";
 import { aJob, aLease, aPod, atEnd, atWait, atWork, saying, terminated } from "./builders.ts";
 
 const deleted = { deletionTimestamp: "2026-01-01T00:01:00Z" };
 
 /** Ranks of workers to stop, and uids of pods to replace and to trust. */
 function care(lease: LeaseObjects, ...states: Parameters<typeof saying>) {
-  const { toStop, toReplace, toTrust } = careFor(lease, saying(...states));
+  const { toStop, toReplace, toTrust } = planRemediation(lease, saying(...states));
   const uids = (pods: readonly ReturnType<typeof aPod>[]) => pods.map(({ metadata }) => metadata?.uid);
   return [toStop.map(({ rank }) => rank), uids(toReplace), uids(toTrust)];
 }
@@ -71,14 +76,14 @@ describe("a worker that the daemon does not reach", () => {
   /** Beats once a second until the worker with rank 1 is lost. Returns the seconds. */
   async function secondsUntilLost(
     answer: () => Promise<unknown>,
-    { isClusterReachable = true, direct = "unknown" as Reach } = {},
+    { isClusterReachable = true, direct = "unknown" as AgentReachability } = {},
   ) {
     let now = 0;
     const links = new Map([
       ["pod-0", { isConnected: true, heardAt: Number.POSITIVE_INFINITY, ask: answer }],
       ["pod-1", { isConnected: false, heardAt: 0, direct: { reach: async () => direct } }],
-    ]) as unknown as Map<string, AgentLink>;
-    const pulse = new Pulse({ linkTo: (uid) => links.get(uid) }, () => now);
+    ]) as unknown as Map<string, AgentConnection>;
+    const pulse = new WorkerLivenessMonitor({ linkTo: (uid) => links.get(uid) }, () => now);
     const workers = workersOf(aLease([aPod(0), aPod(1)]), saying(atWork(), atWork()));
     for (; now < 600_000; now += 1000)
       if ((await pulse.lost(workers, isClusterReachable)).length > 0) return now / 1000;
@@ -86,20 +91,32 @@ describe("a worker that the daemon does not reach", () => {
   }
 
   it("is lost after ten seconds if another worker does not reach it either", async () => {
-    assert.equal(await secondsUntilLost(async () => ({ reached: false })), LOST_MS / 1000);
+    assert.equal(
+      await secondsUntilLost(async () => ({ reached: false })),
+      UNREACHABLE_WORKER_TIMEOUT_MS / 1000,
+    );
   });
 
   it("is kept for minutes while another worker reaches it, but not for ever", async () => {
-    assert.equal(await secondsUntilLost(async () => ({ reached: true })), LOST_UNHEARD_MS / 1000);
+    assert.equal(
+      await secondsUntilLost(async () => ({ reached: true })),
+      DISCONNECTED_WORKER_TIMEOUT_MS / 1000,
+    );
   });
 
   it("gets more time if no other worker answers: its kubelet may only start again", async () => {
-    assert.equal(await secondsUntilLost(silent), LOST_UNSURE_MS / 1000);
+    assert.equal(await secondsUntilLost(silent), SILENT_WORKER_TIMEOUT_MS / 1000);
   });
 
   it("needs no other worker where the daemon has a direct way to it", async () => {
-    assert.equal(await secondsUntilLost(silent, { direct: "not reached" }), LOST_MS / 1000);
-    assert.equal(await secondsUntilLost(silent, { direct: "reached" }), LOST_UNHEARD_MS / 1000);
+    assert.equal(
+      await secondsUntilLost(silent, { direct: "not reached" }),
+      UNREACHABLE_WORKER_TIMEOUT_MS / 1000,
+    );
+    assert.equal(
+      await secondsUntilLost(silent, { direct: "reached" }),
+      DISCONNECTED_WORKER_TIMEOUT_MS / 1000,
+    );
   });
 
   it("is not lost while the API server is away", async () => {

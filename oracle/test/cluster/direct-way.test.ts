@@ -4,7 +4,7 @@ import { createServer, type Server } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, beforeEach, describe, it, type TestContext } from "node:test";
 import { type AgentCaller, AgentRefusal } from "../../src/cluster/agents/agent-request.ts";
-import { AGENT_PORT, DirectWay } from "../../src/cluster/agents/direct-way.ts";
+import { AGENT_PORT, DirectPodRoute } from "../../src/cluster/agents/direct-way.ts";
 import { aPart } from "../peer/network.ts";
 import { aStore } from "../stores.ts";
 
@@ -14,7 +14,7 @@ const ownAddress = (number: number) =>
 const [POD, NOBODY, AILING] = [ownAddress(1), ownAddress(2), ownAddress(3)];
 /** Puts a part into the pod with a real store. Returns whether it took the direct way. */
 const store = await aStore({ after });
-async function send(way: DirectWay, link: AgentCaller, text = "sealed"): Promise<boolean> {
+async function send(way: DirectPodRoute, link: AgentCaller, text = "sealed"): Promise<boolean> {
   const { name, bytes } = aPart(text);
   await store.put("given/all", name, bytes);
   const { plane = assert.fail() } = store.forPods({ onMoved: () => undefined });
@@ -68,7 +68,7 @@ describe("the direct way to a pod's agent", () => {
   });
 
   it("takes parts with a token that the link brought", async () => {
-    const way = new DirectWay(POD, {});
+    const way = new DirectPodRoute(POD, {});
     for (const _ of [1, 2]) await send(way, link);
     assert.deepEqual([link.asked, taken.slice(-2)], [1, ["sealed", "sealed"]]);
     await assert.rejects(send(way, link, "bad"), { code: "BLOB_CORRUPT" });
@@ -77,7 +77,10 @@ describe("the direct way to a pod's agent", () => {
   it("offers ssh only if the agent knows that request", async (t) => {
     const keys = { certificate: "AAAA", token: "once" };
     const admit = (answer: () => Promise<unknown>) =>
-      new DirectWay(POD, {}).admitSsh({ ask: async ({ path }) => path === "/ssh" && answer() }, t.signal);
+      new DirectPodRoute(POD, {}).admitSsh(
+        { ask: async ({ path }) => path === "/ssh" && answer() },
+        t.signal,
+      );
     assert.deepEqual(await admit(async () => keys), { ...keys, address: `${POD}:${AGENT_PORT}` });
     assert.equal(
       await admit(() => Promise.reject(new AgentRefusal(404, "the agent answered 404"))),
@@ -86,7 +89,7 @@ describe("the direct way to a pod's agent", () => {
   });
 
   it("falls back to the link if the agent has forgotten the token", async () => {
-    const way = new DirectWay(POD, {});
+    const way = new DirectPodRoute(POD, {});
     await send(way, link);
     token = "another";
     assert.equal(await send(way, link), false);
@@ -98,7 +101,7 @@ describe("the direct way to a pod's agent", () => {
     const ailing = createServer((_, response) => (isSilent ? pass(3_000) : response.end()));
     t.after(() => ailing.close().closeAllConnections());
     await once(ailing.listen(AGENT_PORT, AILING), "listening");
-    const way = new DirectWay(AILING, {});
+    const way = new DirectPodRoute(AILING, {});
     const seen = [await way.reach()];
     await send(way, link);
     seen.push(await way.reach());
@@ -117,22 +120,22 @@ describe("the direct way to a pod's agent", () => {
     });
     await once(busy.listen(AGENT_PORT, AILING), "listening");
     t.after(() => busy.close().closeAllConnections());
-    const way = new DirectWay(AILING, {});
+    const way = new DirectPodRoute(AILING, {});
     assert.equal(await send(way, link), true);
   });
 
   it("pauses after a pod could not be reached", async () => {
     const network = {};
     const before = link.asked;
-    assert.equal(await send(new DirectWay(NOBODY, network), link), false);
-    assert.equal(await send(new DirectWay(POD, network), link), false);
+    assert.equal(await send(new DirectPodRoute(NOBODY, network), link), false);
+    assert.equal(await send(new DirectPodRoute(POD, network), link), false);
     assert.equal(link.asked, before);
   });
 
   it("goes on after one pod has vanished, if others have answered", async () => {
     const network = {};
     for (const address of [POD, NOBODY, POD]) {
-      const way = new DirectWay(address, network);
+      const way = new DirectPodRoute(address, network);
       assert.equal(await send(way, link), address === POD);
     }
   });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { careFor } from "../../src/cluster/workers/care.ts";
+import { planRemediation } from "../../src/cluster/workers/care.ts";
 import { retainEvicted } from "../../src/cluster/workers/eviction.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
 import { workerStatesOf } from "../../src/lease/worker-states.ts";
 import { planLease } from "../../src/plan/lease.ts";
-import { act, stop } from "../../src/plan/plan.ts";
+import { actionPlan, stopPlan } from "../../src/plan/plan.ts";
 import { aRun, facts, hired, type RecordChange, T0 } from "../plan/builders.ts";
 import { aJob, aLease, aPod, atEnd, atWork, saying } from "./builders.ts";
 
@@ -35,7 +35,7 @@ describe("a pod that is evicted with notice", () => {
     const seen = observationOf(leaseWith(), working);
     assert.deepEqual([seen?.stage, seen?.workers[1]?.podUid], ["running", "pod-1"]);
     assert.deepEqual(workerStatesOf(seen, 2), ["running", "lost"]);
-    const { toStop, stopReason, toReplace } = careFor(leaseWith(), working);
+    const { toStop, stopReason, toReplace } = planRemediation(leaseWith(), working);
     assert.deepEqual([toStop.length, stopReason, toReplace], [2, "stopped", []]);
   });
 
@@ -45,21 +45,21 @@ describe("a pod that is evicted with notice", () => {
   });
 
   it("is copied and then dismissed, and an exit code of 0 is no success", () => {
-    assert.deepEqual(planAfter("stopped"), act("save"));
-    assert.deepEqual(planAfter("stopped", { savedAttempt: 1 }), act("dismiss"));
-    assert.deepEqual(planAfter("stopped", {}, hired({ endsAt: NOW })), stop("consumer"));
+    assert.deepEqual(planAfter("stopped"), actionPlan("save"));
+    assert.deepEqual(planAfter("stopped", { savedAttempt: 1 }), actionPlan("dismiss"));
+    assert.deepEqual(planAfter("stopped", {}, hired({ endsAt: NOW })), stopPlan("consumer"));
   });
 
   it("delivers the result of a run that has succeeded, reached its time limit or was stopped", () => {
-    assert.deepEqual(planAfter("exited"), act("seal"));
-    assert.deepEqual(planAfter("time-limit"), act("seal"));
-    assert.deepEqual(planAfter("stopped", { stopCause: "consumer", savedAttempt: 1 }), act("seal"));
+    assert.deepEqual(planAfter("exited"), actionPlan("seal"));
+    assert.deepEqual(planAfter("time-limit"), actionPlan("seal"));
+    assert.deepEqual(planAfter("stopped", { stopCause: "consumer", savedAttempt: 1 }), actionPlan("seal"));
   });
 
   it("is copied for a move, and holds its machine neither for that nor for a next run", () => {
     const pause = { until: NOW + 60, sentAt: NOW - 1 };
-    assert.deepEqual(planAfter("stopped", { pause }), act("hold"));
-    assert.deepEqual(planAfter("stopped", { pause, savedAttempt: 1 }), act("dismiss"));
-    assert.deepEqual(planAfter("exited", { keepsUntil: NOW + 60 }), act("dismiss"));
+    assert.deepEqual(planAfter("stopped", { pause }), actionPlan("hold"));
+    assert.deepEqual(planAfter("stopped", { pause, savedAttempt: 1 }), actionPlan("dismiss"));
+    assert.deepEqual(planAfter("exited", { keepsUntil: NOW + 60 }), actionPlan("dismiss"));
   });
 });

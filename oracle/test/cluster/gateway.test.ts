@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 import { destinationSets } from "@dekuper/protocol";
 import { closedAddresses } from "@dekuper/protocol/node";
 import { environmentOf } from "../../src/cluster/agents/environment.ts";
-import type { WireNode, WirePod } from "../../src/cluster/api/kubernetes-api.ts";
-import { renderGateway, renderGatewayPolicy, wayOf } from "../../src/cluster/objects/gateway.ts";
+import type { KubeNodeJson, PodJson } from "../../src/cluster/api/kubernetes-api.ts";
+import { gatewayEndpointOf, renderGateway, renderGatewayPolicy } from "../../src/cluster/objects/gateway.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
 import { TrafficMeter } from "../../src/cluster/workers/traffic.ts";
 import { aTaskSpec } from "../task-spec.ts";
@@ -16,7 +16,7 @@ const order = {
   envelope: { ...anOrder().envelope, network: ["huggingface", "mirror", "*.example.org"] },
 };
 const machine = (...addresses: string[]) =>
-  ({ status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) } }) as WireNode;
+  ({ status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) } }) as KubeNodeJson;
 const job = renderGateway(node, order, {
   agentImage,
   userNamespaces: true,
@@ -30,7 +30,7 @@ const container = job.spec?.template.spec?.containers[0];
 /** The gateway's pod, as the API server shows it. */
 const aGateway = (status: object) => {
   const { metadata, spec } = job.spec?.template ?? {};
-  return { metadata: { uid: "gateway", labels: metadata?.labels }, spec, status } as object as WirePod;
+  return { metadata: { uid: "gateway", labels: metadata?.labels }, spec, status } as object as PodJson;
 };
 
 describe("the gateway of a lease", () => {
@@ -92,9 +92,9 @@ describe("the gateway of a lease", () => {
   it("is reached by its address and token once it runs, and the lease is not ready before", () => {
     const starting = aGateway({ phase: "Pending", conditions: [{ type: "PodScheduled", status: "True" }] });
     const running = aGateway({ phase: "Running", podIP: "10.0.0.9" });
-    assert.equal(wayOf([aPod(), starting]), undefined);
-    assert.deepEqual(wayOf([aPod(), running]), { address: "10.0.0.9", token: "secret" });
-    const stageWith = (gateway: WirePod) =>
+    assert.equal(gatewayEndpointOf([aPod(), starting]), undefined);
+    assert.deepEqual(gatewayEndpointOf([aPod(), running]), { address: "10.0.0.9", token: "secret" });
+    const stageWith = (gateway: PodJson) =>
       observationOf({ ...aLease([aPod()]), pods: [aPod(), gateway] }, saying(atWait))?.stage;
     assert.deepEqual([stageWith(starting), stageWith(running)], ["pending", "ready"]);
   });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { describe, it } from "node:test";
-import { gpuLoadsIn, readGpuLoads } from "../../src/cluster/gpu-loads.ts";
+import { parseGpuLoads, readGpuLoads } from "../../src/cluster/gpu-loads.ts";
 import { apiOf } from "./fake-api-server.ts";
 
 /** In the form of DCGM exporter 3.3, with one GPU and one MIG instance for a lease, one idle, and one for the provider's own work. */
@@ -18,7 +18,7 @@ const mig = { ...load, pod: "worker-1-b4m9q", gpu: "3.2", load: 0.5, memoryBytes
 
 describe("the GPUs' load", () => {
   it("is read for leases, and not for the provider's own pods", () =>
-    assert.deepEqual(gpuLoadsIn(answer), [load, mig]));
+    assert.deepEqual(parseGpuLoads(answer), [load, mig]));
 
   it("comes from the exporters that answer, through the API server", async (t) => {
     const exporters = ["exporter-a", "exporter-b"].map((name) => ({ metadata: { namespace: "gpus", name } }));

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Resources } from "@dekuper/protocol";
 import type { V1NodeSelectorRequirement } from "@kubernetes/client-node";
-import type { WireNode } from "../../src/cluster/api/kubernetes-api.ts";
+import type { KubeNodeJson } from "../../src/cluster/api/kubernetes-api.ts";
 import { capacityOf } from "../../src/cluster/capacity.ts";
-import { type ForSale, whyNotForSale } from "../../src/cluster/objects/for-sale.ts";
+import { type MachineSelection, whyNotForSale } from "../../src/cluster/objects/for-sale.ts";
 import { renderGateway } from "../../src/cluster/objects/gateway.ts";
 import { gpuKindsOf } from "../../src/cluster/objects/gpus.ts";
-import { poolOf } from "../../src/cluster/pools.ts";
+import { machinePoolOf } from "../../src/cluster/pools.ts";
 import { agentImage, anOrder, jobOf, node } from "./builders.ts";
 
 const PRODUCT = "nvidia.com/gpu.product";
@@ -17,7 +17,7 @@ function aMachine(
   name: string,
   labels: Record<string, string>,
   allocatable: Record<string, string> = { "nvidia.com/gpu": "2" },
-): WireNode {
+): KubeNodeJson {
   return {
     metadata: { name, labels: { ...labels, "kubernetes.io/hostname": name } },
     status: { allocatable },
@@ -115,10 +115,12 @@ describe("the machines on which a worker may run", () => {
     aMachine("plain", {}, {}),
   ];
   const rdma = { resource: "rdma/ib", devices: 1, network: "rdma/ib-net", fabricLabel: "fabric" };
-  const podOf = (resources: Partial<Resources>, poolsLike?: string, sale: ForSale = {}) => {
+  const podOf = (resources: Partial<Resources>, poolsLike?: string, sale: MachineSelection = {}) => {
     const like = nodes.filter(({ metadata }) => metadata?.name === poolsLike);
     const pools =
-      poolsLike === undefined ? undefined : capacityOf(like, [], "container", sale).machines.map(poolOf);
+      poolsLike === undefined
+        ? undefined
+        : capacityOf(like, [], "container", sale).machines.map(machinePoolOf);
     return jobOf({ ...anOrder(resources), pools }, { ...sale, nodes });
   };
   const holds = (

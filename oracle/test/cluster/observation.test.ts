@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { FEATURES } from "@dekuper/protocol";
 import { agentStateSchema } from "../../src/cluster/agents/agent-state.ts";
-import { replacement } from "../../src/cluster/agents/session.ts";
+import { podReplacedError } from "../../src/cluster/agents/session.ts";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
-import { type LeaseObjects, observationOf, type StateOf } from "../../src/cluster/workers/observe.ts";
+import {
+  type AgentStateLookup,
+  type LeaseObjects,
+  observationOf,
+} from "../../src/cluster/workers/observe.ts";
 import {
   aJob,
   aLease,
@@ -19,7 +23,7 @@ import {
   waiting,
 } from "./builders.ts";
 
-function observe(lease: LeaseObjects, stateOf: StateOf = saying()): LeaseObservation {
+function observe(lease: LeaseObjects, stateOf: AgentStateLookup = saying()): LeaseObservation {
   const found = observationOf(lease, stateOf);
   assert.ok(found !== undefined);
   return found;
@@ -273,11 +277,11 @@ describe("agents of other releases", () => {
 describe("a shell that comes back", () => {
   it("is told that its pod was replaced if there is none, or one without a command", () => {
     for (const pod of [undefined, aPod()])
-      assert.match(replacement(pod, saying(atWait))?.message ?? "", /its pod was replaced/);
+      assert.match(podReplacedError(pod, saying(atWait))?.message ?? "", /its pod was replaced/);
   });
 
   it("is not told so while the agent is silent, or has run a command", () => {
     for (const state of [undefined, atWork(), atEnd()])
-      assert.equal(replacement(aPod(), saying(state)), undefined);
+      assert.equal(podReplacedError(aPod(), saying(state)), undefined);
   });
 });

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Listing, WirePod } from "../../src/cluster/api/kubernetes-api.ts";
+import type { PodJson, VersionedList } from "../../src/cluster/api/kubernetes-api.ts";
 import { PodCache } from "../../src/cluster/pod-cache.ts";
 
-const aPod = (uid: string, version: number): WirePod => ({
+const aPod = (uid: string, version: number): PodJson => ({
   metadata: { uid, namespace: "lease", resourceVersion: `${version}` },
 });
 const listOf =
-  (version: number, ...items: WirePod[]) =>
+  (version: number, ...items: PodJson[]) =>
   async () => ({ version, items });
 
 describe("the cache of pods", () => {
@@ -33,7 +33,7 @@ describe("the cache of pods", () => {
       (cache: PodCache) => cache.refresh(listOf(11, aPod("a", 11)), "lease"),
     ]) {
       const cache = new PodCache();
-      const slow = Promise.withResolvers<Listing<WirePod>>();
+      const slow = Promise.withResolvers<VersionedList<PodJson>>();
       const listed = cache.refresh(() => slow.promise);
       await overtake(cache);
       slow.resolve({ version: 10, items: [aPod("a", 1)] });

@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 import { rootCertificates } from "node:tls";
 import { renderGateway, renderGatewayPolicy } from "../../src/cluster/objects/gateway.ts";
 import {
-  authorityFor,
+  caCertificatesFor,
   findProxy,
-  isInNetwork,
-  PrivateHosts,
-  whyClosed,
+  isHostAllowlisted,
+  PrivateHostResolver,
+  whyAddressBlocked,
 } from "../../src/cluster/private-hosts.ts";
 import { parseConfig } from "../../src/config/load.ts";
 import { judgePrivateHosts } from "../../src/doctor/private-hosts.ts";
@@ -48,7 +48,7 @@ describe("the setting of private hosts", () => {
 describe("a private host", () => {
   it("may have an address of the provider's network", () => {
     for (const address of ["10.0.0.8", "172.16.3.1", "192.168.1.9", "100.64.0.7", "fd12::8", "93.184.215.14"])
-      assert.equal(whyClosed(address, cluster), undefined, address);
+      assert.equal(whyAddressBlocked(address, cluster), undefined, address);
   });
 
   it("never leads to a metadata service, the cluster or the gateway itself", () => {
@@ -64,13 +64,13 @@ describe("a private host", () => {
       ...["::ffff:169.254.169.254", "::ffff:100.100.100.200", "64:ff9b::a9fe:a9fe", "::ffff:10.0.0.2"],
       ...["127.0.0.1", "::1", "0.0.0.0", "fe80::1", "224.0.0.1", ...cluster],
     ])
-      assert.notEqual(whyClosed(address, cluster), undefined, address);
+      assert.notEqual(whyAddressBlocked(address, cluster), undefined, address);
   });
 
   it("keeps its open addresses, also while the resolver fails, and the doctor names those without any", async () => {
     const names: Record<string, string[]> = { "a.test": ["10.0.0.2", "10.0.0.8"], "api.test": ["10.0.0.2"] };
     let now = 0;
-    const hosts = new PrivateHosts(["a.test:8080", "api.test", "typo.test"], {
+    const hosts = new PrivateHostResolver(["a.test:8080", "api.test", "typo.test"], {
       lookUp: async (host) => names[host] ?? Promise.reject(new Error("no answer")),
       cluster: async () => cluster,
       now: () => now,
@@ -107,16 +107,16 @@ describe("a private host", () => {
   it("is open only to tasks that name it exactly, if it is a local market", () => {
     const host = "market.dekuper.internal";
     assert.deepEqual(
-      [host, "*", "*.dekuper.internal"].map((word) => isInNetwork(host, [word])),
+      [host, "*", "*.dekuper.internal"].map((word) => isHostAllowlisted(host, [word])),
       [true, false, false],
     );
   });
 
   it("has its authority trusted only by tasks that may reach it", () => {
     const options = { privateHosts: ["a.test:8080"], privateCa: "PEM", networkSets: { mirror: ["a.test"] } };
-    for (const word of ["*", "a.test", "mirror"]) assert.equal(authorityFor([word], options), "PEM");
+    for (const word of ["*", "a.test", "mirror"]) assert.equal(caCertificatesFor([word], options), "PEM");
     for (const network of [undefined, ["github", "b.test"]])
-      assert.equal(authorityFor(network, options), undefined);
+      assert.equal(caCertificatesFor(network, options), undefined);
   });
 });
 
@@ -136,8 +136,8 @@ describe("the provider's proxy", () => {
       to: [{ ipBlock: { cidr: "10.0.0.9/32" } }],
       ports: [{ protocol: "TCP", port: 3128 }],
     });
-    assert.equal(authorityFor(["pypi"], { proxy: url, privateCa: "PEM" }), "PEM");
-    assert.equal(authorityFor(undefined, { proxy: url, privateCa: "PEM" }), undefined);
+    assert.equal(caCertificatesFor(["pypi"], { proxy: url, privateCa: "PEM" }), "PEM");
+    assert.equal(caCertificatesFor(undefined, { proxy: url, privateCa: "PEM" }), undefined);
   });
 
   it("is refused without its login if pods have no address for it", async () => {

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RESERVED_ENV } from "@dekuper/protocol";
 import { environmentOf } from "../../src/cluster/agents/environment.ts";
-import { renderFences, renderNamespace } from "../../src/cluster/objects/fences.ts";
+import { renderIsolationObjects, renderNamespace } from "../../src/cluster/objects/fences.ts";
 import { renderPodGroup } from "../../src/cluster/objects/job.ts";
-import { renderLogin } from "../../src/cluster/objects/login.ts";
+import { renderTaskPullSecret } from "../../src/cluster/objects/login.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
-import { quantity } from "../../src/cluster/objects/quantity.ts";
-import { graceMiBOf } from "../../src/cluster/objects/resources.ts";
+import { parseQuantity } from "../../src/cluster/objects/quantity.ts";
+import { diskFullGraceMiB } from "../../src/cluster/objects/resources.ts";
 import { aTaskSpec } from "../task-spec.ts";
 import { anOrder, jobOf, node } from "./builders.ts";
 
@@ -33,7 +33,7 @@ describe("a lease's namespace", () => {
   });
 
   it("holds an account without a token, and a policy by which its pods reach each other only", () => {
-    const [account, policy] = renderFences(node, anOrder());
+    const [account, policy] = renderIsolationObjects(node, anOrder());
     assert.equal(account.automountServiceAccountToken, false);
     assert.deepEqual(policy.spec, {
       podSelector: {},
@@ -44,7 +44,7 @@ describe("a lease's namespace", () => {
   });
 
   it("lets the daemon's address reach the port for parts, and nothing else", () => {
-    const [, { spec }] = renderFences(node, anOrder(), ["10.1.2.3"]);
+    const [, { spec }] = renderIsolationObjects(node, anOrder(), ["10.1.2.3"]);
     assert.deepEqual(spec.ingress, [
       { from: [{ podSelector: {} }] },
       { from: [{ ipBlock: { cidr: "10.1.2.3/32" } }], ports: [{ protocol: "TCP", port: 29_399 }] },
@@ -101,7 +101,7 @@ describe("a worker's pod", () => {
     const login = { username: "me", password: "secret" };
     const hostsOf = (image: string) => {
       const wanted = { ...isPrivate, envelope: { ...isPrivate.envelope, image } };
-      const { metadata, data } = renderLogin(node, wanted, login);
+      const { metadata, data } = renderTaskPullSecret(node, wanted, login);
       assert.equal(metadata?.namespace, namespaceOf(order));
       return JSON.parse(Buffer.from(data?.[".dockerconfigjson"] ?? "", "base64").toString()).auths;
     };
@@ -136,7 +136,7 @@ describe("a worker's pod", () => {
     const [{ name, lifecycle, resources } = { name: "" }] = spec.containers;
     assert.deepEqual([spec.initContainers, name], [undefined, "prepare"]);
     assert.equal(lifecycle?.postStart?.exec?.command?.at(-1), "init");
-    assert.deepEqual(Object.values(resources?.requests ?? {}).map(quantity), [0, 0, 0]);
+    assert.deepEqual(Object.values(resources?.requests ?? {}).map(parseQuantity), [0, 0, 0]);
   });
 
   it("has the task's image in the helper too, so that both are the same user", () => {
@@ -172,12 +172,12 @@ describe("a worker's pod", () => {
   it("bounds every volume, and counts /dev/shm as the task's memory", () => {
     for (const memoryMiB of [16, 64, 100, 4096]) {
       const { spec, main } = jobOf(anOrder({ memoryMiB }));
-      for (const { emptyDir } of spec.volumes ?? []) assert.ok(quantity(emptyDir?.sizeLimit ?? "x") > 0);
+      for (const { emptyDir } of spec.volumes ?? []) assert.ok(parseQuantity(emptyDir?.sizeLimit ?? "x") > 0);
       const shm = spec.volumes?.find(({ name }) => name === "shm")?.emptyDir;
       assert.equal(shm?.medium, "Memory");
-      const limit = quantity(main.resources?.limits?.memory ?? "x");
+      const limit = parseQuantity(main.resources?.limits?.memory ?? "x");
       assert.equal(limit, memoryMiB * 2 ** 20);
-      assert.ok(quantity(shm?.sizeLimit ?? "x") <= limit);
+      assert.ok(parseQuantity(shm?.sizeLimit ?? "x") <= limit);
     }
   });
 
@@ -187,12 +187,12 @@ describe("a worker's pod", () => {
       const { requests, limits } = main.resources ?? {};
       assert.equal(requests?.["ephemeral-storage"], `${storageMiB}Mi`);
       const folders = spec.volumes?.filter(({ name }) => /^(input|output|checkpoint|tmp)$/.test(name)) ?? [];
-      const allowed = (storageMiB + graceMiBOf({ storageMiB })) * 2 ** 20;
+      const allowed = (storageMiB + diskFullGraceMiB({ storageMiB })) * 2 ** 20;
       for (const limit of [
         limits?.["ephemeral-storage"],
         ...folders.map(({ emptyDir }) => emptyDir?.sizeLimit),
       ]) {
-        const margin = (quantity(limit ?? "x") - allowed) / 2 ** 30;
+        const margin = (parseQuantity(limit ?? "x") - allowed) / 2 ** 30;
         assert.ok(margin >= 24 && margin <= 32, `${limit} for ${storageMiB} MiB`);
       }
     }
@@ -306,9 +306,11 @@ describe("a Kubernetes quantity", () => {
     ["1e-3", 0.001],
     ["+5", 5],
   ];
-  for (const [text, value] of known) it(`${text} is ${value}`, () => assert.equal(quantity(text), value));
+  for (const [text, value] of known)
+    it(`${text} is ${value}`, () => assert.equal(parseQuantity(text), value));
 
   it("is not a number if the text is not one", () => {
-    for (const text of ["", "Mi", "1 Gi", "1gi", "1KB", "x"]) assert.ok(Number.isNaN(quantity(text)), text);
+    for (const text of ["", "Mi", "1 Gi", "1gi", "1KB", "x"])
+      assert.ok(Number.isNaN(parseQuantity(text)), text);
   });
 });

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { ServerHttp2Stream } from "node:http2";
 import { describe, it } from "node:test";
 import { openSession } from "../../src/cluster/agents/session.ts";
-import { SessionLink } from "../../src/cluster/agents/session-link.ts";
+import { SessionConnection } from "../../src/cluster/agents/session-link.ts";
 import { FakeAgent } from "./fake-agent.ts";
 
 const signal = () => AbortSignal.timeout(180_000);
@@ -11,7 +11,7 @@ const signal = () => AbortSignal.timeout(180_000);
 describe("the connection for a worker's sessions", () => {
   it("is made with the first session, and shared by the next", async (t) => {
     const agent = new FakeAgent();
-    const sessions = new SessionLink(agent.open);
+    const sessions = new SessionConnection(agent.open);
     t.after(() => sessions.stop());
     assert.equal(agent.connections, 0);
     agent.join = (stream) => {
@@ -44,7 +44,7 @@ describe("the connection for a worker's sessions", () => {
 
   it("takes little from the worker while its client reads nothing", async (t) => {
     const agent = new FakeAgent();
-    const sessions = new SessionLink(agent.open);
+    const sessions = new SessionConnection(agent.open);
     t.after(() => sessions.stop());
     let sent = 0;
     agent.join = (stream) => {
@@ -65,7 +65,7 @@ describe("the connection for a worker's sessions", () => {
 
   it("says what the agent refuses, by the right code", async (t) => {
     const agent = new FakeAgent();
-    const sessions = new SessionLink(agent.open);
+    const sessions = new SessionConnection(agent.open);
     t.after(() => sessions.stop());
     const refuse = (status: number, error: string) => (stream: ServerHttp2Stream) => {
       stream.respond({ ":status": status });

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import type { Digest } from "@dekuper/protocol";
-import { AgentLink } from "../../src/cluster/agents/agent-link.ts";
-import type { DirectWay } from "../../src/cluster/agents/direct-way.ts";
-import { earlyLink } from "../../src/cluster/agents/early-link.ts";
-import { sendParts } from "../../src/cluster/agents/trees.ts";
-import type { WirePod } from "../../src/cluster/api/kubernetes-api.ts";
-import type { Parts } from "../../src/cluster/driver.ts";
+import { AgentConnection } from "../../src/cluster/agents/agent-link.ts";
+import type { DirectPodRoute } from "../../src/cluster/agents/direct-way.ts";
+import { connectToStartingPod } from "../../src/cluster/agents/early-link.ts";
+import { sendChunksToPod } from "../../src/cluster/agents/trees.ts";
+import type { PodJson } from "../../src/cluster/api/kubernetes-api.ts";
+import type { ChunkStorage } from "../../src/cluster/driver.ts";
 import { labels } from "../../src/cluster/objects/names.ts";
-import { careFor } from "../../src/cluster/workers/care.ts";
+import { planRemediation } from "../../src/cluster/workers/care.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
 import { aJob, aLease, aPod, atWait, running, saying, terminated, waiting } from "./builders.ts";
 import { FakeAgent } from "./fake-agent.ts";
@@ -31,7 +31,7 @@ describe("a pod that the kubelet has not reported yet", () => {
     const gateway = { metadata: { labels: { [labels.gateway]: "true" } }, status: { phase: "Pending" } };
     assert.equal(observe(undefined)?.isReadyEarly, undefined);
     assert.equal(observe({ ...atWait, ready: false, gpuProblem: "0 of 8 GPUs" })?.isReadyEarly, undefined);
-    assert.equal(observe(atWait, [unreported, gateway as WirePod])?.isReadyEarly, undefined);
+    assert.equal(observe(atWait, [unreported, gateway as PodJson])?.isReadyEarly, undefined);
   });
 
   it("tells what its agent can do, so that no order counts on more", () => {
@@ -41,9 +41,9 @@ describe("a pod that the kubelet has not reported yet", () => {
 
   it("gets parts over the link, and the rest on the direct way once it has an address", async (t) => {
     const agent = new FakeAgent();
-    const link = Object.assign(new AgentLink(agent.open, () => undefined), { isEarly: true });
+    const link = Object.assign(new AgentConnection(agent.open, () => undefined), { isEarly: true });
     t.after(() => link.stop());
-    const direct: Pick<DirectWay, "transfer"> = {
+    const direct: Pick<DirectPodRoute, "transfer"> = {
       transfer: async (_, move) => ({ result: await move({ address: "", token: "" }) }),
     };
     agent.answer = () => {
@@ -52,8 +52,8 @@ describe("a pod that the kubelet has not reported yet", () => {
     };
     const sent: Digest[] = [];
     const plane = { send: async (_: unknown, names: readonly Digest[]) => void sent.push(...names) };
-    const parts = { read: async () => new Uint8Array(1), plane } as object as Parts;
-    await sendParts(link, ["0x1", "0x2", "0x3", "0x4"], parts, t.signal);
+    const parts = { read: async () => new Uint8Array(1), plane } as object as ChunkStorage;
+    await sendChunksToPod(link, ["0x1", "0x2", "0x3", "0x4"], parts, t.signal);
     assert.deepEqual(agent.seen.map(({ path }) => path).toSorted(), ["/parts/0x1", "/parts/0x2"]);
     assert.deepEqual(sent, ["0x3", "0x4"]);
   });
@@ -68,8 +68,8 @@ describe("the tries to reach an agent early", () => {
       now += ms;
       agent.refusal = now < startsAt ? new Error("container not found") : undefined;
     };
-    const link = await earlyLink(
-      () => new AgentLink(agent.open, () => undefined),
+    const link = await connectToStartingPod(
+      () => new AgentConnection(agent.open, () => undefined),
       { now: () => now, sleep },
       signal,
     );
@@ -92,9 +92,9 @@ describe("the tries to reach an agent early", () => {
 
 describe("a pod whose containers have started without the agent", () => {
   const failed = terminated(128, "StartError", "no such file");
-  const seenOf = (pod: WirePod) => {
+  const seenOf = (pod: PodJson) => {
     const { stage, reason, workers } = observationOf(aLease([pod]), saying()) ?? {};
-    const { toReplace, toRetry } = careFor(aLease([pod]), saying());
+    const { toReplace, toRetry } = planRemediation(aLease([pod]), saying());
     return [stage, reason, workers?.[0]?.state, toReplace.length, toRetry.length];
   };
 
@@ -126,7 +126,7 @@ describe("a pod with an init container, which a daemon up to 0.2.0 has made", ()
     ]);
 
   it("is left alone while it starts, and is ready when it runs", () => {
-    const { toReplace, toRetry } = careFor(old(waiting("PodInitializing")), saying());
+    const { toReplace, toRetry } = planRemediation(old(waiting("PodInitializing")), saying());
     assert.deepEqual([toReplace, toRetry], [[], []]);
     assert.equal(observationOf(old(running), saying(atWait))?.stage, "ready");
   });

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { scratchFolder, writeFiles } from "../../../packages/protocol/test/scratch.ts";
 import { ApiError, asDekuperError } from "../../src/cluster/api/api-errors.ts";
-import { followKubeconfig } from "../../src/cluster/api/kubeconfig.ts";
+import { reloadingKubeconfig } from "../../src/cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
 import { ClusterView } from "../../src/lease/cluster-view.ts";
 import { Health } from "../../src/service/health.ts";
@@ -20,7 +20,7 @@ it("a token is read again from the kubeconfig and from its tokenFile, and a brok
   let now = Date.now();
   t.mock.method(Date, "now", () => now);
   const folder = scratchFolder({ config: kubeconfigOf({ token: "first" }) });
-  const api = new KubernetesApi(followKubeconfig(join(folder, "config")));
+  const api = new KubernetesApi(reloadingKubeconfig(join(folder, "config")));
   const tokenAfter = async (files: Record<string, string>) => {
     writeFiles(folder, files);
     now += 10_000;

@@ -13,7 +13,7 @@ import { ensureCondaPrograms, findConda } from "../../../devnet/kubernetes/src/b
 import { endingWithUs } from "../../../devnet/kubernetes/src/machine/command.ts";
 import { stopChild } from "../../../devnet/kubernetes/src/machine/processes.ts";
 import { eventually } from "../../../devnet/kubernetes/test/processes.ts";
-import { takesUserNamespaces } from "../../src/cluster/abilities.ts";
+import { supportsUserNamespaces } from "../../src/cluster/abilities.ts";
 import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
 
 async function freePort(): Promise<number> {
@@ -77,7 +77,7 @@ describe("Kubernetes before 1.35", { skip: !hasStock && "needs conda on x64" }, 
   for (const hasGate of [true, false]) {
     it(`${hasGate ? "lets tasks be root with" : "keeps tasks from being root without"} its feature gate`, async (t) => {
       const api = await startApiServer(t, [`--feature-gates=UserNamespacesPodSecurityStandards=${hasGate}`]);
-      assert.equal(await takesUserNamespaces(api, "localhost/agent:1", t.signal), hasGate);
+      assert.equal(await supportsUserNamespaces(api, "localhost/agent:1", t.signal), hasGate);
     });
   }
 });

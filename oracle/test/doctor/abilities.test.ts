@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { takesUserNamespaces } from "../../src/cluster/abilities.ts";
+import { supportsUserNamespaces } from "../../src/cluster/abilities.ts";
 import { ApiError } from "../../src/cluster/api/api-errors.ts";
 import type { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
 
@@ -20,7 +20,7 @@ function tryCluster(onPod: (pod: Made) => object, signal = new AbortController()
     },
     delete: async (path: string, _: undefined, until: AbortSignal) => until.aborted || left.delete(path),
   };
-  return { left, answer: takesUserNamespaces(api as unknown as KubernetesApi, "agent", signal) };
+  return { left, answer: supportsUserNamespaces(api as unknown as KubernetesApi, "agent", signal) };
 }
 
 const refuse = (status: number) => (): never => {

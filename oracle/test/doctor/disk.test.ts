@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { checkDisk } from "../../src/doctor/node-checks.ts";
-import { diskLimitsOf, readDisk } from "../../src/store/disk-limits.ts";
+import { diskLimitsOf, measureDisk } from "../../src/store/disk-limits.ts";
 
 const GIB = 2 ** 30;
 const usual = { volumes: {}, diskOvercommit: 1 };
@@ -32,8 +32,8 @@ it("limits follow the disk, and leave more free than a kubelet's 15 % only where
 it("a disk counts as the kubelet's if one of its folders lies on it, also before the state folder exists", () => {
   const folder = scratchFolder();
   const stateDir = join(folder, "not/yet");
-  assert.equal(readDisk(stateDir, ["/proc", folder]).isShared, true);
-  assert.equal(readDisk(stateDir, ["/proc", join(folder, "missing")]).isShared, false);
+  assert.equal(measureDisk(stateDir, ["/proc", folder]).isShared, true);
+  assert.equal(measureDisk(stateDir, ["/proc", join(folder, "missing")]).isShared, false);
 });
 
 it("the doctor says how much `storage` a node's disk can sell beside its reserve", () => {

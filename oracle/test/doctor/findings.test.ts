@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { WireNode } from "../../src/cluster/api/kubernetes-api.ts";
-import { checkGpus, checkRoom, clockCheck } from "../../src/doctor/cluster-facts.ts";
+import type { KubeNodeJson } from "../../src/cluster/api/kubernetes-api.ts";
+import { checkClockSkew, checkGpus, checkTaskCapacity } from "../../src/doctor/cluster-facts.ts";
 import { checkConfinement, checkUserNamespace } from "../../src/doctor/confinement.ts";
-import { parseFacts, type Target, tries } from "../../src/doctor/look-around.ts";
+import { type ProbeTarget, parseProbeOutput, probeArguments } from "../../src/doctor/look-around.ts";
 import { checkNetwork, type NetworkFindings } from "../../src/doctor/network.ts";
 import type { DoctorCheck } from "../../src/doctor/report.ts";
 
-const targets: readonly Target[] = [
+const targets: readonly ProbeTarget[] = [
   { check: "other pods", host: "10.0.0.9", port: 18_080 },
   { check: "metadata", host: "169.254.169.254", port: 80 },
   { check: "API server", host: "10.0.0.1", port: 6443 },
@@ -16,7 +16,7 @@ const targets: readonly Target[] = [
   { check: "IPv6", host: "fd00::1", port: 80 },
 ];
 
-const { status, users } = tries;
+const { status, users } = probeArguments;
 const good = `${status} Uid: 1000 1000 1000 1000
 ${status} CapEff: 0000000000000000
 ${status} NoNewPrivs: 1
@@ -29,7 +29,7 @@ done 1766416231
 function network(from: Partial<NetworkFindings> & { log?: string } = {}): Map<string, DoctorCheck> {
   const { log = good, ...rest } = from;
   const checks = checkNetwork({
-    facts: parseFacts(log),
+    facts: parseProbeOutput(log),
     targets,
     controlReached: true,
     leaseReached: false,
@@ -74,7 +74,7 @@ describe("the doctor's test of the network", () => {
 
 describe("the doctor's test of the pod", () => {
   it("finds a user namespace only if root in the pod is not root of the machine", () => {
-    const ok = (map: string) => checkUserNamespace(parseFacts(map)).ok;
+    const ok = (map: string) => checkUserNamespace(parseProbeOutput(map)).ok;
     assert.equal(ok(`${users} 0 1879048192 65536`), true);
     assert.equal(ok(`${users} 0 0 4294967295`), false);
     assert.equal(ok(`${users} 0 0 65536`), false);
@@ -83,24 +83,24 @@ describe("the doctor's test of the pod", () => {
   });
 
   it("finds confinement only if it saw every part of it", () => {
-    assert.equal(checkConfinement(parseFacts(good)).ok, true);
+    assert.equal(checkConfinement(parseProbeOutput(good)).ok, true);
     for (const [seen, instead] of [
       ["Uid: 1000", "Gid: 1000"],
       ["0000000000000000", "00000000a80425fb"],
       ["NoNewPrivs: 1", "NoNewPrivs: 0"],
       ["Seccomp: 2", "Seccomp: 0"],
-      ["done", `${tries.token} default`],
+      ["done", `${probeArguments.token} default`],
     ] as const)
-      assert.equal(checkConfinement(parseFacts(good.replace(seen, instead))).ok, false, instead);
-    assert.equal(checkConfinement(parseFacts("")).ok, false);
+      assert.equal(checkConfinement(parseProbeOutput(good.replace(seen, instead))).ok, false, instead);
+    assert.equal(checkConfinement(parseProbeOutput("")).ok, false);
     const asRoot = good.replace("Uid: 1000", "Uid: 0");
-    assert.equal(checkConfinement(parseFacts(asRoot)).ok, true);
-    assert.equal(checkConfinement(parseFacts(asRoot.replace("0 1879048192", "0 0"))).ok, false);
+    assert.equal(checkConfinement(parseProbeOutput(asRoot)).ok, true);
+    assert.equal(checkConfinement(parseProbeOutput(asRoot.replace("0 1879048192", "0 0"))).ok, false);
   });
 });
 
 describe("the doctor's look at machines and clocks", () => {
-  const gpuNode = (count: string, labels: Record<string, string>): WireNode => ({
+  const gpuNode = (count: string, labels: Record<string, string>): KubeNodeJson => ({
     metadata: { labels },
     status: { allocatable: { "nvidia.com/gpu": count } },
   });
@@ -120,12 +120,12 @@ describe("the doctor's look at machines and clocks", () => {
   it("fails without a machine that can hold a task", () => {
     const machine = { gpus: 0, gpuModel: "", vCpus: 4, memoryMiB: 1000, storageMiB: 1000, count: 1 };
     const room = (...machines: (typeof machine)[]) =>
-      checkRoom({ isolation: "container", machines, free: [] }).ok;
+      checkTaskCapacity({ isolation: "container", machines, free: [] }).ok;
     assert.deepEqual([room(machine), room({ ...machine, storageMiB: 0 }), room()], [true, false, false]);
   });
 
   it("accepts a clock that shows whole seconds, and refuses one that is 6 s off", () => {
-    const at = (told: number) => clockCheck("clock", "a clock", told, 100_500, 100_700);
+    const at = (told: number) => checkClockSkew("clock", "a clock", told, 100_500, 100_700);
     assert.equal(at(100_000).ok, true);
     assert.equal(at(105_000).ok, true);
     assert.match(at(107_000).detail, /6 s ahead/);

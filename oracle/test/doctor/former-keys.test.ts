@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { type Address, zeroAddress } from "viem";
 import { renderNamespace } from "../../src/cluster/objects/fences.ts";
-import { type FormerKeySources, findFormerKeys } from "../../src/doctor/former-keys.ts";
+import { type FindFormerKeysOptions, findFormerKeys } from "../../src/doctor/former-keys.ts";
 import { FormerKeyWatch } from "../../src/operations/former-key-watch.ts";
 import { address, bytes32 } from "../journal/builders.ts";
 
@@ -41,7 +41,7 @@ const sources = {
   reader: { read: (ask: (client: object) => unknown) => ask({ readContract }) },
   deployment: { nodeRegistry: address(8) },
   node: own,
-} as unknown as FormerKeySources;
+} as unknown as FindFormerKeysOptions;
 const find = () => findFormerKeys(sources, new AbortController().signal);
 
 it("a key without a daemon is named while it has leases or is on the market, with the way to end each", async () => {

@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { unless } from "../../../test/lib/needs.ts";
 import { kernelCommand, kernelResultOf } from "../../src/doctor/gpu-kernel.ts";
-import { DONE, parseFacts } from "../../src/doctor/look-around.ts";
+import { PROBE_DONE_MARKER, parseProbeOutput } from "../../src/doctor/look-around.ts";
 import { buildDriver } from "./cuda-driver.ts";
 
 const TORCH = `
@@ -35,8 +35,8 @@ function resultWith(env: Record<string, string>) {
     LD_LIBRARY_PATH: folder,
     DEKUPER_TORCH_CHECK: "1",
   };
-  const facts = parseFacts(execFileSync(file, args, { env: { ...own, ...env }, encoding: "utf8" }));
-  assert.ok(facts.has(DONE));
+  const facts = parseProbeOutput(execFileSync(file, args, { env: { ...own, ...env }, encoding: "utf8" }));
+  assert.ok(facts.has(PROBE_DONE_MARKER));
   return kernelResultOf(facts);
 }
 

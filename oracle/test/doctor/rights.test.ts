@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { parseAllDocuments } from "yaml";
-import { neededRights } from "../../src/doctor/rights.ts";
+import { requiredPermissions } from "../../src/doctor/rights.ts";
 
 interface Rule {
   readonly apiGroups: readonly string[];
@@ -27,7 +27,7 @@ describe("the oracle's account", () => {
     const role = parseAllDocuments(text)
       .map((document) => document.toJS() as { kind: string; rules: Rule[] })
       .find(({ kind }) => kind === "ClusterRole");
-    const needed = neededRights.map(({ group, resource, verbs }) => ({
+    const needed = requiredPermissions.map(({ group, resource, verbs }) => ({
       apiGroups: [group],
       resources: [resource],
       verbs,

@@ -6,8 +6,8 @@ import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type InputLinks, type RemoteInput, TaskKey } from "@dekuper/protocol";
 import { type Address, hexToBytes } from "viem";
-import { type DownloadStanding, Downloads } from "../../src/downloads/downloads.ts";
-import { Limited, publicGet } from "../../src/downloads/get.ts";
+import { type DownloadStatus, Downloads } from "../../src/downloads/downloads.ts";
+import { createFileFetcher, RateLimitError } from "../../src/downloads/get.ts";
 import { openStore } from "../stores.ts";
 import { readTree } from "../trees.ts";
 
@@ -91,7 +91,7 @@ const file = (path: string, host = site): RemoteInput => ({
 
 async function fetched(input: RemoteInput, consumer = alice as Address) {
   const lease = { consumer, envelope: { remoteInputs: [input], resources } };
-  let standing: DownloadStanding = downloads.of(lease);
+  let standing: DownloadStatus = downloads.of(lease);
   for (; standing.kind === "coming"; await sleep(5)) {
     const { first = 0 } = standing.wantsLinks ?? {};
     const etag = createHash("md5").update("/data/1").digest("hex");
@@ -143,9 +143,9 @@ const archived = (await inBucket("InvalidObjectState")).refused?.has;
 
 const waits: Record<string, number | string> = {};
 for (const name of Object.keys(LIMITS))
-  await publicGet()({ url: `http://${site}/${name}`, signal: new AbortController().signal }).catch(
+  await createFileFetcher()({ url: `http://${site}/${name}`, signal: new AbortController().signal }).catch(
     (error: Error) => {
-      waits[name] = error instanceof Limited ? error.seconds : error.message;
+      waits[name] = error instanceof RateLimitError ? error.seconds : error.message;
     },
   );
 

@@ -4,9 +4,9 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 import type { Digest, InputLinks } from "@dekuper/protocol";
-import { Expired, type Get, Unfit } from "../../src/downloads/get.ts";
-import { type StoredFile, takeIn } from "../../src/downloads/intake.ts";
-import { filesOf, linkedFiles } from "../../src/downloads/listing.ts";
+import { type FileFetcher, PermanentDownloadError, UrlExpiredError } from "../../src/downloads/get.ts";
+import { downloadFiles, type StoredFile } from "../../src/downloads/intake.ts";
+import { filesFromPresignedUrls, listRemoteFiles } from "../../src/downloads/listing.ts";
 
 const COMMIT = "0123456789012345678901234567890123456789";
 const MIB = 2 ** 20;
@@ -21,10 +21,10 @@ const hashOf = (kind: string, ...texts: (string | Buffer)[]) => {
 function site(files: Readonly<Record<string, string | Buffer>>, headers: Record<string, string> = {}) {
   const broken = new Set<string>();
   const asked: string[] = [];
-  const get: Get = async ({ url, offset = 0 }) => {
+  const get: FileFetcher = async ({ url, offset = 0 }) => {
     asked.push(`${url} ${offset}`);
     const text = files[url];
-    if (text === undefined) throw new Unfit("it answered 404");
+    if (text === undefined) throw new PermanentDownloadError("it answered 404");
     const bytes = Buffer.from(text).subarray(offset);
     const isCut = url.includes("/resolve/") && !broken.has(url);
     broken.add(url);
@@ -43,13 +43,13 @@ function site(files: Readonly<Record<string, string | Buffer>>, headers: Record<
 
 /** Takes files in, and returns the plain bytes of each by its key. */
 async function taken(
-  files: Awaited<ReturnType<typeof filesOf>>,
-  get: Get,
+  files: Awaited<ReturnType<typeof listRemoteFiles>>,
+  get: FileFetcher,
   renew: () => Promise<void> = async () => undefined,
 ): Promise<Map<string, Buffer>> {
   const parts = new Map<Digest, Buffer>();
   const stored: StoredFile[] = [];
-  await takeIn(files, {
+  await downloadFiles(files, {
     get,
     signal,
     renew,
@@ -92,7 +92,7 @@ describe("downloads", { concurrency: true }, () => {
       { link: `<${list}&cursor=2>; rel="next"` },
     );
     const links = async () => assert.fail("there is nothing private");
-    const files = await filesOf(`hf://org/base@${COMMIT}`, { get, links, signal });
+    const files = await listRemoteFiles(`hf://org/base@${COMMIT}`, { get, links, signal });
     assert.deepEqual(
       files.map(({ path }) => path),
       ["config.json", "sub/a b.bin"],
@@ -107,7 +107,7 @@ describe("downloads", { concurrency: true }, () => {
     const url = "https://example.org/a";
     const { get } = site({ [url]: "other" }, { "x-amz-server-side-encryption": "aws:kms" });
     const links = async () => assert.fail("it is public");
-    const [file] = await filesOf(`${url}#sha256=${"ab".repeat(32)}`, { get, links, signal });
+    const [file] = await listRemoteFiles(`${url}#sha256=${"ab".repeat(32)}`, { get, links, signal });
     assert.ok(file);
     await assert.rejects(taken([file], get), /example.org\/a has the hash d9298a10/);
     await assert.rejects(taken([{ ...file, size: 3 }], get), /it has more than 3 bytes/);
@@ -135,12 +135,13 @@ describe("downloads", { concurrency: true }, () => {
       return page(first, 1);
     };
     let date = 1;
-    const get: Get = async ({ url }) => {
-      if (!url.includes(`X-Amz-Date=${date}&X-Amz-Signature=5e`)) throw new Expired("the link has expired");
+    const get: FileFetcher = async ({ url }) => {
+      if (!url.includes(`X-Amz-Date=${date}&X-Amz-Signature=5e`))
+        throw new UrlExpiredError("the link has expired");
       const body = Readable.from([Buffer.from(url.slice(from.length + 1)[0] ?? "")]);
       return Object.assign(body, { statusCode: 200, headers: {} }) as unknown as IncomingMessage;
     };
-    const files = await filesOf(`${from}#listing=00`, { get, links, signal });
+    const files = await listRemoteFiles(`${from}#listing=00`, { get, links, signal });
     assert.deepEqual(asked, [0, 2]);
     assert.deepEqual(
       files.map(({ path }) => path),
@@ -148,7 +149,10 @@ describe("downloads", { concurrency: true }, () => {
     );
     date = 2;
     const found = await taken(files, get, async () => {
-      const fresh = [...linkedFiles(from, page(0, 2)), ...linkedFiles(from, page(2, 2))];
+      const fresh = [
+        ...filesFromPresignedUrls(from, page(0, 2)),
+        ...filesFromPresignedUrls(from, page(2, 2)),
+      ];
       for (const [at, { url }] of fresh.entries()) Object.assign(files[at] ?? {}, { url });
     });
     assert.deepEqual([...found.values()].map(String).sort(), ["0", "1", "2"]);

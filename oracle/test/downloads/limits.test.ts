@@ -3,9 +3,9 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
-import { contentOf } from "../../src/downloads/content.ts";
-import { type Get, Limited } from "../../src/downloads/get.ts";
-import { filesOf } from "../../src/downloads/listing.ts";
+import { streamRemoteFile } from "../../src/downloads/content.ts";
+import { type FileFetcher, RateLimitError } from "../../src/downloads/get.ts";
+import { listRemoteFiles } from "../../src/downloads/listing.ts";
 
 const signal = new AbortController().signal;
 const answer = (text: string, statusCode = 200) =>
@@ -18,8 +18,8 @@ const file = { path: "", url: "https://hub.example.org/a", key: "a", size: 10 };
 describe("a download from a hub", () => {
   it("asks for a very large file in ranges, and waits as long as a rate limit says", async () => {
     const [asked, problems]: [string[], (string | undefined)[]] = [[], []];
-    const get: Get = async ({ offset = 0, last = 99 }) => {
-      if (asked.push(`${offset}-${last}`) === 2) throw new Limited(1);
+    const get: FileFetcher = async ({ offset = 0, last = 99 }) => {
+      if (asked.push(`${offset}-${last}`) === 2) throw new RateLimitError(1);
       return answer("0123456789".slice(offset, last + 1), 206);
     };
     const reading = {
@@ -29,14 +29,14 @@ describe("a download from a hub", () => {
       renew: async () => undefined,
       onProblem: (words?: string) => void problems.push(words),
     };
-    assert.equal(`${await buffer(contentOf(file, reading))}`, "0123456789");
+    assert.equal(`${await buffer(streamRemoteFile(file, reading))}`, "0123456789");
     assert.deepEqual(asked, ["0-3", "4-7", "4-7", "8-9"]);
     assert.ok(problems.some((words) => words?.startsWith("waiting 1 s: its rate limit")));
   });
 
   it("lists only the folder that is wanted, and takes only its files", async () => {
     const asked: string[] = [];
-    const get: Get = async ({ url }) => {
+    const get: FileFetcher = async ({ url }) => {
       asked.push(url);
       return answer(
         JSON.stringify(
@@ -44,7 +44,7 @@ describe("a download from a hub", () => {
         ),
       );
     };
-    const files = await filesOf(
+    const files = await listRemoteFiles(
       "hf://datasets/org/web@c0ffee",
       { get, signal, links: assert.fail as never },
       { path: "sample/10BT" },

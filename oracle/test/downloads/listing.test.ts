@@ -3,23 +3,26 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 import type { InputLinks } from "@dekuper/protocol";
-import { type Get, Unfit } from "../../src/downloads/get.ts";
-import { filesOf } from "../../src/downloads/listing.ts";
+import { type FileFetcher, PermanentDownloadError } from "../../src/downloads/get.ts";
+import { listRemoteFiles } from "../../src/downloads/listing.ts";
 
 const signal = new AbortController().signal;
-const unfit = (words: RegExp) => (error: unknown) => error instanceof Unfit && words.test(error.message);
+const unfit = (words: RegExp) => (error: unknown) =>
+  error instanceof PermanentDownloadError && words.test(error.message);
 
 describe("the listing of a repository", () => {
   const files = (...paths: string[]): string =>
     JSON.stringify(paths.map((path) => ({ type: "file", path, size: 1, oid: "00" })));
   /** `pages`: body and `Link` header, by the cursor that asks for them. */
   const list = async (pages: Readonly<Record<string, readonly [string, string?]>>): Promise<string[]> => {
-    const get: Get = async ({ url }) => {
+    const get: FileFetcher = async ({ url }) => {
       const [body, link] = pages[new URL(url).searchParams.get("cursor") ?? ""] ?? assert.fail(url);
       return Object.assign(Readable.from([body]), { headers: { link } }) as unknown as IncomingMessage;
     };
     const links = async () => assert.fail("it is public");
-    return (await filesOf(`hf://org/base@${"0".repeat(40)}`, { get, links, signal })).map(({ path }) => path);
+    return (await listRemoteFiles(`hf://org/base@${"0".repeat(40)}`, { get, links, signal })).map(
+      ({ path }) => path,
+    );
   };
 
   it("follows the next page in each form of the Link header", async () => {
@@ -52,7 +55,7 @@ it("the links to a bucket's files are refused unless they hold each file once", 
     ...{ from, first, total, query: "" },
     files: names.map((name) => ({ path: `/${name}`, size: 1, etag: "e", signature: "5e" })),
   });
-  const get: Get = async () => assert.fail("listing downloads nothing");
+  const get: FileFetcher = async () => assert.fail("listing downloads nothing");
   for (const second of [
     page(1, 2, "b"),
     page(1, 3),
@@ -61,6 +64,9 @@ it("the links to a bucket's files are refused unless they hold each file once", 
     page(1, 3, "b", "c", "d"),
   ]) {
     const links = async (first: number) => (first === 0 ? page(0, 3, "a") : second);
-    await assert.rejects(filesOf(`${from}#listing=00`, { get, links, signal }), Unfit);
+    await assert.rejects(
+      listRemoteFiles(`${from}#listing=00`, { get, links, signal }),
+      PermanentDownloadError,
+    );
   }
 });

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { it } from "node:test";
-import { publicGet } from "../../src/downloads/get.ts";
+import { createFileFetcher } from "../../src/downloads/get.ts";
 
 it("inputs come from a host that the provider has opened, but only by its name, port and addresses", async (t) => {
   const server = createServer(({ url }, response) =>
@@ -15,7 +15,7 @@ it("inputs come from a host that the provider has opened, but only by its name, 
   const { port } = server.address() as AddressInfo;
   const get = (change: object, path = "/") => {
     const hosts = [{ host: "localhost", port, addresses: ["127.0.0.1"], ...change }];
-    return publicGet(new Set(), { hosts })({
+    return createFileFetcher(new Set(), { hosts })({
       url: `http://localhost:${port}${path}`,
       signal: AbortSignal.timeout(120_000),
     });

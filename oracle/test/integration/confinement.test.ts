@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { before, it } from "node:test";
 import type { V1Pod } from "@kubernetes/client-node";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
-import { type Facts, parseFacts } from "../../src/doctor/look-around.ts";
+import { type ProbeOutput, parseProbeOutput } from "../../src/doctor/look-around.ts";
 import { until as eventually } from "../until.ts";
 import { api, core, imageOf, kubectl, see } from "./embedded-cluster.ts";
 import { inPod, logOf, openDriver, runToEnd, sh, soon, start } from "./leases.ts";
@@ -62,7 +62,7 @@ const driver = await openDriver();
 
 describeBeside("what a task can see and do in its pod", { concurrency: 1 }, () => {
   const next = sharedPods(driver, { resources: { memoryMiB: 256, shmMiB: 48 } });
-  let facts: Facts;
+  let facts: ProbeOutput;
   let neighbour = "";
   let dns = "";
   /** Stands in for all places outside the cluster. */
@@ -95,7 +95,7 @@ describeBeside("what a task can see and do in its pod", { concurrency: 1 }, () =
     ];
     const lease = await next({ command: [...sh(lookAround), "look", ...targets], env: { DNS: dns } });
     await runToEnd(driver, lease);
-    facts = parseFacts(await logOf(driver, lease));
+    facts = parseProbeOutput(await logOf(driver, lease));
   });
 
   const only = (name: string) => facts.get(name)?.join(", ");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { poolOf } from "../../src/cluster/pools.ts";
+import { machinePoolOf } from "../../src/cluster/pools.ts";
 import { testCluster } from "../../src/doctor/doctor.ts";
 import { type GpuTestOptions, testGpus } from "../../src/doctor/gpu-probe.ts";
 import { buildDriver } from "../doctor/cuda-driver.ts";
@@ -89,7 +89,7 @@ describe("the GPUs of a pod", () => {
         [count, gpuModel, fabric, interconnect, cuda].join(),
       );
     assert.deepEqual(kinds.sort(), ["1,H100,,,12.8", "1,L40S,a,rdma,12.8", "2,L40S,b,rdma,12.8"]);
-    const pools = machines.filter(({ fabric }) => fabric === "b").map(poolOf);
+    const pools = machines.filter(({ fabric }) => fabric === "b").map(machinePoolOf);
     const command = sh("echo $(ls /dev/infiniband) $NCCL_NET $NCCL_CUMEM_HOST_ENABLE");
     const lease = {
       ...(await aLease({ workers: 2, resources: { gpus: 2, interconnect: "rdma" }, command })),

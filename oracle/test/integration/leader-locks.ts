@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { V1Lease } from "@kubernetes/client-node";
 import { bytesToHex, type Hex } from "viem";
-import { objectPath, type Wire } from "../../src/cluster/api/kubernetes-api.ts";
+import { type AsJson, objectPath } from "../../src/cluster/api/kubernetes-api.ts";
 import { api, see } from "./embedded-cluster.ts";
 
 const NAMESPACE = "dekuper-system";
@@ -17,8 +17,8 @@ export function anInstance(node: Hex = bytesToHex(randomBytes(20))): Instance {
 }
 
 /** The Lease that stands for a node's lock. */
-export function leaseOf({ node }: Pick<Instance, "node">): Promise<Wire<V1Lease>> {
-  return see<Wire<V1Lease>>(`/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases/node-${node}`);
+export function leaseOf({ node }: Pick<Instance, "node">): Promise<AsJson<V1Lease>> {
+  return see<AsJson<V1Lease>>(`/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases/node-${node}`);
 }
 
 /** Unix milliseconds. */

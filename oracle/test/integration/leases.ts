@@ -17,15 +17,15 @@ import { execText } from "../../src/cluster/api/exec.ts";
 import type {
   ClusterDriver,
   LeaseObservation,
+  LeasePodsRequest,
   LeaseStage,
-  PodOrder,
-  RunOrder,
   Snapshot,
+  StartAttemptRequest,
 } from "../../src/cluster/driver.ts";
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../../src/cluster/kubernetes-driver.ts";
 import { POD_GROUP_API } from "../../src/cluster/objects/job.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
-import { MemoryParts } from "../../src/doctor/memory-parts.ts";
+import { InMemoryChunkStorage } from "../../src/doctor/memory-parts.ts";
 import { aTaskSpec } from "../task-spec.ts";
 import { openTree, storeTree } from "../trees.ts";
 import { clusterOptions } from "./cluster-options.ts";
@@ -77,9 +77,9 @@ export interface LeaseWish {
 }
 
 /** A new lease: its key and envelope, and what runs in its pods. `await using` dismisses it. */
-export interface TestLease extends PodOrder, AsyncDisposable {
-  readonly run: RunOrder;
-  readonly parts: MemoryParts;
+export interface TestLease extends LeasePodsRequest, AsyncDisposable {
+  readonly run: StartAttemptRequest;
+  readonly parts: InMemoryChunkStorage;
   readonly taskKey: TaskKey;
   /** Bytes in each worker's log before this attempt. */
   readonly logFrom: readonly number[];
@@ -88,7 +88,7 @@ export interface TestLease extends PodOrder, AsyncDisposable {
 export async function aLease(wish: LeaseWish = {}): Promise<TestLease> {
   const seed = randomBytes(32);
   const taskKey = new TaskKey(seed, bytesToHex(randomBytes(32)));
-  const parts = new MemoryParts();
+  const parts = new InMemoryChunkStorage();
   const change: Partial<TaskSpec> = {
     salt: taskKey.salt,
     image: wish.image ?? imageOf("busybox"),

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { execText } from "../../src/cluster/api/exec.ts";
-import { followKubeconfig } from "../../src/cluster/api/kubeconfig.ts";
+import { reloadingKubeconfig } from "../../src/cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
 import { renderNamespace } from "../../src/cluster/objects/fences.ts";
-import { locked } from "../../src/cluster/objects/pod.ts";
+import { restrictedSecurityContext } from "../../src/cluster/objects/pod.ts";
 import { api as admin, imageOf, oracleAccount } from "./embedded-cluster.ts";
 import { soon } from "./leases.ts";
 import { describeBeside } from "./side-by-side.ts";
 
-const api = new KubernetesApi(followKubeconfig(oracleAccount), 180_000);
+const api = new KubernetesApi(reloadingKubeconfig(oracleAccount), 180_000);
 const elsewhere = { message: /only in its own namespaces/ };
 const object = (kind: string, name: string, namespace: string, more = {}) => ({
   apiVersion: kind === "Job" ? "batch/v1" : "v1",
@@ -20,7 +20,7 @@ const object = (kind: string, name: string, namespace: string, more = {}) => ({
 const container = {
   name: "main",
   image: imageOf("busybox"),
-  securityContext: { ...locked, runAsNonRoot: true },
+  securityContext: { ...restrictedSecurityContext, runAsNonRoot: true },
 };
 /** It waits for a machine for ever, and costs nothing. */
 const spec = { containers: [container], nodeSelector: { none: "none" }, serviceAccountName: "victim" };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import type { WirePod } from "../../src/cluster/api/kubernetes-api.ts";
+import type { PodJson } from "../../src/cluster/api/kubernetes-api.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
 import { hasFailedToStart } from "../../src/cluster/workers/pods.ts";
 import { cluster, see } from "./embedded-cluster.ts";
@@ -26,7 +26,7 @@ describeBeside("a private image", {}, () => {
     await own.prepare(lease, soon());
     const isRefused = (reason = "") => ["ErrImagePull", "ImagePullBackOff"].includes(reason);
     const { workers } = await until(own, lease, "its image is refused", (seen) => isRefused(seen?.reason));
-    const pod = await see<WirePod>(`/api/v1/namespaces/${namespaceOf(lease)}/pods/${workers[0]?.podName}`);
+    const pod = await see<PodJson>(`/api/v1/namespaces/${namespaceOf(lease)}/pods/${workers[0]?.podName}`);
     assert.deepEqual([workers[0]?.state, pod.metadata?.deletionTimestamp], ["pending", undefined]);
     assert.ok(hasFailedToStart(pod), "the kubelet has started the helper all the same");
   });

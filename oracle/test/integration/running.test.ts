@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { it } from "node:test";
 import { TaskKey } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
-import { MemoryParts } from "../../src/doctor/memory-parts.ts";
+import { InMemoryChunkStorage } from "../../src/doctor/memory-parts.ts";
 import { storeTree } from "../trees.ts";
 import { ApiProxy } from "./api-proxy.ts";
 import { imageOf } from "./embedded-cluster.ts";
@@ -110,7 +110,7 @@ describeBeside("the first command of a pod", { concurrency: 2 }, () => {
     const files = new Map([["a", Buffer.alloc(size, "a")]]);
     await using lease = await aLease({ command: sh("echo begun; wc -c </input/a; ls -A /input"), files });
     await prepare(driver, lease);
-    const wrong = Object.assign(new MemoryParts(), { read: async () => Buffer.from("wrong") });
+    const wrong = Object.assign(new InMemoryChunkStorage(), { read: async () => Buffer.from("wrong") });
     await assert.rejects(driver.run(lease, lease.run, wrong, soon()), { code: "BLOB_CORRUPT" });
     assert.equal((await look(driver, lease))?.stage, "ready");
     for (const upAfter of [200, 5_000, 1_000_000]) {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { Database, diskError } from "../../src/journal/database.ts";
+import { Database, translateDiskFullError } from "../../src/journal/database.ts";
 import { fromJson, toJson } from "../../src/journal/json.ts";
 import { journal } from "../../src/journal/schema.ts";
 import { openDatabase, reopenAfterCrash } from "./crash.ts";
@@ -62,8 +62,8 @@ describe("the state folder's database", () => {
     assert.throws(() => db.transaction(fill), { code: "DISK_FULL" });
     assert.equal(db.get("SELECT count(*) AS count FROM meta")?.count, 0);
     const error = new Error("no space");
-    assert.equal(diskError(error), error);
-    assert.match(`${diskError(Object.assign(error, { code: "ENOSPC" }))}`, /disk is full/);
+    assert.equal(translateDiskFullError(error), error);
+    assert.match(`${translateDiskFullError(Object.assign(error, { code: "ENOSPC" }))}`, /disk is full/);
   });
 });
 

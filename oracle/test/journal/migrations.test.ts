@@ -6,11 +6,11 @@ import { describe, it } from "node:test";
 import type { DekuperError } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
-import type { Migration, Tables } from "../../src/journal/tables.ts";
+import type { DatabaseDefinition, Migration } from "../../src/journal/tables.ts";
 import { closeAfter } from "../close-after.ts";
 import { filesOf } from "./files-of.ts";
 
-const first: Tables = {
+const first: DatabaseDefinition = {
   file: "test.sqlite",
   version: 1,
   synchronous: "FULL",
@@ -21,20 +21,20 @@ const first: Tables = {
 const ADD_COLUMN = "ALTER TABLE runs ADD COLUMN title TEXT";
 
 /** `first`, and one more version for each step. */
-const after = (...steps: Migration[]): Tables => ({
+const after = (...steps: Migration[]): DatabaseDefinition => ({
   ...first,
   version: steps.length + 1,
   migrations: Object.fromEntries(steps.map((step, index) => [index + 2, step])),
 });
 
-function folderWith(tables: Tables): string {
+function folderWith(tables: DatabaseDefinition): string {
   const dir = scratchFolder();
   new Database(dir, tables).close();
   return dir;
 }
 
 /** A folder as a killed daemon leaves it: its last change is only in the write-ahead log. */
-function crashedWith(tables: Tables, change: string): string {
+function crashedWith(tables: DatabaseDefinition, change: string): string {
   const [dir, copy] = [folderWith(tables), scratchFolder()];
   const db = new Database(dir, tables);
   db.run(change);
@@ -43,7 +43,7 @@ function crashedWith(tables: Tables, change: string): string {
   return copy;
 }
 
-function rowsIn(dir: string, tables: Tables, table = "runs"): unknown[] {
+function rowsIn(dir: string, tables: DatabaseDefinition, table = "runs"): unknown[] {
   const db = new Database(dir, tables);
   try {
     return db.all(`SELECT * FROM ${table}`).map((row) => ({ ...row }));

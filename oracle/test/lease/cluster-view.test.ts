@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { DekuperError } from "@dekuper/protocol";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
-import { ClusterView, RELIST_MS } from "../../src/lease/cluster-view.ts";
+import { ClusterView, MIN_RELIST_INTERVAL_MS } from "../../src/lease/cluster-view.ts";
 import { bytes32 } from "../journal/builders.ts";
 
 const never = new AbortController().signal;
@@ -35,7 +35,7 @@ describe("the view of the cluster", () => {
     const { state, view } = aView();
     for (let look = 0; look < 10; look++) await view.look(never);
     assert.equal(state.lists, 1);
-    state.now += RELIST_MS;
+    state.now += MIN_RELIST_INTERVAL_MS;
     await view.look(never);
     assert.equal(state.lists, 2);
   });
@@ -59,12 +59,12 @@ describe("the view of the cluster", () => {
     };
     assert.equal(await missingFor(), 0);
     leases = [];
-    state.now += RELIST_MS - 1;
+    state.now += MIN_RELIST_INTERVAL_MS - 1;
     assert.equal(await missingFor(), 0);
     state.now += 1;
     assert.equal(await missingFor(), 0);
-    state.now += RELIST_MS;
-    assert.equal(await missingFor(), RELIST_MS / 1000);
+    state.now += MIN_RELIST_INTERVAL_MS;
+    assert.equal(await missingFor(), MIN_RELIST_INTERVAL_MS / 1000);
   });
 
   it("counts for how long commands have ended", async () => {
@@ -79,12 +79,12 @@ describe("the view of the cluster", () => {
     let stage: LeaseObservation["stage"] = "pending";
     const { state, view } = aView(async () => [seen({ stage })]);
     const pendingFor = async () => {
-      state.now += RELIST_MS;
+      state.now += MIN_RELIST_INTERVAL_MS;
       await view.look(never);
       const facts = view.factsOf(lease);
       return facts.isReachable && facts.pendingFor;
     };
-    assert.deepEqual([await pendingFor(), await pendingFor()], [0, RELIST_MS / 1000]);
+    assert.deepEqual([await pendingFor(), await pendingFor()], [0, MIN_RELIST_INTERVAL_MS / 1000]);
     stage = "running";
     assert.equal(await pendingFor(), 0);
     stage = "pending";

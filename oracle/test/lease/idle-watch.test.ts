@@ -4,7 +4,7 @@ import { envelopeOf } from "@dekuper/protocol";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
 import type { LeaseRecord } from "../../src/journal/leases.ts";
 import { IdleWatch } from "../../src/lease/idle-watch.ts";
-import { CATCH_UP_SECONDS, IDLE_MARGIN_SECONDS, isIdle } from "../../src/plan/idle.ts";
+import { IDLE_MARGIN_SECONDS, isIdle, LOG_CATCH_UP_SECONDS } from "../../src/plan/idle.ts";
 import { address, aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { aRun } from "../plan/builders.ts";
 import { aTaskSpec } from "../task-spec.ts";
@@ -87,7 +87,7 @@ describe("a node that watches a silent log", () => {
     one.isFollowing = false;
     await passTo(999);
     one.isFollowing = true;
-    assert.deepEqual(await passTo(2_000), [1_000 + CATCH_UP_SECONDS]);
+    assert.deepEqual(await passTo(2_000), [1_000 + LOG_CATCH_UP_SECONDS]);
   });
 
   it("counts anew for the next attempt, with the limit of its own spec", async () => {

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DekuperError, type LeaseRef } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { ClusterDriver, LogWish } from "../../src/cluster/driver.ts";
+import type { ClusterDriver, ReadLogOptions } from "../../src/cluster/driver.ts";
 import { LogCapture } from "../../src/lease/log-capture.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
 import { closeAfter, type Ends } from "../close-after.ts";
@@ -26,7 +26,7 @@ class Pod implements Pick<ClusterDriver, "readLog"> {
   gap: readonly [number, number] = [0, 0];
   reads = 0;
 
-  async readLog(_: LeaseRef, { offset, follow }: LogWish, until: AbortSignal) {
+  async readLog(_: LeaseRef, { offset, follow }: ReadLogOptions, until: AbortSignal) {
     this.reads++;
     const [from, to] = this.gap;
     const start = offset >= from && offset < to ? to : offset;

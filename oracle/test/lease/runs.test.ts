@@ -4,8 +4,8 @@ import { encodeSpec, envelopeOf, specDigest, TaskKey, type TaskSpec } from "@dek
 import { bytesToHex } from "viem";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
-import { Material } from "../../src/lease/material.ts";
-import { Runs } from "../../src/lease/runs.ts";
+import { TaskDataStore } from "../../src/lease/material.ts";
+import { RunService } from "../../src/lease/runs.ts";
 import { address, aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { aStore } from "../stores.ts";
@@ -23,10 +23,10 @@ async function start(t: TestContext, spec: TaskSpec = aTaskSpec(), announced: Ta
   const sealed = await new TaskKey(seed, spec.salt).seal(encodeSpec(spec));
   const blobs = await aStore(t);
   await blobs.put("given/all", sealed.name, sealed.bytes);
-  const material = new Material(blobs);
+  const material = new TaskDataStore(blobs);
   const cluster: { seen?: LeaseObservation } = {};
   const hurry = t.mock.fn();
-  const runs = new Runs({
+  const runs = new RunService({
     reader: { now: () => 1_000 },
     extensions: { sign: async () => ({ refused: { reason: "not-ready" } }) },
     journal,

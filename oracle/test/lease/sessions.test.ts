@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { LeaseJournal } from "../../src/journal/leases.ts";
-import { Runs, type RunsDeps } from "../../src/lease/runs.ts";
+import { RunService, type RunServiceDeps } from "../../src/lease/runs.ts";
 import { WorkerSessions } from "../../src/lease/sessions.ts";
 import { address, aLease, aRun, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
@@ -12,7 +12,7 @@ function aHiredLease(t: TestContext) {
   const lease = { taskId, index };
   journal.recordHire(lease, 1);
   journal.recordKey(lease, { seed: bytes32(1), salt: bytes32(2), spec: bytes32(3) });
-  return { journal, lease, runs: new Runs({ journal } as RunsDeps) };
+  return { journal, lease, runs: new RunService({ journal } as RunServiceDeps) };
 }
 
 describe("a shell between two attempts", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SilenceLimit } from "../../src/progress/silence.ts";
+import { StallTimeout } from "../../src/progress/silence.ts";
 
 describe("a limit on silence", () => {
   it("lets work continue while it makes progress, and aborts it otherwise", (t) => {
@@ -16,7 +16,7 @@ describe("a limit on silence", () => {
       now += ms;
       if (now >= timer.endsAt) timer.fire();
     };
-    const limit = new SilenceLimit(new AbortController().signal, 200);
+    const limit = new StallTimeout(new AbortController().signal, 200);
     t.mock.restoreAll();
     for (let part = 0; part < 8; part++) {
       pass(50);
@@ -30,7 +30,7 @@ describe("a limit on silence", () => {
 
   it("ends with the daemon", () => {
     const daemon = new AbortController();
-    const limit = new SilenceLimit(daemon.signal, 60_000);
+    const limit = new StallTimeout(daemon.signal, 60_000);
     daemon.abort();
     assert.equal(limit.signal.aborted, true);
     limit.end();

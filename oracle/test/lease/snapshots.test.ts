@@ -4,9 +4,9 @@ import { DekuperError, type Digest, openBundle, sealBundle, TaskKey } from "@dek
 import { hexToBytes } from "viem";
 import type { ClusterDriver, Moment } from "../../src/cluster/driver.ts";
 import { LeaseJournal, type LeaseSecrets } from "../../src/journal/leases.ts";
-import { OVERDUE_MS, Snapshots } from "../../src/lease/snapshots.ts";
-import { SilenceLimit } from "../../src/progress/silence.ts";
-import { readableBy, savedAs, uploadsOf } from "../../src/store/pins.ts";
+import { SNAPSHOT_OVERDUE_MS, SnapshotScheduler } from "../../src/lease/snapshots.ts";
+import { StallTimeout } from "../../src/progress/silence.ts";
+import { readablePinPrefix, savedPinPrefixOfKind, uploadPinOf } from "../../src/store/pins.ts";
 import { aLease, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { aPart } from "../peer/network.ts";
@@ -61,7 +61,7 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
     },
   };
   const blobs = await aStore(t);
-  const snapshots = new Snapshots({
+  const snapshots = new SnapshotScheduler({
     ...{ driver, blobs, journal, intervalMs: 3_000 },
     stepsOf: () =>
       state.step === undefined
@@ -120,7 +120,7 @@ describe("snapshots of running workers", () => {
 
   it("need not bring the consumer's checkpoint again, and later not the last one", async (t) => {
     const { blobs, record, save, known } = await running(t, { checkpoint: bytes32(8) });
-    await blobs.put(uploadsOf(record(), 0), rootOf("given"), Buffer.from("given"));
+    await blobs.put(uploadPinOf(record(), 0), rootOf("given"), Buffer.from("given"));
     for (const text of ["a", "b"]) await save([text], [0]);
     assert.deepEqual(known, [[rootOf("given")], [rootOf("a")]]);
   });
@@ -130,7 +130,7 @@ describe("snapshots of running workers", () => {
     folders.output = ["a"];
     faults.push(new Error("the connection broke"));
     const take = async () => {
-      const limit = new SilenceLimit(signal, 60_000);
+      const limit = new StallTimeout(signal, 60_000);
       await snapshots.takeAll(record(), [0], limit).finally(() => limit.end());
     };
     await assert.rejects(take(), /the connection broke/);
@@ -213,7 +213,7 @@ describe("a snapshot", () => {
     folders.output = ["rows 1"];
     await save(["whole"]);
     [folders.output, folders.checkpoint, state.moments] = [["rows 2"], ["half"], [inPhase("saving")]];
-    const limit = new SilenceLimit(signal, 60_000);
+    const limit = new StallTimeout(signal, 60_000);
     const result = await snapshots.last(record(), [0, 1], limit).finally(() => limit.end());
     await snapshots.stop(record());
     assert.deepEqual([(await textsIn("output"))[0], (await textsIn("checkpoint"))[0]], ["rows 1", "whole"]);
@@ -246,7 +246,7 @@ describe("a snapshot", () => {
       clock.now += 60_000;
       snapshots.consider(record(), [0, 1], signal, news);
       await snapshots.settled();
-      clock.now += OVERDUE_MS;
+      clock.now += SNAPSHOT_OVERDUE_MS;
       assert.equal(snapshots.overdueSince(record()) !== undefined, news === "save");
     }
   });
@@ -257,13 +257,13 @@ describe("a superseded checkpoint", () => {
     const { save, onDisk, blobs, record } = await running(t);
     for (const text of ["1", "2", "3", "4"]) await save([text]);
     assert.deepEqual(await onDisk("1", "2", "3", "4"), ["3", "4"]);
-    assert.equal((await blobs.pins(savedAs(record(), "checkpoint"))).length, 4);
+    assert.equal((await blobs.pins(savedPinPrefixOfKind(record(), "checkpoint"))).length, 4);
   });
 
   it("stays while a slow client reads it", async (t) => {
     const { save, onDisk, blobs, record, clock } = await running(t);
     await save(["1"]);
-    await blobs.read(rootOf("1"), { prefix: readableBy(record().consumer) });
+    await blobs.read(rootOf("1"), { prefix: readablePinPrefix(record().consumer) });
     for (const text of ["2", "3", "4", "5"]) await save([text]);
     assert.deepEqual(await onDisk("1", "2", "3", "4", "5"), ["1", "4", "5"]);
     clock.now += 600_000;
@@ -302,9 +302,9 @@ describe("a superseded checkpoint", () => {
     ];
     const given = { checkpoint: bundle.name, reached: { step: 52, seconds: 600 } };
     const { blobs, record, save, state } = await running(t, given);
-    for (const { name, bytes } of [saved, named]) await blobs.put(uploadsOf(record(), 0), name, bytes);
-    for (const { name, bytes } of [bundle, input]) await blobs.put(uploadsOf(record()), name, bytes);
-    const scope = { prefix: readableBy(record().consumer) };
+    for (const { name, bytes } of [saved, named]) await blobs.put(uploadPinOf(record(), 0), name, bytes);
+    for (const { name, bytes } of [bundle, input]) await blobs.put(uploadPinOf(record()), name, bytes);
+    const scope = { prefix: readablePinPrefix(record().consumer) };
     const readable = () =>
       Promise.all(
         [bundle, saved, input, named].map(({ name }) => blobs.read(name, scope).then(Boolean, () => false)),
@@ -313,7 +313,7 @@ describe("a superseded checkpoint", () => {
     for (const text of ["epoch 1", "epoch 2", "epoch 3"]) await save([text]);
     assert.deepEqual([record().earlier?.attempt, record().earlier?.step], [0, 52]);
     assert.deepEqual(await readable(), [true, true, false, false]);
-    await blobs.drop([uploadsOf(record(), 0), uploadsOf(record())]);
+    await blobs.drop([uploadPinOf(record(), 0), uploadPinOf(record())]);
     assert.deepEqual(await readable(), [true, true, false, false]);
     state.step = 53;
     await save(["epoch 53"]);

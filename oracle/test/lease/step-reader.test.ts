@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { StepReader } from "../../src/progress/step-reader.ts";
+import { TrainingStepReader } from "../../src/progress/step-reader.ts";
 
 /** Reads pieces of a log, by their times. */
 function stepsIn(pieces: Record<number, string>) {
-  const reader = new StepReader();
+  const reader = new TrainingStepReader();
   for (const [at, text] of Object.entries(pieces)) reader.read(Buffer.from(text), Number(at));
   return reader.steps;
 }

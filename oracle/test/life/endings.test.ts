@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { quoteTypedData, signedQuote, taskIdOf, taskRegistryAbi, type WorkerState } from "@dekuper/protocol";
 import { getAbiItem, zeroHash } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
-import { MAX_STRIKES } from "../../src/plan/run.ts";
+import { MAX_FAILED_RESTARTS } from "../../src/plan/run.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { startRun } from "./run.ts";
@@ -48,7 +48,7 @@ describe("a run ends", { concurrency: 3 }, () => {
       checkpoint: { "step.txt": "7" },
     };
     const { node, cluster, consumer, taskId, status } = await startRun(t, change);
-    for (let attempt = 1; attempt <= MAX_STRIKES + 1; attempt++) {
+    for (let attempt = 1; attempt <= MAX_FAILED_RESTARTS + 1; attempt++) {
       await until("the attempt runs", async () => (await status()).attempt === attempt);
       cluster.replace(1);
     }

@@ -3,17 +3,17 @@ import { DekuperError, type Digest, FEATURES, type LeaseRef, TaskKey } from "@de
 import { hexToBytes } from "viem";
 import { leaseName } from "../../src/chain/leases.ts";
 import type {
+  ChunkStorage,
   ClusterCapacity,
   ClusterDriver,
-  EarlyInputs,
-  ExtendOrder,
+  InputsToPreload,
   LeaseObservation,
+  LeasePodsRequest,
   LeaseStage,
-  LogWish,
-  Parts,
-  PodOrder,
-  RunOrder,
+  ReadLogOptions,
   Snapshot,
+  StartAttemptRequest,
+  TimeLimitExtension,
   WorkerObservation,
 } from "../../src/cluster/driver.ts";
 import { readTree, storeTree, type Texts } from "../trees.ts";
@@ -162,7 +162,7 @@ export class MemoryCluster implements ClusterDriver {
     };
   }
 
-  async prepare({ taskId, index, envelope }: PodOrder): Promise<void> {
+  async prepare({ taskId, index, envelope }: LeasePodsRequest): Promise<void> {
     const key = leaseName({ taskId, index });
     if (this.leases.has(key)) return;
     this.made.push(key);
@@ -175,14 +175,14 @@ export class MemoryCluster implements ClusterDriver {
     this.hint();
   }
 
-  async preload(_: LeaseRef, { names, trees = [] }: EarlyInputs, parts: Parts): Promise<void> {
+  async preload(_: LeaseRef, { names, trees = [] }: InputsToPreload, parts: ChunkStorage): Promise<void> {
     for (const name of [...names, ...trees.map(({ root }) => root)]) {
       await parts.read(name);
       this.preloaded.add(name);
     }
   }
 
-  async run(key: LeaseRef, order: RunOrder, parts: Parts): Promise<void> {
+  async run(key: LeaseRef, order: StartAttemptRequest, parts: ChunkStorage): Promise<void> {
     const { attempt, spec, seed, inputs, trees = [], checkpoint = [], fewest = spec.workers } = order;
     const lease = this.leases.get(leaseName(key));
     if (lease === undefined || lease.isGone || lease.attempt >= attempt) return;
@@ -210,7 +210,7 @@ export class MemoryCluster implements ClusterDriver {
     this.hint();
   }
 
-  async extend(key: LeaseRef, { extendedSeconds }: ExtendOrder): Promise<void> {
+  async extend(key: LeaseRef, { extendedSeconds }: TimeLimitExtension): Promise<void> {
     if (extendedSeconds > 0) Object.assign(this.leases.get(leaseName(key)) ?? {}, { extendedSeconds });
     this.hint();
   }
@@ -223,7 +223,7 @@ export class MemoryCluster implements ClusterDriver {
     key: LeaseRef,
     _rank: number,
     { folder }: { readonly folder: string },
-    parts: Parts,
+    parts: ChunkStorage,
   ): Promise<Snapshot | undefined> {
     const taskKey = this.leases.get(leaseName(key))?.key;
     const texts = { output: this.output, checkpoint: this.checkpoint }[folder] ?? {};
@@ -231,7 +231,7 @@ export class MemoryCluster implements ClusterDriver {
     return storeTree(taskKey, Object.entries(texts), parts);
   }
 
-  async readLog(key: LeaseRef, { rank, offset, follow }: LogWish, signal: AbortSignal) {
+  async readLog(key: LeaseRef, { rank, offset, follow }: ReadLogOptions, signal: AbortSignal) {
     const worker = this.leases.get(leaseName(key))?.workers[rank];
     const bytes = async function* () {
       yield Buffer.from(worker?.log.slice(offset) ?? "");

@@ -3,8 +3,8 @@ import { describe, it, type TestContext } from "node:test";
 import { envelopeOf, type Member } from "@dekuper/protocol";
 import { pino } from "pino";
 import type { Address } from "viem";
-import type { HiredLease } from "../../src/chain/leases.ts";
-import type { LeaseObservation, Mesh } from "../../src/cluster/driver.ts";
+import type { ActiveLease } from "../../src/chain/leases.ts";
+import type { LeaseObservation, WorkerMeshConfig } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
 import { ConnectionCache } from "../../src/mesh/connection-cache.ts";
 import { MeshKeys } from "../../src/mesh/keys.ts";
@@ -20,7 +20,7 @@ const taskId = bytes32(2);
 const consumer = address(3);
 const nodes = [address(0x10), address(0x11)] as const;
 const members: readonly Member[] = nodes.map((node, site) => ({ site, node, taskId, index: site }));
-const paid: HiredLease = {
+const paid: ActiveLease = {
   kind: "hired",
   consumer,
   startedAt: 0,
@@ -37,7 +37,7 @@ const seen = {
 function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
   const envelope = envelopeOf(aTaskSpec({ workers: 4, providers: 2, ...more }));
   const clock = { now: NOW };
-  const chain = new Map<Address, HiredLease>(nodes.map((node) => [node, paid]));
+  const chain = new Map<Address, ActiveLease>(nodes.map((node) => [node, paid]));
   const sides = nodes.map((node, site) => {
     const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), () => 0);
     journal.prepare({ ...aLease({ taskId, index: site, consumer }), envelope });
@@ -46,7 +46,7 @@ function twoNodes(t: TestContext, more: { minProviders?: number } = {}) {
       site,
       members.filter((member) => member.site !== site),
     );
-    const told: Mesh[] = [];
+    const told: WorkerMeshConfig[] = [];
     const doors = new Map<string, RelayLease>();
     const book = new ConnectionCache(
       () => clock.now * 1_000,

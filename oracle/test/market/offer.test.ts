@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { decodeNodeOffer, type Machine } from "@dekuper/protocol";
-import { type OfferSettings, offerOf } from "../../src/market/offer.ts";
+import { buildEncodedOffer, type OfferSettings } from "../../src/market/offer.ts";
 
 const machine: Machine = { gpus: 0, gpuModel: "", vCpus: 64, memoryMiB: 1_024, storageMiB: 1_024, count: 2 };
 const settings: OfferSettings = {
@@ -13,7 +13,9 @@ const settings: OfferSettings = {
 };
 const listening = ["/ip4/127.0.0.1/tcp/4001/p2p/16Uiu2HAm", "/ip4/192.0.2.1/tcp/4001/p2p/16Uiu2HAm"];
 const offer = (change: Partial<OfferSettings> = {}, machines: readonly Machine[] = [machine]) =>
-  decodeNodeOffer(offerOf({ ...settings, ...change }, { isolation: "container", machines }, listening));
+  decodeNodeOffer(
+    buildEncodedOffer({ ...settings, ...change }, { isolation: "container", machines }, listening),
+  );
 
 describe("a node's offer on chain", () => {
   it("holds name, machines, rates, and the addresses on which others can reach it", () =>

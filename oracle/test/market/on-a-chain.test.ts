@@ -18,15 +18,15 @@ import { systemClock } from "../../src/chain/clock.ts";
 import { ChainReader } from "../../src/chain/reader.ts";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
-import { Accounts, readPolicyOf } from "../../src/market/accounts.ts";
+import { Accounts, createAccessPolicy } from "../../src/market/accounts.ts";
 import { Capacity } from "../../src/market/capacity.ts";
-import { Desk } from "../../src/market/desk.ts";
+import { QuoteService } from "../../src/market/desk.ts";
 import { NodeDirectory } from "../../src/market/directory.ts";
 import { ImageChecker } from "../../src/market/images.ts";
-import { Presence } from "../../src/market/presence.ts";
-import { Slots } from "../../src/market/slots.ts";
+import { NodeAnnouncer } from "../../src/market/presence.ts";
+import { QuoteNonceAllocator } from "../../src/market/slots.ts";
 import { WaitingPods } from "../../src/market/waiting-pods.ts";
-import { uploadsOf } from "../../src/store/pins.ts";
+import { uploadPinOf } from "../../src/store/pins.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { chain } from "../life/chain.ts";
 import { MemoryCluster } from "../life/memory-cluster.ts";
@@ -52,7 +52,7 @@ const room = {
 };
 /** Stands for a consumer's upload. */
 const give = (lease: LeaseRef) =>
-  blobs.put(uploadsOf(journal.find(lease) ?? assert.fail()), aPart("spec").name, Buffer.from("spec"));
+  blobs.put(uploadPinOf(journal.find(lease) ?? assert.fail()), aPart("spec").name, Buffer.from("spec"));
 const base = { room, deployment, account, reader, journal, clock: systemClock, log, signal };
 
 /** A node with one machine of 8 vCPUs that asks one token an hour for each. */
@@ -70,7 +70,7 @@ function aNode() {
   });
   const accounts = new Accounts(reader, deployment, { now: () => performance.now() * 1_000 }); // no cache
   const refusals: string[] = [];
-  const desk = new Desk({
+  const desk = new QuoteService({
     ...base,
     gas: { refusalOf: () => undefined },
     accounts,
@@ -79,7 +79,7 @@ function aNode() {
       ...shared,
       settings: { isLocalNetwork: true, imageHosts: [], maxImageBytes: 0 },
     }),
-    slots: new Slots({ reader, deployment, node: account.address, journal }),
+    slots: new QuoteNonceAllocator({ reader, deployment, node: account.address, journal }),
     pods: waiting,
     hosts: { unreachable: async () => [] },
     volumes: { offerFor: () => ({}), hasRoom: () => true },
@@ -118,7 +118,7 @@ const callerOf = ({ address }: TestAccount) => ({ consumer: address, signal });
 const keepPresent = async (change: { owner?: `0x${string}`; vCpuHour?: bigint } = {}) => {
   const sent: string[] = [];
   const { owner = chain.deployer.address, vCpuHour = 1_000_000n } = change;
-  const presence = new Presence({
+  const presence = new NodeAnnouncer({
     ...base,
     queue: {
       submit: async ({ name, args }) => {
@@ -327,7 +327,7 @@ describe("an order that comes", () => {
   });
 
   it("makes its consumer a customer only if that has money or a lease", async () => {
-    const policy = readPolicyOf(journal, node.accounts, room);
+    const policy = createAccessPolicy(journal, node.accounts, room);
     assert.equal(await policy.isCustomer(alice.address), true);
     assert.equal(await policy.isCustomer(account.address), false);
   });

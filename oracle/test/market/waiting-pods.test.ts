@@ -3,10 +3,10 @@ import { after, beforeEach, describe, it } from "node:test";
 import { DekuperError, envelopeOf, type RemoteInput } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
-import type { DownloadStanding } from "../../src/downloads/downloads.ts";
+import type { DownloadStatus } from "../../src/downloads/downloads.ts";
 import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
 import { WaitingPods } from "../../src/market/waiting-pods.ts";
-import { fetchedFor, uploadsOf } from "../../src/store/pins.ts";
+import { downloadPinOf, uploadPinOf } from "../../src/store/pins.ts";
 import { bytes32, aLease as prepared } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { MemoryCluster } from "../life/memory-cluster.ts";
@@ -36,7 +36,7 @@ describe("pods that wait for a hire", () => {
   let cluster: MemoryCluster;
   let pods: WaitingPods;
   let seen: readonly LeaseObservation[];
-  let download: DownloadStanding;
+  let download: DownloadStatus;
   beforeEach(() => {
     for (const lease of journal.live()) journal.forget(lease);
     now = 10_000;
@@ -80,7 +80,7 @@ describe("pods that wait for a hire", () => {
     await look();
     assert.deepEqual(pods.standingOf(lease), { kind: "ready", hasInputs: true });
     assert.deepEqual(
-      [cluster.preloaded, (await blobs.partsOf([fetchedFor(lease)])).size],
+      [cluster.preloaded, (await blobs.partsOf([downloadPinOf(lease)])).size],
       [new Set([root]), 2],
     );
     assert.deepEqual(journal.find(lease)?.fetched, [root]);
@@ -91,7 +91,7 @@ describe("pods that wait for a hire", () => {
     const input = await stored("spare/early", "early");
     await pods.ask(lease);
     await look();
-    await blobs.add(uploadsOf(lease), [input]);
+    await blobs.add(uploadPinOf(lease), [input]);
     seen = seen.map((one) => ({ ...one, stage: "pending" }));
     await act();
     assert.deepEqual([pods.standingOf(lease).kind, cluster.preloaded.size], ["coming", 0]);
@@ -118,7 +118,7 @@ describe("pods that wait for a hire", () => {
     const inputs = [await stored("spare/all", "1"), await stored("spare/all", "2")];
     await pods.ask(lease);
     const arrive = async (name: Hex | undefined) => {
-      if (name !== undefined) await blobs.add(uploadsOf(lease), [name]);
+      if (name !== undefined) await blobs.add(uploadPinOf(lease), [name]);
       await look();
       await act();
       assert.deepEqual(pods.standingOf(lease), { kind: "ready", hasInputs: true });

@@ -14,7 +14,7 @@ import {
   MAX_SEALED_BYTES,
 } from "@dekuper/protocol";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { readableBy, uploadsOf } from "../../src/store/pins.ts";
+import { readablePinPrefix, uploadPinOf } from "../../src/store/pins.ts";
 import { aPart, deployment, eventually, startTestNode, type TestPart, taskIdOf, waiting } from "./network.ts";
 import { aCustomer, type Stranger, startStranger } from "./stranger.ts";
 
@@ -86,7 +86,7 @@ describe("a part", () => {
     await putTo(client, part);
     assert.deepEqual(Buffer.from(await node.blobs.read(part.name)), part.bytes);
     await putTo(client, part, () => assert.fail("the bytes were read"));
-    const given = await node.blobs.partsOf([uploadsOf({ ...lease, consumer: client.consumer.address })]);
+    const given = await node.blobs.partsOf([uploadPinOf({ ...lease, consumer: client.consumer.address })]);
     assert.deepEqual([...given.keys()], [part.name]);
   });
 
@@ -109,7 +109,7 @@ describe("a part", () => {
   it("is given to its own consumer alone", async () => {
     const [client, other] = [await aCustomer(node), await aCustomer(node)];
     const part = aPart(randomBytes(MIB));
-    await node.blobs.put(`${readableBy(client.consumer.address)}tree`, part.name, part.bytes);
+    await node.blobs.put(`${readablePinPrefix(client.consumer.address)}tree`, part.name, part.bytes);
     const get = async (from: Stranger) => callGet(await from.open(node, "get"), part.name);
     assert.deepEqual(Buffer.from(await get(client)), part.bytes);
     await assert.rejects(get(other), { code: "BLOB_NOT_FOUND" });
@@ -138,7 +138,7 @@ describe("a slow reader", () => {
   it("is cut in the end, and the node has sent a few MiB at most", async () => {
     const client = await aCustomer(node);
     const part = aPart(randomBytes(MAX_SEALED_BYTES));
-    await node.blobs.put(`${readableBy(client.consumer.address)}tree`, part.name, part.bytes);
+    await node.blobs.put(`${readablePinPrefix(client.consumer.address)}tree`, part.name, part.bytes);
     const before = node.counts.blob_bytes_out ?? 0;
     const sent = () => (node.counts.blob_bytes_out ?? 0) - before;
     await impatiently(async () => {

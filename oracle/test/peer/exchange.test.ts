@@ -4,7 +4,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { generatePrivateKey } from "viem/accounts";
 import { addressesOfNode } from "../../src/peer/dialer.ts";
 import { AddressHints } from "../../src/peer/gossip/peer-exchange.ts";
-import { hostOf } from "../../src/peer/remote.ts";
+import { connectionSourceOf } from "../../src/peer/remote.ts";
 import { aHeartbeat, eventually, nodeOf, Registry, startTestNode, stopPeersAfterUse } from "./network.ts";
 import { startStranger } from "./stranger.ts";
 
@@ -98,7 +98,7 @@ describe("the addresses that are dialled", () => {
 
 describe("whose limits apply", () => {
   it("is the IPv4 address, the IPv6 /64, or the relay", () => {
-    const host = (text: string) => hostOf(multiaddr(text));
+    const host = (text: string) => connectionSourceOf(multiaddr(text));
     assert.equal(host("/ip4/10.0.0.1/tcp/1"), "10.0.0.1");
     assert.equal(host("/ip6/2001:db8:1:2:3:4:5:6/tcp/1"), "2001:db8:1:2::/64");
     assert.equal(host("/ip6/2001:db8:1:2::9/tcp/1"), "2001:db8:1:2::/64");

@@ -14,9 +14,9 @@ import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { type Hex, hexToBytes } from "viem";
 import { generatePrivateKey } from "viem/accounts";
-import { Roster } from "../../src/peer/gossip/roster.ts";
-import { sendTo } from "../../src/peer/gossip/router.ts";
-import { asMessage, signHeartbeat } from "../../src/peer/gossip/signed-heartbeat.ts";
+import { HeartbeatCache } from "../../src/peer/gossip/roster.ts";
+import { sendToPeers } from "../../src/peer/gossip/router.ts";
+import { signHeartbeat, toGossipMessage } from "../../src/peer/gossip/signed-heartbeat.ts";
 import {
   aHeartbeat,
   beatUntil,
@@ -54,7 +54,7 @@ async function aListener(at: TestNode, ...joined: string[]) {
       const key = privateKeyFromRaw(hexToBytes(secret));
       const data = encodePacedHeartbeat({ ...aHeartbeat(nodeOf(secret)), intervalMs: INTERVAL_MS });
       const signed = await signHeartbeat(key, topics.paced, data);
-      sendTo(pubsub, [at.peer.peerId], asMessage(peerIdFromPrivateKey(key), topics.paced, signed));
+      sendToPeers(pubsub, [at.peer.peerId], toGossipMessage(peerIdFromPrivateKey(key), topics.paced, signed));
     },
   };
 }
@@ -152,8 +152,8 @@ describe("a market whose nodes send seldom", () => {
   });
 
   it("shows a new client all nodes before their next heartbeats, but none whose heartbeat was changed", async (t) => {
-    const { answer } = Roster.prototype;
-    t.mock.method(Roster.prototype, "answer", function (this: Roster, nodes: typeof signers) {
+    const { answer } = HeartbeatCache.prototype;
+    t.mock.method(HeartbeatCache.prototype, "answer", function (this: HeartbeatCache, nodes: typeof signers) {
       const heartbeats = answer.call(this, nodes).heartbeats.map((signed) => {
         const text = atob(signed.data);
         const data = text.includes(first) ? text.replace('"freeGpus":1', '"freeGpus":0') : text;

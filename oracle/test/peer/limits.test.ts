@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Places } from "../../src/peer/limits/places.ts";
-import { Shares } from "../../src/peer/limits/shares.ts";
+import { SlotPool } from "../../src/peer/limits/places.ts";
+import { FairSharePool } from "../../src/peer/limits/shares.ts";
 import { TokenBuckets } from "../../src/peer/limits/token-buckets.ts";
 
 /** Places for so many, that note who was evicted. */
 function somePlaces(most: number, mostOfOne = most) {
-  const places = new Places({ most, mostOfOne });
+  const places = new SlotPool({ most, mostOfOne });
   const evicted: string[] = [];
   let names = 0;
   const take = (owner: string) => {
@@ -65,7 +65,7 @@ describe("places", () => {
 describe("shares", () => {
   /** Takes shares, and notes in which order they were given. */
   function someShares(most: number) {
-    const shares = new Shares(most);
+    const shares = new FairSharePool(most);
     const given: string[] = [];
     const evicted: string[] = [];
     const take = async (name: string, signal = new AbortController().signal) => {

@@ -16,11 +16,11 @@ import { type Address, getAddress, type Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { deployment } from "../../../packages/protocol/test/builders.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { CountPeer, PeerCounter, PeerLimits } from "../../src/peer/options.ts";
-import type { Answers, Sessions } from "../../src/peer/peer.ts";
+import type { IncrementPeerCounter, PeerCounter, PeerLimits } from "../../src/peer/options.ts";
+import type { RequestHandlers, SessionHandlers } from "../../src/peer/peer.ts";
 import { createPeerNode } from "../../src/peer/peer-node.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
-import { uploadsOf } from "../../src/store/pins.ts";
+import { uploadPinOf } from "../../src/store/pins.ts";
 import { openStore } from "../stores.ts";
 import { until } from "../until.ts";
 
@@ -92,7 +92,7 @@ export interface TestNodeOptions {
   readonly instanceId?: string;
   /** The addresses in the registry, instead of those on which the node listens. */
   readonly registeredAt?: readonly string[];
-  readonly answers?: Partial<Answers>;
+  readonly answers?: Partial<RequestHandlers>;
   readonly listen?: readonly string[];
 }
 
@@ -107,7 +107,7 @@ export async function startTestNode(options: TestNodeOptions = {}) {
   const leases: TestLease[] = [];
   const customers = new Set<Address>();
   const counts: Partial<Record<PeerCounter, number>> = {};
-  const count: CountPeer = (counter, by = 1) => {
+  const count: IncrementPeerCounter = (counter, by = 1) => {
     counts[counter] = (counts[counter] ?? 0) + by;
   };
   const silent = () => undefined;
@@ -116,14 +116,14 @@ export async function startTestNode(options: TestNodeOptions = {}) {
     listen: options.listen ?? ["/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/tcp/0/ws"],
     deployment,
     directory: registry,
-    answers: { ...plainAnswers, ...options.answers } as Answers,
-    sessions: {} as Sessions,
+    answers: { ...plainAnswers, ...options.answers } as RequestHandlers,
+    sessions: {} as SessionHandlers,
     blobStore: blobs,
     logStore: logs,
     readPolicy: {
       consumerOf: ({ taskId }) => leases.find((lease) => lease.taskId === taskId)?.consumer,
       isCustomer: async (consumer) => customers.has(consumer),
-      grant: async (consumer, sent, bytes) => ({ pin: uploadsOf({ ...sent, consumer }), bytes }),
+      grant: async (consumer, sent, bytes) => ({ pin: uploadPinOf({ ...sent, consumer }), bytes }),
     },
     log: { debug: silent, info: silent, warn: silent },
     clock,
@@ -166,7 +166,7 @@ export async function startTestNode(options: TestNodeOptions = {}) {
 
 export const waiting: RunStatus = { phase: "waiting", attempt: 0, workers: ["pending"] };
 /** Answers to the requests that these tests send. */
-const plainAnswers: Partial<Answers> = {
+const plainAnswers: Partial<RequestHandlers> = {
   offer: async () => ({ workers: 1, ratePerHour: 1n, hasImage: false }),
   quote: async () => ({ refused: { reason: "not-prepared" } }),
 };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { HEARTBEAT_INTERVAL_MS, type Heartbeat } from "@dekuper/protocol";
 import { zeroAddress } from "viem";
-import { Pace } from "../../src/peer/gossip/pace.ts";
+import { HeartbeatThrottle } from "../../src/peer/gossip/pace.ts";
 import { aHeartbeat } from "./network.ts";
 
 /** Returns the seconds of ten minutes at which a node sends. */
@@ -10,7 +10,7 @@ function sentAt(
   liveNodes: (second: number) => number,
   state: (second: number) => Partial<Heartbeat> = () => ({}),
 ): number[] {
-  const pace = new Pace();
+  const pace = new HeartbeatThrottle();
   const ticks = Array.from({ length: 300 }, (_, tick) => (tick * HEARTBEAT_INTERVAL_MS) / 1_000);
   return ticks.filter((at) =>
     pace.next({ ...aHeartbeat(zeroAddress), issuedAt: at * 1_000, ...state(at) }, liveNodes(at)),

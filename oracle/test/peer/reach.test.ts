@@ -9,10 +9,10 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { pino } from "pino";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import type { PeerContext } from "../../src/peer/options.ts";
-import { isPublic, movedTo, portsIn } from "../../src/peer/reach/addresses.ts";
+import { isPublic, portsOfMultiaddrs, replaceHosts } from "../../src/peer/reach/addresses.ts";
 import { RelayMeter } from "../../src/peer/reach/relay-meter.ts";
-import { Reservations } from "../../src/peer/reach/reservations.ts";
-import { readCertificate, securedBy } from "../../src/peer/reach/tls-certificate.ts";
+import { RelayReservations } from "../../src/peer/reach/reservations.ts";
+import { readCertificate, secureWebSocketAddresses } from "../../src/peer/reach/tls-certificate.ts";
 import { webRtcCertificateIn } from "../../src/peer/reach/webrtc-certificate.ts";
 import { addressOfPeer } from "../../src/peer/remote.ts";
 
@@ -39,11 +39,11 @@ describe("a node's addresses", () => {
       "/ip4/10.0.0.2/udp/1/webrtc-direct/certhash/uEiA",
       "/ip6/::1/tcp/2",
     ];
-    assert.deepEqual(movedTo(["11.0.0.1", "a.example"], listening), [
+    assert.deepEqual(replaceHosts(["11.0.0.1", "a.example"], listening), [
       "/ip4/11.0.0.1/tcp/1",
       "/ip4/11.0.0.1/udp/1/webrtc-direct/certhash/uEiA",
     ]);
-    assert.deepEqual(portsIn(listening), [
+    assert.deepEqual(portsOfMultiaddrs(listening), [
       { protocol: "tcp", port: 1 },
       { protocol: "udp", port: 1 },
     ]);
@@ -60,7 +60,7 @@ describe("a node's addresses", () => {
       "/dns4/a.example/tcp/2/ws",
       "/ip4/11.0.0.1/tcp/2/ws",
     ];
-    assert.deepEqual(securedBy(readCertificate({ certFile: one, keyFile: one }), addresses), [
+    assert.deepEqual(secureWebSocketAddresses(readCertificate({ certFile: one, keyFile: one }), addresses), [
       "/dns4/dekuper/tcp/2/tls/ws",
     ]);
     for (const keyFile of [other, `${other}.missing`])
@@ -114,7 +114,7 @@ describe("a node without an open port", () => {
     })) as unknown as Connection[];
     const clock = { ms: 0, now: () => clock.ms };
     const directory = { find: (address: string) => nodes.find(({ node }) => node === address) };
-    const reservations = new Reservations({
+    const reservations = new RelayReservations({
       clock,
       directory,
       log: pino({ level: "silent" }),

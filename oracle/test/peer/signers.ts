@@ -11,10 +11,10 @@ import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { hexToBytes, numberToBytes } from "viem";
 import type { RegisteredNode } from "../../../bench/registered-nodes.ts";
-import { CURVE_ORDER, sOf } from "../../src/peer/gossip/native-signatures.ts";
-import { Pace } from "../../src/peer/gossip/pace.ts";
-import { PASS_ON_MS } from "../../src/peer/gossip/router.ts";
-import { asMessage, signHeartbeat } from "../../src/peer/gossip/signed-heartbeat.ts";
+import { CURVE_ORDER, ecdsaSValueOf } from "../../src/peer/gossip/native-signatures.ts";
+import { HeartbeatThrottle } from "../../src/peer/gossip/pace.ts";
+import { MAX_FORWARD_DELAY_MS } from "../../src/peer/gossip/router.ts";
+import { signHeartbeat, toGossipMessage } from "../../src/peer/gossip/signed-heartbeat.ts";
 import { Neighbour } from "./neighbour.ts";
 
 /** Mean time between two changes of a node's free GPUs, in minutes. */
@@ -24,7 +24,7 @@ const INSTANCES = { paced: "02".repeat(16), released: "01".repeat(16) };
 
 /** Returns the other signature that the mathematics allows for the same message, in DER. */
 export function mirrored(der: Uint8Array): Uint8Array {
-  const digits = numberToBytes(CURVE_ORDER - sOf(der));
+  const digits = numberToBytes(CURVE_ORDER - ecdsaSValueOf(der));
   const s = (digits[0] ?? 0) < 0x80 ? digits : [0, ...digits];
   const body = [...der.subarray(2, 4 + (der[3] ?? 0)), 2, s.length, ...s];
   return Uint8Array.of(0x30, body.length, ...body);
@@ -37,10 +37,16 @@ function signerOf({ key: secret, account }: RegisteredNode) {
   const native = createPrivateKey({ key: der, format: "der", type: "sec1" });
   key.sign = (data) => {
     const signature = sign("sha256", data.subarray(), native);
-    return sOf(signature) > CURVE_ORDER / 2n ? mirrored(signature) : signature;
+    return ecdsaSValueOf(signature) > CURVE_ORDER / 2n ? mirrored(signature) : signature;
   };
   const state = { version: 1 as const, node: account.address, freeGpus: 8, leases: 0 };
-  return { key, peerId: peerIdFromPrivateKey(key), state, pace: new Pace(), phase: Math.random() };
+  return {
+    key,
+    peerId: peerIdFromPrivateKey(key),
+    state,
+    pace: new HeartbeatThrottle(),
+    phase: Math.random(),
+  };
 }
 type Signer = ReturnType<typeof signerOf>;
 
@@ -102,10 +108,10 @@ export class Signers implements AsyncDisposable {
   /** Every neighbour in the daemon's mesh brings a copy. */
   async #send({ key, peerId }: Signer, data: Uint8Array): Promise<void> {
     const topic = this.#topics[this.topic];
-    const messages = [asMessage(peerId, topic, await signHeartbeat(key, topic, data))];
+    const messages = [toGossipMessage(peerId, topic, await signHeartbeat(key, topic, data))];
     this.sent++;
     for (const neighbour of this.#neighbours)
       if (neighbour.meshes.has(topic))
-        setTimeout(() => neighbour.send({ messages }), Math.random() * PASS_ON_MS);
+        setTimeout(() => neighbour.send({ messages }), Math.random() * MAX_FORWARD_DELAY_MS);
   }
 }

@@ -6,7 +6,7 @@ import { it, type TestContext } from "node:test";
 import { createLinks, newSpendingKey } from "@dekuper/client";
 import { tcp } from "@libp2p/tcp";
 import { aNetwork } from "../../../packages/client/test/builders.ts";
-import { readableBy } from "../../src/store/pins.ts";
+import { readablePinPrefix } from "../../src/store/pins.ts";
 import { aPart, deployment, eventually, Registry, startTestNode } from "./network.ts";
 
 /** 0.8 Mbit/s: what the node has sent without an answer takes ten seconds to arrive. */
@@ -51,7 +51,7 @@ it("a connection outlasts a download on a slow line, and both ends give it up wh
   // They take 50 seconds, in which both ends ping.
   const parts = [1, 2, 3, 4].map(() => aPart(randomBytes(1_250_000)));
   for (const { name, bytes } of parts)
-    await node.blobs.put(`${readableBy(key.account.address)}tree`, name, bytes);
+    await node.blobs.put(`${readablePinPrefix(key.account.address)}tree`, name, bytes);
 
   const got = await Promise.all(parts.map(({ name }) => links.get(node.node, name)));
   assert.deepEqual(

@@ -12,7 +12,7 @@ import {
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import { hexToBytes } from "viem";
 import { generatePrivateKey } from "viem/accounts";
-import { asText } from "../../src/peer/gossip/peer-exchange.ts";
+import { heartbeatToJson } from "../../src/peer/gossip/peer-exchange.ts";
 import { signHeartbeat } from "../../src/peer/gossip/signed-heartbeat.ts";
 import {
   aHeartbeat,
@@ -109,7 +109,7 @@ describe("two daemons under one key", () => {
     const { chainId, nodeRegistry } = deployment;
     const signer = privateKeyFromRaw(hexToBytes(liarsKey));
     const signed = await signHeartbeat(signer, heartbeatTopic(chainId, nodeRegistry), forged);
-    const heartbeat = asText(signed);
+    const heartbeat = heartbeatToJson(signed);
     let told = 0;
     await liar.libp2p.handle(channelName("peers", deployment), async (raw) => {
       const stream = new FramedStream(raw, { idleMs: 5_000 });

@@ -1,7 +1,7 @@
 import fc from "fast-check";
-import type { ChainLease, HiredLease } from "../../src/chain/leases.ts";
+import type { ActiveLease, ChainLease } from "../../src/chain/leases.ts";
 import type { SignedResult, Step } from "../../src/journal/leases.ts";
-import type { ClusterFacts, LeaseFacts, NodeFacts, RecordFacts } from "../../src/plan/facts.ts";
+import type { ClusterFacts, JournalFacts, LeaseFacts, NodeFacts } from "../../src/plan/facts.ts";
 import { aCheckpoint, aKey, anEnd, aRecord, hired, T0 } from "./builders.ts";
 
 /** Times lie close together, so that every order of the limits comes up. */
@@ -11,7 +11,7 @@ const mostly = <const T>(usual: T, rare: T) =>
   fc.oneof({ weight: 5, arbitrary: fc.constant(usual) }, { weight: 1, arbitrary: fc.constant(rare) });
 const maybe = <T>(arbitrary: fc.Arbitrary<T>) => fc.option(arbitrary, { nil: undefined, freq: 2 });
 
-const anyHired: fc.Arbitrary<HiredLease> = fc
+const anyHired: fc.Arbitrary<ActiveLease> = fc
   .record({ paidUntil: time, fundedUntil: time, endsAt: time })
   .map((times) => hired(times));
 
@@ -26,7 +26,7 @@ const anySteps: fc.Arbitrary<ReadonlySet<Step>> = fc
   .subarray<Step>(["started", "completed", "torn_down"])
   .map((taken) => new Set<Step>(["hired", ...taken]));
 
-const anyRecord: fc.Arbitrary<RecordFacts> = fc
+const anyRecord: fc.Arbitrary<JournalFacts> = fc
   .record({
     steps: anySteps,
     key: mostly(aKey, undefined),

@@ -1,8 +1,14 @@
 import { envelopeOf } from "@dekuper/protocol";
-import type { HiredLease } from "../../src/chain/leases.ts";
+import type { ActiveLease } from "../../src/chain/leases.ts";
 import type { LeaseStage, Moment } from "../../src/cluster/driver.ts";
 import type { LeaseSecrets, Step, StoredBundle } from "../../src/journal/leases.ts";
-import type { ClusterFacts, LeaseFacts, NodeFacts, RecordFacts, SeenLease } from "../../src/plan/facts.ts";
+import type {
+  ClusterFacts,
+  JournalFacts,
+  LeaseFacts,
+  NodeFacts,
+  ObservedLease,
+} from "../../src/plan/facts.ts";
 import { aTaskSpec } from "../task-spec.ts";
 
 /** Chain time of the order's block; every other time counts from it. */
@@ -14,7 +20,7 @@ export const PREPAID = 3_600;
 const digest = (fill: string) => `0x${fill.repeat(32)}` as const;
 
 /** Hired at T0, one hour prepaid of at most two. */
-export function hired(change: Partial<HiredLease> = {}): HiredLease {
+export function hired(change: Partial<ActiveLease> = {}): ActiveLease {
   return {
     kind: "hired",
     consumer: `0x${"c0".repeat(20)}`,
@@ -39,11 +45,11 @@ export const aCheckpoint = (fill = "cc"): StoredBundle => ({
 export const steps = (...taken: Step[]): ReadonlySet<Step> => new Set(taken);
 
 /** Facts of a record to change; undefined takes one away. */
-export type RecordChange = { readonly [Field in keyof RecordFacts]?: RecordFacts[Field] | undefined };
+export type RecordChange = { readonly [Field in keyof JournalFacts]?: JournalFacts[Field] | undefined };
 
 /** A hired lease whose key is here. */
-export function aRecord(change: RecordChange = {}): RecordFacts {
-  const usual: RecordFacts = {
+export function aRecord(change: RecordChange = {}): JournalFacts {
+  const usual: JournalFacts = {
     order: { specDigest: digest("5d"), label: digest("00"), duration: DURATION, prepaid: PREPAID },
     envelope: envelopeOf(aTaskSpec()),
     steps: steps("hired"),
@@ -53,11 +59,11 @@ export function aRecord(change: RecordChange = {}): RecordFacts {
     attempt: 1,
     strikes: 0,
   };
-  return { ...usual, ...change } as RecordFacts;
+  return { ...usual, ...change } as JournalFacts;
 }
 
 /** Its first attempt has begun. */
-export const aRun = (change: RecordChange = {}): RecordFacts =>
+export const aRun = (change: RecordChange = {}): JournalFacts =>
   aRecord({ steps: steps("hired", "started"), attemptAt: T0, ...change });
 
 export const aNode = (change: Partial<NodeFacts> = {}): NodeFacts => ({
@@ -77,7 +83,7 @@ export const workers = (
     endedFor = 0,
     pendingFor = 0,
     ...change
-  }: Partial<SeenLease> & { readonly endedFor?: number; readonly pendingFor?: number } = {},
+  }: Partial<ObservedLease> & { readonly endedFor?: number; readonly pendingFor?: number } = {},
 ): ClusterFacts => {
   const attempt = stage === "running" || stage === "ended" ? 1 : 0;
   return {
@@ -89,7 +95,7 @@ export const workers = (
   };
 };
 /** How an attempt ended. */
-export const anEnd = (exitCode = 0, change: Partial<SeenLease["end"]> = {}) => ({
+export const anEnd = (exitCode = 0, change: Partial<ObservedLease["end"]> = {}) => ({
   exitCode,
   finishedAt: T0 + 400,
   outOfMemory: false,

@@ -1,4 +1,4 @@
-import type { SeenLease } from "../../src/plan/facts.ts";
+import type { ObservedLease } from "../../src/plan/facts.ts";
 import { anEnd } from "./builders.ts";
 
 /** What may happen to a lease's workers: one is lost and replaced, all are gone, or a command fails. */
@@ -11,7 +11,7 @@ const CHECKPOINTS = 20;
 const READY = 2;
 
 interface Workers {
-  readonly stage: SeenLease["stage"];
+  readonly stage: ObservedLease["stage"];
   /** When this stage began. */
   readonly since: number;
   readonly attempt: number;

@@ -1,35 +1,40 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { LeaseFacts } from "../../src/plan/facts.ts";
-import { CATCH_UP_SECONDS, IDLE_MARGIN_SECONDS, type Silence, silenceOf } from "../../src/plan/idle.ts";
+import {
+  IDLE_MARGIN_SECONDS,
+  LOG_CATCH_UP_SECONDS,
+  type LogSilence,
+  logSilenceSeconds,
+} from "../../src/plan/idle.ts";
 import { planLease } from "../../src/plan/lease.ts";
-import { act, stop, wait } from "../../src/plan/plan.ts";
+import { actionPlan, stopPlan, waitPlan } from "../../src/plan/plan.ts";
 import { aNode, anEnd, aRecord, aRun, facts, T0, unreachable, workers } from "./builders.ts";
 
 const NOW = T0 + 1_000;
 const LIMIT = 600;
 const LONG = LIMIT + IDLE_MARGIN_SECONDS;
 
-function planOf(silence: Partial<Silence>, change: Partial<LeaseFacts> = {}) {
+function planOf(silence: Partial<LogSilence>, change: Partial<LeaseFacts> = {}) {
   const node = aNode({ silence: { limit: LIMIT, own: LONG, others: [], ...silence } });
   return planLease(facts({ record: aRun(), cluster: workers("running"), node, ...change }), NOW);
 }
 
 describe("a run with a silent log", () => {
   it("is stopped when its limit and the margin have passed", () => {
-    assert.deepEqual([planOf({ own: LONG - 1 }), planOf({})], [wait("running"), stop("idle")]);
+    assert.deepEqual([planOf({ own: LONG - 1 }), planOf({})], [waitPlan("running"), stopPlan("idle")]);
   });
 
   it("goes on without a limit, and while the node may have missed lines", () => {
     for (const silence of [{ limit: 0 }, { own: undefined }])
-      assert.deepEqual(planOf(silence), wait("running"));
+      assert.deepEqual(planOf(silence), waitPlan("running"));
   });
 
   it("is stopped at several providers only if every log is known to be silent", () => {
-    assert.deepEqual(planOf({ others: [LONG, LONG] }), stop("idle"));
+    assert.deepEqual(planOf({ others: [LONG, LONG] }), stopPlan("idle"));
     for (const other of [LONG - 1, undefined])
-      assert.deepEqual(planOf({ others: [LONG, other] }), wait("running"));
-    assert.deepEqual(planOf({ own: 0, others: [LONG] }), wait("running"));
+      assert.deepEqual(planOf({ others: [LONG, other] }), waitPlan("running"));
+    assert.deepEqual(planOf({ own: 0, others: [LONG] }), waitPlan("running"));
   });
 
   it("is not stopped while it pauses, restarts or cannot be seen", () => {
@@ -43,19 +48,24 @@ describe("a run with a silent log", () => {
       { record: aRecord({ attempt: 2, restartedAt: NOW }), cluster: ended },
       { cluster: unreachable },
     ].map((change) => planOf({}, change));
-    const waits = [wait("workers"), wait("paused"), wait("workers")];
-    assert.deepEqual(plans, [act("pause"), ...waits, act("run"), wait("cluster-unreachable")]);
+    const waits = [waitPlan("workers"), waitPlan("paused"), waitPlan("workers")];
+    assert.deepEqual(plans, [
+      actionPlan("pause"),
+      ...waits,
+      actionPlan("run"),
+      waitPlan("cluster-unreachable"),
+    ]);
   });
 
   it("keeps the success of a command that ends by itself", () => {
-    assert.deepEqual(planOf({}, { cluster: workers("ended", { end: anEnd(0) }) }), act("seal"));
+    assert.deepEqual(planOf({}, { cluster: workers("ended", { end: anEnd(0) }) }), actionPlan("seal"));
   });
 
   it("saves its work after the stop, and does not start again", () => {
     const cluster = workers("ended", { end: anEnd(143) });
     const after = (savedAttempt?: number) =>
       planOf({ own: 0 }, { record: aRun({ stopCause: "idle", savedAttempt }), cluster });
-    assert.deepEqual([after(), after(1)], [act("save"), act("seal")]);
+    assert.deepEqual([after(), after(1)], [actionPlan("save"), actionPlan("seal")]);
   });
 });
 
@@ -65,21 +75,21 @@ describe("a log's silence", () => {
   it("counts from the last line, or from the start of the attempt if that is later", () => {
     const changes = [{}, { attemptAt: 250 }, { writtenAt: undefined }];
     assert.deepEqual(
-      changes.map((change) => silenceOf({ ...times, ...change }, 300)),
+      changes.map((change) => logSilenceSeconds({ ...times, ...change }, 300)),
       [100, 50, 210],
     );
   });
 
   it("is unknown until the node has caught up, and then includes the time before", () => {
     assert.deepEqual(
-      [undefined, 301 - CATCH_UP_SECONDS, 300 - CATCH_UP_SECONDS].map((followedSince) =>
-        silenceOf({ ...times, followedSince }, 300),
+      [undefined, 301 - LOG_CATCH_UP_SECONDS, 300 - LOG_CATCH_UP_SECONDS].map((followedSince) =>
+        logSilenceSeconds({ ...times, followedSince }, 300),
       ),
       [undefined, undefined, 100],
     );
   });
 
   it("counts from the daemon's start if an older release began the attempt", () => {
-    assert.equal(silenceOf({ ...times, attemptAt: undefined, writtenAt: 5 }, 300), 200);
+    assert.equal(logSilenceSeconds({ ...times, attemptAt: undefined, writtenAt: 5 }, 300), 200);
   });
 });

@@ -1,12 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Moment } from "../../src/cluster/driver.ts";
-import { APART, apartOf, type Circumstances, judgeInstant } from "../../src/plan/instant.ts";
+import {
+  CHECKPOINT_SKEW_LIMITS,
+  decideSnapshotKind,
+  type SnapshotTimingContext,
+  trackCheckpointSkew,
+} from "../../src/plan/instant.ts";
 import { aMoment, inPhase } from "./builders.ts";
 
 const now = 10_000;
-const judge = (moments: Partial<Moment>[], facts: Partial<Circumstances> = {}) =>
-  judgeInstant(moments.map(aMoment), { now, since: now, graceSeconds: 30, ...facts });
+const judge = (moments: Partial<Moment>[], facts: Partial<SnapshotTimingContext> = {}) =>
+  decideSnapshotKind(moments.map(aMoment), { now, since: now, graceSeconds: 30, ...facts });
 const calm = inPhase("calm");
 
 describe("while the commands run, a snapshot", () => {
@@ -37,11 +42,11 @@ describe("while the commands run, a snapshot", () => {
   });
 
   it("waits for workers at different saves, until they prove independent", () => {
-    let apart: Circumstances["apart"];
-    for (let count = 0; count <= APART.saves; count++) {
+    let apart: SnapshotTimingContext["apart"];
+    for (let count = 0; count <= CHECKPOINT_SKEW_LIMITS.saves; count++) {
       const moments = [count, count + 1].map((saves) => aMoment({ ...calm, saves: { "shard-N": saves } }));
-      apart = apartOf(moments, apart, now);
-      assert.equal(judge(moments, { apart }), count < APART.saves ? undefined : "preferred");
+      apart = trackCheckpointSkew(moments, apart, now);
+      assert.equal(judge(moments, { apart }), count < CHECKPOINT_SKEW_LIMITS.saves ? undefined : "preferred");
     }
   });
 

@@ -6,7 +6,7 @@ import type { LeaseFacts } from "../../src/plan/facts.ts";
 import { planLease } from "../../src/plan/lease.ts";
 import { isClaimDue } from "../../src/plan/money.ts";
 import type { LeaseAction, Plan } from "../../src/plan/plan.ts";
-import { MAX_STRIKES } from "../../src/plan/run.ts";
+import { MAX_FAILED_RESTARTS } from "../../src/plan/run.ts";
 import { anySituation, near, type Situation } from "./arbitraries.ts";
 import {
   aCheckpoint,
@@ -98,7 +98,7 @@ describe("from any facts, the planner", () => {
 
   it("counts another attempt only if the last ones led somewhere and the run was not stopped", () =>
     always(replaced, ({ record }, plan) =>
-      when(of(plan, "restart"), record.stopCause === undefined && record.strikes < MAX_STRIKES),
+      when(of(plan, "restart"), record.stopCause === undefined && record.strikes < MAX_FAILED_RESTARTS),
     ));
 
   it("starts commands again that have failed only after progress, and with their last checkpoint", () =>

@@ -2,19 +2,24 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { WorkerObservation } from "../../src/cluster/driver.ts";
 import type { SignedResult } from "../../src/journal/leases.ts";
-import type { LeaseFacts, SeenLease } from "../../src/plan/facts.ts";
-import { planLease, REFUSED_SECONDS, REORG_SECONDS, START_SECONDS } from "../../src/plan/lease.ts";
+import type { LeaseFacts, ObservedLease } from "../../src/plan/facts.ts";
+import {
+  POD_REFUSAL_TIMEOUT_SECONDS,
+  planLease,
+  REORG_WINDOW_SECONDS,
+  START_TIMEOUT_SECONDS,
+} from "../../src/plan/lease.ts";
 import type { LeaseAction, WaitReason } from "../../src/plan/plan.ts";
 import {
-  IRREPLACEABLE_SECONDS,
-  MAX_STRIKES,
-  MISSING_SECONDS,
-  NO_ROOM_SECONDS,
-  NOTICE_SECONDS,
-  PATIENCE_SECONDS,
-  REPLACE_SECONDS,
-  STOP_SECONDS,
-  UNREADABLE_SECONDS,
+  AGENT_REPORT_TIMEOUT_SECONDS,
+  FAST_SCALE_DOWN_DELAY_SECONDS,
+  MAX_FAILED_RESTARTS,
+  OUTPUT_READ_TIMEOUT_SECONDS,
+  POD_LOST_AFTER_SECONDS,
+  POD_REPLACEMENT_WAIT_SECONDS,
+  SCALE_DOWN_DELAY_SECONDS,
+  STOP_RESEND_SECONDS,
+  UNSCHEDULABLE_WAIT_SECONDS,
 } from "../../src/plan/run.ts";
 import {
   aCheckpoint,
@@ -60,27 +65,36 @@ describe("a hired lease whose commands have not begun", () => {
 
   it("waits for the key, and is given back after 10 minutes without one", () => {
     const record = aRecord({ key: undefined });
-    waits({ record, cluster: workers("ready") }, "key", T0 + START_SECONDS - 1);
-    leaves({ record, cluster: workers("ready") }, "no-key", T0 + START_SECONDS);
+    waits({ record, cluster: workers("ready") }, "key", T0 + START_TIMEOUT_SECONDS - 1);
+    leaves({ record, cluster: workers("ready") }, "no-key", T0 + START_TIMEOUT_SECONDS);
   });
 
   it("is given back within a minute if the cluster refuses its pods", () => {
     for (const reason of ["ImagePullBackOff", "Unschedulable", "InvalidImageName"]) {
-      waits({ cluster: workers("pending", { reason }) }, "workers", T0 + REFUSED_SECONDS - 1);
-      leaves({ cluster: workers("pending", { reason }) }, "pod-refused", T0 + REFUSED_SECONDS, reason);
+      waits({ cluster: workers("pending", { reason }) }, "workers", T0 + POD_REFUSAL_TIMEOUT_SECONDS - 1);
+      leaves(
+        { cluster: workers("pending", { reason }) },
+        "pod-refused",
+        T0 + POD_REFUSAL_TIMEOUT_SECONDS,
+        reason,
+      );
     }
-    assert.ok(REFUSED_SECONDS <= 45);
+    assert.ok(POD_REFUSAL_TIMEOUT_SECONDS <= 45);
   });
 
   it("waits up to 10 minutes for pods that are being made", () => {
-    waits({ cluster: workers("pending") }, "workers", T0 + START_SECONDS - 1);
-    leaves({ cluster: workers("pending") }, "not-started", T0 + START_SECONDS);
+    waits({ cluster: workers("pending") }, "workers", T0 + START_TIMEOUT_SECONDS - 1);
+    leaves({ cluster: workers("pending") }, "not-started", T0 + START_TIMEOUT_SECONDS);
   });
 
   it("goes on bringing saved files back for as long as they move", () => {
     const cluster = workers("ready");
-    acts({ cluster, node: aNode({ copiedAgo: 5 }) }, "run", T0 + START_SECONDS);
-    leaves({ cluster, node: aNode({ copiedAgo: START_SECONDS }) }, "not-started", T0 + START_SECONDS);
+    acts({ cluster, node: aNode({ copiedAgo: 5 }) }, "run", T0 + START_TIMEOUT_SECONDS);
+    leaves(
+      { cluster, node: aNode({ copiedAgo: START_TIMEOUT_SECONDS }) },
+      "not-started",
+      T0 + START_TIMEOUT_SECONDS,
+    );
   });
 
   it("is ended if the consumer has stopped it, over the link or on the chain", () => {
@@ -100,7 +114,7 @@ describe("a hired lease whose commands have not begun", () => {
 
   it("counts another attempt if only some workers have begun this one", () => {
     acts({ cluster: workers("ready", { attempt: 1 }) }, "restart");
-    const record = aRecord({ attempt: 4, strikes: MAX_STRIKES });
+    const record = aRecord({ attempt: 4, strikes: MAX_FAILED_RESTARTS });
     leaves({ record, cluster: workers("ready", { attempt: 4 }) }, "not-started");
   });
 });
@@ -116,7 +130,7 @@ describe("running commands", () => {
   });
 
   it("run on while a reorg hides their order, until the quote has long expired", () => {
-    const last = T0 + 30 + REORG_SECONDS;
+    const last = T0 + 30 + REORG_WINDOW_SECONDS;
     waits({ ...running, chain: { kind: "absent", at: last }, terms: hired() }, "running");
     leaves({ ...running, chain: { kind: "absent", at: last + 1 }, terms: hired() }, "order-vanished");
   });
@@ -125,8 +139,8 @@ describe("running commands", () => {
     const stop = { kind: "stop", cause: "consumer" } as const;
     acts({ ...running, record: aRun({ stopCause: "consumer" }) }, stop);
     const told = aRun({ stopCause: "consumer", stopSentAt: T0 + 20 });
-    waits({ ...running, record: told }, "workers", T0 + 20 + STOP_SECONDS - 1);
-    acts({ ...running, record: told }, stop, T0 + 20 + STOP_SECONDS);
+    waits({ ...running, record: told }, "workers", T0 + 20 + STOP_RESEND_SECONDS - 1);
+    acts({ ...running, record: told }, stop, T0 + 20 + STOP_RESEND_SECONDS);
     acts({ ...running, chain: hired({ fundedUntil: T0 + 900, endsAt: T0 + 900 }) }, stop, T0 + 900);
   });
 
@@ -157,9 +171,9 @@ describe("a lost worker", () => {
     workers("pending", { attempt: 1, ...change });
 
   it("is awaited while the cluster replaces it", () => {
-    waits({ record: aRun(), cluster: pending({ pendingFor: REPLACE_SECONDS - 1 }) }, "workers");
+    waits({ record: aRun(), cluster: pending({ pendingFor: POD_REPLACEMENT_WAIT_SECONDS - 1 }) }, "workers");
     leaves(
-      { record: aRun(), cluster: pending({ pendingFor: REPLACE_SECONDS }) },
+      { record: aRun(), cluster: pending({ pendingFor: POD_REPLACEMENT_WAIT_SECONDS }) },
       "pod-lost",
       T0 + 20,
       "PodDeleted",
@@ -167,7 +181,7 @@ describe("a lost worker", () => {
   });
 
   it("ends the lease within a minute if the cluster has no machine for another", () => {
-    const cluster = pending({ reason: "Unschedulable", pendingFor: IRREPLACEABLE_SECONDS });
+    const cluster = pending({ reason: "Unschedulable", pendingFor: UNSCHEDULABLE_WAIT_SECONDS });
     leaves({ record: aRun(), cluster }, "pod-lost", T0 + 20, "Unschedulable");
   });
 
@@ -176,11 +190,11 @@ describe("a lost worker", () => {
     const lost = (state: WorkerObservation["state"], pendingFor: number) =>
       pending({ workers: crew(state, "lost"), pendingFor });
     waits({ record, cluster: lost("running", 99) }, "workers");
-    waits({ record, cluster: lost("ended", NOTICE_SECONDS - 1) }, "workers");
-    acts({ record, cluster: lost("ended", NOTICE_SECONDS) }, "seal");
+    waits({ record, cluster: lost("ended", AGENT_REPORT_TIMEOUT_SECONDS - 1) }, "workers");
+    acts({ record, cluster: lost("ended", AGENT_REPORT_TIMEOUT_SECONDS) }, "seal");
     acts({ record, cluster: workers("ready", { attempt: 1, workers: crew("ended", "waiting") }) }, "seal");
     const restarting = aRecord({ attempt: 2, stopCause: "consumer" });
-    acts({ record: restarting, cluster: lost("ended", NOTICE_SECONDS) }, "seal");
+    acts({ record: restarting, cluster: lost("ended", AGENT_REPORT_TIMEOUT_SECONDS) }, "seal");
   });
 
   it("does not hide that the money or the time of its run has ended", () => {
@@ -192,34 +206,34 @@ describe("a lost worker", () => {
 
   it("has a minute to answer after a stop: the daemon may just have started", () => {
     const record = aRun({ stopCause: "consumer" });
-    waits({ record, cluster: pending({ pendingFor: IRREPLACEABLE_SECONDS - 1 }) }, "workers");
-    acts({ record, cluster: pending({ pendingFor: IRREPLACEABLE_SECONDS }) }, "seal");
+    waits({ record, cluster: pending({ pendingFor: UNSCHEDULABLE_WAIT_SECONDS - 1 }) }, "workers");
+    acts({ record, cluster: pending({ pendingFor: UNSCHEDULABLE_WAIT_SECONDS }) }, "seal");
   });
 
   it("makes all commands start again once it is replaced", () =>
     acts({ record: aRun(), cluster: workers("ready", { attempt: 1 }) }, "restart"));
 
   it("is believed to be lost only when the agents had time to show the attempt", () => {
-    waits({ record: aRun(), cluster: workers("ready") }, "workers", T0 + NOTICE_SECONDS - 1);
-    acts({ record: aRun(), cluster: workers("ready") }, "restart", T0 + NOTICE_SECONDS);
+    waits({ record: aRun(), cluster: workers("ready") }, "workers", T0 + AGENT_REPORT_TIMEOUT_SECONDS - 1);
+    acts({ record: aRun(), cluster: workers("ready") }, "restart", T0 + AGENT_REPORT_TIMEOUT_SECONDS);
   });
 
   it("has all pods made again if nothing of the lease is left", () => {
-    waits({ record: aRun(), cluster: noWorkers(MISSING_SECONDS - 1) }, "workers");
-    acts({ record: aRun(), cluster: noWorkers(MISSING_SECONDS) }, "restart");
+    waits({ record: aRun(), cluster: noWorkers(POD_LOST_AFTER_SECONDS - 1) }, "workers");
+    acts({ record: aRun(), cluster: noWorkers(POD_LOST_AFTER_SECONDS) }, "restart");
     acts({ record: aRun(), cluster: workers("gone", { reason: "Evicted" }) }, "restart");
   });
 
   it("ends the lease after three attempts that led nowhere, or after a stop", () => {
     const cluster = workers("gone", { reason: "Evicted" });
-    for (const change of [{ strikes: MAX_STRIKES }, { stopCause: "consumer" as const }])
+    for (const change of [{ strikes: MAX_FAILED_RESTARTS }, { stopCause: "consumer" as const }])
       leaves({ record: aRun({ checkpoint, ...change }), cluster }, "pod-lost", T0 + 20, "Evicted");
   });
 
   it("delivers the last copies if it has filled its own storage", () => {
     for (const stage of ["gone", "pending", "ended"] as const) {
       const full = { workers: crew(stage === "ended" ? "ended" : "lost"), diskFull: true };
-      const cluster = workers(stage, { ...full, pendingFor: IRREPLACEABLE_SECONDS });
+      const cluster = workers(stage, { ...full, pendingFor: UNSCHEDULABLE_WAIT_SECONDS });
       const actionOf = (record: LeaseFacts["record"]) => planLease(facts({ record, cluster }), T0 + 20);
       assert.deepEqual(actionOf(aRun({ checkpoint })), {
         kind: "act",
@@ -233,25 +247,28 @@ describe("a lost worker", () => {
 
 describe("a run that can do with fewer workers", () => {
   const envelope = { ...aRun().envelope, workers: 3, minWorkers: 2 };
-  const short = (pendingFor: number, change: Partial<SeenLease> = {}) =>
+  const short = (pendingFor: number, change: Partial<ObservedLease> = {}) =>
     workers("pending", { attempt: 1, workers: crew("ended", "lost", "ended"), pendingFor, ...change });
   /** Two of three go on, and the third is missing, or back. */
   const onTwo = (state: WorkerObservation["state"], pendingFor = 0) =>
     workers("running", { workers: [...crew("running", "running"), { rank: 2, state }], pendingFor });
 
   it("goes on without a lost one if there is no room for another, or none comes soon", () => {
-    acts({ record: aRun({ envelope }), cluster: short(PATIENCE_SECONDS) }, "save");
+    acts({ record: aRun({ envelope }), cluster: short(SCALE_DOWN_DELAY_SECONDS) }, "save");
     const record = aRun({ envelope, savedAttempt: 1 });
-    waits({ record, cluster: short(PATIENCE_SECONDS - 1) }, "workers");
-    acts({ record, cluster: short(PATIENCE_SECONDS) }, "restart");
-    acts({ record, cluster: short(NO_ROOM_SECONDS, { reason: "Unschedulable" }) }, "restart");
-    acts({ record: aRecord({ envelope, attempt: 2 }), cluster: short(PATIENCE_SECONDS) }, "run");
+    waits({ record, cluster: short(SCALE_DOWN_DELAY_SECONDS - 1) }, "workers");
+    acts({ record, cluster: short(SCALE_DOWN_DELAY_SECONDS) }, "restart");
+    acts({ record, cluster: short(FAST_SCALE_DOWN_DELAY_SECONDS, { reason: "Unschedulable" }) }, "restart");
+    acts({ record: aRecord({ envelope, attempt: 2 }), cluster: short(SCALE_DOWN_DELAY_SECONDS) }, "run");
   });
 
   it("waits if too few are left, and begins with all that were sold", () => {
     const record = aRun({ envelope: { ...envelope, minWorkers: 3 } });
-    waits({ record, cluster: short(PATIENCE_SECONDS) }, "workers");
-    waits({ record: aRecord({ envelope }), cluster: short(PATIENCE_SECONDS, { attempt: 0 }) }, "workers");
+    waits({ record, cluster: short(SCALE_DOWN_DELAY_SECONDS) }, "workers");
+    waits(
+      { record: aRecord({ envelope }), cluster: short(SCALE_DOWN_DELAY_SECONDS, { attempt: 0 }) },
+      "workers",
+    );
   });
 
   it("takes a worker back from a fresh checkpoint", () => {
@@ -263,8 +280,13 @@ describe("a run that can do with fewer workers", () => {
 
   it("ends after five minutes without the workers that are paid for", () => {
     const record = aRun({ envelope, savedAttempt: 1 });
-    waits({ record, cluster: onTwo("pending", REPLACE_SECONDS - 1) }, "running");
-    leaves({ record, cluster: onTwo("pending", REPLACE_SECONDS) }, "pod-lost", T0 + 20, "PodDeleted");
+    waits({ record, cluster: onTwo("pending", POD_REPLACEMENT_WAIT_SECONDS - 1) }, "running");
+    leaves(
+      { record, cluster: onTwo("pending", POD_REPLACEMENT_WAIT_SECONDS) },
+      "pod-lost",
+      T0 + 20,
+      "PodDeleted",
+    );
   });
 });
 
@@ -281,7 +303,11 @@ describe("commands that have failed", () => {
     acts({ record: aRun({ stopCause: "cut-off" }), cluster: workers("ended", { end: anEnd(0) }) }, "save"));
 
   it("end the run if they made no new checkpoint, or failed soon each time", () => {
-    for (const change of [{ checkpoint: undefined }, { resume: checkpoint.digest }, { strikes: MAX_STRIKES }])
+    for (const change of [
+      { checkpoint: undefined },
+      { resume: checkpoint.digest },
+      { strikes: MAX_FAILED_RESTARTS },
+    ])
       acts({ record: aRun({ checkpoint, savedAttempt: 1, ...change }), cluster: failed }, "seal");
   });
 
@@ -314,7 +340,7 @@ describe("commands that have ended", () => {
 
   it("wait for room on the disk, and are given up after an hour in which their output cannot be read", () => {
     waits({ record: aRun(), cluster: ended, node: aNode({ diskFull: true }) }, "disk-full");
-    const endedFor = UNREADABLE_SECONDS;
+    const endedFor = OUTPUT_READ_TIMEOUT_SECONDS;
     leaves({ record: aRun(), cluster: workers("ended", { end: anEnd(), endedFor }) }, "output-unreadable");
   });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { LeaseFacts } from "../../src/plan/facts.ts";
-import { isClaimDue, moneyOf } from "../../src/plan/money.ts";
+import { billingDeadlinesOf, isClaimDue } from "../../src/plan/money.ts";
 import { aNode, aRun, DURATION, facts, hired, PREPAID, T0 } from "./builders.ts";
 
 const order = { prepaid: PREPAID, duration: DURATION };
@@ -17,11 +17,11 @@ describe("a claim", () => {
   it("is due each hour at the latest, also when everything is prepaid", () => {
     const long = { prepaid: 12 * 3600, duration: 24 * 3600 };
     assert.equal(
-      moneyOf(hired({ fundedUntil: T0 + 12 * 3600 }), { order: long, envelope: {} }).claimAt,
+      billingDeadlinesOf(hired({ fundedUntil: T0 + 12 * 3600 }), { order: long, envelope: {} }).claimAt,
       T0 + 3600,
     );
     assert.equal(
-      moneyOf(hired({ fundedUntil: T0 + DURATION }), { order: order, envelope: {} }).claimAt,
+      billingDeadlinesOf(hired({ fundedUntil: T0 + DURATION }), { order: order, envelope: {} }).claimAt,
       T0 + 3600,
     );
   });
@@ -44,7 +44,7 @@ describe("a claim", () => {
 
 describe("short money", () => {
   it("causes a warning with 30 minutes left, and ends the lease with 10 minutes left", () => {
-    const { warnAt, leaveAt } = moneyOf(hired({ paidUntil: T0 + PREPAID - 600 }), {
+    const { warnAt, leaveAt } = billingDeadlinesOf(hired({ paidUntil: T0 + PREPAID - 600 }), {
       order: order,
       envelope: {},
     });
@@ -54,11 +54,11 @@ describe("short money", () => {
   it("leaves a long grace period, and as long again for the copy", () => {
     const terms = { order: { prepaid: 4 * 3600, duration: 12 * 3600 }, envelope: { longGrace: 1800 } };
     const funds = { paidUntil: T0 + 4 * 3600, fundedUntil: T0 + 4 * 3600, endsAt: T0 + 12 * 3600 };
-    assert.equal(moneyOf(funds, terms).leaveAt, funds.fundedUntil - 600 - 2 * 1800);
+    assert.equal(billingDeadlinesOf(funds, terms).leaveAt, funds.fundedUntil - 600 - 2 * 1800);
   });
 
   it("has shorter limits for a lease with little prepaid time", () => {
-    const { claimAt, leaveAt } = moneyOf(hired({ fundedUntil: T0 + 60 }), {
+    const { claimAt, leaveAt } = billingDeadlinesOf(hired({ fundedUntil: T0 + 60 }), {
       order: { prepaid: 60, duration: DURATION },
       envelope: {},
     });
@@ -66,7 +66,7 @@ describe("short money", () => {
   });
 
   it("does not count if the money lasts to the planned end", () => {
-    const { warnAt, leaveAt } = moneyOf(hired({ fundedUntil: T0 + DURATION }), {
+    const { warnAt, leaveAt } = billingDeadlinesOf(hired({ fundedUntil: T0 + DURATION }), {
       order: order,
       envelope: {},
     });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { restarted } from "../../src/journal/restart.ts";
+import { changesForRestart } from "../../src/journal/restart.ts";
 import { planLease } from "../../src/plan/lease.ts";
-import { act, stop, wait } from "../../src/plan/plan.ts";
+import { actionPlan, stopPlan, waitPlan } from "../../src/plan/plan.ts";
 import {
   aCheckpoint,
   anEnd,
@@ -24,28 +24,28 @@ const plan = (change: RecordChange, cluster = ended, now = NOW, chain = hired())
 
 describe("a paused run", () => {
   it("is told to end, is copied, and rests, although its command has exited with 0", () => {
-    assert.deepEqual(plan({ pause: asked }, workers("running")), act("pause"));
-    assert.deepEqual(plan({ pause: sent }, workers("running")), wait("workers"));
-    assert.deepEqual(plan({ pause: sent }), act("hold"));
-    assert.deepEqual(plan({ pause: sent, savedAttempt: 1 }), wait("paused"));
+    assert.deepEqual(plan({ pause: asked }, workers("running")), actionPlan("pause"));
+    assert.deepEqual(plan({ pause: sent }, workers("running")), waitPlan("workers"));
+    assert.deepEqual(plan({ pause: sent }), actionPlan("hold"));
+    assert.deepEqual(plan({ pause: sent, savedAttempt: 1 }), waitPlan("paused"));
   });
 
   it("delivers its result if the command ended before it was told to", () => {
-    assert.deepEqual(plan({ pause: asked }), act("seal"));
+    assert.deepEqual(plan({ pause: asked }), actionPlan("seal"));
   });
 
   it("starts again when its client is silent, but never once another provider may have it", () => {
     const final = { pause: { ...sent, isFinal: true }, savedAttempt: 1 };
-    assert.deepEqual(plan({ pause: sent, savedAttempt: 1 }, ended, NOW + 60), act("restart"));
-    assert.deepEqual(plan(final, ended, NOW + 60), stop("moved"));
+    assert.deepEqual(plan({ pause: sent, savedAttempt: 1 }, ended, NOW + 60), actionPlan("restart"));
+    assert.deepEqual(plan(final, ended, NOW + 60), stopPlan("moved"));
     for (const cluster of [noWorkers(60), workers("ready")])
-      assert.notDeepEqual(plan(final, cluster), act("restart"));
+      assert.notDeepEqual(plan(final, cluster), actionPlan("restart"));
   });
 
   it("counts as stopped, and not as a success, if its clock is stopped", () => {
     assert.deepEqual(
       plan({ pause: sent, savedAttempt: 1 }, ended, NOW, hired({ endsAt: NOW })),
-      stop("consumer"),
+      stopPlan("consumer"),
     );
   });
 });
@@ -58,7 +58,7 @@ describe("a restart within a minute", () => {
     steps: { first, last, firstAt, lastAt: 50, stalled: 0 },
   });
   const strikesAfter = (more: object) =>
-    restarted(
+    changesForRestart(
       { steps: [], attempt: 2, attemptAt: 0, strikes: 1, checkpoint: aCheckpoint(), ...more },
       50,
       "command-failed",

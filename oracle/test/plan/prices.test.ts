@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, lowestRateOf, type Resources } from "@dekuper/protocol";
 import fc from "fast-check";
-import { type ClusterMachine, poolOf } from "../../src/cluster/pools.ts";
-import { gpuHourOf, priced } from "../../src/plan/prices.ts";
-import { planOffer, type SellingFacts } from "../../src/plan/quote.ts";
+import { type ClusterMachine, machinePoolOf } from "../../src/cluster/pools.ts";
+import { gpuHourlyPrice, withGpuPrices } from "../../src/plan/prices.ts";
+import { type OfferContext, planOffer } from "../../src/plan/quote.ts";
 import { aTaskSpec, tiny } from "../task-spec.ts";
 
 const size = { vCpus: 64, memoryMiB: 8_000, storageMiB: 8_000, count: 1 };
@@ -17,7 +17,7 @@ const rates = { gpuHour: 0n, vCpuHour: 1n, gpus: { H100: 1_000n, T4: 100n } };
 function answer(
   need: Partial<Resources & Pick<Envelope, "workers">>,
   machines: readonly ClusterMachine[],
-  change: Partial<SellingFacts> = {},
+  change: Partial<OfferContext> = {},
   only?: string[],
 ) {
   const { workers = 1, ...resources } = need;
@@ -38,7 +38,7 @@ function answer(
   const offer = planOffer(envelope, { ...facts, machines, free: machines, ...change }, only);
   return "refused" in offer ? offer.refused.reason : [Number(offer.ratePerHour), ...offer.pools];
 }
-const [H100, T4, PLAIN] = [h100, t4, plain].map(poolOf) as [string, string, string];
+const [H100, T4, PLAIN] = [h100, t4, plain].map(machinePoolOf) as [string, string, string];
 
 describe("the price of a worker", () => {
   it("is that of the largest share that it takes of a machine, and of its vCPUs", () => {
@@ -81,13 +81,13 @@ describe("the price of a worker", () => {
 
   it("follows from the offer on the chain, and from an offer of release 0.1.0 as it did there", () => {
     const need = { ...tiny(1), memoryMiB: 8_000 };
-    assert.equal(lowestRateOf({ rates, machines: priced([h100, t4], rates) }, need, 2), 402n);
+    assert.equal(lowestRateOf({ rates, machines: withGpuPrices([h100, t4], rates) }, need, 2), 402n);
     assert.equal(lowestRateOf({ rates: { ...rates, gpuHour: 7n }, machines: [h100] }, need, 2), 16n);
   });
 
   it("takes the entry that names model and memory first, and sells nothing without one", () => {
     const list = { gpuHour: 1n, vCpuHour: 0n, gpus: { "40GB+": 2n, A100: 3n, "A100 80GB+": 4n } };
-    const of = (gpuModel: string, gpuMemoryMiB: number) => gpuHourOf({ gpuModel, gpuMemoryMiB }, list);
+    const of = (gpuModel: string, gpuMemoryMiB: number) => gpuHourlyPrice({ gpuModel, gpuMemoryMiB }, list);
     assert.deepEqual(
       [of("T4", 15_360), of("L40S", 46_068), of("A100", 40_960), of("A100", 81_920)],
       [1n, 2n, 3n, 4n],
@@ -107,7 +107,7 @@ describe("a task's other wishes", () => {
   it("get RDMA only with whole machines of one fabric", () => {
     const on = (fabric: string, count = 1) => ({ ...h100, interconnect: "rdma", fabric, count });
     const wish = { gpus: 8, interconnect: "rdma", workers: 2 };
-    assert.deepEqual(answer(wish, [on("a"), on("b", 2)]), [16_002, poolOf(on("b"))]);
+    assert.deepEqual(answer(wish, [on("a"), on("b", 2)]), [16_002, machinePoolOf(on("b"))]);
     assert.equal(answer(wish, [on("a"), on("b")]), "workers");
     assert.equal(answer(wish, [on("a", 2)], { owed: [{ resources: tiny(1), workers: 1 }] }), "busy");
     assert.equal(answer({ ...wish, gpus: 4 }, [on("a", 2)]), "whole-machine");

@@ -2,17 +2,23 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, isPassing } from "@dekuper/protocol";
 import fc from "fast-check";
-import { type LiveQuote, planOffer, planSlot, planTerms, type SellingFacts } from "../../src/plan/quote.ts";
-import { holdsAll, type Need } from "../../src/plan/room.ts";
+import {
+  checkOrderTerms,
+  chooseNonceSlot,
+  type LiveQuote,
+  type OfferContext,
+  planOffer,
+} from "../../src/plan/quote.ts";
+import { hasCapacityForAll, type ResourceDemand } from "../../src/plan/room.ts";
 import { aMachine, aTaskSpec, tiny } from "../task-spec.ts";
 
-const need = (gpus: number, workers = 1): Need => ({ resources: tiny(gpus), workers });
+const need = (gpus: number, workers = 1): ResourceDemand => ({ resources: tiny(gpus), workers });
 const envelope = (change: Partial<Envelope> = {}): Envelope => ({
   ...envelopeOf(aTaskSpec()),
   ...need(1),
   ...change,
 });
-const node = (change: Partial<SellingFacts> = {}): SellingFacts => ({
+const node = (change: Partial<OfferContext> = {}): OfferContext => ({
   problem: undefined,
   rates: { gpuHour: 2_000_000n, vCpuHour: 10_000n },
   isolation: "container",
@@ -25,7 +31,7 @@ const node = (change: Partial<SellingFacts> = {}): SellingFacts => ({
 });
 
 describe("an offer", () => {
-  const reasonOf = (need: Partial<Envelope>, change: Partial<SellingFacts> = {}) => {
+  const reasonOf = (need: Partial<Envelope>, change: Partial<OfferContext> = {}) => {
     const offer = planOffer(envelope(need), node(change));
     return "refused" in offer ? offer.refused.reason : undefined;
   };
@@ -44,7 +50,7 @@ describe("an offer", () => {
   });
 
   it("is for as many workers as are free, if the task can do with fewer", () => {
-    const workersOf = (minWorkers: number, change: Partial<SellingFacts>) => {
+    const workersOf = (minWorkers: number, change: Partial<OfferContext>) => {
       const offer = planOffer(envelope({ ...need(1, 8), minWorkers }), node(change));
       return "refused" in offer ? offer.refused.reason : offer.workers;
     };
@@ -79,13 +85,13 @@ describe("an offer", () => {
 
 describe("the terms of an order", () => {
   const problem = (duration: number, prepaid: number, free = 10_000_000n) =>
-    planTerms({ duration, prepaid }, { duration: 3_600 }, 3_600_000n, free)?.reason;
+    checkOrderTerms({ duration, prepaid }, { duration: 3_600 }, 3_600_000n, free)?.reason;
 
   it("are an hour prepaid, or the whole duration if that is shorter", () => {
     assert.equal(problem(4_200, 3_600), undefined);
     assert.equal(problem(4_200, 3_599), "prepaid");
     assert.equal(problem(4_200, 0), "prepaid");
-    const short = planTerms({ duration: 660, prepaid: 660 }, { duration: 60 }, 1n, 1n);
+    const short = checkOrderTerms({ duration: 660, prepaid: 660 }, { duration: 60 }, 1n, 1n);
     assert.equal(short, undefined);
   });
 
@@ -101,7 +107,8 @@ describe("the terms of an order", () => {
 describe("the slot of a quote", () => {
   const free = [aMachine(8)];
   const quote = (slot: bigint, gpus: number): LiveQuote => ({ slot, ...need(gpus) });
-  const slotOf = (gpus: number, ...quotes: LiveQuote[]) => planSlot(need(gpus), { free, owed: [] }, quotes);
+  const slotOf = (gpus: number, ...quotes: LiveQuote[]) =>
+    chooseNonceSlot(need(gpus), { free, owed: [] }, quotes);
 
   it("is its own while it fits beside the others", () => {
     assert.equal(slotOf(4), 0n);
@@ -126,23 +133,23 @@ describe("the slot of a quote", () => {
           const slot = slotOf(gpus, ...quotes);
           const isNew = quotes.every((other) => other.slot !== slot);
           const beside = [...quotes, quote(slot, gpus)];
-          if (isNew && !holdsAll(free, largestOfSlots(beside))) return; // the room of two
+          if (isNew && !hasCapacityForAll(free, largestOfSlots(beside))) return; // the room of two
           quotes.push(quote(slot, gpus));
         }
-        const hired = new Map<bigint, Need>();
+        const hired = new Map<bigint, ResourceDemand>();
         for (const pick of picks) {
           const used = quotes[pick % quotes.length];
           if (used !== undefined && !hired.has(used.slot)) hired.set(used.slot, used);
           if (hired.size === new Set(quotes.map(({ slot }) => slot)).size) break;
         }
-        assert.ok(holdsAll(free, [...hired.values()]));
+        assert.ok(hasCapacityForAll(free, [...hired.values()]));
       }),
     );
   });
 });
 
-function largestOfSlots(quotes: readonly LiveQuote[]): Need[] {
-  const slots = new Map<bigint, Need>();
+function largestOfSlots(quotes: readonly LiveQuote[]): ResourceDemand[] {
+  const slots = new Map<bigint, ResourceDemand>();
   for (const quote of quotes)
     if (quote.resources.gpus > (slots.get(quote.slot)?.resources.gpus ?? 0)) slots.set(quote.slot, quote);
   return [...slots.values()];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import fc from "fast-check";
-import { mayGoOn } from "../../src/plan/sites.ts";
+import { hasQuorum } from "../../src/plan/sites.ts";
 
 it("exactly one half of a partition goes on if one provider is enough", () => {
   const halves = ["west", "east"] as const;
@@ -16,7 +16,7 @@ it("exactly one half of a partition goes on if one provider is enough", () => {
           if (site === "finished" || site === "gone") return site;
           return site === half ? "linked" : "unreachable";
         });
-      assert.notEqual(mayGoOn(seenFrom("west"), 1), mayGoOn(seenFrom("east"), 1));
+      assert.notEqual(hasQuorum(seenFrom("west"), 1), hasQuorum(seenFrom("east"), 1));
     }),
   );
 });

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { ORDERS_AT_A_TIME, planTurn, SILENT_SECONDS, type Unpaid } from "../../src/plan/turns.ts";
+import {
+  CLIENT_INACTIVE_SECONDS,
+  MAX_PENDING_ORDERS_PER_ACCOUNT,
+  planLeaseAdmission,
+  type UnpaidLease,
+} from "../../src/plan/turns.ts";
 
 const NOW = 1_000;
 const size = { gpus: 0, gpuModel: "", memoryMiB: 64, storageMiB: 64 };
@@ -10,7 +15,7 @@ const node = {
   balance: 100n,
 };
 let orders = 0;
-const anOrder = (change: Partial<Unpaid> = {}): Unpaid => ({
+const anOrder = (change: Partial<UnpaidLease> = {}): UnpaidLease => ({
   taskId: `${++orders}`,
   resources: { ...size, shmMiB: 0, vCpus: 1, isolation: "container" },
   workers: 1,
@@ -21,21 +26,21 @@ const anOrder = (change: Partial<Unpaid> = {}): Unpaid => ({
 
 describe("a further order of an account", () => {
   it("is prepared beside a few others, and waits behind more", () => {
-    const others = Array.from({ length: ORDERS_AT_A_TIME }, () => anOrder());
-    assert.deepEqual(planTurn(anOrder(), others.slice(1), node), []);
-    assert.equal(planTurn(anOrder(), others, node), "wait");
+    const others = Array.from({ length: MAX_PENDING_ORDERS_PER_ACCOUNT }, () => anOrder());
+    assert.deepEqual(planLeaseAdmission(anOrder(), others.slice(1), node), []);
+    assert.equal(planLeaseAdmission(anOrder(), others, node), "wait");
   });
 
   it("waits unless the balance and the machines suffice for all", () => {
-    assert.deepEqual(planTurn(anOrder(), [anOrder({ cost: 90n, workers: 7 })], node), []);
-    assert.equal(planTurn(anOrder(), [anOrder({ cost: 91n })], node), "wait");
-    assert.equal(planTurn(anOrder(), [anOrder({ workers: 8 })], node), "wait");
+    assert.deepEqual(planLeaseAdmission(anOrder(), [anOrder({ cost: 90n, workers: 7 })], node), []);
+    assert.equal(planLeaseAdmission(anOrder(), [anOrder({ cost: 91n })], node), "wait");
+    assert.equal(planLeaseAdmission(anOrder(), [anOrder({ workers: 8 })], node), "wait");
   });
 
   it("displaces a silent one only if that lets it in", () => {
-    const silent = anOrder({ workers: 4, askedAt: NOW - SILENT_SECONDS });
-    assert.deepEqual(planTurn(anOrder(), [silent], node), []);
-    assert.deepEqual(planTurn(anOrder({ workers: 5 }), [silent, anOrder()], node), [silent]);
-    assert.equal(planTurn(anOrder({ workers: 8 }), [silent, anOrder()], node), "wait");
+    const silent = anOrder({ workers: 4, askedAt: NOW - CLIENT_INACTIVE_SECONDS });
+    assert.deepEqual(planLeaseAdmission(anOrder(), [silent], node), []);
+    assert.deepEqual(planLeaseAdmission(anOrder({ workers: 5 }), [silent, anOrder()], node), [silent]);
+    assert.equal(planLeaseAdmission(anOrder({ workers: 8 }), [silent, anOrder()], node), "wait");
   });
 });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { holdsAll, type Need } from "../../src/plan/room.ts";
-import { planWaiting, type WaitingLease } from "../../src/plan/waiting.ts";
+import { hasCapacityForAll, type ResourceDemand } from "../../src/plan/room.ts";
+import { planWaitingLeases, type WaitingLease } from "../../src/plan/waiting.ts";
 import { aMachine, tiny } from "../task-spec.ts";
 
 const NOW = 10_000;
-const need = (gpus: number, workers = 1): Need => ({ resources: tiny(gpus), workers });
+const need = (gpus: number, workers = 1): ResourceDemand => ({ resources: tiny(gpus), workers });
 const lease = (gpus: number, change: Partial<WaitingLease> = {}): WaitingLease => ({
   ...need(gpus),
   preparedAt: NOW,
@@ -15,8 +15,8 @@ const lease = (gpus: number, change: Partial<WaitingLease> = {}): WaitingLease =
   hasPods: false,
   ...change,
 });
-const fates = (leases: WaitingLease[], owed: Need[] = [], isStuck = false) => {
-  const planned = planWaiting(leases, { free: [aMachine()], owed, isStuck }, NOW);
+const fates = (leases: WaitingLease[], owed: ResourceDemand[] = [], isStuck = false) => {
+  const planned = planWaitingLeases(leases, { free: [aMachine()], owed, isStuck }, NOW);
   return leases.map((one) => planned.get(one));
 };
 
@@ -71,7 +71,9 @@ describe("a waiting pod", () => {
           hired.map((gpus) => need(gpus)),
         );
         const held = leases.filter((_, index) => planned[index] === "hold");
-        assert.ok(held.length === 0 || holdsAll([aMachine()], [...hired.map((gpus) => need(gpus)), ...held]));
+        assert.ok(
+          held.length === 0 || hasCapacityForAll([aMachine()], [...hired.map((gpus) => need(gpus)), ...held]),
+        );
       }),
     );
   });

@@ -1,6 +1,6 @@
-import type { ChainLease, HiredLease } from "../../src/chain/leases.ts";
+import type { ActiveLease, ChainLease } from "../../src/chain/leases.ts";
 import type { SignedResult, Step } from "../../src/journal/leases.ts";
-import type { ClusterFacts, LeaseFacts, RecordFacts } from "../../src/plan/facts.ts";
+import type { ClusterFacts, JournalFacts, LeaseFacts } from "../../src/plan/facts.ts";
 import { planLease } from "../../src/plan/lease.ts";
 import { isClaimDue } from "../../src/plan/money.ts";
 import type { LeaseAction } from "../../src/plan/plan.ts";
@@ -17,7 +17,7 @@ const ORDER = { ...aRecord().order, duration: 800, prepaid: 120 };
 const REORG = 12;
 
 interface Chain {
-  readonly lease: HiredLease | "over";
+  readonly lease: ActiveLease | "over";
   /** The consumer's free balance, in seconds of the lease. */
   readonly free: number;
   readonly paid: number;
@@ -33,9 +33,9 @@ export class World {
   readonly cluster = new PlannedCluster();
   readonly results = new Set<unknown>();
   isDone = false;
-  record: RecordFacts = aRecord({ order: ORDER, hiredAt: T0 });
+  record: JournalFacts = aRecord({ order: ORDER, hiredAt: T0 });
   private blocks: Chain[];
-  private known: HiredLease | undefined;
+  private known: ActiveLease | undefined;
   private queue: { action: "claim" | "complete"; result: unknown } | undefined;
 
   constructor(free = 10_000) {
@@ -74,7 +74,7 @@ export class World {
   }
 
   /** Does what the action does outside the daemon. Returns what is journalled after it. */
-  private take(action: LeaseAction): Partial<RecordFacts> {
+  private take(action: LeaseAction): Partial<JournalFacts> {
     const { record, cluster, now } = this;
     const steps = (...taken: Step[]) => new Set([...record.steps, ...taken]);
     switch (action.kind) {
@@ -104,7 +104,7 @@ export class World {
     }
   }
 
-  private restarted(): Partial<RecordFacts> {
+  private restarted(): Partial<JournalFacts> {
     const { record, now } = this;
     const { checkpoint, resume, attemptAt = now } = record;
     const isFruitful = checkpoint !== undefined && checkpoint.digest !== resume && now - attemptAt >= 60;

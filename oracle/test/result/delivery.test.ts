@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Digest, MAX_PART_BYTES, openBundle, TaskKey } from "@dekuper/protocol";
-import { sealDelivery } from "../../src/result/delivery.ts";
+import { storeResultBundle } from "../../src/result/delivery.ts";
 import { outcomeOf } from "../../src/result/statement.ts";
 import { aRun, bytes32 } from "../journal/builders.ts";
 
@@ -15,7 +15,7 @@ describe("a delivery", () => {
       { tree: { root: bytes32(1), size: 100 }, log: [log.subarray(0, 5_000_000), log.subarray(5_000_000)] },
       { tree: null, log: [] },
     ];
-    const { digest, size } = await sealDelivery(
+    const { digest, size } = await storeResultBundle(
       key,
       2,
       async (rank) => results[rank] ?? assert.fail(),

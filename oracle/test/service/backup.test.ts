@@ -10,7 +10,7 @@ import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
 import { writeBackup } from "../../src/state/backup.ts";
 import { applyStagedBackup, stageBackup } from "../../src/state/restore.ts";
-import { DOWNLOADS } from "../../src/store/pins.ts";
+import { DOWNLOAD_CACHE_PIN } from "../../src/store/pins.ts";
 import { closeAfter } from "../close-after.ts";
 import { address } from "../journal/builders.ts";
 import { aPart } from "../peer/network.ts";
@@ -37,7 +37,7 @@ async function aBackup(t: TestContext): Promise<Buffer> {
   closeAfter(t, new Database(node.stateDir)).run("INSERT INTO meta VALUES ('mark', 'first')");
   const blobs = await aStore(t, { dir: join(node.stateDir, "blobs") });
   await blobs.put("saved/a/b", saved.name, saved.bytes);
-  await blobs.put(DOWNLOADS, cached.name, cached.bytes);
+  await blobs.put(DOWNLOAD_CACHE_PIN, cached.name, cached.bytes);
   const pieces: Buffer[] = [];
   const to = new Writable({
     write: (piece: Buffer, _, done) => {

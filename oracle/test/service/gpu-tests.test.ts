@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { envelopeOf, type Resources } from "@dekuper/protocol";
 import type { V1NodeSystemInfo } from "@kubernetes/client-node";
-import type { WireNode } from "../../src/cluster/api/kubernetes-api.ts";
+import type { KubeNodeJson } from "../../src/cluster/api/kubernetes-api.ts";
 import { capacityOf } from "../../src/cluster/capacity.ts";
 import type { GpuVerdict } from "../../src/cluster/gpu-verdicts.ts";
-import { placeOf } from "../../src/cluster/objects/place.ts";
+import { podPlacementOf } from "../../src/cluster/objects/place.ts";
 import { checkGpus } from "../../src/doctor/cluster-facts.ts";
 import { checkLockedMemory } from "../../src/doctor/confinement.ts";
 import type { GpuFindings } from "../../src/doctor/gpu-probe.ts";
-import { parseFacts, tries } from "../../src/doctor/look-around.ts";
+import { parseProbeOutput, probeArguments } from "../../src/doctor/look-around.ts";
 import { failed, passed, warned } from "../../src/doctor/report.ts";
 import { GpuTests } from "../../src/operations/gpu-tests.ts";
 import { planOffer } from "../../src/plan/quote.ts";
@@ -29,7 +29,7 @@ const tooOld: GpuFindings = {
 const aMachine = (
   name: string,
   { gpus = 2, product = "H100", driver = "580", bootID = "1" } = {},
-): WireNode => ({
+): KubeNodeJson => ({
   metadata: {
     name,
     labels: {
@@ -51,7 +51,7 @@ const aMachine = (
   },
 });
 
-function aNode(nodes: WireNode[], results: Record<string, GpuFindings | Promise<GpuFindings>> = {}) {
+function aNode(nodes: KubeNodeJson[], results: Record<string, GpuFindings | Promise<GpuFindings>> = {}) {
   const gpuVerdicts = new Map<string, GpuVerdict>();
   const capacity = () => capacityOf(nodes, [], "container", { gpuVerdicts });
   const [tested, signal] = [[] as string[], new AbortController().signal];
@@ -97,14 +97,14 @@ function aNode(nodes: WireNode[], results: Record<string, GpuFindings | Promise<
       return "refused" in offer ? offer.refused.reason : offer.pools.map((pool) => pool.split("/")[0]).join();
     },
     avoided: () =>
-      placeOf({ taskId: "0x", index: 0, envelope: envelopeFor({}) }, nodes, {
+      podPlacementOf({ taskId: "0x", index: 0, envelope: envelopeFor({}) }, nodes, {
         gpuVerdicts,
       }).terms?.[0]?.matchExpressions?.find(({ key }) => key === "kubernetes.io/hostname")?.values,
   };
 }
 
 it("a price without a GPU is a warning, and GPUs that appear are sold only after their kernel", async () => {
-  const nodes: WireNode[] = [];
+  const nodes: KubeNodeJson[] = [];
   const { tests, after, answer } = aNode(nodes);
   await after(0);
   assert.deepEqual(
@@ -189,7 +189,9 @@ it("a task is declined where the GPUs are too old for its image, unless it bring
 
 it("the doctor wants unlimited locked memory for RDMA", () => {
   const check = (soft: string, hard: string) =>
-    checkLockedMemory(parseFacts(`${tries.limits} Max locked memory         ${soft}      ${hard}     bytes`));
+    checkLockedMemory(
+      parseProbeOutput(`${probeArguments.limits} Max locked memory         ${soft}      ${hard}     bytes`),
+    );
   assert.equal(check("65536", "unlimited").ok, true);
   assert.match(check("65536", "8388608").detail, /only 8388608 bytes/);
   assert.equal(checkLockedMemory(new Map()).ok, false);

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { type Digest, digestOf } from "@dekuper/protocol";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { FileCache } from "../../src/downloads/file-cache.ts";
-import { BACKUP_KEPT_MS } from "../../src/journal/backups.ts";
+import { BACKUP_RETENTION_MS } from "../../src/journal/backups.ts";
 import { Database } from "../../src/journal/database.ts";
 import { fromJson } from "../../src/journal/json.ts";
 import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
@@ -15,8 +15,8 @@ import { type JournalledTransaction, TransactionJournal } from "../../src/journa
 import { databasesIn } from "../../src/state/databases.ts";
 import { openStateFolder } from "../../src/state/state-folder.ts";
 import { createLogStore } from "../../src/store/log-store.ts";
-import { givenTo, readableBy } from "../../src/store/pins.ts";
-import { pinReleasedParts } from "../../src/store/released-parts.ts";
+import { inputPinPrefix, readablePinPrefix } from "../../src/store/pins.ts";
+import { migrateChunkRowsToPins } from "../../src/store/released-parts.ts";
 import { volumeTables } from "../../src/volumes/volume-store.ts";
 import { closeAfter } from "../close-after.ts";
 import { filesOf } from "../journal/files-of.ts";
@@ -129,12 +129,12 @@ for (const release of readdirSync(FIXTURES)) {
       const blobs = await aStore(t, { dir: join(dir, "blobs") });
       const records = new LeaseJournal(journal, SECRET, now);
       for (const _ of ["first", "again"])
-        await pinReleasedParts({ blobs, dir: join(dir, "blobs"), leases: records, journal, volumes });
+        await migrateChunkRowsToPins({ blobs, dir: join(dir, "blobs"), leases: records, journal, volumes });
       assert.notEqual(rows.length, 0);
       for (const row of rows) {
         const lease = records.find(row as never) ?? assert.fail();
         await blobs.read(row.digest as Digest, {
-          prefix: row.kind === "input" ? givenTo(lease) : readableBy(lease.consumer),
+          prefix: row.kind === "input" ? inputPinPrefix(lease) : readablePinPrefix(lease.consumer),
         });
       }
       const cache = closeAfter(
@@ -189,7 +189,7 @@ it("deletes backups after a week, also while the daemon runs, and no file of the
   t.mock.timers.enable({ apis: ["Date", "setInterval"], now: Date.now() });
   const folder = openStateFolder(dir);
   t.after(() => folder.release());
-  t.mock.timers.tick(BACKUP_KEPT_MS - 3_600_000);
+  t.mock.timers.tick(BACKUP_RETENTION_MS - 3_600_000);
   assert.deepEqual(present(), names);
   t.mock.timers.tick(2 * 3_600_000);
   assert.deepEqual(present(), ["oracle.sqlite.mine"]);

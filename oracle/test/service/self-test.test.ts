@@ -7,13 +7,13 @@ import { it } from "node:test";
 import { zeroAddress } from "viem";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { createKubernetesDriver } from "../../src/cluster/kubernetes-driver.ts";
-import type { ClusterTest } from "../../src/doctor/doctor.ts";
+import type { ClusterTestResult } from "../../src/doctor/doctor.ts";
 import type { GpuFindings } from "../../src/doctor/gpu-probe.ts";
 import { failed, passed } from "../../src/doctor/report.ts";
 import { SelfTest } from "../../src/operations/self-test.ts";
 import { Health } from "../../src/service/health.ts";
 
-const fine: ClusterTest = { failure: undefined, withoutUserNamespaces: undefined };
+const fine: ClusterTestResult = { failure: undefined, withoutUserNamespaces: undefined };
 const withoutGpus = {
   testGpus: async () => assert.fail("There is no GPU."),
   gpuVerdicts: new Map(),
@@ -23,7 +23,7 @@ const finding = failed("other pods", "A task reaches another", "Install a networ
 
 /** Runs tests with these results. Returns for each the seconds since the last one, and the state that it found. */
 async function follow(
-  results: readonly (ClusterTest | undefined)[],
+  results: readonly (ClusterTestResult | undefined)[],
   doubts = false,
   gpus: GpuFindings[] = [],
 ) {

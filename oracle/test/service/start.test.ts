@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { DekuperError } from "@dekuper/protocol";
-import { untilReachable } from "../../src/service/start.ts";
+import { retryUntilReachable } from "../../src/service/start.ts";
 
 const away = () => new DekuperError("CLUSTER_UNREACHABLE", "It does not answer.");
 
@@ -9,7 +9,7 @@ describe("a cluster at the daemon's start", () => {
   it("is waited for while it is away, and each try is said", async () => {
     const said: string[] = [];
     let tries = 0;
-    const reached = await untilReachable(
+    const reached = await retryUntilReachable(
       async () => {
         if (++tries < 3) throw away();
         return "here";
@@ -24,7 +24,7 @@ describe("a cluster at the daemon's start", () => {
   it("ends the daemon by what it refuses", async () => {
     const refused = new DekuperError("LEADER_LOCK_HELD", "Somebody else holds it.");
     await assert.rejects(
-      untilReachable(
+      retryUntilReachable(
         () => Promise.reject(refused),
         { warn: () => undefined },
         { signal: AbortSignal.timeout(9_000) },
@@ -35,7 +35,7 @@ describe("a cluster at the daemon's start", () => {
 
   it("is not waited for any longer once the daemon is to stop", async () => {
     const stop = new AbortController();
-    const waiting = untilReachable(
+    const waiting = retryUntilReachable(
       async () => {
         throw away();
       },

@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from "node:test";
 import { LeaseJournal } from "../../src/journal/leases.ts";
 import { deleteExpiredData, runCleanupLoop } from "../../src/operations/upkeep.ts";
 import { Lifetime } from "../../src/service/lifetime.ts";
-import { deliveryOf, savedAs, uploadsOf } from "../../src/store/pins.ts";
+import { resultPinPrefix, savedPinPrefixOfKind, uploadPinOf } from "../../src/store/pins.ts";
 import { aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { aPart } from "../peer/network.ts";
@@ -32,12 +32,12 @@ async function aNode(t: TestContext) {
   const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), clock.now);
   const [lease, blobs] = [journal.prepare(aLease()), await aStore(t)];
   const pins = {
-    input: uploadsOf(lease),
-    spec: savedAs(lease, "spec") + bytes32(1),
-    previous: savedAs(lease, "checkpoint") + bytes32(2),
-    checkpoint: savedAs(lease, "checkpoint") + bytes32(3),
-    arriving: savedAs(lease, "checkpoint") + bytes32(4),
-    log: `${deliveryOf(lease)}logs`,
+    input: uploadPinOf(lease),
+    spec: savedPinPrefixOfKind(lease, "spec") + bytes32(1),
+    previous: savedPinPrefixOfKind(lease, "checkpoint") + bytes32(2),
+    checkpoint: savedPinPrefixOfKind(lease, "checkpoint") + bytes32(3),
+    arriving: savedPinPrefixOfKind(lease, "checkpoint") + bytes32(4),
+    log: `${resultPinPrefix(lease)}logs`,
   };
   for (const [text, pin] of Object.entries(pins)) await blobs.put(pin, aPart(text).name, Buffer.from(text));
   for (const digest of [bytes32(2), bytes32(3)])

@@ -19,8 +19,8 @@ import {
 import { toHex, zeroAddress, zeroHash } from "viem";
 import { listBucketCheckpoints } from "../../../packages/client/src/data/bucket-checkpoints.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import { type BucketLine, bucketLine } from "../../src/bucket/bucket-line.ts";
-import { bytesOf, planPacks } from "../../src/bucket/packs.ts";
+import { type BucketTransport, createBucketTransport } from "../../src/bucket/bucket-line.ts";
+import { planPacks, totalChunkBytes } from "../../src/bucket/packs.ts";
 import { Uploader } from "../../src/bucket/uploader.ts";
 import { aStore } from "../stores.ts";
 
@@ -41,7 +41,7 @@ describe("checkpoints in a bucket", () => {
         const { kept, fresh } = await planPacks(partsOf(sequence * change, count), held, BUCKET_SLOTS);
         const taken = held.flatMap(({ packs }) => packs.map(({ slot }) => slot));
         assert.ok(
-          fresh.every(({ slot, parts }) => slot > 1 && !taken.includes(slot) && bytesOf(parts) < 5e9),
+          fresh.every(({ slot, parts }) => slot > 1 && !taken.includes(slot) && totalChunkBytes(parts) < 5e9),
         );
         if (sequence > 0) assert.ok(fresh.flatMap(({ parts }) => parts).length <= change + count / 16);
         held = [{ packs: [...kept, ...fresh] } as Manifest, ...held].slice(0, 2);
@@ -73,7 +73,7 @@ describe("checkpoints in a bucket", () => {
       const { name: digest, bytes } = await key.seal(randomBytes(100));
       await blobs.put("saved/all", digest, bytes);
       let events = (takenAt * 3) % 7;
-      const put: BucketLine["put"] = async (url, names) => {
+      const put: BucketTransport["put"] = async (url, names) => {
         if (events-- === 0) throw new Error("dead");
         files.set(
           new URL(url).pathname.slice(1),
@@ -84,7 +84,7 @@ describe("checkpoints in a bucket", () => {
       const upload = new Uploader(file, key, store).upload(
         { kind: "preferred", takenAt, [takenAt % 2 ? "checkpoint" : "output"]: { digest, size: 1, takenAt } },
         new Map([[digest, bytes.length]]),
-        { put } as BucketLine,
+        { put } as BucketTransport,
         context.signal,
       );
       confirmed = await upload.then(
@@ -124,7 +124,7 @@ describe("checkpoints in a bucket", () => {
     const server = createServer((_, answer) => answer.end(`${++requests}`)).listen(0, "127.0.0.1");
     context.after(() => server.close());
     await once(server, "listening");
-    const line = bucketLine(await aStore(context), []);
+    const line = createBucketTransport(await aStore(context), []);
     const part = { pin: "saved/all", name: zeroHash, offset: 0, size: 1 };
     for (const host of ["127.0.0.1", "0x7f.1", "[::ffff:127.0.0.1]"]) {
       const url = `http://${host}:${(server.address() as AddressInfo).port}/0?secret`;

@@ -7,8 +7,8 @@ import { describe, it, type TestContext } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { unless } from "../../../test/lib/needs.ts";
 import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
-import { DiskRoom, type DiskRoomDeps } from "../../src/store/disk-room.ts";
-import { DOWNLOADS, savedAs, uploadsOf } from "../../src/store/pins.ts";
+import { DiskAllocator, type DiskAllocatorDeps } from "../../src/store/disk-room.ts";
+import { DOWNLOAD_CACHE_PIN, savedPinPrefixOfKind, uploadPinOf } from "../../src/store/pins.ts";
 import { address, aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { aPart } from "../peer/network.ts";
@@ -17,7 +17,7 @@ import { openStore } from "../stores.ts";
 const MIB = 2 ** 20;
 
 /** A node whose disk has 40 MiB. */
-async function aNode(t: TestContext, overcommit = 1, more: Partial<DiskRoomDeps> = {}) {
+async function aNode(t: TestContext, overcommit = 1, more: Partial<DiskAllocatorDeps> = {}) {
   const disk = scratchFolder();
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=40m", "tmpfs", disk]);
   const blobs = await openStore(disk);
@@ -28,7 +28,7 @@ async function aNode(t: TestContext, overcommit = 1, more: Partial<DiskRoomDeps>
   const journal = new LeaseJournal(openDatabase(t).db, new Uint8Array(32), Date.now);
   const evicted: string[] = [];
   let now = 0;
-  const room = new DiskRoom({
+  const room = new DiskAllocator({
     ...{ blobs, journal, minFreeBytes: 0, overcommit: () => overcommit, ...more },
     freeCaches: async () => undefined,
     onEvicted: ({ taskId }) => void evicted.push(taskId),
@@ -81,7 +81,7 @@ describe("a node's disk", { skip: unless("root") }, () => {
     assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
     hire(lease);
     assert.equal((await room.refusalOf(envelopeOf(6)))?.reason, "disk-reserved");
-    await fill(savedAs(lease, "checkpoint") + bytes32(1), 8);
+    await fill(savedPinPrefixOfKind(lease, "checkpoint") + bytes32(1), 8);
     assert.deepEqual(
       [await room.refusalOf(envelopeOf(4)), (await room.refusalOf(envelopeOf(6)))?.reason],
       [undefined, "disk-reserved"],
@@ -92,12 +92,12 @@ describe("a node's disk", { skip: unless("root") }, () => {
 
   it("counts caches as free, and gives uploads no room that a lease has reserved", async (t) => {
     const { room, blobs, envelopeOf, order, hire, fill } = await aNode(t);
-    await fill(DOWNLOADS, 32);
+    await fill(DOWNLOAD_CACHE_PIN, 32);
     assert.equal(await room.refusalOf(envelopeOf(15)), undefined);
     hire(order(1, 15));
     const other = order(2, 15);
-    assert.equal((await room.grant(other.consumer, other, 8 * MIB)).pin, uploadsOf(other));
-    assert.deepEqual(await blobs.pins(DOWNLOADS), []);
+    assert.equal((await room.grant(other.consumer, other, 8 * MIB)).pin, uploadPinOf(other));
+    assert.deepEqual(await blobs.pins(DOWNLOAD_CACHE_PIN), []);
     await assert.rejects(room.grant(other.consumer, other, 12 * MIB), { code: "DISK_FULL" });
     await assert.rejects(room.grant(address(9), other, 1), { code: "NOT_FOUND" });
   });
@@ -106,14 +106,14 @@ describe("a node's disk", { skip: unless("root") }, () => {
     const { room, blobs, disk, order, hire, fill } = await aNode(t, 1, { minFreeBytes: 8 * MIB, copies: 3 });
     const paid = order(1, 8);
     hire(paid);
-    await fill(savedAs(paid, "checkpoint") + bytes32(1), 8);
-    await fill(DOWNLOADS, 20);
+    await fill(savedPinPrefixOfKind(paid, "checkpoint") + bytes32(1), 8);
+    await fill(DOWNLOAD_CACHE_PIN, 20);
     assert.ok((await room.availableBytes()) > 23 * MIB);
     writeFileSync(join(disk, "of-a-pod"), randomBytes(8 * MIB));
     assert.ok((await room.make(0)) > 0);
     assert.deepEqual(
       (await blobs.pins("")).map(({ name }) => name),
-      [savedAs(paid, "checkpoint") + bytes32(1)],
+      [savedPinPrefixOfKind(paid, "checkpoint") + bytes32(1)],
     );
   });
 
@@ -129,10 +129,10 @@ describe("a node's disk", { skip: unless("root") }, () => {
 
   it("lets a download displace older ones, but no order", async (t) => {
     const { room, blobs, evicted, order, fill } = await aNode(t, 1, { minFreeBytes: 8 * MIB });
-    await fill(uploadsOf(order(1, 4)), 8);
-    await fill(DOWNLOADS, 20);
+    await fill(uploadPinOf(order(1, 4)), 8);
+    await fill(DOWNLOAD_CACHE_PIN, 20);
     await room.requireSpare(8 * MIB);
-    assert.deepEqual(await blobs.pins(DOWNLOADS), []);
+    assert.deepEqual(await blobs.pins(DOWNLOAD_CACHE_PIN), []);
     await assert.rejects(room.requireSpare(28 * MIB), { code: "DISK_FULL" });
     assert.deepEqual(evicted, []);
   });
@@ -140,8 +140,8 @@ describe("a node's disk", { skip: unless("root") }, () => {
   it("takes room from the unpaid orders of the consumer who holds most, and refuses those orders", async (t) => {
     const { room, evicted, order, fill } = await aNode(t);
     const [greedy, modest] = [order(1, 20), order(2, 20, address(4))];
-    await fill(uploadsOf(greedy), 28);
-    await fill(uploadsOf(modest), 8);
+    await fill(uploadPinOf(greedy), 28);
+    await fill(uploadPinOf(modest), 8);
     await assert.rejects(room.grant(greedy.consumer, greedy, 8 * MIB), { code: "DISK_FULL" });
     await room.grant(modest.consumer, modest, 8 * MIB);
     assert.deepEqual(evicted, [greedy.taskId]);
@@ -152,7 +152,7 @@ describe("a node's disk", { skip: unless("root") }, () => {
     const lease = order(1, 16);
     hire(lease);
     for (const root of [bytes32(1), bytes32(2)]) {
-      await fill(savedAs(lease, "checkpoint") + root, 16);
+      await fill(savedPinPrefixOfKind(lease, "checkpoint") + root, 16);
       journal.recordSnapshot(lease, {
         kind: "preferred",
         takenAt: 1,
@@ -168,7 +168,7 @@ describe("a node's disk", { skip: unless("root") }, () => {
     assert.ok((await room.make(32 * MIB)) < 32 * MIB);
     assert.deepEqual(
       (await blobs.pins("")).map(({ name }) => name),
-      [savedAs(lease, "checkpoint") + bytes32(2)],
+      [savedPinPrefixOfKind(lease, "checkpoint") + bytes32(2)],
     );
     assert.equal(journal.find(lease)?.previousCheckpoint, undefined);
   });

@@ -14,7 +14,7 @@ import {
 import { toHex, zeroAddress, zeroHash } from "viem";
 import { listBucketCheckpoints } from "../../../packages/client/src/data/bucket-checkpoints.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { BucketLine } from "../../src/bucket/bucket-line.ts";
+import type { BucketTransport } from "../../src/bucket/bucket-line.ts";
 import { Uploader } from "../../src/bucket/uploader.ts";
 
 const PARTS = 2 ** 18;
@@ -30,7 +30,7 @@ it("checkpoints of 2 TiB with made-up chunks follow each other in a bucket, over
   const request = { taskId: zeroHash, index: 0, links };
   assert.ok(canonicalJson(checkRequest("grant", request)).length < requestBytesOf("grant"));
   await uploader().grant(links, 1);
-  const put: BucketLine["put"] = async (url, names) => {
+  const put: BucketTransport["put"] = async (url, names) => {
     assert.ok(names.length * MAX_SEALED_BYTES < 5e9);
     files.set(new URL(url).pathname.slice(1), names);
   };
@@ -50,7 +50,7 @@ it("checkpoints of 2 TiB with made-up chunks follow each other in a bucket, over
     await uploader().upload(
       { kind: "preferred", takenAt: checkpoint.takenAt, checkpoint },
       sizes,
-      { put } as BucketLine,
+      { put } as BucketTransport,
       signal,
     );
   }

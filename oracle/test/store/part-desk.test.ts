@@ -11,9 +11,9 @@ import { openPartLine } from "@dekuper/client/node";
 import { type AnswerOf, DekuperError, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import { unless } from "../../../test/lib/needs.ts";
-import { openPartDesk } from "../../src/peer/part-desk.ts";
-import type { ReadPolicy } from "../../src/peer/peer.ts";
-import { readableBy } from "../../src/store/pins.ts";
+import { startChunkServer } from "../../src/peer/part-desk.ts";
+import type { AccessPolicy } from "../../src/peer/peer.ts";
+import { readablePinPrefix } from "../../src/store/pins.ts";
 import type { Ends } from "../close-after.ts";
 import { aPart, type TestPart, taskIdOf } from "../peer/network.ts";
 import { aStore } from "../stores.ts";
@@ -26,7 +26,7 @@ const lease = { taskId: taskIdOf(1), index: 0 };
 const { signal } = new AbortController();
 const silent = () => undefined;
 /** One consumer has no money, and the other one no room. */
-const policy: ReadPolicy = {
+const policy: AccessPolicy = {
   consumerOf: silent,
   isCustomer: async (consumer) => consumer !== poor,
   grant: async (consumer, { rank = "all" }, size) => {
@@ -41,7 +41,7 @@ async function aServer(t: Ends, port = 0) {
   const count = (event: string, by = 1) => {
     counts[event] = (counts[event] ?? 0) + by;
   };
-  return { store, counts, server: await openPartDesk({ host: "127.0.0.1", port, store, count, policy }) };
+  return { store, counts, server: await startChunkServer({ host: "127.0.0.1", port, store, count, policy }) };
 }
 
 describe("the part server", () => {
@@ -71,7 +71,7 @@ describe("the part server", () => {
     assert.deepEqual([...(await store.partsOf([`given/${owner}/all`])).keys()], [part.name]);
     const [line, stranger] = [await lineOf(owner), await lineOf(other)];
     await assert.rejects(line.get(part.name, signal), { code: "BLOB_NOT_FOUND" }, "a name proves nothing");
-    await store.add(`${readableBy(owner)}tree`, [part.name]);
+    await store.add(`${readablePinPrefix(owner)}tree`, [part.name]);
     const memory = () => new Uint8Array(new SharedArrayBuffer(MAX_SEALED_BYTES));
     for (const into of [undefined, memory()]) {
       assert.deepEqual(Buffer.from(await line.get(part.name, signal, into)), part.bytes);
@@ -86,8 +86,8 @@ describe("the part server", () => {
   it("gives another node the parts of one output, and nothing else", async (t) => {
     const [root, content, secret] = [aPart("root"), aPart(randomBytes(2 ** 20)), aPart("sealed spec")];
     for (const { name, bytes } of [root, content])
-      await store.put(readableBy(owner) + root.name, name, bytes);
-    await store.put(readableBy(owner) + secret.name, secret.name, secret.bytes);
+      await store.put(readablePinPrefix(owner) + root.name, name, bytes);
+    await store.put(readablePinPrefix(owner) + secret.name, secret.name, secret.bytes);
     await assert.rejects(server.access(other, root.name), { code: "BLOB_NOT_FOUND" });
     const ticket = await server.access(owner, root.name);
 

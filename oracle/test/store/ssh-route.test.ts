@@ -11,8 +11,8 @@ import { connectSsh, type SshStreams } from "@dekuper/client/node";
 import type { AnswerOf } from "@dekuper/protocol";
 import { BEHIND, setProxy, startProxy } from "../../../packages/client/test/connect-proxy.ts";
 import { unless } from "../../../test/lib/needs.ts";
-import { openPartDesk } from "../../src/peer/part-desk.ts";
-import type { ReadPolicy } from "../../src/peer/peer.ts";
+import { startChunkServer } from "../../src/peer/part-desk.ts";
+import type { AccessPolicy } from "../../src/peer/peer.ts";
 import { address } from "../journal/builders.ts";
 import { aStore } from "../stores.ts";
 import { until } from "../until.ts";
@@ -55,14 +55,14 @@ async function aPod(t: TestContext) {
 
 describe("ssh through the part server", { skip }, () => {
   let counted: number;
-  let desk: Awaited<ReturnType<typeof openPartDesk>>;
+  let desk: Awaited<ReturnType<typeof startChunkServer>>;
   beforeEach(async (t) => {
     counted = 0;
-    desk = await openPartDesk({
+    desk = await startChunkServer({
       host: "127.0.0.1",
       port: 0,
       store: await aStore(t as TestContext),
-      policy: {} as ReadPolicy,
+      policy: {} as AccessPolicy,
       count: (event, by = 1) => {
         if (event === "session_bytes") counted += by;
       },

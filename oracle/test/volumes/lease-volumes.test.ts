@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 import { type Digest, joinLineages, lineageOf, type VolumeKey } from "@dekuper/protocol";
 import { pad, sha256, toBytes } from "viem";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
-import type { Parts } from "../../src/cluster/driver.ts";
+import type { ChunkStorage } from "../../src/cluster/driver.ts";
 import { Database } from "../../src/journal/database.ts";
 import type { LeaseRecord } from "../../src/journal/leases.ts";
-import { SilenceLimit } from "../../src/progress/silence.ts";
-import { treesOfVolume, uploadsOf } from "../../src/store/pins.ts";
+import { StallTimeout } from "../../src/progress/silence.ts";
+import { uploadPinOf, volumePinPrefix } from "../../src/store/pins.ts";
 import { LeaseVolumes } from "../../src/volumes/lease-volumes.ts";
 import { VolumeService } from "../../src/volumes/volume-service.ts";
 import { VolumeStore, volumeTables } from "../../src/volumes/volume-store.ts";
@@ -17,7 +17,7 @@ import { aStore } from "../stores.ts";
 const consumer = pad("0xa", { size: 20 });
 const [id, seed] = [pad("0x12345678", { dir: "right" }), pad("0x5")];
 const rootOf = (text: string): Digest => sha256(toBytes(text));
-const trees = treesOfVolume({ consumer, id, isNamed: true });
+const trees = volumePinPrefix({ consumer, id, isNamed: true });
 
 /** A node with a real store. A pod's volume is one part, which is its root too. */
 async function aNode(t: Ends, folder = scratchFolder()) {
@@ -33,7 +33,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
       void change(taskId, { volumes: { [id]: root } }),
   };
   const pod = { text: "", known: [] as readonly Digest[], ahead: 0 };
-  const snapshot = async (_: unknown, __: number, ___: unknown, parts: Parts) => {
+  const snapshot = async (_: unknown, __: number, ___: unknown, parts: ChunkStorage) => {
     pod.known = (await parts.plane?.known()) ?? [];
     await parts.put(rootOf(pod.text), toBytes(pod.text));
     return { root: rootOf(pod.text), parts: [rootOf(pod.text)], size: pod.text.length };
@@ -64,7 +64,7 @@ async function aNode(t: Ends, folder = scratchFolder()) {
     const open = async () => (await leases.open(record(), ["volumes", "saves"]))[0]?.from;
     const save = async (text: string) => {
       pod.text = text;
-      const limit = new SilenceLimit(new AbortController().signal, 60_000);
+      const limit = new StallTimeout(new AbortController().signal, 60_000);
       await leases.save(record(), 0, limit).finally(() => limit.end());
     };
     const end = async () => {
@@ -137,7 +137,7 @@ describe("the saves of a named volume at a node", () => {
   it("name no part of another node's key, which goes after the first of them", async (t) => {
     const { start, blobs, pod, service, onDisk } = await aNode(t);
     const run = await start({ parents: {}, from: { root: rootOf("far"), seed, salt: pad("0x9") } });
-    await blobs.put(uploadsOf(run.record()), rootOf("far"), toBytes("far"));
+    await blobs.put(uploadPinOf(run.record()), rootOf("far"), toBytes("far"));
     await service.reuse({ ...run.record(), id, parts: [rootOf("far")], isStart: true }, {
       consumer,
     } as never);

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { pad } from "viem";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { Database } from "../../src/journal/database.ts";
-import { type Saving, VolumeStore, volumeTables } from "../../src/volumes/volume-store.ts";
+import { type CacheUpdate, VolumeStore, volumeTables } from "../../src/volumes/volume-store.ts";
 import { closeAfter, type Ends } from "../close-after.ts";
 
 const hex = (number: number) => pad(`0x${number.toString(16)}`);
@@ -11,7 +11,7 @@ const [ann, bob] = [pad("0xa", { size: 20 }), pad("0xb", { size: 20 })];
 
 function aStore(t: Ends) {
   const store = new VolumeStore(closeAfter(t, new Database(scratchFolder(), volumeTables)));
-  const save = (id: number, parts: readonly number[], more: Partial<Saving> = {}) =>
+  const save = (id: number, parts: readonly number[], more: Partial<CacheUpdate> = {}) =>
     store.save({
       ...{
         consumer: ann,

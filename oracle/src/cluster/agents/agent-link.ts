@@ -14,29 +14,29 @@ import { tryParseJson } from "@dekuper/protocol";
 import { systemClock } from "../../chain/clock.ts";
 import { AgentRefusal, type AgentRequest } from "./agent-request.ts";
 import { type AgentState, agentStateSchema } from "./agent-state.ts";
-import type { DirectWay } from "./direct-way.ts";
+import type { DirectPodRoute } from "./direct-way.ts";
 
 /**
  * How long the agent may stay silent before the daemon reconnects. The agent sends an event every 2 s. Bytes of other
  * responses also reset the timer, because events may be queued behind them.
  */
-const SILENCE_MS = 15_000;
-const RETRY_MS = [100, 250, 500, 1_000] as const;
+const SILENCE_TIMEOUT_MS = 15_000;
+const RECONNECT_DELAYS_MS = [100, 250, 500, 1_000] as const;
 /** How long a request waits for a connection to the agent. */
-const CONNECT_MS = 10_000;
+const CONNECT_TIMEOUT_MS = 10_000;
 /** How long a shell or port-forwarding session waits for a connection. Busy machines are slow, and clients wait a minute. */
-export const SESSION_CONNECT_MS = 50_000;
+export const SESSION_CONNECT_TIMEOUT_MS = 50_000;
 /** HTTP/2 receive windows per request and per connection. The latter is larger so that unread responses do not block events. */
-const STREAM_WINDOW = 4 * 2 ** 20;
-const SESSION_WINDOW = 64 * 2 ** 20;
+const STREAM_WINDOW_BYTES = 4 * 2 ** 20;
+const CONNECTION_WINDOW_BYTES = 64 * 2 ** 20;
 /** Maximum size of a frame from the agent, in bytes. Larger frames cost less processor time per byte. */
-const FRAME = 2 ** 20;
+const MAX_FRAME_BYTES = 2 ** 20;
 
 /**
  * The connection to the agent in one pod: a single HTTP/2 session that reconnects whenever it breaks. It subscribes to the
  * agent's events, so the latest state is always known.
  */
-export class AgentLink {
+export class AgentConnection {
   /** The last state that the agent sent. */
   state: AgentState | undefined;
   /** When the agent last sent any bytes, as a `performance.now()` timestamp. */
@@ -44,7 +44,7 @@ export class AgentLink {
   /** The error with which the last connection failed. */
   problem: unknown;
   /** A faster route for chunks, straight to the pod's IP address. */
-  direct: DirectWay | undefined;
+  direct: DirectPodRoute | undefined;
   /** True if the agent is connected but the kubelet has not yet reported the pod and its IP address. */
   isEarly = false;
   private readonly tried = Promise.withResolvers<void>();
@@ -68,7 +68,7 @@ export class AgentLink {
   constructor(
     open: (signal: AbortSignal) => Promise<Duplex>,
     onState: () => void,
-    { streamWindow = STREAM_WINDOW, silenceMs = SILENCE_MS, holdsEvicted = false } = {},
+    { streamWindow = STREAM_WINDOW_BYTES, silenceMs = SILENCE_TIMEOUT_MS, holdsEvicted = false } = {},
   ) {
     this.open = open;
     this.streamWindow = streamWindow;
@@ -111,7 +111,7 @@ export class AgentLink {
   ): Promise<{ readonly headers: IncomingHttpHeaders; readonly bytes: Readable }> {
     const session = await this.connected(signal);
     const stream = session.request({ ":method": method, ":path": path }, { signal, endStream: false });
-    const bytes = whole(stream);
+    const bytes = responseBodyOf(stream);
     const answered = new Promise<IncomingHttpHeaders>((resolve, reject) => {
       stream.once("response", resolve);
       bytes.once("close", () => reject(bytes.errored ?? new Error("the agent gave no answer")));
@@ -121,12 +121,12 @@ export class AgentLink {
     const headers = await answered;
     const status = Number(headers[constants.HTTP2_HEADER_STATUS]);
     if (status < 400) return { headers, bytes };
-    throw new AgentRefusal(status, messageOf(await text(bytes)) ?? `the agent answered ${status}`);
+    throw new AgentRefusal(status, parseErrorMessage(await text(bytes)) ?? `the agent answered ${status}`);
   }
 
   /** Opens a stream in both directions, which ends when the signal fires. A slow reader slows down the sender. */
   async join(path: string, signal: AbortSignal): Promise<Duplex> {
-    const session = await this.connected(signal, SESSION_CONNECT_MS);
+    const session = await this.connected(signal, SESSION_CONNECT_TIMEOUT_MS);
     const stream = session.request({ ":method": "POST", ":path": path }, { signal, endStream: false });
     const [headers] = (await once(stream, "response")) as [IncomingHttpHeaders];
     stream.on("error", () => undefined); // the reader gets this error too
@@ -139,10 +139,16 @@ export class AgentLink {
       { writable: false },
     ).catch(() => undefined);
     stream.destroy();
-    throw new AgentRefusal(status, messageOf(`${Buffer.concat(pieces)}`) ?? `the agent answered ${status}`);
+    throw new AgentRefusal(
+      status,
+      parseErrorMessage(`${Buffer.concat(pieces)}`) ?? `the agent answered ${status}`,
+    );
   }
 
-  private async connected(signal: AbortSignal, most: number = CONNECT_MS): Promise<ClientHttp2Session> {
+  private async connected(
+    signal: AbortSignal,
+    most: number = CONNECT_TIMEOUT_MS,
+  ): Promise<ClientHttp2Session> {
     const until = AbortSignal.any([signal, this.ended.signal, AbortSignal.timeout(most)]);
     while (this.session === undefined) {
       try {
@@ -167,7 +173,7 @@ export class AgentLink {
       }
       this.tried.resolve();
       if (signal.aborted) return;
-      await systemClock.sleep(RETRY_MS[failures] ?? RETRY_MS[3], signal);
+      await systemClock.sleep(RECONNECT_DELAYS_MS[failures] ?? RECONNECT_DELAYS_MS[3], signal);
     }
   }
 
@@ -176,7 +182,7 @@ export class AgentLink {
     const connection = await this.open(signal);
     const session = connect("http://agent", {
       createConnection: () => connection,
-      settings: { initialWindowSize: this.streamWindow, maxFrameSize: FRAME, enablePush: false },
+      settings: { initialWindowSize: this.streamWindow, maxFrameSize: MAX_FRAME_BYTES, enablePush: false },
     });
     // Destroy the session with an error, or truncated responses would look complete.
     const end = (error = new Error("the agent's connection broke")) => {
@@ -197,7 +203,7 @@ export class AgentLink {
       session.once("close", () => reject(new Error("the agent's connection broke")));
     });
     broken.catch(() => undefined);
-    session.once("connect", () => session.setLocalWindowSize(SESSION_WINDOW));
+    session.once("connect", () => session.setLocalWindowSize(CONNECTION_WINDOW_BYTES));
     try {
       const events = session.request({ ":path": this.holdsEvicted ? "/events?hold=true" : "/events" });
       events.on("error", () => undefined);
@@ -221,7 +227,7 @@ export class AgentLink {
   }
 
   private hear(session: ClientHttp2Session, state: AgentState): void {
-    const isNew = this.session === undefined || isChange(this.state, state);
+    const isNew = this.session === undefined || hasStateChanged(this.state, state);
     this.state = state;
     this.session = session;
     this.news.emit("connected");
@@ -231,7 +237,7 @@ export class AgentLink {
 }
 
 /** Returns the response body as a stream that fails if it is truncated. Only the reset code tells a reset from a normal end. */
-function whole(stream: ClientHttp2Stream): Readable {
+function responseBodyOf(stream: ClientHttp2Stream): Readable {
   const bytes = new Transform({
     transform: (chunk, _encoding, done) => done(null, chunk),
     flush: (done) =>
@@ -241,10 +247,10 @@ function whole(stream: ClientHttp2Stream): Readable {
 }
 
 /** Tells whether the agent's state has changed, ignoring the log and traffic counters, which change constantly. */
-function isChange(before: AgentState | undefined, now: AgentState): boolean {
+function hasStateChanged(before: AgentState | undefined, now: AgentState): boolean {
   const steady = (state: AgentState | undefined) =>
     JSON.stringify({ ...state, logBytes: 0, sent: 0, received: 0 });
   return steady(before) !== steady(now);
 }
 
-const messageOf = (body: string) => tryParseJson<{ error?: string }>(body)?.error;
+const parseErrorMessage = (body: string) => tryParseJson<{ error?: string }>(body)?.error;

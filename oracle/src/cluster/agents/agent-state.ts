@@ -1,7 +1,7 @@
 import { FEATURES, type Feature } from "@dekuper/protocol";
 import { z } from "zod";
 
-const time = z.number().int().min(0);
+const timeSchema = z.number().int().min(0);
 
 /**
  * The state of a pod's command, as its agent reports it: one line of `GET /events`. Times are Unix
@@ -18,8 +18,8 @@ export const agentStateSchema = z.object({
   attempt: z.number().int().min(0),
   /** The ranks of the workers in the latest attempt. Default: all workers. */
   workers: z.array(z.number().int().min(0)).optional(),
-  startedAt: time.optional(),
-  endedAt: time.optional(),
+  startedAt: timeSchema.optional(),
+  endedAt: timeSchema.optional(),
   /** The command's exit code. If a signal killed it, this is 128 plus the signal's number. */
   exitCode: z.number().int().min(0).max(255).optional(),
   /**
@@ -35,7 +35,7 @@ export const agentStateSchema = z.object({
   /** True while a program of the task is waiting for its files to be committed in a snapshot. */
   isCommitting: z.boolean().optional(),
   /** Seconds by which the attempt's time limit was extended. */
-  extendedSeconds: time.optional(),
+  extendedSeconds: timeSchema.optional(),
   /** Bytes to and from the Internet. */
   sent: z.number().int().min(0).optional(),
   received: z.number().int().min(0).optional(),
@@ -60,7 +60,9 @@ const AGENT_FEATURES: readonly Feature[] = [
 ];
 
 /** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */
-export function featuresWith(states: readonly (AgentState | undefined)[]): readonly Feature[] | undefined {
+export function commonFeaturesOf(
+  states: readonly (AgentState | undefined)[],
+): readonly Feature[] | undefined {
   const reported = states.filter((state) => state !== undefined);
   if (reported.length === 0) return undefined;
   return FEATURES.filter(

@@ -10,36 +10,36 @@ import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../chain/clock.ts";
 import { openExec } from "../api/exec.ts";
-import type { KubernetesApi, WirePod } from "../api/kubernetes-api.ts";
+import type { KubernetesApi, PodJson } from "../api/kubernetes-api.ts";
 import type { KubernetesDriverOptions } from "../driver-options.ts";
 import { names } from "../objects/names.ts";
 import type { LeaseObjects } from "../workers/observe.ts";
-import { hasAgent, isStarting, rankOf } from "../workers/pods.ts";
-import { AgentLink } from "./agent-link.ts";
+import { hasRunningAgent, isStarting, rankOf } from "../workers/pods.ts";
+import { AgentConnection } from "./agent-link.ts";
 import type { AgentState } from "./agent-state.ts";
-import { DirectWay, isSilent, type PodNetwork } from "./direct-way.ts";
-import { earlyLink } from "./early-link.ts";
-import { AGENT } from "./environment.ts";
-import { SessionLink } from "./session-link.ts";
+import { DirectPodRoute, type PodNetworkState, wasRecentlyUnreachable } from "./direct-way.ts";
+import { connectToStartingPod } from "./early-link.ts";
+import { AGENT_PATH } from "./environment.ts";
+import { SessionConnection } from "./session-link.ts";
 
-interface Followed {
+interface TrackedAgent {
   readonly namespace: string;
   readonly rank: number;
-  readonly link: AgentLink;
-  readonly sessions: SessionLink;
+  readonly link: AgentConnection;
+  readonly sessions: SessionConnection;
 }
 
 /** Maximum time to wait for the first state of new agents. */
-const FIRST_TRY_MS = 2_000;
+const FIRST_STATE_TIMEOUT_MS = 2_000;
 
 /** Maintains a connection to the agent in each running pod. */
-export class Agents {
+export class AgentConnections {
   private readonly api: KubernetesApi;
   private readonly isDirect: boolean;
   private readonly holdsEvicted: boolean;
-  private readonly network: PodNetwork = {};
+  private readonly network: PodNetworkState = {};
   private readonly onChange: (namespace: string) => void;
-  private readonly followed = new Map<string, Followed>();
+  private readonly followed = new Map<string, TrackedAgent>();
   /** Aborts the attempts to connect to a pod that is still starting. Keyed by pod UID. */
   private readonly awaited = new Map<string, AbortController>();
 
@@ -59,7 +59,7 @@ export class Agents {
 
   /** Whether the daemon can connect to pod IP addresses. False for a few minutes after a pod failed to answer. */
   get reachesPods(): boolean {
-    return this.isDirect && !isSilent(this.network);
+    return this.isDirect && !wasRecentlyUnreachable(this.network);
   }
 
   /** Connects to the agents of all leases. For single-worker leases, it starts trying before the kubelet reports the pod. */
@@ -78,20 +78,20 @@ export class Agents {
   }
 
   /** Connects to the agents in these pods, and disconnects from all other agents, in one namespace or in all. */
-  follow(pods: readonly WirePod[], only?: string): void {
-    const live = new Set(pods.filter((pod) => hasAgent(pod) || isStarting(pod)).map(uidOf));
+  follow(pods: readonly PodJson[], only?: string): void {
+    const live = new Set(pods.filter((pod) => hasRunningAgent(pod) || isStarting(pod)).map(uidOf));
     for (const [uid, { namespace, link, sessions }] of this.followed) {
       if (live.has(uid) || (only !== undefined && only !== namespace)) continue;
       this.followed.delete(uid);
       void link.stop();
       void sessions.stop();
     }
-    for (const pod of pods.filter(hasAgent)) {
+    for (const pod of pods.filter(hasRunningAgent)) {
       const known = this.linkTo(uidOf(pod));
       if (known?.isEarly === false) continue;
       const link = known ?? this.add(pod, this.connect(pod));
       const address = pod.status?.podIP;
-      if (this.isDirect && address !== undefined) link.direct = new DirectWay(address, this.network);
+      if (this.isDirect && address !== undefined) link.direct = new DirectPodRoute(address, this.network);
       link.isEarly = false;
     }
   }
@@ -110,22 +110,22 @@ export class Agents {
   /** Waits until each agent has reported its state or failed to answer, at most two seconds. */
   async heard(): Promise<void> {
     const tries = [...this.followed.values()].map(({ link }) => link.firstTry);
-    await Promise.race([Promise.all(tries), sleep(FIRST_TRY_MS, undefined, { ref: false })]);
+    await Promise.race([Promise.all(tries), sleep(FIRST_STATE_TIMEOUT_MS, undefined, { ref: false })]);
   }
 
-  linkTo(podUid: string): AgentLink | undefined {
+  linkTo(podUid: string): AgentConnection | undefined {
     return this.followed.get(podUid)?.link;
   }
 
   /** Returns the connection to a worker's agent, if it is currently open. */
-  connected(namespace: string, rank: number): AgentLink | undefined {
+  connected(namespace: string, rank: number): AgentConnection | undefined {
     for (const { link, ...one } of this.followed.values())
       if (one.namespace === namespace && one.rank === rank && link.isConnected && !link.isEarly) return link;
     return undefined;
   }
 
   /** Returns a worker's separate connection for shell and port-forwarding sessions. */
-  sessionsOf(link: AgentLink): SessionLink | undefined {
+  sessionsOf(link: AgentConnection): SessionConnection | undefined {
     return [...this.followed.values()].find((one) => one.link === link)?.sessions;
   }
 
@@ -142,26 +142,26 @@ export class Agents {
    * Connects to a starting pod. The connection is tracked only once the agent answers, so failures do not mark the worker
    * lost.
    */
-  private async reachEarly(pod: WirePod): Promise<void> {
+  private async reachEarly(pod: PodJson): Promise<void> {
     const tries = new AbortController();
     this.awaited.set(uidOf(pod), tries);
-    const link = await earlyLink(() => this.connect(pod), systemClock, tries.signal);
+    const link = await connectToStartingPod(() => this.connect(pod), systemClock, tries.signal);
     if (link === undefined) return;
     if (tries.signal.aborted || this.followed.has(uidOf(pod))) return link.stop();
     this.add(pod, link).isEarly = true;
     this.onChange(pod.metadata?.namespace ?? "");
   }
 
-  private connect(pod: WirePod): AgentLink {
+  private connect(pod: PodJson): AgentConnection {
     const namespace = pod.metadata?.namespace ?? "";
-    return new AgentLink(this.execInto(pod), () => this.onChange(namespace), {
+    return new AgentConnection(this.execInto(pod), () => this.onChange(namespace), {
       holdsEvicted: this.holdsEvicted,
     });
   }
 
-  private add(pod: WirePod, link: AgentLink): AgentLink {
+  private add(pod: PodJson, link: AgentConnection): AgentConnection {
     const open = this.execInto(pod);
-    const sessions = new SessionLink(
+    const sessions = new SessionConnection(
       async (signal) => (await link.direct?.tunnel(link, signal)) ?? open(signal),
     );
     const namespace = pod.metadata?.namespace ?? "";
@@ -169,14 +169,14 @@ export class Agents {
     return link;
   }
 
-  private execInto({ metadata }: WirePod): (signal: AbortSignal) => Promise<Duplex> {
+  private execInto({ metadata }: PodJson): (signal: AbortSignal) => Promise<Duplex> {
     const target = {
       namespace: metadata?.namespace ?? "",
       pod: metadata?.name ?? "",
       container: names.helper,
     };
-    return (signal) => openExec(this.api, target, [AGENT, "connect"], signal);
+    return (signal) => openExec(this.api, target, [AGENT_PATH, "connect"], signal);
   }
 }
 
-const uidOf = ({ metadata }: WirePod): string => metadata?.uid ?? "";
+const uidOf = ({ metadata }: PodJson): string => metadata?.uid ?? "";

@@ -7,28 +7,28 @@ import {
   type LeaseRef,
   ranksOfSite,
 } from "@dekuper/protocol";
-import type { Parts, RunOrder } from "../driver.ts";
-import { graceMiBOf } from "../objects/resources.ts";
-import type { AgentLink } from "./agent-link.ts";
+import type { ChunkStorage, StartAttemptRequest } from "../driver.ts";
+import { diskFullGraceMiB } from "../objects/resources.ts";
+import type { AgentConnection } from "./agent-link.ts";
 import type { AgentState } from "./agent-state.ts";
-import { AGENT, environmentOf, FAR } from "./environment.ts";
-import { openTrees, PODS_AT_A_TIME } from "./trees.ts";
+import { AGENT_PATH, environmentOf, REMOTE_WORKER_ADDRESS } from "./environment.ts";
+import { MAX_CONCURRENT_PODS, unpackTreesInPod } from "./trees.ts";
 
 /** A worker with a connected agent. */
 export interface ReadyWorker {
   readonly rank: number;
   /** Its pod's IP address. */
   readonly address: string;
-  readonly link: AgentLink;
+  readonly link: AgentConnection;
   readonly state: AgentState;
 }
 
 /** How long a command may take to exit after SIGKILL. */
-const END_SECONDS = 15;
-const POLL_MS = 50;
+const KILL_TIMEOUT_SECONDS = 15;
+const EXIT_POLL_INTERVAL_MS = 50;
 /** How long an agent may take to report a command that it has started. */
-const REPORT_MS = 15_000;
-const REPORT_POLL_MS = 5;
+const START_REPORT_TIMEOUT_MS = 15_000;
+const START_POLL_INTERVAL_MS = 5;
 
 /**
  * Starts an attempt on these workers, except on those where it has started already. First the commands of the
@@ -37,8 +37,8 @@ const REPORT_POLL_MS = 5;
 export async function startAttempt(
   { taskId }: Pick<LeaseRef, "taskId">,
   workers: readonly ReadyWorker[],
-  order: RunOrder & { readonly processes: number; readonly authority?: string | undefined },
-  parts: Parts,
+  order: StartAttemptRequest & { readonly processes: number; readonly authority?: string | undefined },
+  parts: ChunkStorage,
   signal: AbortSignal,
 ): Promise<void> {
   const { attempt, spec, seed, inputs, trees: others, checkpoint, runSeconds, processes, site = 0 } = order;
@@ -69,10 +69,10 @@ export async function startAttempt(
     ...(setup !== undefined && setup > 1 && { DEKUPER_SETUP_ROUND: `-${setup}` }),
   };
   const ranks = ranksOfSite(spec, site);
-  await inParallel(rest, PODS_AT_A_TIME, (worker) => {
+  await inParallel(rest, MAX_CONCURRENT_PODS, (worker) => {
     const place = workers.indexOf(worker);
     const root = order.outputs?.[place];
-    return openTrees(
+    return unpackTreesInPod(
       worker.link,
       { ...trees, place, rank: ranks[worker.rank], output: root ? [root] : [] },
       parts,
@@ -83,14 +83,14 @@ export async function startAttempt(
   // Workers of other providers have no address here.
   const addresses = Array.from({ length: spec.workers }, (_, rank) => {
     const place = ranks.indexOf(rank);
-    return place < 0 ? FAR : (addressOf.get(place) ?? "");
+    return place < 0 ? REMOTE_WORKER_ADDRESS : (addressOf.get(place) ?? "");
   });
   await Promise.all(
     rest.map(({ rank: place, link }) => {
       const rank = ranks[place] ?? place;
       const body = {
         attempt,
-        command: spec.setup === undefined ? spec.command : [AGENT, "setup", ...spec.command],
+        command: spec.setup === undefined ? spec.command : [AGENT_PATH, "setup", ...spec.command],
         round,
         env: {
           ...environmentOf(spec, { taskId, attempt: attempt - firstAttempt + 1, rank, addresses, site }),
@@ -102,7 +102,7 @@ export async function startAttempt(
         graceSeconds: graceOf(spec),
         processes,
         storageBytes: spec.resources.storageMiB * 2 ** 20,
-        graceBytes: graceMiBOf(spec.resources) * 2 ** 20,
+        graceBytes: diskFullGraceMiB(spec.resources) * 2 ** 20,
         cacheBytes: cacheBytesOf(spec.resources),
         secrets: order.masked,
         takesCommits: true,
@@ -112,32 +112,32 @@ export async function startAttempt(
       return link.ask({ method: "POST", path: "/start", body }, signal);
     }),
   );
-  await untilReported(rest, attempt, signal);
+  await waitForStartReports(rest, attempt, signal);
 }
 
 /**
  * Waits until the agents report the new attempt, which can lag behind their response. Until then a worker looks like a
  * replacement pod, which would restart all workers.
  */
-async function untilReported(
+async function waitForStartReports(
   workers: readonly ReadyWorker[],
   attempt: number,
   signal: AbortSignal,
 ): Promise<void> {
   const isBehind = ({ link }: ReadyWorker) => link.isConnected && (link.state?.attempt ?? 0) < attempt;
-  const end = performance.now() + REPORT_MS;
+  const end = performance.now() + START_REPORT_TIMEOUT_MS;
   while (workers.some(isBehind) && performance.now() < end)
-    await sleep(REPORT_POLL_MS, undefined, { signal });
+    await sleep(START_POLL_INTERVAL_MS, undefined, { signal });
 }
 
 /** Ends the command of an earlier attempt, and waits until it has ended. */
-async function endCommand(link: AgentLink, graceSeconds: number, signal: AbortSignal): Promise<void> {
+async function endCommand(link: AgentConnection, graceSeconds: number, signal: AbortSignal): Promise<void> {
   if (link.state?.phase !== "running") return;
   await link.ask({ method: "POST", path: "/stop", body: { reason: "peer" } }, signal);
-  const end = performance.now() + (graceSeconds + END_SECONDS) * 1000;
+  const end = performance.now() + (graceSeconds + KILL_TIMEOUT_SECONDS) * 1000;
   while (link.state?.phase === "running") {
     if (performance.now() > end)
       throw new DekuperError("CLUSTER_UNREACHABLE", "A command of the previous attempt does not end.");
-    await sleep(POLL_MS, undefined, { signal });
+    await sleep(EXIT_POLL_INTERVAL_MS, undefined, { signal });
   }
 }

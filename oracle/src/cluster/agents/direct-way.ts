@@ -4,27 +4,27 @@ import { get } from "node:http";
 import { connect, isIPv6 } from "node:net";
 import type { Duplex } from "node:stream";
 import { isDekuperError } from "@dekuper/protocol";
-import type { PodWay, SshWay } from "../driver.ts";
+import type { AgentSshEndpoint, PodEndpoint } from "../driver.ts";
 import type { AgentCaller } from "./agent-request.ts";
-import { keysSchema, openTunnel } from "./tunnel.ts";
+import { openTunnel, tunnelCredentialsSchema } from "./tunnel.ts";
 
 /** TCP port of the agents. */
 export const AGENT_PORT = 29_399;
 /** Time limit for connecting to a pod, in milliseconds. */
-const REACH_MS = 3_000;
+const CONNECT_TIMEOUT_MS = 3_000;
 /** How long to avoid direct connections after a pod failed to answer. The other pods are usually unreachable too. */
-const PAUSE_MS = 5 * 60_000;
-const ANSWER_MS = 15_000;
+const UNREACHABLE_BACKOFF_MS = 5 * 60_000;
+const REQUEST_TIMEOUT_MS = 15_000;
 /** How many times a direct transfer is tried before it falls back to the API server. */
-const TRIES = 2;
+const MAX_TRANSFER_ATTEMPTS = 2;
 /** Error codes that point to the pod, unlike local errors such as too many open files. `ABORT_ERR` is the timeout. */
-const NOBODY_THERE = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ABORT_ERR"];
+const UNREACHABLE_ERROR_CODES = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ABORT_ERR"];
 
 /** The result of probing an agent. */
-export type Reach = "reached" | "not reached" | "unknown";
+export type AgentReachability = "reached" | "not reached" | "unknown";
 
 /** What is known about whether the daemon can reach the cluster's pod IP addresses. */
-export interface PodNetwork {
+export interface PodNetworkState {
   /** When a pod last failed to answer, as a `performance.now()` timestamp. */
   silentAt?: number;
   /** True once a pod has answered. A silent pod then says nothing about the others: it may just have been deleted. */
@@ -32,8 +32,8 @@ export interface PodNetwork {
 }
 
 /** Tells whether direct connections are paused because a pod recently failed to answer. */
-export function isSilent({ silentAt = Number.NEGATIVE_INFINITY }: PodNetwork): boolean {
-  return performance.now() - silentAt < PAUSE_MS;
+export function wasRecentlyUnreachable({ silentAt = Number.NEGATIVE_INFINITY }: PodNetworkState): boolean {
+  return performance.now() - silentAt < UNREACHABLE_BACKOFF_MS;
 }
 
 /**
@@ -41,14 +41,14 @@ export function isSilent({ silentAt = Number.NEGATIVE_INFINITY }: PodNetwork): b
  * going through the API server. Chunks are already encrypted, so no TLS is needed. Requests are authorised by a token sent
  * over the agent's exec connection. If the pod is unreachable, chunks use that connection instead.
  */
-export class DirectWay {
+export class DirectPodRoute {
   private readonly address: string;
-  private readonly network: PodNetwork;
+  private readonly network: PodNetworkState;
   private token: Promise<string | undefined> | undefined;
   private readonly secret = randomBytes(32).toString("hex");
   private hasAnswered = false;
 
-  constructor(address: string, network: PodNetwork) {
+  constructor(address: string, network: PodNetworkState) {
     this.address = address;
     this.network = network;
   }
@@ -56,9 +56,9 @@ export class DirectWay {
   /** Runs `move` over the direct route. Returns undefined if the caller must fall back to the exec connection. */
   async transfer<Result>(
     link: AgentCaller,
-    move: (pod: PodWay) => Promise<Result>,
+    move: (pod: PodEndpoint) => Promise<Result>,
   ): Promise<{ readonly result: Result } | undefined> {
-    for (let tries = 0; tries < TRIES; tries++) {
+    for (let tries = 0; tries < MAX_TRANSFER_ATTEMPTS; tries++) {
       const token = await this.opened(link);
       if (token === undefined) break;
       try {
@@ -74,15 +74,15 @@ export class DirectWay {
   /** Opens a TLS tunnel to the agent that can replace the exec connection. Returns undefined if that is not possible. */
   async tunnel(link: AgentCaller, signal: AbortSignal): Promise<Duplex | undefined> {
     if ((await this.opened(link)) === undefined) return undefined;
-    const until = AbortSignal.any([signal, AbortSignal.timeout(REACH_MS)]);
+    const until = AbortSignal.any([signal, AbortSignal.timeout(CONNECT_TIMEOUT_MS)]);
     return openTunnel(link, { host: this.address, port: AGENT_PORT }, until).catch(() => undefined);
   }
 
   /** Tells the agent to accept one ssh connection. Returns undefined if it is unreachable, or of version 0.2.0 or older. */
-  async admitSsh(link: AgentCaller, signal: AbortSignal): Promise<SshWay | undefined> {
+  async admitSsh(link: AgentCaller, signal: AbortSignal): Promise<AgentSshEndpoint | undefined> {
     if ((await this.opened(link)) === undefined) return undefined;
     const answer = await link.ask({ method: "POST", path: "/ssh" }, signal).catch(() => undefined);
-    const keys = keysSchema.safeParse(answer).data;
+    const keys = tunnelCredentialsSchema.safeParse(answer).data;
     return keys && { ...keys, address: this.hostAndPort };
   }
 
@@ -90,10 +90,14 @@ export class DirectWay {
    * Probes whether the agent is alive. The result is `unknown` if the direct route has never worked, or if the kernel
    * accepts the connection but the agent does not answer, because the machine may just be busy.
    */
-  async reach(): Promise<Reach> {
+  async reach(): Promise<AgentReachability> {
     if (!this.hasAnswered) return "unknown";
     // Open a new connection, because the existing ones may all be busy with chunks.
-    const socket = connect({ host: this.address, port: AGENT_PORT, signal: AbortSignal.timeout(REACH_MS) });
+    const socket = connect({
+      host: this.address,
+      port: AGENT_PORT,
+      signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS),
+    });
     let isAccepted = false;
     try {
       await once(socket, "connect");
@@ -103,7 +107,7 @@ export class DirectWay {
       return "unknown";
     } catch (error) {
       const { code = "" } = error as NodeJS.ErrnoException;
-      return !isAccepted && NOBODY_THERE.includes(code) ? "not reached" : "unknown";
+      return !isAccepted && UNREACHABLE_ERROR_CODES.includes(code) ? "not reached" : "unknown";
     } finally {
       socket.destroy();
     }
@@ -119,14 +123,14 @@ export class DirectWay {
   }
 
   private async open(link: AgentCaller): Promise<string | undefined> {
-    if (isSilent(this.network)) return undefined;
+    if (wasRecentlyUnreachable(this.network)) return undefined;
     try {
       // The kernel accepts at once, but the agent on a busy machine may answer much later.
       const socket = connect({ host: this.address, port: AGENT_PORT });
-      await once(socket, "connect", { signal: AbortSignal.timeout(REACH_MS) }).finally(() =>
+      await once(socket, "connect", { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) }).finally(() =>
         socket.destroy(),
       );
-      const signal = AbortSignal.timeout(ANSWER_MS);
+      const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
       const [alive] = await once(
         get({ host: this.address, port: AGENT_PORT, path: "/alive", agent: false, signal }),
         "response",
@@ -139,7 +143,10 @@ export class DirectWay {
     this.hasAnswered = true;
     this.network.hasAnswered = true;
     const token = this.secret;
-    await link.ask({ method: "PUT", path: "/direct", body: { token } }, AbortSignal.timeout(ANSWER_MS));
+    await link.ask(
+      { method: "PUT", path: "/direct", body: { token } },
+      AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+    );
     return token;
   }
 }

@@ -1,7 +1,7 @@
 import type { TaskSpec } from "@dekuper/protocol";
 
 /** Returns the environment variables that let Hugging Face libraries find a task's `hf://` inputs by name. */
-export function hubVariables({ remoteInputs = [], network }: TaskSpec): Record<string, string> {
+export function huggingFaceVariables({ remoteInputs = [], network }: TaskSpec): Record<string, string> {
   const inputs = remoteInputs.flatMap(({ from, to, select }) => {
     const [, repository, commit] = /^hf:\/\/(.*)@(.*)$/.exec(from) ?? [];
     return repository === undefined ? [] : [{ repository, commit, path: select?.path ?? "", to }];

@@ -1,23 +1,23 @@
 import { isIPv6 } from "node:net";
 import type { LeaseRef } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { Mesh } from "../driver.ts";
-import { siteJobOf } from "../objects/names.ts";
-import type { AgentLink } from "./agent-link.ts";
+import type { WorkerMeshConfig } from "../driver.ts";
+import { multiProviderJobName } from "../objects/names.ts";
+import type { AgentConnection } from "./agent-link.ts";
 import { AGENT_PORT } from "./direct-way.ts";
 
 /** A pod with a running agent. `place` is its index among the lease's workers. */
-export interface Reached {
+export interface ConnectedPod {
   readonly place: number;
   readonly address: string;
-  readonly link: Pick<AgentLink, "ask">;
+  readonly link: Pick<AgentConnection, "ask">;
 }
 
 /** Tells each agent who the other workers are. Returns the agents' addresses with ports, by rank. */
 export async function connectAgents(
   lease: LeaseRef,
-  pods: readonly Reached[],
-  { ranks, workers, key, token, far }: Mesh,
+  pods: readonly ConnectedPod[],
+  { ranks, workers, key, token, far }: WorkerMeshConfig,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<number, string>> {
   const placed = pods.flatMap(({ place, ...pod }) => {
@@ -26,10 +26,12 @@ export async function connectAgents(
   });
   const common = {
     workers,
-    key: hexOf(key),
+    key: stripHexPrefix(key),
     token,
-    far: Object.fromEntries(far.flatMap((other) => other.ranks.map((rank) => [rank, hexOf(other.key)]))),
-    names: Object.fromEntries([{ ...lease, ranks }, ...far].flatMap(hostsOf)),
+    far: Object.fromEntries(
+      far.flatMap((other) => other.ranks.map((rank) => [rank, stripHexPrefix(other.key)])),
+    ),
+    names: Object.fromEntries([{ ...lease, ranks }, ...far].flatMap(hostnamesByRank)),
   };
   await Promise.all(
     placed.map(({ rank, link }) => {
@@ -42,9 +44,9 @@ export async function connectAgents(
 }
 
 /** The hostnames of a lease's pods, by rank. */
-function hostsOf({ ranks, ...lease }: Omit<Mesh["far"][number], "key">) {
-  return ranks.map((rank, place) => [rank, `${siteJobOf(lease)}-${place}`]);
+function hostnamesByRank({ ranks, ...lease }: Omit<WorkerMeshConfig["far"][number], "key">) {
+  return ranks.map((rank, place) => [rank, `${multiProviderJobName(lease)}-${place}`]);
 }
 
 const endpointOf = (address: string) => `${isIPv6(address) ? `[${address}]` : address}:${AGENT_PORT}`;
-const hexOf = (bytes: Hex) => bytes.slice(2);
+const stripHexPrefix = (bytes: Hex) => bytes.slice(2);

@@ -1,20 +1,20 @@
 import { z } from "zod";
 
-const path = z.string().max(1024);
-const few = <Schema extends z.ZodType>(schema: Schema) =>
-  z.record(path, schema).refine((all) => Object.keys(all).length <= 1024);
+const pathSchema = z.string().max(1024);
+const boundedPathRecord = <Schema extends z.ZodType>(schema: Schema) =>
+  z.record(pathSchema, schema).refine((all) => Object.keys(all).length <= 1024);
 
 /** `look` only reports the files' state, `hold` freezes them for a snapshot, and `confirm` resumes programs awaiting a commit. */
 export type FreezeAction = "look" | "hold" | "confirm";
 
-const heldFolder = z.object({
+const frozenFolderSchema = z.object({
   /** A fingerprint that stays the same until a file changes. Empty if the files are not frozen. */
   state: z.string().max(64),
   isEmpty: z.boolean(),
 });
 
 /** The state of a worker's files, from the agent's response to `POST /freeze`. `state` and `isEmpty` describe CHECKPOINT_DIR. */
-export const momentSchema = heldFolder.extend({
+export const workerFileStateSchema = frozenFolderSchema.extend({
   hasEnded: z.boolean(),
   /** True if the command succeeded, or saved a checkpoint on SIGTERM. */
   isFinished: z.boolean(),
@@ -22,7 +22,7 @@ export const momentSchema = heldFolder.extend({
    * How many times the command has written each series in CHECKPOINT_DIR. A series is a set of paths that differ only in
    * numbers.
    */
-  saves: few(z.int()),
+  saves: boundedPathRecord(z.int()),
 
   /**
    * The agent's estimate of the command's write activity: see `Estimate` in agent/internal/activity. Agents of Dekuper
@@ -32,14 +32,14 @@ export const momentSchema = heldFolder.extend({
     .object({ phase: z.string(), quietMs: z.number(), isLarge: z.boolean(), events: z.int() })
     .optional(),
   /** The state of the working folder and /output. */
-  output: heldFolder.optional(),
+  output: frozenFolderSchema.optional(),
   isCommitting: z.boolean().optional(),
 
   // Agents of Dekuper 0.3.0 use the following fields to report that a checkpoint is being written.
   isSaving: z.boolean(),
   isRepaired: z.boolean(),
   hasNews: z.boolean(),
-  numbered: few(z.array(path).max(64)),
-  heldBack: z.array(z.object({ path })).max(1024),
+  numbered: boundedPathRecord(z.array(pathSchema).max(64)),
+  heldBack: z.array(z.object({ path: pathSchema })).max(1024),
 });
-export type Moment = z.output<typeof momentSchema>;
+export type WorkerFileState = z.output<typeof workerFileStateSchema>;

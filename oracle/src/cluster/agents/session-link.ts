@@ -1,18 +1,18 @@
 import type { Duplex } from "node:stream";
-import { AgentLink, SESSION_CONNECT_MS } from "./agent-link.ts";
+import { AgentConnection, SESSION_CONNECT_TIMEOUT_MS } from "./agent-link.ts";
 
 /** Receive window for one client, in bytes, so that all clients together stay below the connection's window. */
-const STREAM_WINDOW = 512 * 1024;
+const STREAM_WINDOW_BYTES = 512 * 1024;
 /** Time after which a connection without sessions is closed, in milliseconds. */
-const IDLE_MS = 60_000;
+const IDLE_TIMEOUT_MS = 60_000;
 
 /**
  * The connection for shell and port-forwarding sessions with one worker, opened on first use. It is separate from the main
  * connection, so that keystrokes do not queue behind output chunks, and slow clients do not delay the agent's events.
  */
-export class SessionLink {
+export class SessionConnection {
   private readonly open: (signal: AbortSignal) => Promise<Duplex>;
-  private link: AgentLink | undefined;
+  private link: AgentConnection | undefined;
   private sessions = 0;
   private idle: NodeJS.Timeout | undefined;
 
@@ -25,9 +25,9 @@ export class SessionLink {
   async join(path: string, signal: AbortSignal): Promise<Duplex> {
     clearTimeout(this.idle);
     // Tolerate a long silence: a CPU-starved agent answers slowly, and reconnecting would only restart the wait.
-    this.link ??= new AgentLink(this.open, () => undefined, {
-      streamWindow: STREAM_WINDOW,
-      silenceMs: SESSION_CONNECT_MS,
+    this.link ??= new AgentConnection(this.open, () => undefined, {
+      streamWindow: STREAM_WINDOW_BYTES,
+      silenceMs: SESSION_CONNECT_TIMEOUT_MS,
     });
     this.sessions += 1;
     try {
@@ -49,6 +49,6 @@ export class SessionLink {
 
   private leave(): void {
     this.sessions -= 1;
-    if (this.sessions === 0) this.idle = setTimeout(() => void this.stop(), IDLE_MS).unref();
+    if (this.sessions === 0) this.idle = setTimeout(() => void this.stop(), IDLE_TIMEOUT_MS).unref();
   }
 }

@@ -1,19 +1,19 @@
 import { DekuperError, type Digest, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { bytesToHex, zeroHash } from "viem";
-import type { Parts, Snapshot, SnapshotWish } from "../driver.ts";
-import type { AgentLink } from "./agent-link.ts";
-import { type FreezeAction, type Moment, momentSchema } from "./moment.ts";
+import type { ChunkStorage, Snapshot, SnapshotRequest } from "../driver.ts";
+import type { AgentConnection } from "./agent-link.ts";
+import { type FreezeAction, type WorkerFileState, workerFileStateSchema } from "./moment.ts";
 
-const NAME_BYTES = 32;
-const HEAD_BYTES = NAME_BYTES + 4;
+const DIGEST_BYTES = 32;
+const FRAME_HEADER_BYTES = DIGEST_BYTES + 4;
 /** How many chunks may be verified and written while the next one arrives. */
-const STORED_AT_A_TIME = 3;
+const MAX_CONCURRENT_WRITES = 3;
 
 /** Copies a worker's folder into the chunk store. If the store cannot reach the pod directly, this thread relays the chunks. */
 export async function takeSnapshot(
-  link: AgentLink,
-  { have = [], ...wish }: SnapshotWish,
-  parts: Parts,
+  link: AgentConnection,
+  { have = [], ...wish }: SnapshotRequest,
+  parts: ChunkStorage,
   signal: AbortSignal,
 ): Promise<Snapshot | undefined> {
   const { plane } = parts;
@@ -28,18 +28,20 @@ export async function takeSnapshot(
   } catch (cause) {
     signal.throwIfAborted();
     if (cause instanceof DekuperError) throw cause;
-    throw unreadable(cause instanceof Error ? cause.message : String(cause), cause);
+    throw unreadableFolderError(cause instanceof Error ? cause.message : String(cause), cause);
   }
 }
 
 /** Asks the agent to freeze or describe its files. Returns undefined for agents of Dekuper 0.2.0 or older. */
 export async function freeze(
-  link: AgentLink,
+  link: AgentConnection,
   signal: AbortSignal,
   action?: FreezeAction,
-): Promise<Moment | undefined> {
+): Promise<WorkerFileState | undefined> {
   if ((await link.heard(signal)).features?.includes("shards") !== true) return undefined;
-  return momentSchema.parse(await link.ask({ method: "POST", path: "/freeze", body: { action } }, signal));
+  return workerFileStateSchema.parse(
+    await link.ask({ method: "POST", path: "/freeze", body: { action } }, signal),
+  );
 }
 
 /**
@@ -49,7 +51,7 @@ export async function freeze(
  */
 export async function receiveSnapshot(
   stream: AsyncIterable<Uint8Array>,
-  parts: Parts,
+  parts: ChunkStorage,
   held: ReadonlySet<Digest>,
 ): Promise<Snapshot | undefined> {
   const bytes = new ByteQueue(stream);
@@ -57,27 +59,27 @@ export async function receiveSnapshot(
   const storing: Promise<void>[] = [];
   try {
     for (let size = 0; ; ) {
-      const head = await bytes.take(HEAD_BYTES);
-      const name = bytesToHex(head.subarray(0, NAME_BYTES));
-      const length = head.readUInt32BE(NAME_BYTES);
+      const head = await bytes.take(FRAME_HEADER_BYTES);
+      const name = bytesToHex(head.subarray(0, DIGEST_BYTES));
+      const length = head.readUInt32BE(DIGEST_BYTES);
       if (length === 0) {
         await Promise.all(storing);
         return name === zeroHash ? undefined : { root: name, parts: names, size };
       }
-      if (length > MAX_SEALED_BYTES) throw unreadable(`a part has ${length} bytes`);
+      if (length > MAX_SEALED_BYTES) throw unreadableFolderError(`a part has ${length} bytes`);
       names.push(name);
       size += length;
       if (held.has(name)) continue;
       const stored = parts.put(name, await bytes.take(length));
       stored.catch(() => undefined); // the promise is awaited later
-      if (storing.push(stored) === STORED_AT_A_TIME) await storing.shift();
+      if (storing.push(stored) === MAX_CONCURRENT_WRITES) await storing.shift();
     }
   } finally {
     await Promise.allSettled(storing);
   }
 }
 
-function unreadable(why: string, cause?: unknown): DekuperError {
+function unreadableFolderError(why: string, cause?: unknown): DekuperError {
   return new DekuperError("OUTPUT_UNREADABLE", `The folder could not be read from the pod: ${why}.`, {
     cause,
   });
@@ -97,7 +99,7 @@ class ByteQueue {
     for (let filled = 0; filled < length; ) {
       if (this.rest.length === 0) {
         const { value, done } = await this.stream.next();
-        if (done) throw unreadable("the answer broke off");
+        if (done) throw unreadableFolderError("the answer broke off");
         this.rest = value;
       }
       const piece = this.rest.subarray(0, length - filled);

@@ -1,20 +1,20 @@
 import { DekuperError, type Digest, inParallel } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import type { KeyedTree, Parts, VolumeOrder } from "../driver.ts";
-import type { AgentLink } from "./agent-link.ts";
+import type { ChunkStorage, InputTreeWithKey, WorkerVolume } from "../driver.ts";
+import type { AgentConnection } from "./agent-link.ts";
 
 /** How many pods receive data at once, and how many 8 MiB chunks are in flight to each. Together these bound memory use. */
-export const PODS_AT_A_TIME = 8;
-const PARTS_AT_A_TIME = 2;
+export const MAX_CONCURRENT_PODS = 8;
+const MAX_CONCURRENT_CHUNKS = 2;
 /** Inputs, checkpoint and output may share a chunk. The agent deletes it after each use, so it may be requested three times. */
-const MOST_SENDS = 3;
+const MAX_SENDS_PER_CHUNK = 3;
 
 /** The file trees that an agent must unpack. Before the consumer has ordered, only `trees` is known. */
-export interface TreesOrder {
+export interface UnpackTreesRequest {
   readonly attempt?: number;
   readonly seed?: Hex;
   readonly salt?: Hex;
-  readonly trees?: readonly KeyedTree[] | undefined;
+  readonly trees?: readonly InputTreeWithKey[] | undefined;
   /** The root digest of the file tree for /input. */
   readonly inputs?: Digest | undefined;
   /** The root digests of the file trees for CHECKPOINT_DIR. */
@@ -28,15 +28,15 @@ export interface TreesOrder {
   readonly place?: number;
   /** The worker's rank in the run, which determines its share of the inputs. */
   readonly rank?: number | undefined;
-  readonly volumes?: readonly VolumeOrder[] | undefined;
+  readonly volumes?: readonly WorkerVolume[] | undefined;
   readonly round?: number | undefined;
 }
 
 /** Sends encrypted chunks to a pod. The agent refuses chunks that it already has. */
-export async function sendParts(
-  link: AgentLink,
+export async function sendChunksToPod(
+  link: AgentConnection,
   names: readonly Digest[],
-  parts: Parts,
+  parts: ChunkStorage,
   signal: AbortSignal,
 ): Promise<void> {
   const { plane } = parts;
@@ -46,20 +46,20 @@ export async function sendParts(
   };
   const rest = [...names];
   // Use the exec connection until the pod's address is known, then send the rest over the faster direct route.
-  while (link.isEarly && rest.length > 0) await Promise.all(rest.splice(0, PARTS_AT_A_TIME).map(put));
+  while (link.isEarly && rest.length > 0) await Promise.all(rest.splice(0, MAX_CONCURRENT_CHUNKS).map(put));
   if (
     rest.length === 0 ||
     (plane && (await link.direct?.transfer(link, (pod) => plane.send(pod, rest, signal))))
   )
     return;
-  await inParallel(rest, PARTS_AT_A_TIME, put);
+  await inParallel(rest, MAX_CONCURRENT_CHUNKS, put);
 }
 
 /** Has the agent decrypt and unpack the file trees, and sends any chunks that it is missing. */
-export async function openTrees(
-  link: AgentLink,
-  order: TreesOrder,
-  parts: Parts,
+export async function unpackTreesInPod(
+  link: AgentConnection,
+  order: UnpackTreesRequest,
+  parts: ChunkStorage,
   signal: AbortSignal,
 ): Promise<void> {
   const sent = new Map<Digest, number>();
@@ -68,12 +68,12 @@ export async function openTrees(
     const answer = await link.ask({ method: "POST", path: "/open", body: order }, signal);
     const { missing } = answer as { missing: Digest[] };
     if (missing.length === 0) return;
-    const again = missing.find((name) => sent.get(name) === MOST_SENDS);
+    const again = missing.find((name) => sent.get(name) === MAX_SENDS_PER_CHUNK);
     if (again !== undefined)
       throw new DekuperError("CLUSTER_UNREACHABLE", `The agent has lost the part ${again}.`, {
         details: { name: again },
       });
-    await sendParts(link, missing, parts, signal);
+    await sendChunksToPod(link, missing, parts, signal);
     for (const name of missing) sent.set(name, (sent.get(name) ?? 0) + 1);
   }
 }

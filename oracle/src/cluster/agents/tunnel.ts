@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { AgentCaller } from "./agent-request.ts";
 
 /** The certificate and token needed to open a tunnel to an agent. */
-export const keysSchema = z.object({ certificate: z.base64(), token: z.string().min(1) });
+export const tunnelCredentialsSchema = z.object({ certificate: z.base64(), token: z.string().min(1) });
 
 /**
  * Connects to an agent over TLS at the pod's IP address, bypassing the API server. The certificate and token are first
@@ -17,7 +17,9 @@ export async function openTunnel(
   address: { readonly host: string; readonly port: number },
   signal: AbortSignal,
 ): Promise<Duplex> {
-  const { certificate, token } = keysSchema.parse(await link.ask({ method: "GET", path: "/keys" }, signal));
+  const { certificate, token } = tunnelCredentialsSchema.parse(
+    await link.ask({ method: "GET", path: "/keys" }, signal),
+  );
   const socket = connectTcp({ ...address, noDelay: true });
   try {
     socket.write("POST /tunnel HTTP/1.1\r\nHost: agent\r\n\r\n");

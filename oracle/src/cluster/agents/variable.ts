@@ -2,7 +2,7 @@ import type { TaskSpec } from "@dekuper/protocol";
 import type { Hex } from "viem";
 
 /** One worker's role in an attempt. */
-export interface WorkerPlace {
+export interface WorkerContext {
   readonly taskId: Hex;
   readonly attempt: number;
   /** The worker's rank in the whole run, across all providers. */
@@ -14,9 +14,9 @@ export interface WorkerPlace {
 }
 
 /** An environment variable of a worker's command. */
-export interface Variable {
+export interface EnvVariableDefinition {
   readonly name: string;
   /** Description in a few words of Markdown. */
   readonly text: string;
-  readonly value: (spec: TaskSpec, place: WorkerPlace) => string;
+  readonly value: (spec: TaskSpec, place: WorkerContext) => string;
 }

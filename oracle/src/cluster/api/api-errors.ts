@@ -32,7 +32,7 @@ export function isConflict(error: unknown): boolean {
 }
 
 /** A `catch` handler that ignores the error if the object is gone, or was replaced by another of the same name. */
-export function unlessGone(error: unknown): undefined {
+export function ignoreIfGone(error: unknown): undefined {
   if (!isNotFound(error) && !isConflict(error)) throw error;
 }
 
@@ -43,7 +43,7 @@ export function apiError(status: number, body: string): ApiError {
 }
 
 /** HTTP status codes after which the same call may succeed later: expired token, time-out, expired list, too many requests. */
-const PASSING: ReadonlySet<number> = new Set([401, 408, 410, 429]);
+const TRANSIENT_HTTP_STATUSES: ReadonlySet<number> = new Set([401, 408, 410, 429]);
 
 /** Tells whether a call failed because the API server does not accept the daemon's token. */
 export function isUnauthorized(error: unknown): boolean {
@@ -58,7 +58,7 @@ export function isUnauthorized(error: unknown): boolean {
  */
 export function asDekuperError(error: unknown, doing: string): DekuperError {
   if (error instanceof DekuperError) return error;
-  if (error instanceof ApiError && error.status < 500 && !PASSING.has(error.status)) {
+  if (error instanceof ApiError && error.status < 500 && !TRANSIENT_HTTP_STATUSES.has(error.status)) {
     return new DekuperError("CLUSTER_REFUSED", `The cluster refused to ${doing}: ${error.message}`, {
       details: { status: error.status, reason: error.reason },
       cause: error,

@@ -15,14 +15,14 @@ export interface ExecTarget {
 /** Channels of `v4.channel.k8s.io` and `v5.channel.k8s.io` (client-go, tools/remotecommand). */
 const STDIN = 0;
 const STDOUT = 1;
-const STATUS = 3;
-const CLOSE = 255;
+const STATUS_CHANNEL = 3;
+const CLOSE_CHANNEL = 255;
 
-const FRAME = 128 * 1024;
+const MAX_FRAME_BYTES = 128 * 1024;
 /** Number of buffered bytes in each direction above which the sender has to wait. */
-const HIGH_WATER = 1024 * 1024;
+const HIGH_WATER_MARK_BYTES = 1024 * 1024;
 const CONNECT_TIMEOUT_MS = 15_000;
-const PING_MS = 10_000;
+const PING_INTERVAL_MS = 10_000;
 
 /**
  * Starts a command in a container. Throws `ApiError` if the API server refuses. The stream ends with the
@@ -56,7 +56,11 @@ export class ExecStream extends Duplex {
   private status: ApiStatus | undefined;
 
   constructor(socket: WebSocket, signal: AbortSignal) {
-    super({ readableHighWaterMark: HIGH_WATER, writableHighWaterMark: HIGH_WATER, signal });
+    super({
+      readableHighWaterMark: HIGH_WATER_MARK_BYTES,
+      writableHighWaterMark: HIGH_WATER_MARK_BYTES,
+      signal,
+    });
     this.socket = socket;
     this.pings = keepAlive(socket, (error) => this.destroy(error));
     socket.on("message", (data: Buffer) => this.receive(data[0], data.subarray(1)));
@@ -72,7 +76,7 @@ export class ExecStream extends Duplex {
   /** Closes the command's stdin. Only v5 of the protocol supports this. */
   override _final(done: (error?: Error | null) => void): void {
     if (this.socket.protocol.startsWith("v5.") && this.socket.readyState === WebSocket.OPEN)
-      this.socket.send(Uint8Array.of(CLOSE, STDIN));
+      this.socket.send(Uint8Array.of(CLOSE_CHANNEL, STDIN));
     done();
   }
 
@@ -91,9 +95,9 @@ export class ExecStream extends Duplex {
       done();
       return;
     }
-    for (let offset = 0; offset < bytes.length; offset += FRAME) {
-      const frame = Buffer.concat([Uint8Array.of(STDIN), bytes.subarray(offset, offset + FRAME)]);
-      const isLast = offset + FRAME >= bytes.length;
+    for (let offset = 0; offset < bytes.length; offset += MAX_FRAME_BYTES) {
+      const frame = Buffer.concat([Uint8Array.of(STDIN), bytes.subarray(offset, offset + MAX_FRAME_BYTES)]);
+      const isLast = offset + MAX_FRAME_BYTES >= bytes.length;
       this.socket.send(frame, isLast ? (error) => done(error) : undefined);
     }
   }
@@ -101,7 +105,7 @@ export class ExecStream extends Duplex {
   private receive(channel: number | undefined, payload: Buffer): void {
     if (channel === STDOUT && payload.length > 0) {
       if (!this.push(payload)) this.socket.pause();
-    } else if (channel === STATUS) {
+    } else if (channel === STATUS_CHANNEL) {
       try {
         this.status = JSON.parse(payload.toString("utf8")) as ApiStatus;
         this.socket.close();
@@ -173,7 +177,7 @@ function keepAlive(socket: WebSocket, fail: (error: Error) => void): NodeJS.Time
     if (unanswered >= 3) fail(new Error("the exec stream went silent"));
     unanswered += 1;
     if (socket.readyState === WebSocket.OPEN) socket.ping();
-  }, PING_MS);
+  }, PING_INTERVAL_MS);
   timer.unref();
   return timer;
 }

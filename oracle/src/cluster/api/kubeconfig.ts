@@ -5,16 +5,16 @@ import { KubeConfig } from "@kubernetes/client-node";
 import { parse } from "yaml";
 
 /** Time after which credentials are read again, in milliseconds. */
-const FRESH_MS = 10_000;
+const RELOAD_INTERVAL_MS = 10_000;
 
 /**
  * Returns a getter that reloads the kubeconfig periodically, because tokens rotate. If a reload fails, the last config is
  * used.
  */
-export function followKubeconfig(path: string | undefined): () => KubeConfig {
+export function reloadingKubeconfig(path: string | undefined): () => KubeConfig {
   let [config, readAt] = [loadKubeconfig(path), Date.now()];
   return () => {
-    if (Date.now() - readAt < FRESH_MS) return config;
+    if (Date.now() - readAt < RELOAD_INTERVAL_MS) return config;
     readAt = Date.now();
     try {
       const fresh = loadKubeconfig(path);

@@ -6,19 +6,19 @@ import type { KubeConfig, V1Job, V1Namespace, V1Node, V1Pod } from "@kubernetes/
 import { ApiError, apiError } from "./api-errors.ts";
 
 /** The JSON form of a @kubernetes/client-node type, with dates as RFC 3339 strings. */
-export type Wire<T> = T extends Date
+export type AsJson<T> = T extends Date
   ? string
   : T extends readonly (infer Item)[]
-    ? Wire<Item>[]
+    ? AsJson<Item>[]
     : T extends object
-      ? { [Key in keyof T]: Wire<T[Key]> }
+      ? { [Key in keyof T]: AsJson<T[Key]> }
       : T;
-export type WireJob = Wire<V1Job>;
-export type WireNamespace = Wire<V1Namespace>;
-export type WireNode = Wire<V1Node>;
-export type WirePod = Wire<V1Pod>;
+export type JobJson = AsJson<V1Job>;
+export type NamespaceJson = AsJson<V1Namespace>;
+export type KubeNodeJson = AsJson<V1Node>;
+export type PodJson = AsJson<V1Pod>;
 
-export interface Listing<T> {
+export interface VersionedList<T> {
   readonly items: T[];
   /** The `resourceVersion` of the list. */
   readonly version: number;
@@ -42,10 +42,10 @@ interface KubernetesObject {
 }
 
 /** Maximum size of a response that is read into memory, in bytes. */
-const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 /** Objects per page of a list. */
-const PAGE = 500;
-const MOST_LAG_MS = 2_000;
+const LIST_PAGE_SIZE = 500;
+const MAX_RETRY_DELAY_MS = 2_000;
 
 /**
  * A Kubernetes API client on Node's own HTTP client, which uses @kubernetes/client-node only for kubeconfig and
@@ -94,11 +94,11 @@ export class KubernetesApi {
   }
 
   /** Like `list`, but also returns the list's `resourceVersion`. */
-  async listing<T>(path: string, query: Query, signal: AbortSignal): Promise<Listing<T>> {
+  async listing<T>(path: string, query: Query, signal: AbortSignal): Promise<VersionedList<T>> {
     const items: T[] = [];
     for (let next: string | undefined; ; ) {
       const page = await this.call<{ items: T[]; metadata?: ListMeta }>("GET", path, {
-        query: { ...query, limit: PAGE, continue: next },
+        query: { ...query, limit: LIST_PAGE_SIZE, continue: next },
         signal,
       });
       items.push(...page.items);
@@ -108,8 +108,8 @@ export class KubernetesApi {
   }
 
   /** Applies an object with server-side apply. It does not force, so changing another manager's field is a conflict. */
-  apply<T extends KubernetesObject>(object: T, signal: AbortSignal): Promise<Wire<T>> {
-    return this.write<Wire<T>>("PATCH", objectPath(object), {
+  apply<T extends KubernetesObject>(object: T, signal: AbortSignal): Promise<AsJson<T>> {
+    return this.write<AsJson<T>>("PATCH", objectPath(object), {
       query: { fieldManager: FIELD_MANAGER },
       body: object,
       contentType: "application/apply-patch+yaml",
@@ -118,8 +118,8 @@ export class KubernetesApi {
   }
 
   /** Creates an object. Fails with a conflict if it exists. `dryRun` only tests whether the cluster would accept it. */
-  create<T extends KubernetesObject>(object: T, signal: AbortSignal, dryRun = false): Promise<Wire<T>> {
-    return this.write<Wire<T>>("POST", objectPath(object, true), {
+  create<T extends KubernetesObject>(object: T, signal: AbortSignal, dryRun = false): Promise<AsJson<T>> {
+    return this.write<AsJson<T>>("POST", objectPath(object, true), {
       query: { fieldManager: FIELD_MANAGER, dryRun: dryRun ? "All" : undefined },
       body: object,
       signal,
@@ -168,7 +168,7 @@ export class KubernetesApi {
         return await this.call<T>(method, path, options);
       } catch (error) {
         const isEarly = error instanceof ApiError && /^namespaces? "[^"]+" not found/.test(error.message);
-        if (!isEarly || waitMs > MOST_LAG_MS) throw error;
+        if (!isEarly || waitMs > MAX_RETRY_DELAY_MS) throw error;
       }
       await sleep(waitMs, undefined, { signal: options.signal });
     }
@@ -181,7 +181,7 @@ export class KubernetesApi {
     let size = 0;
     for await (const chunk of answer as AsyncIterable<Uint8Array>) {
       size += chunk.length;
-      if (size > MAX_ANSWER_BYTES) throw new Error(`the answer has more than ${MAX_ANSWER_BYTES} bytes`);
+      if (size > MAX_RESPONSE_BYTES) throw new Error(`the answer has more than ${MAX_RESPONSE_BYTES} bytes`);
       chunks.push(chunk);
     }
     return JSON.parse(Buffer.concat(chunks).toString("utf8")) as T;
@@ -240,7 +240,7 @@ export class KubernetesApi {
   }
 }
 
-const GROUPS: Readonly<Record<string, string>> = {
+const RESOURCE_PATHS_BY_KIND: Readonly<Record<string, string>> = {
   Namespace: "/api/v1/namespaces",
   ServiceAccount: "serviceaccounts",
   Secret: "secrets",
@@ -254,7 +254,7 @@ const GROUPS: Readonly<Record<string, string>> = {
 
 /** Returns the API path of an object, or with `collection` the path under which to create it. */
 export function objectPath(object: KubernetesObject, collection = false): string {
-  const plural = GROUPS[object.kind ?? ""];
+  const plural = RESOURCE_PATHS_BY_KIND[object.kind ?? ""];
   if (plural === undefined) throw new TypeError(`the oracle makes no ${object.kind}`);
   const name = collection ? "" : `/${object.metadata?.name}`;
   if (plural.startsWith("/")) return plural + name;

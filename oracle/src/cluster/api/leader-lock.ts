@@ -3,20 +3,20 @@ import type { V1Lease } from "@kubernetes/client-node";
 import type { Hex } from "viem";
 import type { LeaderLock } from "../driver.ts";
 import { labels, MANAGED_BY } from "../objects/names.ts";
-import { isConflict, unlessGone } from "./api-errors.ts";
-import { type KubernetesApi, objectPath, type Wire } from "./kubernetes-api.ts";
+import { ignoreIfGone, isConflict } from "./api-errors.ts";
+import { type AsJson, type KubernetesApi, objectPath } from "./kubernetes-api.ts";
 
 /** The namespace for objects that do not belong to a lease. */
 export const SYSTEM_NAMESPACE = "dekuper-system";
 /** A leader lock's name is this prefix followed by the node's address. */
 export const LOCK_PREFIX = "node-";
-const LEASE_SECONDS = 30;
-const RENEW_MS = 10_000;
-const MAX_WRITES = 4;
+const LOCK_DURATION_SECONDS = 30;
+const RENEW_INTERVAL_MS = 10_000;
+const MAX_WRITE_ATTEMPTS = 4;
 
 /**
  * Acquires the leader lock, a `coordination.k8s.io` Lease named after the node. The instance that held it can reacquire it
- * immediately. Any other instance must wait until it has gone unrenewed for `LEASE_SECONDS`, by the API server's clock.
+ * immediately. Any other instance must wait until it has gone unrenewed for `LOCK_DURATION_SECONDS`, by the API server's clock.
  */
 export async function acquireLeaderLock(
   api: KubernetesApi,
@@ -37,7 +37,7 @@ export async function acquireLeaderLock(
 }
 
 /** Tells whether a lock has not expired. `now` is in milliseconds, by the API server's clock. */
-export function isHeld({ spec }: Wire<V1Lease>, now: number): boolean {
+export function isLockHeld({ spec }: AsJson<V1Lease>, now: number): boolean {
   return Date.parse(spec?.renewTime ?? "") + (spec?.leaseDurationSeconds ?? 0) * 1000 > now;
 }
 
@@ -57,7 +57,7 @@ class HeldLock implements LeaderLock {
 
   async take(signal: AbortSignal): Promise<void> {
     await this.write(signal);
-    this.timer = setInterval(() => void this.renew(), RENEW_MS);
+    this.timer = setInterval(() => void this.renew(), RENEW_INTERVAL_MS);
     this.timer.unref();
   }
 
@@ -75,7 +75,7 @@ class HeldLock implements LeaderLock {
 
   private async renew(): Promise<void> {
     try {
-      await this.write(AbortSignal.timeout(RENEW_MS));
+      await this.write(AbortSignal.timeout(RENEW_INTERVAL_MS));
     } catch (error) {
       const taken = error instanceof DekuperError && error.code === "LEADER_LOCK_HELD";
       // The lock is lost only to another holder, not because the API server does not answer.
@@ -90,7 +90,7 @@ class HeldLock implements LeaderLock {
         return await this.writeOnce(signal);
       } catch (error) {
         if (!isConflict(error)) throw error;
-        if (write === MAX_WRITES) throw this.held("unknown");
+        if (write === MAX_WRITE_ATTEMPTS) throw this.held("unknown");
       }
     }
   }
@@ -98,7 +98,11 @@ class HeldLock implements LeaderLock {
   private async writeOnce(signal: AbortSignal): Promise<void> {
     const now = new Date(await this.api.clock(signal)).toISOString().replace("Z", "000Z");
     const current = await this.read(signal);
-    const spec = { holderIdentity: this.instanceId, leaseDurationSeconds: LEASE_SECONDS, renewTime: now };
+    const spec = {
+      holderIdentity: this.instanceId,
+      leaseDurationSeconds: LOCK_DURATION_SECONDS,
+      renewTime: now,
+    };
     if (current === undefined) {
       await this.api.create({ ...this.object(), spec }, signal);
     } else {
@@ -107,10 +111,10 @@ class HeldLock implements LeaderLock {
     }
   }
 
-  private requireFree(lease: Wire<V1Lease>, now: number): void {
+  private requireFree(lease: AsJson<V1Lease>, now: number): void {
     const holder = lease.spec?.holderIdentity;
     if (holder === undefined || holder === this.instanceId) return;
-    if (isHeld(lease, now)) throw this.held(holder);
+    if (isLockHeld(lease, now)) throw this.held(holder);
   }
 
   private held(holder: string): DekuperError {
@@ -118,8 +122,8 @@ class HeldLock implements LeaderLock {
     return new DekuperError("LEADER_LOCK_HELD", message, { details: { node: this.node, holder } });
   }
 
-  private async read(signal: AbortSignal): Promise<Wire<V1Lease> | undefined> {
-    return this.api.get<Wire<V1Lease>>(objectPath(this.object()), signal).catch(unlessGone);
+  private async read(signal: AbortSignal): Promise<AsJson<V1Lease> | undefined> {
+    return this.api.get<AsJson<V1Lease>>(objectPath(this.object()), signal).catch(ignoreIfGone);
   }
 
   private object() {

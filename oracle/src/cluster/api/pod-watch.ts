@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { KubernetesApi, WirePod } from "./kubernetes-api.ts";
+import type { KubernetesApi, PodJson } from "./kubernetes-api.ts";
 
-const RETRY_MS = 1_000;
-const WATCH_SECONDS = 240;
+const RETRY_DELAY_MS = 1_000;
+const WATCH_TIMEOUT_SECONDS = 240;
 /** Extra time for the server to end an expired watch. */
-const GRACE_SECONDS = 10;
+const WATCH_GRACE_SECONDS = 10;
 
 export interface PodEvent {
-  readonly pod: WirePod;
+  readonly pod: PodJson;
   readonly isDeleted: boolean;
 }
 
@@ -21,21 +21,24 @@ interface WatchOptions {
 /** Reports changes of pods until `signal` fires. It can miss some, so callers must also list the pods regularly. */
 export async function watchPods(
   api: Pick<KubernetesApi, "stream">,
-  { labelSelector, watchSeconds = WATCH_SECONDS, onEvent }: WatchOptions,
+  { labelSelector, watchSeconds = WATCH_TIMEOUT_SECONDS, onEvent }: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const query = { watch: true, labelSelector, timeoutSeconds: watchSeconds };
   while (!signal.aborted) {
     try {
-      const until = AbortSignal.any([signal, AbortSignal.timeout((watchSeconds + GRACE_SECONDS) * 1000)]);
+      const until = AbortSignal.any([
+        signal,
+        AbortSignal.timeout((watchSeconds + WATCH_GRACE_SECONDS) * 1000),
+      ]);
       for await (const line of linesOf(api.stream("/api/v1/pods", query, until))) {
-        const { type, object: pod } = JSON.parse(line) as { type: string; object: WirePod };
+        const { type, object: pod } = JSON.parse(line) as { type: string; object: PodJson };
         if (pod.metadata?.uid !== undefined) onEvent({ pod, isDeleted: type === "DELETED" });
       }
     } catch {
       // the next watch begins with the state of all pods
     }
-    await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined);
+    await sleep(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);
   }
 }
 

@@ -49,7 +49,7 @@ export interface NetworkPolicy {
  * the lease's pods reach only each other. `daemon` lists the IP addresses that may connect to the agents to transfer
  * chunks.
  */
-export function renderFences(
+export function renderIsolationObjects(
   node: Address,
   key: LeaseRef,
   daemon: readonly string[] = [],

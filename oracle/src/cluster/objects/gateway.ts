@@ -9,19 +9,19 @@ import { namesOf } from "@dekuper/protocol";
 import { isPublicAddress } from "@dekuper/protocol/node";
 import type { V1Job } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import type { WireNode, WirePod } from "../api/kubernetes-api.ts";
-import type { PodOrder, PrivateHost } from "../driver.ts";
+import type { KubeNodeJson, PodJson } from "../api/kubernetes-api.ts";
+import type { LeasePodsRequest, PrivateHost } from "../driver.ts";
 import { isLive } from "../workers/pods.ts";
 import type { NetworkPolicy } from "./fences.ts";
-import { onMachinesForSale } from "./for-sale.ts";
-import { ENDLESS, lastsSeconds } from "./job.ts";
+import { podSchedulingFields } from "./for-sale.ts";
+import { MAX_BACKOFF_LIMIT, maxPodLifetimeSeconds } from "./job.ts";
 import { pullSecretsOf } from "./login.ts";
 import { labels, leaseLabels, names, namespaceOf } from "./names.ts";
-import { lockedAndReadOnly, type PodOptions, unprivileged } from "./pod.ts";
-import { publicBlocks } from "./public-blocks.ts";
+import { type PodOptions, readOnlySecurityContext, restrictedPodSettings } from "./pod.ts";
+import { publicIpBlocks } from "./public-blocks.ts";
 
 /** Address and token of the gateway for a worker's agent: the body of `PUT /gateway`. */
-export interface Way {
+export interface GatewayEndpoint {
   readonly address: string;
   readonly token: string;
 }
@@ -32,9 +32,9 @@ export interface GatewayProxy extends PrivateHost {
   readonly login: string;
 }
 
-const TOKEN = "GATEWAY_TOKEN";
+const GATEWAY_TOKEN_VARIABLE = "GATEWAY_TOKEN";
 /** Time after which a gateway on a lost machine is replaced on another one, in seconds. */
-const LOST_SECONDS = 5;
+const LOST_MACHINE_TOLERATION_SECONDS = 5;
 
 /**
  * Renders the Job of the gateway, the only pod of a lease that may connect to the Internet. It proxies the workers'
@@ -42,33 +42,33 @@ const LOST_SECONDS = 5;
  */
 export function renderGateway(
   node: Address,
-  order: PodOrder,
-  options: PodOptions & { readonly machines: readonly WireNode[]; readonly token: string },
+  order: LeasePodsRequest,
+  options: PodOptions & { readonly machines: readonly KubeNodeJson[]; readonly token: string },
   hosts: readonly PrivateHost[] = [],
   proxy?: GatewayProxy,
 ): V1Job {
   const named = hosts.flatMap(({ host, port, addresses }) => addresses.map((at) => `${host}:${port}=${at}`));
-  const own = new Set([...addressesOf(options.machines), ...(options.ownAddresses ?? [])]);
+  const own = new Set([...machineAddressesOf(options.machines), ...(options.ownAddresses ?? [])]);
   const closed = [...own].filter((address) => isPublicAddress(address));
   const isLost = (key: string) => ({
     key: `node.kubernetes.io/${key}`,
     operator: "Exists",
     effect: "NoExecute",
-    tolerationSeconds: LOST_SECONDS,
+    tolerationSeconds: LOST_MACHINE_TOLERATION_SECONDS,
   });
-  const placed = onMachinesForSale(options);
+  const placed = podSchedulingFields(options);
   const metadata = { labels: { ...leaseLabels(node, order), [labels.gateway]: "true" } };
   return {
     apiVersion: "batch/v1",
     kind: "Job",
     metadata: { ...metadata, name: names.gateway, namespace: namespaceOf(order) },
     spec: {
-      backoffLimit: ENDLESS,
-      activeDeadlineSeconds: lastsSeconds(order.envelope),
+      backoffLimit: MAX_BACKOFF_LIMIT,
+      activeDeadlineSeconds: maxPodLifetimeSeconds(order.envelope),
       template: {
         metadata,
         spec: {
-          ...unprivileged(options),
+          ...restrictedPodSettings(options),
           ...pullSecretsOf(options),
           restartPolicy: "OnFailure",
           // Use the machine's own resolver, which resolves public names but not those of the cluster.
@@ -87,13 +87,13 @@ export function renderGateway(
                 ...namesOf(order.envelope.network ?? [], options.networkSets),
               ],
               env: [
-                { name: TOKEN, value: options.token },
+                { name: GATEWAY_TOKEN_VARIABLE, value: options.token },
                 { name: "GATEWAY_CLOSED", value: closed.join(" ") },
                 { name: "GATEWAY_PRIVATE", value: named.join(" ") },
                 ...(proxy ? proxyVariables(proxy) : []),
                 { name: "GOMEMLIMIT", value: "160MiB" },
               ],
-              securityContext: lockedAndReadOnly,
+              securityContext: readOnlySecurityContext,
               resources: {
                 requests: { cpu: "0m", memory: "32Mi", "ephemeral-storage": "1Mi" },
                 limits: { cpu: "2000m", memory: "192Mi", "ephemeral-storage": "16Mi" },
@@ -117,7 +117,7 @@ function proxyVariables({ addresses, port, login }: GatewayProxy): { name: strin
 }
 
 /** The machines' IP addresses. */
-export function addressesOf(machines: readonly WireNode[]): readonly string[] {
+export function machineAddressesOf(machines: readonly KubeNodeJson[]): readonly string[] {
   const all = machines.flatMap(({ status }) => status?.addresses ?? []);
   return all.filter(({ type }) => /IP$/.test(type)).map(({ address }) => address);
 }
@@ -125,7 +125,7 @@ export function addressesOf(machines: readonly WireNode[]): readonly string[] {
 /** The network policy that lets the gateway connect to public addresses, except to port 25, and to the ports of these private hosts. */
 export function renderGatewayPolicy(
   node: Address,
-  order: PodOrder,
+  order: LeasePodsRequest,
   hosts: readonly PrivateHost[] = [],
 ): NetworkPolicy {
   const tcp = (port: number, endPort: number) => ({ protocol: "TCP", port, endPort });
@@ -138,7 +138,7 @@ export function renderGatewayPolicy(
       podSelector: { matchLabels: { [labels.gateway]: "true" } },
       policyTypes: ["Egress"],
       egress: [
-        { to: publicBlocks().map((ipBlock) => ({ ipBlock })), ports: [tcp(1, 24), tcp(26, 65_535)] },
+        { to: publicIpBlocks().map((ipBlock) => ({ ipBlock })), ports: [tcp(1, 24), tcp(26, 65_535)] },
         // The machines' DNS server often has a private address.
         { ports: dns },
         // Write one rule per address, because a rule with an empty address list would allow every destination.
@@ -154,18 +154,19 @@ export function renderGatewayPolicy(
 }
 
 /** Finds the gateway among a lease's pods, and returns its address and token. Returns undefined while it is not running. */
-export function wayOf(pods: readonly WirePod[]): Way | undefined {
-  const pod = gatewayOf(pods);
+export function gatewayEndpointOf(pods: readonly PodJson[]): GatewayEndpoint | undefined {
+  const pod = findGatewayPod(pods);
   const address = pod?.status?.phase === "Running" ? pod.status.podIP : undefined;
   const env = pod?.spec?.containers[0]?.env ?? [];
-  const token = env.find(({ name }) => name === TOKEN)?.value;
+  const token = env.find(({ name }) => name === GATEWAY_TOKEN_VARIABLE)?.value;
   return address === undefined || token === undefined ? undefined : { address, token };
 }
 
 /** Builds the request that points an agent's proxy at the gateway. */
-export const leadTo = (way: Way | undefined) => ({ method: "PUT", path: "/gateway", body: way }) as const;
+export const setGatewayRequest = (way: GatewayEndpoint | undefined) =>
+  ({ method: "PUT", path: "/gateway", body: way }) as const;
 
 /** Finds the live gateway pod among a lease's pods. */
-export function gatewayOf(pods: readonly WirePod[]): WirePod | undefined {
+export function findGatewayPod(pods: readonly PodJson[]): PodJson | undefined {
   return pods.find((pod) => pod.metadata?.labels?.[labels.gateway] !== undefined && isLive(pod));
 }

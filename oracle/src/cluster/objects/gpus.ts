@@ -1,33 +1,35 @@
 import { type GpuKind, gpuModelOf } from "@dekuper/protocol";
 import type { V1NodeSelectorRequirement } from "@kubernetes/client-node";
-import type { WireNode } from "../api/kubernetes-api.ts";
-import { quantity } from "./quantity.ts";
+import type { KubeNodeJson } from "../api/kubernetes-api.ts";
+import { parseQuantity } from "./quantity.ts";
 
 /** NVIDIA's extended resource for whole GPUs. Its device plugin offers slices as `nvidia.com/mig-1g.10gb` and so on. */
-export const GPU = "nvidia.com/gpu";
-const MIG = "nvidia.com/mig-";
+export const GPU_RESOURCE = "nvidia.com/gpu";
+const MIG_RESOURCE_PREFIX = "nvidia.com/mig-";
 
-const GKE = "cloud.google.com/gke-accelerator";
-const GKE_SLICE = "cloud.google.com/gke-gpu-partition-size";
+const GKE_ACCELERATOR_LABEL = "cloud.google.com/gke-accelerator";
+const GKE_PARTITION_LABEL = "cloud.google.com/gke-gpu-partition-size";
 /** Labels that give the GPU model without NVIDIA's feature discovery: on GKE, Karpenter (AWS and Azure) and EKS Auto Mode. */
-const CLOUD_MODELS = [
-  GKE,
+const CLOUD_GPU_MODEL_LABELS = [
+  GKE_ACCELERATOR_LABEL,
   "karpenter.k8s.aws/instance-gpu-name",
   "karpenter.azure.com/sku-gpu-name",
   "eks.amazonaws.com/instance-gpu-name",
 ];
 /** Every machine with one of these labels has GPUs. */
-export const MODEL_LABELS = [`${GPU}.product`, ...CLOUD_MODELS];
+export const GPU_MODEL_LABELS = [`${GPU_RESOURCE}.product`, ...CLOUD_GPU_MODEL_LABELS];
 
 /** The labels that give a machine's GPU sharing strategy, and the values that mean several pods share one GPU. */
-const SHARING = [`${GPU}.sharing-strategy`, "cloud.google.com/gke-gpu-sharing-strategy"];
-const SHARED = ["time-slicing", "time-sharing", "mps"];
+const GPU_SHARING_LABELS = [`${GPU_RESOURCE}.sharing-strategy`, "cloud.google.com/gke-gpu-sharing-strategy"];
+const GPU_SHARING_STRATEGIES = ["time-slicing", "time-sharing", "mps"];
 /** Keeps a pod off machines with shared GPUs. */
-export const UNSHARED: readonly V1NodeSelectorRequirement[] = SHARING.map((key) => ({
-  key,
-  operator: "NotIn",
-  values: SHARED,
-}));
+export const UNSHARED_GPU_REQUIREMENTS: readonly V1NodeSelectorRequirement[] = GPU_SHARING_LABELS.map(
+  (key) => ({
+    key,
+    operator: "NotIn",
+    values: GPU_SHARING_STRATEGIES,
+  }),
+);
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -41,27 +43,29 @@ export interface OfferedGpus extends GpuKind {
 }
 
 /** Finds all kinds of GPUs that a machine's kubelet offers. */
-export function gpuKindsOf({ metadata, status }: WireNode): OfferedGpus[] {
+export function gpuKindsOf({ metadata, status }: KubeNodeJson): OfferedGpus[] {
   const labels = metadata?.labels ?? {};
   return Object.entries(status?.allocatable ?? {}).flatMap(([resource, amount]) => {
-    const count = quantity(amount);
-    if (!(resource === GPU || resource.startsWith(MIG)) || !(count > 0)) return [];
-    return [{ resource, count, ...(discovered(resource, labels) ?? ofCloud(labels)) }];
+    const count = parseQuantity(amount);
+    if (!(resource === GPU_RESOURCE || resource.startsWith(MIG_RESOURCE_PREFIX)) || !(count > 0)) return [];
+    return [{ resource, count, ...(gpuFromNvidiaLabels(resource, labels) ?? gpuFromCloudLabels(labels)) }];
   });
 }
 
 /** Tells whether several pods share each GPU of a machine, so that its kubelet offers more than it has. */
-export function sharesGpus({ metadata }: WireNode): boolean {
+export function sharesGpus({ metadata }: KubeNodeJson): boolean {
   return Object.entries(metadata?.labels ?? {}).some(
     ([key, value]) =>
-      (SHARING.includes(key) && SHARED.includes(value)) ||
+      (GPU_SHARING_LABELS.includes(key) && GPU_SHARING_STRATEGIES.includes(value)) ||
       (/^nvidia\.com\/.*\.product$/.test(key) && value.endsWith("-SHARED")) ||
       (/^nvidia\.com\/.*\.replicas$/.test(key) && Number(value) > 1),
   );
 }
 
 /** Returns the newest CUDA version that a machine's driver supports, such as `12.8`, and the labels it was read from. */
-export function cudaOf({ metadata }: WireNode): { version: string; labels: Labels } | undefined {
+export function driverCudaVersionOf({
+  metadata,
+}: KubeNodeJson): { version: string; labels: Labels } | undefined {
   for (const prefix of ["nvidia.com/cuda.runtime-version", "nvidia.com/cuda.runtime"]) {
     const [major = "", minor = ""] = ["major", "minor"].map(
       (part) => metadata?.labels?.[`${prefix}.${part}`],
@@ -73,38 +77,38 @@ export function cudaOf({ metadata }: WireNode): { version: string; labels: Label
   return undefined;
 }
 
-type Named = Omit<OfferedGpus, "resource" | "count">;
+type GpuIdentity = Omit<OfferedGpus, "resource" | "count">;
 
 /** Reads the labels of NVIDIA's feature discovery. */
-function discovered(resource: string, labels: Labels): Named | undefined {
+function gpuFromNvidiaLabels(resource: string, labels: Labels): GpuIdentity | undefined {
   const product = labels[`${resource}.product`];
   if (product === undefined) return undefined;
-  const gpuMemoryMiB = memoryOf(labels[`${resource}.memory`], product);
+  const gpuMemoryMiB = parseGpuMemoryMiB(labels[`${resource}.memory`], product);
   return { gpuModel: gpuModelOf(product), gpuMemoryMiB, labels: { [`${resource}.product`]: product } };
 }
 
 /** Reads a cloud's labels, such as `nvidia-h100-mega-80gb` or `a10g`. Without any, the model is empty. */
-function ofCloud(labels: Labels): Named {
-  const key = CLOUD_MODELS.find((label) => labels[label] !== undefined);
-  if (key === undefined) return { gpuModel: "", labels: absent(MODEL_LABELS) };
-  const [name = "", slice] = [labels[key], labels[GKE_SLICE]];
+function gpuFromCloudLabels(labels: Labels): GpuIdentity {
+  const key = CLOUD_GPU_MODEL_LABELS.find((label) => labels[label] !== undefined);
+  if (key === undefined) return { gpuModel: "", labels: absentLabels(GPU_MODEL_LABELS) };
+  const [name = "", slice] = [labels[key], labels[GKE_PARTITION_LABEL]];
   const product = name.replace(/-(mega|edge|vws)\b/, "").toUpperCase() + (slice ? `-MIG-${slice}` : "");
   const memory = key.endsWith("-name") ? key.replace(/name$/, "memory") : undefined;
   return {
     gpuModel: gpuModelOf(product),
-    gpuMemoryMiB: memoryOf(memory && labels[memory], product),
+    gpuMemoryMiB: parseGpuMemoryMiB(memory && labels[memory], product),
     labels: {
       [key]: name,
-      ...(memory === undefined ? { [GKE_SLICE]: slice } : { [memory]: labels[memory] }),
+      ...(memory === undefined ? { [GKE_PARTITION_LABEL]: slice } : { [memory]: labels[memory] }),
     },
   };
 }
 
-export const absent = (keys: readonly string[]): OfferedGpus["labels"] =>
+export const absentLabels = (keys: readonly string[]): OfferedGpus["labels"] =>
   Object.fromEntries(keys.map((key) => [key, undefined]));
 
 /** Returns a GPU's memory in MiB, from a label or from the product's name, such as `NVIDIA-H100-80GB-HBM3`. */
-function memoryOf(label: string | undefined, product: string): number | undefined {
+function parseGpuMemoryMiB(label: string | undefined, product: string): number | undefined {
   if (label !== undefined && /^\d{1,9}$/.test(label)) return Number(label);
   const [, sold] = /^(?!.*-MIG-).*-(\d{1,4})GB(?=-|$)/i.exec(product) ?? [];
   return sold === undefined ? undefined : Math.ceil((Number(sold) * 1e9) / 2 ** 20);

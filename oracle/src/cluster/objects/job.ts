@@ -1,22 +1,22 @@
 import { CLAIM_SECONDS } from "@dekuper/protocol";
 import type { V1Job } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import type { PodOrder } from "../driver.ts";
+import type { LeasePodsRequest } from "../driver.ts";
 import { jobNameOf, leaseLabels, names, namespaceOf } from "./names.ts";
-import type { Place } from "./place.ts";
+import type { PodPlacement } from "./place.ts";
 import { type PodOptions, renderPodTemplate } from "./pod.ts";
 
 /** The time allowed for pulling the image and waiting for the consumer's order. */
-const PREPARE_SECONDS = 3_600;
+const POD_PREPARATION_SECONDS = 3_600;
 /** The largest backoff limit that Kubernetes accepts, which in effect retries forever. */
-export const ENDLESS = 2 ** 31 - 1;
+export const MAX_BACKOFF_LIMIT = 2 ** 31 - 1;
 
 /** Returns the maximum lifetime of a lease's pods, in seconds. */
-export function lastsSeconds({
+export function maxPodLifetimeSeconds({
   duration,
   keep = 0,
-}: Pick<PodOrder["envelope"], "duration" | "keep">): number {
-  return PREPARE_SECONDS + duration + keep + CLAIM_SECONDS;
+}: Pick<LeasePodsRequest["envelope"], "duration" | "keep">): number {
+  return POD_PREPARATION_SECONDS + duration + keep + CLAIM_SECONDS;
 }
 
 export const POD_GROUP_API = "scheduling.k8s.io/v1beta1";
@@ -27,8 +27,8 @@ export const POD_GROUP_API = "scheduling.k8s.io/v1beta1";
  */
 export function renderJob(
   node: Address,
-  order: PodOrder,
-  place: Place,
+  order: LeasePodsRequest,
+  place: PodPlacement,
   options: PodOptions & { readonly gangs: boolean },
 ): V1Job {
   const { workers } = order.envelope;
@@ -44,17 +44,17 @@ export function renderJob(
       completions: workers,
       parallelism: workers,
       // Each worker has its own back-off, without a maximum number of failures.
-      backoffLimitPerIndex: ENDLESS,
+      backoffLimitPerIndex: MAX_BACKOFF_LIMIT,
       // Replace a pod as soon as its deletion begins, because a lost machine never confirms the end.
       podReplacementPolicy: "TerminatingOrFailed",
-      activeDeadlineSeconds: lastsSeconds(order.envelope),
+      activeDeadlineSeconds: maxPodLifetimeSeconds(order.envelope),
       template,
     },
   };
 }
 
 /** Makes the scheduler place all pods of a lease or none. client-node has no type for this version. */
-export function renderPodGroup(node: Address, order: PodOrder) {
+export function renderPodGroup(node: Address, order: LeasePodsRequest) {
   return {
     apiVersion: POD_GROUP_API,
     kind: "PodGroup",

@@ -1,7 +1,7 @@
 import { parseImage, type RegistryLogin } from "@dekuper/protocol";
 import type { V1ObjectMeta, V1PodSpec, V1Secret } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import type { PodOrder } from "../driver.ts";
+import type { LeasePodsRequest } from "../driver.ts";
 import { leaseLabels, names, namespaceOf } from "./names.ts";
 
 /** The name of Docker Hub in pull secrets. */
@@ -17,14 +17,14 @@ export interface AgentImage {
 type Secret = V1Secret & { readonly apiVersion: string; readonly kind: string };
 
 /** The secret with which kubelets pull a lease's private image. It is deleted with the lease's namespace. */
-export function renderLogin(node: Address, order: PodOrder, login: RegistryLogin): Secret {
+export function renderTaskPullSecret(node: Address, order: LeasePodsRequest, login: RegistryLogin): Secret {
   const { host } = parseImage(order.envelope.image);
   const metadata = { name: names.login, namespace: namespaceOf(order), labels: leaseLabels(node, order) };
   return pullSecret(metadata, host === "docker.io" ? DOCKER_HUB : host, login);
 }
 
 /** Renders the provider's pull secret for the agent's image. It is scoped to that repository, not the whole registry. */
-export function renderAgentLogin(namespace: string, agentImage: string, login: RegistryLogin): Secret {
+export function renderAgentPullSecret(namespace: string, agentImage: string, login: RegistryLogin): Secret {
   return pullSecret({ name: names.agentLogin, namespace }, repositoryOf(agentImage), login);
 }
 
@@ -35,7 +35,7 @@ export function renderAgentLogin(namespace: string, agentImage: string, login: R
  */
 export function pullSecretsOf(
   { agentImage, pullSecretFile }: AgentImage,
-  { image, isPrivate }: Pick<PodOrder["envelope"], "image" | "isPrivate"> = { image: agentImage },
+  { image, isPrivate }: Pick<LeasePodsRequest["envelope"], "image" | "isPrivate"> = { image: agentImage },
 ): Pick<V1PodSpec, "imagePullSecrets"> {
   const opensOther = image !== agentImage && repositoryOf(image).startsWith(repositoryOf(agentImage));
   const wanted = [

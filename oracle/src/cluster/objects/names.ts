@@ -1,6 +1,6 @@
 import type { LeaseRef } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { PodOrder } from "../driver.ts";
+import type { LeasePodsRequest } from "../driver.ts";
 
 /** The label keys on the daemon's objects. Label values are limited to 63 characters, so full ids go in annotations. */
 export const labels = {
@@ -40,23 +40,27 @@ export const names = {
 } as const;
 
 /** Prefix of the leases' namespaces. */
-export const LEASE_PREFIX = "dkp-";
+export const LEASE_NAMESPACE_PREFIX = "dkp-";
 
 /** The lease's namespace: `dkp-`, the first 16 hex digits of the task's id, and the index. */
 export function namespaceOf({ taskId, index }: LeaseRef): string {
-  return `${LEASE_PREFIX}${taskId.slice(2, 18)}-${index}`;
+  return `${LEASE_NAMESPACE_PREFIX}${taskId.slice(2, 18)}-${index}`;
 }
 
 /**
  * Returns the name of the workers' Job, which prefixes the pods' hostnames. In a run with several providers, each uses a
  * different name, because some programs advertise their hostname to other workers.
  */
-export function jobNameOf({ taskId, index, envelope }: Pick<PodOrder, "taskId" | "index" | "envelope">) {
-  return envelope.providers === undefined ? names.worker : siteJobOf({ taskId, index });
+export function jobNameOf({
+  taskId,
+  index,
+  envelope,
+}: Pick<LeasePodsRequest, "taskId" | "index" | "envelope">) {
+  return envelope.providers === undefined ? names.worker : multiProviderJobName({ taskId, index });
 }
 
 /** The name of the Job if the run has several providers. */
-export function siteJobOf({ taskId, index }: LeaseRef): string {
+export function multiProviderJobName({ taskId, index }: LeaseRef): string {
   return `run-${taskId.slice(2, 8)}-${index}`;
 }
 
@@ -71,17 +75,19 @@ export function leaseLabels(node: Address, { taskId, index }: LeaseRef): Record<
 }
 
 /** Returns a label selector for all objects of this daemon's leases. */
-export function ownSelector(node: Address): string {
+export function ownLeasesSelector(node: Address): string {
   return `${labels.managedBy}=${MANAGED_BY},${labels.node}=${node.toLowerCase()},${labels.task}`;
 }
 
 /** Returns a label selector for all objects that do not belong to this daemon. */
-export function othersSelector(node: Address): string {
+export function foreignObjectsSelector(node: Address): string {
   return `${labels.node}!=${node.toLowerCase()}`;
 }
 
 /** Reads a lease's id from its namespace's annotations. Returns undefined if no Dekuper daemon wrote them. */
-export function leaseOf(found: Readonly<Record<string, string>> | undefined): LeaseRef | undefined {
+export function leaseFromAnnotations(
+  found: Readonly<Record<string, string>> | undefined,
+): LeaseRef | undefined {
   const taskId = found?.[annotations.taskId];
   const index = Number(found?.[annotations.index]);
   if (!Number.isSafeInteger(index) || !/^0x[0-9a-f]{64}$/.test(taskId ?? "")) return undefined;

@@ -17,24 +17,24 @@ import type {
   V1VolumeMount,
 } from "@kubernetes/client-node";
 import type { Address } from "viem";
-import { AGENT, taskPaths } from "../agents/environment.ts";
-import type { PodOrder } from "../driver.ts";
-import { type ForSale, onMachinesForSale, type Rdma } from "./for-sale.ts";
+import { AGENT_PATH, taskPaths } from "../agents/environment.ts";
+import type { LeasePodsRequest } from "../driver.ts";
+import { type MachineSelection, podSchedulingFields, type RdmaSettings } from "./for-sale.ts";
 import { type AgentImage, pullSecretsOf } from "./login.ts";
 import { leaseLabels, names } from "./names.ts";
-import type { Place } from "./place.ts";
+import type { PodPlacement } from "./place.ts";
 import {
-  helperRoom,
-  kubeletStorageOf,
-  podRoom,
-  prepareRoom,
-  type Room,
+  agentInstallerResources,
+  type ContainerResources,
+  ephemeralStorageLimitMiB,
+  podResourcesOf,
   STORAGE_HEADROOM_MIB,
   shmMiBOf,
+  sidecarResources,
 } from "./resources.ts";
 
 /** Settings for the pods of a provider's cluster. */
-export interface PodOptions extends ForSale, AgentImage {
+export interface PodOptions extends MachineSelection, AgentImage {
   /** Whether pods get a user namespace of their own (`hostUsers: false`). */
   readonly userNamespaces: boolean;
   /** The RuntimeClass of GPU pods, or an empty string for none. Default: `nvidia`, if the cluster has it. */
@@ -51,34 +51,37 @@ export interface PodOptions extends ForSale, AgentImage {
   readonly owners?: V1OwnerReference[];
 }
 
-const ORDINARY_USER: V1PodSecurityContext = { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000 };
+const NON_ROOT_USER: V1PodSecurityContext = { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000 };
 
 /** The agent's volumes, at the same paths in each container that has them. */
-const mounts = {
+const agentMounts = {
   bin: { name: "bin", mountPath: "/dekuper/bin" },
   link: { name: "link", mountPath: "/dekuper/link" },
   private: { name: "private", mountPath: "/dekuper/private" },
 } as const satisfies Record<string, V1VolumeMount>;
 
 /** The task's own folders, which the agent fills and reads. */
-const folders: readonly V1VolumeMount[] = [
+const taskFolderMounts: readonly V1VolumeMount[] = [
   { name: "input", mountPath: taskPaths.input },
   { name: "output", mountPath: taskPaths.output },
   { name: "checkpoint", mountPath: taskPaths.checkpoint },
 ];
 
 /** The mount for caches that outlive a run. The agent symlinks the usual cache folders to it. */
-const caches: V1VolumeMount = { name: "cache", mountPath: "/dekuper/cache" };
+const cacheMount: V1VolumeMount = { name: "cache", mountPath: "/dekuper/cache" };
 
 /** Returns the mounts of the task's named volumes: at the task's own paths, or at numbered paths in the agent's sidecar. */
-const namedVolumes = ({ mounts = [] }: PodOrder["envelope"], isHelper = false): V1VolumeMount[] =>
+const namedVolumeMounts = (
+  { mounts = [] }: LeasePodsRequest["envelope"],
+  isHelper = false,
+): V1VolumeMount[] =>
   mounts.map((path, at) => ({ name: `volume-${at}`, mountPath: isHelper ? `/dekuper/volume/${at}` : path }));
 
 /** Hides all GPUs. Otherwise an image with `NVIDIA_VISIBLE_DEVICES=all` would see every GPU (NVIDIA k8s-device-plugin 1605). */
-const NO_GPUS = { name: "NVIDIA_VISIBLE_DEVICES", value: "void" } as const;
+const HIDE_GPUS_ENV = { name: "NVIDIA_VISIBLE_DEVICES", value: "void" } as const;
 
 /** Annotations that keep Cluster Autoscaler and Karpenter from removing a pod's machine. */
-const undisturbed = {
+const doNotDisruptAnnotations = {
   "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
   "karpenter.sh/do-not-disrupt": "true",
 } as const;
@@ -86,35 +89,43 @@ const undisturbed = {
 /** The pod of each worker of a lease. An agent waits in it for the command. */
 export function renderPodTemplate(
   node: Address,
-  order: PodOrder,
-  place: Place,
+  order: LeasePodsRequest,
+  place: PodPlacement,
   options: PodOptions,
 ): V1PodTemplateSpec {
   const network = rdmaOf(order, options)?.network;
-  const annotations = { ...undisturbed, ...(network && { "k8s.v1.cni.cncf.io/networks": network }) };
+  const annotations = {
+    ...doNotDisruptAnnotations,
+    ...(network && { "k8s.v1.cni.cncf.io/networks": network }),
+  };
   return {
     metadata: { labels: leaseLabels(node, order), annotations },
     spec: podSpec(order, place, options),
   };
 }
 
-function rdmaOf({ envelope }: PodOrder, { rdma }: PodOptions): Rdma | undefined {
+function rdmaOf({ envelope }: LeasePodsRequest, { rdma }: PodOptions): RdmaSettings | undefined {
   return envelope.resources.interconnect === "rdma" ? rdma : undefined;
 }
 
-function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec {
+function podSpec(order: LeasePodsRequest, place: PodPlacement, options: PodOptions): V1PodSpec {
   const { resources } = order.envelope;
   const { cpuRequestShare, runtimeClass, storageHeadroomMiB = STORAGE_HEADROOM_MIB } = options;
-  const { main, helper } = podRoom(order.envelope, place.resource, cpuRequestShare, storageHeadroomMiB);
+  const { main, helper } = podResourcesOf(
+    order.envelope,
+    place.resource,
+    cpuRequestShare,
+    storageHeadroomMiB,
+  );
   const rdma = rdmaOf(order, options);
   if (rdma !== undefined) main.limits[rdma.resource] = String(rdma.devices);
-  const serve = agentContainer(names.helper, order.envelope.image, [AGENT, "serve"], helper, [
-    mounts.link,
-    mounts.private,
-    { ...mounts.bin, readOnly: true },
-    ...folders,
-    caches,
-    ...namedVolumes(order.envelope, true),
+  const serve = agentContainer(names.helper, order.envelope.image, [AGENT_PATH, "serve"], helper, [
+    agentMounts.link,
+    agentMounts.private,
+    { ...agentMounts.bin, readOnly: true },
+    ...taskFolderMounts,
+    cacheMount,
+    ...namedVolumeMounts(order.envelope, true),
   ]);
   serve.env?.push({ name: "DEKUPER_VCPUS", value: String(resources.vCpus) });
   // The agent reports the worker as ready only if the task's container has these GPUs.
@@ -122,7 +133,7 @@ function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec 
   if (rdma !== undefined) serve.env?.push({ name: "DEKUPER_RDMA", value: "1" });
   return {
     // In a user namespace each image keeps its own user. `restricted` allows root there, because it has no rights on the machine.
-    ...unprivileged(options, options.userNamespaces ? {} : ORDINARY_USER),
+    ...restrictedPodSettings(options, options.userNamespaces ? {} : NON_ROOT_USER),
     restartPolicy: "Never",
     ...pullSecretsOf(options, order.envelope),
     // No DNS server is reachable. Without one in the configuration, look-ups fail at once instead of timing out.
@@ -137,10 +148,10 @@ function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec 
         },
       },
     }),
-    ...onMachinesForSale(options),
+    ...podSchedulingFields(options),
     ...(resources.gpus > 0 && runtimeClass ? { runtimeClassName: runtimeClass } : {}),
     containers: [
-      prepareContainer(options.agentImage),
+      agentInstallerContainer(options.agentImage),
       // This is a regular container and not a native sidecar, because Kubernetes would end a sidecar with the
       // main container, and /output would be lost. It has the task's image and so the same user, so that both
       // can read and change each other's files.
@@ -152,9 +163,9 @@ function podSpec(order: PodOrder, place: Place, options: PodOptions): V1PodSpec 
 }
 
 /** Pod-level settings for pod security `restricted`, without a service account token. */
-export function unprivileged(
+export function restrictedPodSettings(
   { userNamespaces }: Pick<PodOptions, "userNamespaces">,
-  user: V1PodSecurityContext = ORDINARY_USER,
+  user: V1PodSecurityContext = NON_ROOT_USER,
 ) {
   return {
     serviceAccountName: names.serviceAccount,
@@ -166,7 +177,7 @@ export function unprivileged(
 }
 
 /** Container-level settings for pod security `restricted`. */
-export const locked: V1SecurityContext = {
+export const restrictedSecurityContext: V1SecurityContext = {
   allowPrivilegeEscalation: false,
   privileged: false,
   capabilities: { drop: ["ALL"] },
@@ -174,13 +185,16 @@ export const locked: V1SecurityContext = {
 };
 
 /** The `restricted` container settings plus a read-only root file system, for Dekuper's own containers. */
-export const lockedAndReadOnly: V1SecurityContext = { ...locked, readOnlyRootFilesystem: true };
+export const readOnlySecurityContext: V1SecurityContext = {
+  ...restrictedSecurityContext,
+  readOnlyRootFilesystem: true,
+};
 
 function agentContainer(
   name: string,
   image: string,
   command: string[],
-  resources: Room,
+  resources: ContainerResources,
   volumeMounts: V1VolumeMount[],
 ): V1Container {
   return {
@@ -190,10 +204,10 @@ function agentContainer(
     command,
     workingDir: "/",
     env: [
-      NO_GPUS,
+      HIDE_GPUS_ENV,
       { name: "GOMEMLIMIT", value: `${Number.parseInt(resources.limits.memory ?? "", 10) - 32}MiB` },
     ],
-    securityContext: lockedAndReadOnly,
+    securityContext: readOnlySecurityContext,
     resources,
     volumeMounts,
   };
@@ -203,24 +217,37 @@ function agentContainer(
  * Renders the container that copies the agent into the pod's volumes. It must come first, because the kubelet starts the
  * next container once the postStart hook returns. An init container would be up to a second slower.
  */
-function prepareContainer(agentImage: string): V1Container {
+function agentInstallerContainer(agentImage: string): V1Container {
   // Agents up to 0.2.0 ignore the argument `nothing` and wait for the sidecar. Under a different root they never find it.
   const root = "/pod";
-  const shared = Object.values(mounts).map(({ name, mountPath }) => ({ name, mountPath: root + mountPath }));
+  const shared = Object.values(agentMounts).map(({ name, mountPath }) => ({
+    name,
+    mountPath: root + mountPath,
+  }));
   return {
-    ...agentContainer(names.prepare, agentImage, ["/agent", "run", "nothing"], prepareRoom, shared),
+    ...agentContainer(
+      names.prepare,
+      agentImage,
+      ["/agent", "run", "nothing"],
+      agentInstallerResources,
+      shared,
+    ),
     lifecycle: { postStart: { exec: { command: ["/agent", "-root", root, "init"] } } },
   };
 }
 
 /** Always pulls a private image, so that the registry checks the credentials even if another consumer's pull has cached it. */
-function pullPolicyOf({ image, isPrivate }: PodOrder["envelope"]): "Always" | "IfNotPresent" {
+function pullPolicyOf({ image, isPrivate }: LeasePodsRequest["envelope"]): "Always" | "IfNotPresent" {
   return isPrivate && parseImage(image).host !== "localhost" ? "Always" : "IfNotPresent";
 }
 
-function mainContainer({ envelope }: PodOrder, resources: Room, options: PodOptions): V1Container {
+function mainContainer(
+  { envelope }: LeasePodsRequest,
+  resources: ContainerResources,
+  options: PodOptions,
+): V1Container {
   const fromLink = (subPath: string, mountPath: string) => ({
-    ...mounts.link,
+    ...agentMounts.link,
     subPath,
     mountPath,
     readOnly: true,
@@ -229,47 +256,47 @@ function mainContainer({ envelope }: PodOrder, resources: Room, options: PodOpti
     name: names.main,
     image: envelope.image,
     imagePullPolicy: pullPolicyOf(envelope),
-    command: [AGENT, "run"],
+    command: [AGENT_PATH, "run"],
     // Start in the input folder, so that `torchrun train.py` works as it does in the task file's folder.
     ...(envelope.inputBytes > 0 || envelope.remoteInputs ? { workingDir: taskPaths.input } : {}),
     env: [
-      ...(envelope.resources.gpus === 0 ? [NO_GPUS] : []),
+      ...(envelope.resources.gpus === 0 ? [HIDE_GPUS_ENV] : []),
       ...(envelope.mounts ? [{ name: "DEKUPER_VOLUMES", value: envelope.mounts.join(":") }] : []),
     ],
-    securityContext: locked,
+    securityContext: restrictedSecurityContext,
     resources,
     volumeMounts: [
-      { ...mounts.bin, readOnly: true },
-      { ...mounts.link, readOnly: true },
+      { ...agentMounts.bin, readOnly: true },
+      { ...agentMounts.link, readOnly: true },
       fromLink("hosts", "/etc/hosts"),
       // Many programs look up their user's name, and the image has no passwd entry for the pod's UID.
       ...(options.userNamespaces ? [] : [fromLink("passwd", "/etc/passwd")]),
-      ...folders,
-      caches,
-      ...namedVolumes(envelope),
+      ...taskFolderMounts,
+      cacheMount,
+      ...namedVolumeMounts(envelope),
       { name: "tmp", mountPath: "/tmp" },
       { name: "shm", mountPath: "/dev/shm" },
     ],
   };
 }
 
-function volumes({ envelope }: PodOrder, headroomMiB: number): V1Volume[] {
+function volumes({ envelope }: LeasePodsRequest, headroomMiB: number): V1Volume[] {
   const { resources } = envelope;
   const disk = (name: string, sizeMiB: number): V1Volume => ({
     name,
     emptyDir: { sizeLimit: `${sizeMiB}Mi` },
   });
-  const limitMiB = kubeletStorageOf(envelope, headroomMiB);
+  const limitMiB = ephemeralStorageLimitMiB(envelope, headroomMiB);
   return [
     disk("bin", 32),
     disk("link", 8),
     // Encrypted inputs are stored here until they are decrypted.
-    disk("private", limitMiB + helperRoom.storageMiB),
+    disk("private", limitMiB + sidecarResources.storageMiB),
     disk("input", limitMiB),
     disk("output", limitMiB),
     disk("checkpoint", limitMiB),
     disk("tmp", limitMiB),
-    ...[caches, ...namedVolumes(envelope)].map(({ name }) => disk(name, limitMiB)),
+    ...[cacheMount, ...namedVolumeMounts(envelope)].map(({ name }) => disk(name, limitMiB)),
     { name: "shm", emptyDir: { medium: "Memory", sizeLimit: `${shmMiBOf(resources)}Mi` } },
   ];
 }

@@ -1,4 +1,4 @@
-const SUFFIXES: Readonly<Record<string, number>> = {
+const SUFFIX_MULTIPLIERS: Readonly<Record<string, number>> = {
   "": 1,
   n: 1e-9,
   u: 1e-6,
@@ -21,9 +21,9 @@ const SUFFIXES: Readonly<Record<string, number>> = {
  * Reads a Kubernetes quantity such as `1500m` or `64Mi`. NaN if it is not one
  * (https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/quantity/).
  */
-export function quantity(text: string): number {
+export function parseQuantity(text: string): number {
   const [, number, exponent, suffix] =
     /^([+-]?(?:\d+\.?\d*|\.\d+))(?:[eE]([+-]?\d+)|([a-zA-Z]*))$/.exec(text) ?? [];
   if (exponent !== undefined) return Number(`${number}e${exponent}`);
-  return Number(number ?? Number.NaN) * (SUFFIXES[suffix ?? ""] ?? Number.NaN);
+  return Number(number ?? Number.NaN) * (SUFFIX_MULTIPLIERS[suffix ?? ""] ?? Number.NaN);
 }

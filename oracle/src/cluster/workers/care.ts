@@ -1,19 +1,19 @@
-import type { WirePod } from "../api/kubernetes-api.ts";
+import type { PodJson } from "../api/kubernetes-api.ts";
 import { names } from "../objects/names.ts";
-import { crewOf, newestAttempt, type Worker } from "./crew.ts";
+import { activeWorkersOf, newestAttempt, type Worker } from "./crew.ts";
 import { isEvicted } from "./eviction.ts";
-import { isLost, type LeaseObjects, type StateOf, workersOf } from "./observe.ts";
-import { containerOf, hasAgent, hasFailedToStart, isLive } from "./pods.ts";
-import { reasonDiskFull, reasonGone } from "./reasons.ts";
+import { type AgentStateLookup, isWorkerLost, type LeaseObjects, workersOf } from "./observe.ts";
+import { containerStatusOf, hasFailedToStart, hasRunningAgent, isLive } from "./pods.ts";
+import { findStorageEviction, whyJobEnded } from "./reasons.ts";
 
 /**
  * The Job controller counts failures of pods with this finalizer. Each failure delays the next pod, from 10
  * seconds up to 10 minutes.
  */
-const COUNTED = "batch.kubernetes.io/job-tracking";
+const JOB_TRACKING_FINALIZER = "batch.kubernetes.io/job-tracking";
 
 /** Actions that a lease's workers need now. */
-export interface Care {
+export interface RemediationPlan {
   /** Workers whose commands must stop, because another worker has failed, is lost or is evicted. */
   readonly toStop: readonly Worker[];
   /**
@@ -22,35 +22,36 @@ export interface Care {
    */
   readonly stopReason?: "stopped";
   /** Unusable pods that must be replaced. */
-  readonly toReplace: readonly WirePod[];
+  readonly toReplace: readonly PodJson[];
   /** Pods that could not start. The Job counts them as failures, so that it backs off. */
-  readonly toRetry: readonly WirePod[];
+  readonly toRetry: readonly PodJson[];
   /** Pods that started successfully. Their Job finalizer is removed, so that a lost one is replaced without backoff. */
-  readonly toTrust: readonly WirePod[];
+  readonly toTrust: readonly PodJson[];
 }
 
-const nothing: Care = { toStop: [], toReplace: [], toRetry: [], toTrust: [] };
+const NO_REMEDIATION: RemediationPlan = { toStop: [], toReplace: [], toRetry: [], toTrust: [] };
 
 /** Decides which workers to stop or replace. It depends only on the current state, so a restarted daemon decides the same. */
-export function careFor(lease: LeaseObjects, stateOf: StateOf): Care {
+export function planRemediation(lease: LeaseObjects, stateOf: AgentStateLookup): RemediationPlan {
   const { namespace, job, pods } = lease;
-  if (namespace.metadata?.deletionTimestamp !== undefined || reasonGone(job) !== undefined) return nothing;
+  if (namespace.metadata?.deletionTimestamp !== undefined || whyJobEnded(job) !== undefined)
+    return NO_REMEDIATION;
   const workers = workersOf(lease, stateOf);
   const live = workers.flatMap((worker) => (worker.pod !== undefined && isLive(worker.pod) ? [worker] : []));
-  const hasEviction = crewOf(workers).some(isEvicted);
+  const hasEviction = activeWorkersOf(workers).some(isEvicted);
   return {
     ...(hasEviction && { stopReason: "stopped" }),
     toStop:
-      hasEviction || isBroken(workers) || reasonDiskFull(pods)
+      hasEviction || hasAttemptFailed(workers) || findStorageEviction(pods)
         ? workers.filter(({ state }) => state?.phase === "running")
         : [],
-    toReplace: live.flatMap((worker) => (isLost(worker) && worker.pod ? [worker.pod] : [])),
+    toReplace: live.flatMap((worker) => (isWorkerLost(worker) && worker.pod ? [worker.pod] : [])),
     // Leave a pod that cannot pull the agent's image: its status shows the error, and a new pod would fare no better.
     toRetry: live.flatMap(({ pod }) =>
-      pod && hasFailedToStart(pod) && !containerOf(pod, names.prepare)?.state?.waiting ? [pod] : [],
+      pod && hasFailedToStart(pod) && !containerStatusOf(pod, names.prepare)?.state?.waiting ? [pod] : [],
     ),
     toTrust: live.flatMap(({ pod, state }) =>
-      state?.ready === true && pod?.metadata?.finalizers?.includes(COUNTED) ? [pod] : [],
+      state?.ready === true && pod?.metadata?.finalizers?.includes(JOB_TRACKING_FINALIZER) ? [pod] : [],
     ),
   };
 }
@@ -59,12 +60,12 @@ export function careFor(lease: LeaseObjects, stateOf: StateOf): Care {
  * Tells whether the newest attempt can no longer succeed. All its workers had agents when it began, so a pod
  * without an agent is a replacement.
  */
-function isBroken(workers: readonly Worker[]): boolean {
+function hasAttemptFailed(workers: readonly Worker[]): boolean {
   const attempt = newestAttempt(workers);
-  return crewOf(workers).some(
+  return activeWorkersOf(workers).some(
     ({ pod, state }) =>
       pod === undefined ||
-      !hasAgent(pod) ||
+      !hasRunningAgent(pod) ||
       (state?.attempt === attempt && state.phase === "ended" && state.exitCode !== 0),
   );
 }

@@ -1,10 +1,10 @@
 import type { AgentState } from "../agents/agent-state.ts";
-import type { WirePod } from "../api/kubernetes-api.ts";
+import type { PodJson } from "../api/kubernetes-api.ts";
 
 /** A worker with its newest pod, and the state that the pod's agent last reported. */
 export interface Worker {
   readonly rank: number;
-  readonly pod: WirePod | undefined;
+  readonly pod: PodJson | undefined;
   readonly state: AgentState | undefined;
 }
 
@@ -17,7 +17,7 @@ export function newestAttempt(workers: readonly Worker[]): number {
  * Returns the workers in the latest attempt, in rank order. A worker's index in this list is its `NODE_RANK`. Workers that
  * were missing when the attempt began are excluded.
  */
-export function crewOf(workers: readonly Worker[]): readonly Worker[] {
+export function activeWorkersOf(workers: readonly Worker[]): readonly Worker[] {
   const attempt = newestAttempt(workers);
   if (attempt === 0) return [];
   const ranks = workers.find(({ state }) => state?.attempt === attempt)?.state?.workers;

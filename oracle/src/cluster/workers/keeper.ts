@@ -1,29 +1,29 @@
 /**
  * The control loop for the workers of all leases. After each list of leases and each change of an agent's state, it
- * carries out the actions that `careFor` plans. Once a second it also probes silent workers, and replaces those that are
+ * carries out the actions that `planRemediation` plans. Once a second it also probes silent workers, and replaces those that are
  * lost. Each action runs once per pod, and is retried only if it fails.
  */
 
-import type { Agents } from "../agents/agents.ts";
+import type { AgentConnections } from "../agents/agents.ts";
 import { isConflict, isNotFound } from "../api/api-errors.ts";
-import type { KubernetesApi, WirePod } from "../api/kubernetes-api.ts";
-import { leadTo, wayOf } from "../objects/gateway.ts";
-import { careFor } from "./care.ts";
-import { DISMISSAL_SECONDS, isEvicted } from "./eviction.ts";
+import type { KubernetesApi, PodJson } from "../api/kubernetes-api.ts";
+import { gatewayEndpointOf, setGatewayRequest } from "../objects/gateway.ts";
+import { planRemediation } from "./care.ts";
+import { DELETE_GRACE_SECONDS, isEvicted } from "./eviction.ts";
 import { type LeaseObjects, workersOf } from "./observe.ts";
-import { hasAgent } from "./pods.ts";
-import { Pulse } from "./pulse.ts";
+import { hasRunningAgent } from "./pods.ts";
+import { WorkerLivenessMonitor } from "./pulse.ts";
 
-const BEAT_MS = 1_000;
+const LIVENESS_INTERVAL_MS = 1_000;
 /** The cluster counts as reachable if the last list of leases is at most this old. Callers list every five seconds. */
-const FRESH_MS = 8_000;
-const CALL_MS = 10_000;
+const MAX_LEASE_LIST_AGE_MS = 8_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Looks after the workers of each lease: replaces lost pods, and stops all commands when one fails or is lost. */
-export class Keeper {
+export class WorkerController {
   private readonly api: KubernetesApi;
-  private readonly agents: Agents;
-  private readonly pulse: Pulse;
+  private readonly agents: AgentConnections;
+  private readonly pulse: WorkerLivenessMonitor;
   private leases = new Map<string, LeaseObjects>();
   private listedAt = Number.NEGATIVE_INFINITY;
   private timer: NodeJS.Timeout | undefined;
@@ -31,10 +31,10 @@ export class Keeper {
   /** Actions that were started for each pod, so that none is repeated. */
   private readonly begun = new Map<string, Set<string>>();
 
-  constructor(api: KubernetesApi, agents: Agents) {
+  constructor(api: KubernetesApi, agents: AgentConnections) {
     this.api = api;
     this.agents = agents;
-    this.pulse = new Pulse(agents, () => performance.now());
+    this.pulse = new WorkerLivenessMonitor(agents, () => performance.now());
   }
 
   start(): void {
@@ -42,7 +42,7 @@ export class Keeper {
       this.beating ??= this.beat().finally(() => {
         this.beating = undefined;
       });
-    }, BEAT_MS);
+    }, LIVENESS_INTERVAL_MS);
     this.timer.unref();
   }
 
@@ -65,22 +65,28 @@ export class Keeper {
   tend(namespace: string): void {
     const lease = this.leases.get(namespace);
     if (lease === undefined) return;
-    const { toStop, stopReason = "peer", toReplace, toRetry, toTrust } = careFor(lease, this.agents.stateOf);
+    const {
+      toStop,
+      stopReason = "peer",
+      toReplace,
+      toRetry,
+      toTrust,
+    } = planRemediation(lease, this.agents.stateOf);
     const stop = { method: "POST", path: "/stop", body: { reason: stopReason } } as const;
     for (const { pod, state } of toStop)
       if (pod !== undefined)
         this.once(pod, `stop ${state?.attempt}`, async () =>
-          this.agents.linkTo(uidOf(pod))?.ask(stop, AbortSignal.timeout(CALL_MS)),
+          this.agents.linkTo(uidOf(pod))?.ask(stop, AbortSignal.timeout(REQUEST_TIMEOUT_MS)),
         );
-    for (const pod of toReplace) this.replace(pod, DISMISSAL_SECONDS);
+    for (const pod of toReplace) this.replace(pod, DELETE_GRACE_SECONDS);
     for (const pod of toRetry)
       this.once(pod, "replace", () =>
-        this.api.delete(pathOf(pod), uidOf(pod), AbortSignal.timeout(CALL_MS), 1),
+        this.api.delete(podApiPath(pod), uidOf(pod), AbortSignal.timeout(REQUEST_TIMEOUT_MS), 1),
       );
-    const way = wayOf(lease.pods);
-    for (const pod of way === undefined ? [] : lease.pods.filter(hasAgent))
+    const way = gatewayEndpointOf(lease.pods);
+    for (const pod of way === undefined ? [] : lease.pods.filter(hasRunningAgent))
       this.once(pod, `lead to ${way?.address}`, async () =>
-        this.agents.linkTo(uidOf(pod))?.ask(leadTo(way), AbortSignal.timeout(CALL_MS)),
+        this.agents.linkTo(uidOf(pod))?.ask(setGatewayRequest(way), AbortSignal.timeout(REQUEST_TIMEOUT_MS)),
       );
     for (const pod of toTrust) this.once(pod, "trust", () => this.trust(pod));
   }
@@ -89,26 +95,33 @@ export class Keeper {
     const lease = this.leases.get(namespace);
     const evicted = lease ? workersOf(lease, this.agents.stateOf).filter(isEvicted) : [];
     await Promise.all(
-      evicted.map(({ pod }) => pod && this.api.delete(pathOf(pod), uidOf(pod), signal, DISMISSAL_SECONDS)),
+      evicted.map(
+        ({ pod }) => pod && this.api.delete(podApiPath(pod), uidOf(pod), signal, DELETE_GRACE_SECONDS),
+      ),
     );
   }
 
   /** Deletes a pod. The Job replaces it at once. */
-  replace(pod: WirePod, graceSeconds: number): void {
+  replace(pod: PodJson, graceSeconds: number): void {
     this.once(pod, "replace", async () => {
       await this.trust(pod);
-      await this.api.delete(pathOf(pod), uidOf(pod), AbortSignal.timeout(CALL_MS), graceSeconds);
+      await this.api.delete(
+        podApiPath(pod),
+        uidOf(pod),
+        AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+        graceSeconds,
+      );
     });
   }
 
   /** Removes the finalizer, so that the Job controller does not count this pod's end as a failure and delay the next pod. */
-  private trust(pod: WirePod): Promise<unknown> {
+  private trust(pod: PodJson): Promise<unknown> {
     const change = { metadata: { uid: uidOf(pod), finalizers: null } };
-    return this.api.merge(pathOf(pod), change, AbortSignal.timeout(CALL_MS));
+    return this.api.merge(podApiPath(pod), change, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
   }
 
   private async beat(): Promise<void> {
-    const isReachable = performance.now() - this.listedAt < FRESH_MS;
+    const isReachable = performance.now() - this.listedAt < MAX_LEASE_LIST_AGE_MS;
     const look = async (lease: LeaseObjects) => {
       const lost = await this.pulse.lost(workersOf(lease, this.agents.stateOf), isReachable);
       // With a grace period of 0, the API server does not wait for the machine, which may be lost.
@@ -118,7 +131,7 @@ export class Keeper {
   }
 
   /** Takes an action for a pod once. After a failure it can be repeated. */
-  private once(pod: WirePod, what: string, work: () => Promise<unknown>): void {
+  private once(pod: PodJson, what: string, work: () => Promise<unknown>): void {
     const begun = this.begun.get(uidOf(pod)) ?? new Set();
     if (begun.has(what)) return;
     this.begun.set(uidOf(pod), begun.add(what));
@@ -128,8 +141,8 @@ export class Keeper {
   }
 }
 
-const uidOf = ({ metadata }: WirePod): string => metadata?.uid ?? "";
+const uidOf = ({ metadata }: PodJson): string => metadata?.uid ?? "";
 
-function pathOf({ metadata }: WirePod): string {
+function podApiPath({ metadata }: PodJson): string {
   return `/api/v1/namespaces/${metadata?.namespace}/pods/${metadata?.name}`;
 }

@@ -6,77 +6,84 @@
 
 import { isAbsent } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { type AgentState, featuresWith } from "../agents/agent-state.ts";
-import type { WireJob, WireNamespace, WirePod } from "../api/kubernetes-api.ts";
+import { type AgentState, commonFeaturesOf } from "../agents/agent-state.ts";
+import type { JobJson, NamespaceJson, PodJson } from "../api/kubernetes-api.ts";
 import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "../driver.ts";
-import { gatewayOf, wayOf } from "../objects/gateway.ts";
-import { annotations, leaseOf, names } from "../objects/names.ts";
-import { crewOf, newestAttempt, type Worker } from "./crew.ts";
+import { findGatewayPod, gatewayEndpointOf } from "../objects/gateway.ts";
+import { annotations, leaseFromAnnotations, names } from "../objects/names.ts";
+import { activeWorkersOf, newestAttempt, type Worker } from "./crew.ts";
 import { isEvicted } from "./eviction.ts";
-import { containerOf, hasAgent, hasFailedToStart, isLive, isStarting, podsByRank } from "./pods.ts";
-import { type Reason, reasonDiskFull, reasonGone, reasonPending } from "./reasons.ts";
+import {
+  containerStatusOf,
+  hasFailedToStart,
+  hasRunningAgent,
+  isLive,
+  isStarting,
+  podsByRank,
+} from "./pods.ts";
+import { findStorageEviction, type PodStatusReason, whyJobEnded, whyPodPending } from "./reasons.ts";
 import { trafficOf } from "./traffic.ts";
 
 /** A lease's objects, as the API server listed them. */
 export interface LeaseObjects {
-  readonly namespace: WireNamespace;
-  readonly job?: WireJob | undefined;
-  readonly pods: readonly WirePod[];
+  readonly namespace: NamespaceJson;
+  readonly job?: JobJson | undefined;
+  readonly pods: readonly PodJson[];
 }
 
 /** Returns the last state of the agent in a pod, by the pod's uid. */
-export type StateOf = (podUid: string) => AgentState | undefined;
+export type AgentStateLookup = (podUid: string) => AgentState | undefined;
 
 /** A lease's workers by rank. */
-export function workersOf({ job, pods }: LeaseObjects, stateOf: StateOf): Worker[] {
+export function workersOf({ job, pods }: LeaseObjects, stateOf: AgentStateLookup): Worker[] {
   return podsByRank(pods, job?.spec?.completions ?? 0).map((pod, rank) => ({
     rank,
     pod,
-    state: pod !== undefined && hasAgent(pod) ? stateOf(pod.metadata?.uid ?? "") : undefined,
+    state: pod !== undefined && hasRunningAgent(pod) ? stateOf(pod.metadata?.uid ?? "") : undefined,
   }));
 }
 
 /** Combines the reports of the API server and the agents. Returns undefined for a namespace that no Dekuper daemon created. */
-export function observationOf(lease: LeaseObjects, stateOf: StateOf): LeaseObservation | undefined {
+export function observationOf(lease: LeaseObjects, stateOf: AgentStateLookup): LeaseObservation | undefined {
   const { metadata } = lease.namespace;
-  const key = leaseOf(metadata?.annotations);
+  const key = leaseFromAnnotations(metadata?.annotations);
   if (key === undefined || metadata?.name === undefined) return undefined;
   const workers = workersOf(lease, stateOf);
   const attempt = newestAttempt(workers);
-  const crew = crewOf(workers);
-  const seen = workers.map((worker) => seenOf(worker, crew.indexOf(worker)));
+  const crew = activeWorkersOf(workers);
+  const seen = workers.map((worker) => observeWorker(worker, crew.indexOf(worker)));
   const wasMade = metadata.annotations?.[annotations.jobUid] !== undefined;
-  const gone = (lease.job || wasMade ? reasonGone(lease.job) : undefined) ?? reasonDiskFull(lease.pods);
-  const gateway = attempt === 0 ? gatewayOf(lease.pods) : undefined;
-  const isClosed = gateway !== undefined && wayOf([gateway]) === undefined;
+  const gone = (lease.job || wasMade ? whyJobEnded(lease.job) : undefined) ?? findStorageEviction(lease.pods);
+  const gateway = attempt === 0 ? findGatewayPod(lease.pods) : undefined;
+  const isClosed = gateway !== undefined && gatewayEndpointOf([gateway]) === undefined;
   const stage = gone ? "gone" : isClosed ? "pending" : stageOf(seen, crew, attempt);
   const states = workers.map(({ pod, state }) =>
     pod !== undefined && isStarting(pod) ? stateOf(pod.metadata?.uid ?? "") : state,
   );
   const areWaiting = states.length > 0 && states.every((state) => state?.phase === "waiting" && state.ready);
   const isShort = stage === "pending" || seen.some(isAbsent);
-  return defined({
+  return omitUndefined({
     ...key,
     namespace: metadata.name,
     stage,
     isReadyEarly: (stage === "pending" && !isClosed && areWaiting) || undefined,
     attempt,
     workers: seen,
-    end: stage === "ended" ? endOf(crew) : undefined,
-    ...(gone ?? (isClosed ? reasonPending(gateway) : isShort ? missing(workers, seen) : {})),
+    end: stage === "ended" ? attemptOutcomeOf(crew) : undefined,
+    ...(gone ?? (isClosed ? whyPodPending(gateway) : isShort ? whyWorkersMissing(workers, seen) : {})),
     ...(crew.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
-    news: stage === "running" ? newsOf(crew) : undefined,
-    extendedSeconds: extensionOf(crew),
-    features: featuresWith(states),
+    news: stage === "running" ? earlySnapshotReason(crew) : undefined,
+    extendedSeconds: extendedSecondsOf(crew),
+    features: commonFeaturesOf(states),
     traffic: trafficOf(workers.map(({ state }) => state)),
-    imageDigest: lease.pods.map(imageOf).find((digest) => digest !== undefined),
+    imageDigest: lease.pods.map(imageDigestOf).find((digest) => digest !== undefined),
     terminating: metadata.deletionTimestamp !== undefined,
   });
 }
 
-function seenOf(worker: Worker, place: number): WorkerObservation {
+function observeWorker(worker: Worker, place: number): WorkerObservation {
   const { rank, pod, state } = worker;
-  return defined({
+  return omitUndefined({
     rank,
     place: place < 0 ? undefined : place,
     state: phaseOf(worker),
@@ -89,20 +96,20 @@ function seenOf(worker: Worker, place: number): WorkerObservation {
 
 function phaseOf(worker: Worker): WorkerObservation["state"] {
   const { pod, state } = worker;
-  if (isLost(worker)) return "lost";
+  if (isWorkerLost(worker)) return "lost";
   if (pod === undefined || state === undefined || (state.phase === "waiting" && !state.ready))
     return "pending";
   // The whole container was killed. Only the kubelet knows the reason, and reports it a moment later.
   const isUnexplained =
-    state.reason === "killed" && containerOf(pod, names.main)?.state?.running !== undefined;
+    state.reason === "killed" && containerStatusOf(pod, names.main)?.state?.running !== undefined;
   return isUnexplained ? "running" : state.phase;
 }
 
 /** Tells whether a pod has become unusable: it was ended, or one of its containers died before a command ran. */
-export function isLost({ pod, state }: Worker): boolean {
+export function isWorkerLost({ pod, state }: Worker): boolean {
   if (pod === undefined) return false;
   const agentEnded =
-    containerOf(pod, names.helper)?.state?.terminated !== undefined && !hasFailedToStart(pod);
+    containerStatusOf(pod, names.helper)?.state?.terminated !== undefined && !hasFailedToStart(pod);
   return !isLive(pod) || agentEnded || (state?.phase === "ended" && state.attempt === 0);
 }
 
@@ -115,10 +122,10 @@ function stageOf(seen: readonly WorkerObservation[], crew: readonly Worker[], at
   return seen.length === 0 || seen.some(isAbsent) ? "pending" : "ready";
 }
 
-const NO_GPU = /^no-gpu[a-z-]{0,32}$/;
+const NO_GPU_REASON_PATTERN = /^no-gpu[a-z-]{0,32}$/;
 
 /** Returns the outcome of an attempt across all workers. The first command that failed, if any, determines it. */
-function endOf(workers: readonly Worker[]): LeaseEnd {
+function attemptOutcomeOf(workers: readonly Worker[]): LeaseEnd {
   const ends = workers.flatMap(({ rank, pod, state }) => (state === undefined ? [] : [{ rank, pod, state }]));
   // Sort commands last if they were only stopped because another one failed.
   const failed = ends
@@ -128,7 +135,7 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
         Number(a.state.reason === "peer") - Number(b.state.reason === "peer") || endedAt(a) - endedAt(b),
     );
   const first = failed[0];
-  const main = first?.pod === undefined ? undefined : containerOf(first.pod, names.main);
+  const main = first?.pod === undefined ? undefined : containerStatusOf(first.pod, names.main);
   // A command that saves on SIGTERM may exit with 0, but it has not finished its work.
   const late = ends.find(({ state }) => state.reason === "time-limit");
   const hasFailedBefore =
@@ -137,7 +144,9 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
     !["time-limit", "peer"].includes(first.state.reason ?? "") &&
     endedAt(first) < endedAt(late);
   // Check all workers, because the peers of a worker without a GPU may notice its exit before the daemon does.
-  const noGpu = ends.map(({ state }) => state.reason ?? "").find((reason) => NO_GPU.test(reason));
+  const noGpu = ends
+    .map(({ state }) => state.reason ?? "")
+    .find((reason) => NO_GPU_REASON_PATTERN.test(reason));
   const hasSucceeded = first === undefined && ends.every(({ state }) => state.reason === "exited");
   return {
     ...(ends.some(isEvicted) && !hasSucceeded && late === undefined && { isEvicted: true }),
@@ -152,12 +161,12 @@ function endOf(workers: readonly Worker[]): LeaseEnd {
 }
 
 /** Returns the seconds by which every running command has been extended, or undefined if there is no such extension. */
-function extensionOf(crew: readonly Worker[]): number | undefined {
+function extendedSecondsOf(crew: readonly Worker[]): number | undefined {
   const times = crew.flatMap(({ state }) => (state?.phase === "running" ? (state.extendedSeconds ?? 0) : []));
   return (times.length > 0 && Math.min(...times)) || undefined;
 }
 
-function newsOf(crew: readonly Worker[]): LeaseObservation["news"] {
+function earlySnapshotReason(crew: readonly Worker[]): LeaseObservation["news"] {
   if (crew.some(({ state }) => state?.isCommitting)) return "commit";
   return crew.some(({ state }) => state?.hasSaved) ? "save" : undefined;
 }
@@ -165,23 +174,25 @@ function newsOf(crew: readonly Worker[]): LeaseObservation["news"] {
 const endedAt = ({ state }: { readonly state: AgentState }): number => state.endedAt ?? 0;
 
 /** Returns why workers are missing, preferring an actual problem to normal start-up progress. */
-function missing(workers: readonly Worker[], seen: readonly WorkerObservation[]): Reason {
+function whyWorkersMissing(workers: readonly Worker[], seen: readonly WorkerObservation[]): PodStatusReason {
   const absent = workers.filter((_, rank) => isAbsent(seen[rank] ?? { state: "pending" }));
   const reasons = absent.map((worker) =>
-    isLost(worker)
+    isWorkerLost(worker)
       ? { message: "A new pod is replacing a lost one." }
-      : reasonPending(worker.pod, worker.state?.gpuProblem),
+      : whyPodPending(worker.pod, worker.state?.gpuProblem),
   );
-  return reasons.find(({ reason }) => reason !== undefined) ?? reasons[0] ?? reasonPending(undefined);
+  return reasons.find(({ reason }) => reason !== undefined) ?? reasons[0] ?? whyPodPending(undefined);
 }
 
-function imageOf(pod: WirePod): Hex | undefined {
-  const hex = /sha256:([0-9a-f]{64})$/.exec(containerOf(pod, names.main)?.imageID ?? "")?.[1];
+function imageDigestOf(pod: PodJson): Hex | undefined {
+  const hex = /sha256:([0-9a-f]{64})$/.exec(containerStatusOf(pod, names.main)?.imageID ?? "")?.[1];
   return hex === undefined ? undefined : `0x${hex}`;
 }
 
-type Defined<T> = { [Key in keyof T]: Exclude<T[Key], undefined> };
+type WithoutUndefined<T> = { [Key in keyof T]: Exclude<T[Key], undefined> };
 
-function defined<T extends object>(fields: T): Defined<T> {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<T>;
+function omitUndefined<T extends object>(fields: T): WithoutUndefined<T> {
+  return Object.fromEntries(
+    Object.entries(fields).filter(([, value]) => value !== undefined),
+  ) as WithoutUndefined<T>;
 }

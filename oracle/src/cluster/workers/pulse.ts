@@ -4,30 +4,30 @@
  * quickly if those probes fail, and later if they are inconclusive.
  */
 
-import type { Agents } from "../agents/agents.ts";
-import type { Reach } from "../agents/direct-way.ts";
-import type { WirePod } from "../api/kubernetes-api.ts";
+import type { AgentConnections } from "../agents/agents.ts";
+import type { AgentReachability } from "../agents/direct-way.ts";
+import type { PodJson } from "../api/kubernetes-api.ts";
 import type { Worker } from "./crew.ts";
 
 /** A worker is lost if neither the daemon nor another worker has reached it for this long, in milliseconds. */
-export const LOST_MS = 10_000;
+export const UNREACHABLE_WORKER_TIMEOUT_MS = 10_000;
 /** How long before a silent worker counts as lost if the only route to it is the kubelet, which may just be restarting. */
-export const LOST_UNSURE_MS = 40_000;
+export const SILENT_WORKER_TIMEOUT_MS = 40_000;
 /** How long before a live worker counts as lost if its connection stays broken, since the daemon would never see it finish. */
-export const LOST_UNHEARD_MS = 5 * 60_000;
-const ASK_MS = 3_000;
+export const DISCONNECTED_WORKER_TIMEOUT_MS = 5 * 60_000;
+const PEER_PROBE_TIMEOUT_MS = 3_000;
 /** The maximum number of other workers that are asked to probe a silent one. */
-const MOST_ASKED = 3;
+const MAX_PEER_PROBES = 3;
 
 /** Records when each worker was last reached. */
-export class Pulse {
-  private readonly agents: Pick<Agents, "linkTo">;
+export class WorkerLivenessMonitor {
+  private readonly agents: Pick<AgentConnections, "linkTo">;
   private readonly now: () => number;
   /** For each pod UID, when the pod last answered a probe, and the time from which its silence is measured. */
   private readonly pods = new Map<string, { reachedAt: number; readonly since: number }>();
 
   /** `now` gives milliseconds, as `performance.now()` does. */
-  constructor(agents: Pick<Agents, "linkTo">, now: () => number) {
+  constructor(agents: Pick<AgentConnections, "linkTo">, now: () => number) {
     this.agents = agents;
     this.now = now;
   }
@@ -36,7 +36,7 @@ export class Pulse {
    * Returns the lost pods of a lease. Call it about once a second. While the API server does not answer, no
    * worker can be reached, so that time does not count.
    */
-  async lost(workers: readonly Worker[], isClusterReachable: boolean): Promise<WirePod[]> {
+  async lost(workers: readonly Worker[], isClusterReachable: boolean): Promise<PodJson[]> {
     const answers = await Promise.all(
       workers.map(async (worker) =>
         (await this.isLost(worker, workers, isClusterReachable)) ? [worker.pod] : [],
@@ -64,24 +64,27 @@ export class Pulse {
       return false;
     }
     const silence = (since: number) => this.now() - Math.max(link.heardAt, since);
-    if (silence(pod.since) >= LOST_UNHEARD_MS) return true;
-    if (silence(pod.reachedAt) < LOST_MS / 2) return false;
+    if (silence(pod.since) >= DISCONNECTED_WORKER_TIMEOUT_MS) return true;
+    if (silence(pod.reachedAt) < UNREACHABLE_WORKER_TIMEOUT_MS / 2) return false;
     const answers = await Promise.all([link.direct?.reach(), ...this.askOthers(worker, workers)]);
     if (answers.includes("reached")) pod.reachedAt = this.now();
-    return silence(pod.reachedAt) >= (answers.includes("not reached") ? LOST_MS : LOST_UNSURE_MS);
+    return (
+      silence(pod.reachedAt) >=
+      (answers.includes("not reached") ? UNREACHABLE_WORKER_TIMEOUT_MS : SILENT_WORKER_TIMEOUT_MS)
+    );
   }
 
   /** Asks other workers whether they reach this one. */
-  private askOthers({ rank, pod }: Worker, workers: readonly Worker[]): Promise<Reach>[] {
+  private askOthers({ rank, pod }: Worker, workers: readonly Worker[]): Promise<AgentReachability>[] {
     const address = pod?.status?.podIP;
     if (address === undefined) return [];
     const others = workers.flatMap((other) => {
       const link = this.agents.linkTo(other.pod?.metadata?.uid ?? "");
       return other.rank !== rank && link?.isConnected ? [link] : [];
     });
-    return others.slice(0, MOST_ASKED).map((link) =>
+    return others.slice(0, MAX_PEER_PROBES).map((link) =>
       link
-        .ask({ method: "GET", path: `/peer?address=${address}` }, AbortSignal.timeout(ASK_MS))
+        .ask({ method: "GET", path: `/peer?address=${address}` }, AbortSignal.timeout(PEER_PROBE_TIMEOUT_MS))
         .then((answer) => ((answer as { reached: boolean }).reached ? "reached" : "not reached"))
         .catch(() => "unknown"),
     );

@@ -1,8 +1,8 @@
-import type { WireJob, WirePod } from "../api/kubernetes-api.ts";
+import type { JobJson, PodJson } from "../api/kubernetes-api.ts";
 import { names } from "../objects/names.ts";
 
 /** Why pods are pending or gone. `reason` is the Kubernetes reason code, and is unset while there is no problem. */
-export interface Reason {
+export interface PodStatusReason {
   readonly reason?: string;
   /** A human-readable explanation, as one sentence. */
   readonly message: string;
@@ -10,7 +10,7 @@ export interface Reason {
 }
 
 /** Explains Kubernetes' reasons for containers that do not run (`kubelet/images/types.go`, `kubelet/kuberuntime`). */
-const PROBLEMS: Readonly<Record<string, string>> = {
+const CONTAINER_ERROR_MESSAGES: Readonly<Record<string, string>> = {
   ErrImagePull: "The image cannot be pulled",
   ImagePullBackOff: "The image cannot be pulled",
   InvalidImageName: "The image's name is not valid",
@@ -26,32 +26,33 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 };
 
 /** Maximum length of a quote from Kubernetes' own message. */
-const MOST_DETAIL = 300;
+const MAX_DETAIL_LENGTH = 300;
 
 /** Our own reason for a pod whose agent has not found the GPUs that were ordered. */
-export const GPUS_FAILED = "GpusFailed";
+export const GPUS_FAILED_REASON = "GpusFailed";
 
 /** Returns why a pod is not ready for a command yet. `gpuProblem` is the GPU error that its agent reported, if any. */
-export function reasonPending(pod: WirePod | undefined, gpuProblem?: string): Reason {
-  if (gpuProblem !== undefined) return problem(GPUS_FAILED, "The pod's GPUs do not work", gpuProblem);
+export function whyPodPending(pod: PodJson | undefined, gpuProblem?: string): PodStatusReason {
+  if (gpuProblem !== undefined)
+    return describePodProblem(GPUS_FAILED_REASON, "The pod's GPUs do not work", gpuProblem);
   if (pod === undefined) return { message: "The pod has not been created yet." };
   const { conditions, initContainerStatuses, containerStatuses } = pod.status ?? {};
   const scheduled = conditions?.find(({ type }) => type === "PodScheduled");
   if (scheduled?.status === "False" && scheduled.reason !== undefined)
-    return problem(scheduled.reason, "No machine has room for the pod", scheduled.message);
+    return describePodProblem(scheduled.reason, "No machine has room for the pod", scheduled.message);
   if (scheduled?.status !== "True") return { message: "The pod is waiting for a machine." };
   const containers = [...(initContainerStatuses ?? []), ...(containerStatuses ?? [])];
   // Check the `prepare` container first, because its failure makes the other containers fail too.
   for (const { state } of [...containers.filter(({ name }) => name === names.prepare), ...containers]) {
     const { reason = "", message } = state?.waiting ?? state?.terminated ?? {};
-    const words = PROBLEMS[reason];
-    if (words !== undefined) return problem(reason, words, message);
+    const words = CONTAINER_ERROR_MESSAGES[reason];
+    if (words !== undefined) return describePodProblem(reason, words, message);
   }
   return { message: "The machine is pulling the image and starting the pod." };
 }
 
 /** Returns why a lease's pods are gone for good, or undefined while its Job is active. */
-export function reasonGone(job: WireJob | undefined): Reason | undefined {
+export function whyJobEnded(job: JobJson | undefined): PodStatusReason | undefined {
   if (job === undefined) return { reason: "JobDeleted", message: "The pods were deleted." };
   if (job.spec?.suspend === true) return { reason: "Completed", message: "The pods were released." };
   const end = job.status?.conditions?.find(
@@ -60,24 +61,27 @@ export function reasonGone(job: WireJob | undefined): Reason | undefined {
   if (end === undefined) return undefined;
   if (end.reason === "DeadlineExceeded")
     return { reason: end.reason, message: "The pods have reached their maximum lifetime." };
-  return problem(end.reason ?? end.type, "The pods ended", end.message);
+  return describePodProblem(end.reason ?? end.type, "The pods ended", end.message);
 }
 
 /**
  * Finds a pod that was evicted because it exceeded its own storage. If the machine's disk was full, that is the provider's fault
  * (`kubelet/eviction/helpers.go`).
  */
-export function reasonDiskFull(pods: readonly WirePod[]): Reason | undefined {
+export function findStorageEviction(pods: readonly PodJson[]): PodStatusReason | undefined {
   for (const { status } of pods) {
     const { reason, message = "" } = status ?? {};
     if (reason !== "Evicted") continue;
     if (/exceeds the (total )?limit|exceeded its local ephemeral storage limit/.test(message))
-      return { ...problem(reason, "The task's files exceeded its storage", message), diskFull: true };
+      return {
+        ...describePodProblem(reason, "The task's files exceeded its storage", message),
+        diskFull: true,
+      };
   }
   return undefined;
 }
 
-function problem(reason: string, words: string, detail: string | undefined): Reason {
+function describePodProblem(reason: string, words: string, detail: string | undefined): PodStatusReason {
   const text = (detail ?? "").replace(/\s+/g, " ").trim().replace(/\.$/, "");
-  return { reason, message: text === "" ? `${words}.` : `${words}: ${text.slice(0, MOST_DETAIL)}.` };
+  return { reason, message: text === "" ? `${words}.` : `${words}: ${text.slice(0, MAX_DETAIL_LENGTH)}.` };
 }

@@ -26,20 +26,20 @@ import type { Address } from "viem";
 import { TokenBuckets } from "../limits/token-buckets.ts";
 import type { PeerContext } from "../options.ts";
 import { addressOfPeer } from "../remote.ts";
-import { InstanceWitness } from "./instance-witness.ts";
-import { Pace } from "./pace.ts";
-import { Roster } from "./roster.ts";
-import { createRouter, passOn, sendTo, subscribersOf } from "./router.ts";
-import { asMessage, type SignedHeartbeat, signHeartbeat } from "./signed-heartbeat.ts";
+import { DaemonInstanceTracker } from "./instance-witness.ts";
+import { HeartbeatThrottle } from "./pace.ts";
+import { HeartbeatCache } from "./roster.ts";
+import { createRouter, forwardAfterDelay, sendToPeers, subscribersOf } from "./router.ts";
+import { type SignedHeartbeat, signHeartbeat, toGossipMessage } from "./signed-heartbeat.ts";
 
 /** Number of sent heartbeats to remember, to tell them from those of a second daemon with the same key. */
-const REMEMBERED = 256;
+const SENT_HEARTBEAT_HISTORY_SIZE = 256;
 /** How long nodes keep sending legacy (Dekuper 0.1.0) heartbeats after the last legacy peer has left. */
-const RELEASED_FOR_MS = 60_000;
+const LEGACY_HEARTBEAT_GRACE_MS = 60_000;
 /** How many heartbeats from unknown nodes may wait for a registry lookup, and for how long. */
-const HELD = { most: 256, seconds: 12 };
+const UNKNOWN_NODE_WAIT_LIMITS = { most: 256, seconds: 12 };
 /** How long to wait at shutdown for the final heartbeat to be sent. */
-const FAREWELL_MS = 200;
+const FINAL_HEARTBEAT_FLUSH_MS = 200;
 
 type GossipContext = Pick<
   PeerContext,
@@ -52,8 +52,8 @@ export class HeartbeatGossip {
   readonly topics: HeartbeatTopics;
   received = 0;
   private readonly books: Readonly<Record<keyof HeartbeatTopics, HeartbeatBook>>;
-  private readonly pace = new Pace();
-  private readonly roster = new Roster();
+  private readonly pace = new HeartbeatThrottle();
+  private readonly roster = new HeartbeatCache();
   private readonly twinListeners = new Set<(heartbeat: Heartbeat) => void>();
   private readonly sent = new Map<string, true>();
   private firstSentAt: number | undefined;
@@ -66,14 +66,14 @@ export class HeartbeatGossip {
   private held = 0;
   /** Rate limit for heartbeats of unknown nodes: twice the usual rate of both topics. */
   private readonly unknown = new TokenBuckets({ burst: 16, perSecond: 2 });
-  readonly witness: InstanceWitness;
+  readonly witness: DaemonInstanceTracker;
 
   constructor(context: GossipContext) {
     const { directory, deployment, clock } = context;
     this.context = context;
     this.books = { paced: new HeartbeatBook(directory), released: new HeartbeatBook(directory) };
     this.topics = heartbeatTopics(deployment);
-    this.witness = new InstanceWitness(this.topics.released, clock);
+    this.witness = new DaemonInstanceTracker(this.topics.released, clock);
   }
 
   service() {
@@ -82,7 +82,7 @@ export class HeartbeatGossip {
 
   /** Subscribes to the heartbeat topics. Call it after libp2p has started. */
   attach(service: GossipSub): void {
-    service.addEventListener("gossipsub:message", ({ detail }) => passOn(service, detail));
+    service.addEventListener("gossipsub:message", ({ detail }) => forwardAfterDelay(service, detail));
     for (const topic of Object.values(this.topics)) {
       service.topicValidators.set(topic, (from, message) => this.validate(from, message));
       service.subscribe(topic);
@@ -101,7 +101,7 @@ export class HeartbeatGossip {
     const releasedPeers = [...subscribersOf(service, released)].filter((peer) => !current.has(peer));
     if (releasedPeers.length > 0) this.releasedPeerAt = clock.now();
     this.isLarge = others.length >= limits.releasedBeatNodes;
-    const hasReleasedPeer = !this.isLarge && clock.now() - this.releasedPeerAt < RELEASED_FOR_MS;
+    const hasReleasedPeer = !this.isLarge && clock.now() - this.releasedPeerAt < LEGACY_HEARTBEAT_GRACE_MS;
 
     const due = this.pace.next(
       { ...heartbeat, ...(hasReleasedPeer && { hasReleasedPeer }) },
@@ -112,7 +112,7 @@ export class HeartbeatGossip {
       await service.publish(released, data);
     else if (releasedPeers.length > 0) {
       const signed = await signHeartbeat(key, released, data);
-      sendTo(service, releasedPeers, asMessage(peerIdFromPrivateKey(key), released, signed));
+      sendToPeers(service, releasedPeers, toGossipMessage(peerIdFromPrivateKey(key), released, signed));
     }
   }
 
@@ -122,7 +122,7 @@ export class HeartbeatGossip {
     if (last === undefined) return;
     this.remember(last);
     await this.publishPaced(service, last);
-    await sleep(FAREWELL_MS);
+    await sleep(FINAL_HEARTBEAT_FLUSH_MS);
   }
 
   presence(): ReadonlyMap<Address, Presence> {
@@ -161,16 +161,16 @@ export class HeartbeatGossip {
     if (this.firstSentAt === undefined || heartbeat.issuedAt <= this.firstSentAt) return;
     // Ignore stale heartbeats, which may have dropped out of `sent`. Replaying one could otherwise stop an honest node.
     if (Math.abs(this.context.clock.now() - heartbeat.issuedAt) > MAX_HEARTBEAT_SKEW_MS) return;
-    if (heartbeat.node !== this.context.self || this.sent.has(markOf(heartbeat))) return;
+    if (heartbeat.node !== this.context.self || this.sent.has(heartbeatIdOf(heartbeat))) return;
     this.context.count("twin_heartbeats");
     for (const listener of this.twinListeners) listener(heartbeat);
   }
 
   private remember(heartbeat: Heartbeat): void {
     this.firstSentAt ??= heartbeat.issuedAt;
-    this.sent.set(markOf(heartbeat), true);
+    this.sent.set(heartbeatIdOf(heartbeat), true);
     const oldest = this.sent.keys().next().value;
-    if (this.sent.size > REMEMBERED && oldest !== undefined) this.sent.delete(oldest);
+    if (this.sent.size > SENT_HEARTBEAT_HISTORY_SIZE && oldest !== undefined) this.sent.delete(oldest);
   }
 
   private async publishPaced(service: GossipSub, heartbeat: Heartbeat): Promise<void> {
@@ -199,7 +199,7 @@ export class HeartbeatGossip {
     const verdict = book.judge(message.data, sender ?? message.key.raw, isDirect, this.context.clock.now());
     if (verdict.kind !== "accepted") return this.drop(verdict.kind);
     const { heartbeat } = verdict;
-    const signed = copyOf(message);
+    const signed = copyHeartbeat(message);
     this.witness.remember(heartbeat, signed);
     if (isPaced) this.roster.set(heartbeat.node, signed);
     else if (this.isLarge && this.isPacing(heartbeat)) return this.drop("ignored");
@@ -215,9 +215,13 @@ export class HeartbeatGossip {
 
   /** Gives the directory time to look up a new node, whose next heartbeat may be a minute away. */
   private async untilKnown(node: Address): Promise<void> {
-    if (this.held >= HELD.most) return;
+    if (this.held >= UNKNOWN_NODE_WAIT_LIMITS.most) return;
     this.held++;
-    for (let left = HELD.seconds; left > 0 && this.context.directory.find(node) === undefined; left--)
+    for (
+      let left = UNKNOWN_NODE_WAIT_LIMITS.seconds;
+      left > 0 && this.context.directory.find(node) === undefined;
+      left--
+    )
       await sleep(1_000, undefined, { ref: false });
     this.held--;
   }
@@ -229,10 +233,10 @@ export class HeartbeatGossip {
 }
 
 /** Copies a heartbeat. Its fields are views into a network buffer, and would otherwise keep the whole buffer in memory. */
-function copyOf({ data, sequenceNumber, signature }: SignedHeartbeat): SignedHeartbeat {
+function copyHeartbeat({ data, sequenceNumber, signature }: SignedHeartbeat): SignedHeartbeat {
   return { data: new Uint8Array(data), sequenceNumber, signature: new Uint8Array(signature) };
 }
 
-function markOf(heartbeat: Heartbeat): string {
+function heartbeatIdOf(heartbeat: Heartbeat): string {
   return `${heartbeat.instanceId}:${heartbeat.seq}:${heartbeat.issuedAt}`;
 }

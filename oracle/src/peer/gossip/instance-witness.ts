@@ -12,7 +12,7 @@ const MAX_INSTANCES = 2;
  * have the same peer id, and gossipsub keeps only one stream for each peer id. So only a third node that is
  * connected to both can tell them about each other.
  */
-export class InstanceWitness {
+export class DaemonInstanceTracker {
   private readonly topic: string;
   private readonly clock: { now(): number };
   private readonly seen = new Map<Address, Map<string, SignedHeartbeat>>();

@@ -4,9 +4,9 @@ import { bytesToBigInt } from "viem";
 
 export const CURVE_ORDER = 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n;
 /** The prefix of a compressed secp256k1 key in DER (SubjectPublicKeyInfo, RFC 5480). */
-const DER_HEAD = Buffer.from("3036301006072a8648ce3d020106052b8104000a032200", "hex");
-const MAX_REMEMBERED = 4_096;
-const keys = new Map<string, KeyObject>();
+const PUBLIC_KEY_DER_PREFIX = Buffer.from("3036301006072a8648ce3d020106052b8104000a032200", "hex");
+const MAX_CACHED_KEYS = 4_096;
+const publicKeyCache = new Map<string, KeyObject>();
 
 /**
  * Makes libp2p verify secp256k1 signatures with OpenSSL, which is four times as fast as its JavaScript code. An idle node
@@ -20,20 +20,26 @@ export function checkSignaturesNatively(sample: PublicKey): void {
     const bytes = data instanceof Uint8Array ? data : data.subarray();
     // OpenSSL also accepts the high-S form of a signature, which anybody can derive. Clients reject it, so nodes must not
     // forward it.
-    return verify("sha256", bytes, keyOf(this), signature) && sOf(signature) <= CURVE_ORDER / 2n;
+    return (
+      verify("sha256", bytes, toKeyObject(this), signature) && ecdsaSValueOf(signature) <= CURVE_ORDER / 2n
+    );
   };
 }
 
 /** Extracts the `s` value from a valid DER-encoded ECDSA signature. */
-export const sOf = (der: Uint8Array): bigint => bytesToBigInt(der.subarray(6 + (der[3] ?? 0)));
+export const ecdsaSValueOf = (der: Uint8Array): bigint => bytesToBigInt(der.subarray(6 + (der[3] ?? 0)));
 
-function keyOf({ raw }: Secp256k1PublicKey): KeyObject {
+function toKeyObject({ raw }: Secp256k1PublicKey): KeyObject {
   const name = Buffer.from(raw).toString("latin1");
-  const known = keys.get(name);
+  const known = publicKeyCache.get(name);
   if (known !== undefined) return known;
-  const key = createPublicKey({ key: Buffer.concat([DER_HEAD, raw]), format: "der", type: "spki" });
-  const [oldest] = keys.keys();
-  if (keys.size >= MAX_REMEMBERED && oldest !== undefined) keys.delete(oldest);
-  keys.set(name, key);
+  const key = createPublicKey({
+    key: Buffer.concat([PUBLIC_KEY_DER_PREFIX, raw]),
+    format: "der",
+    type: "spki",
+  });
+  const [oldest] = publicKeyCache.keys();
+  if (publicKeyCache.size >= MAX_CACHED_KEYS && oldest !== undefined) publicKeyCache.delete(oldest);
+  publicKeyCache.set(name, key);
   return key;
 }

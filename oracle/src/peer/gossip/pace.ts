@@ -1,7 +1,7 @@
 import { HEARTBEAT_INTERVAL_MS, type Heartbeat, heartbeatIntervalMs } from "@dekuper/protocol";
 
 /** Throttles a node's heartbeats. The node produces one every two seconds, and the larger the market, the fewer are published. */
-export class Pace {
+export class HeartbeatThrottle {
   private last: (Heartbeat & { readonly intervalMs: number }) | undefined;
   private earlyAt = Number.NEGATIVE_INFINITY;
 

@@ -11,7 +11,7 @@ import {
 import type { Libp2p, Stream } from "@libp2p/interface";
 import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";
 import { z } from "zod";
-import type { Call } from "../call.ts";
+import type { IncomingCall } from "../call.ts";
 import { peerIdOfNode } from "../dialer.ts";
 import type { PeerContext } from "../options.ts";
 import { connectedPeers, registeredNode } from "../remote.ts";
@@ -20,22 +20,22 @@ import { isSignedBy, type SignedHeartbeat } from "./signed-heartbeat.ts";
 
 const MAX_PEERS = 32;
 const MAX_ADDRESSES = 4;
-const MAX_ANSWER_BYTES = 32 * 1024;
-const TIMEOUT_MS = 5_000;
+const MAX_RESPONSE_BYTES = 32 * 1024;
+const REQUEST_TIMEOUT_MS = 5_000;
 /** How long to cache the connected nodes' addresses, in milliseconds. */
-const SEEN_MS = 3_000;
+const PEER_LIST_TTL_MS = 3_000;
 
-const hexBytes = (most: number) =>
+const hexBytesSchema = (most: number) =>
   z
     .string()
     .max(2 + 2 * most)
     .regex(/^0x(?:[0-9a-f]{2})*$/) as unknown as z.ZodType<Hex>;
 
-const signedHeartbeat = z
+const signedHeartbeatSchema = z
   .object({
-    data: hexBytes(1024),
+    data: hexBytesSchema(1024),
     sequenceNumber: z.string().regex(/^[0-9]{1,20}$/),
-    signature: hexBytes(128),
+    signature: hexBytesSchema(128),
   })
   .transform(
     ({ data, sequenceNumber, signature }): SignedHeartbeat => ({
@@ -46,15 +46,15 @@ const signedHeartbeat = z
   );
 
 /** A request for a node's peers, and for a heartbeat signed with the caller's key. It carries the caller's latest heartbeat. */
-const requestSchema = z.object({ heartbeat: signedHeartbeat.optional() });
-const answerSchema = z.object({
+const requestSchema = z.object({ heartbeat: signedHeartbeatSchema.optional() });
+const responseSchema = z.object({
   peers: z
     .array(z.object({ node: addressSchema, multiaddrs: z.array(z.string().max(256)).max(MAX_ADDRESSES) }))
     .max(MAX_PEERS),
-  heartbeat: signedHeartbeat.optional(),
+  heartbeat: signedHeartbeatSchema.optional(),
 });
 
-type PeersAnswer = z.output<typeof answerSchema>;
+type PeersResponse = z.output<typeof responseSchema>;
 
 /**
  * Implements the `peers` request, which only registered nodes may send. The response lists other nodes' current addresses,
@@ -68,7 +68,7 @@ export class PeerExchange {
   private readonly context: PeerContext;
   readonly hints: AddressHints;
   private readonly gossip: HeartbeatGossip;
-  private seen: { readonly at: number; readonly peers: PeersAnswer["peers"] } | undefined;
+  private seen: { readonly at: number; readonly peers: PeersResponse["peers"] } | undefined;
 
   constructor(context: PeerContext, gossip: HeartbeatGossip) {
     this.context = context;
@@ -77,7 +77,7 @@ export class PeerExchange {
   }
 
   /** Handles another node's `peers` request. */
-  async serve(libp2p: Libp2p, frame: Uint8Array, { peer, stream }: Call): Promise<void> {
+  async serve(libp2p: Libp2p, frame: Uint8Array, { peer, stream }: IncomingCall): Promise<void> {
     const asking = registeredNode(peer, this.context.directory);
     if (asking === undefined) throw new DekuperError("NOT_ALLOWED", "Only registered nodes ask for others.");
     const request = requestSchema.safeParse(parseJson(frame, "peers request"));
@@ -88,7 +88,7 @@ export class PeerExchange {
     const peers = (await this.peersSeen(libp2p)).filter(({ node }) => node !== asking.node);
     const answer = {
       peers: peers.slice(0, MAX_PEERS),
-      ...(heartbeat === undefined ? {} : { heartbeat: asText(heartbeat) }),
+      ...(heartbeat === undefined ? {} : { heartbeat: heartbeatToJson(heartbeat) }),
     };
     await stream.writeFrame(canonicalJson(answer));
   }
@@ -99,9 +99,9 @@ export class PeerExchange {
     if (node === undefined) return;
     try {
       const channel = channelName("peers", this.context.deployment);
-      const signal = AbortSignal.timeout(TIMEOUT_MS);
+      const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
       const stream = await libp2p.dialProtocol(peerIdOfNode(node), channel, { signal });
-      const answer = await askPeers(stream, await this.gossip.ownHeartbeat());
+      const answer = await requestPeers(stream, await this.gossip.ownHeartbeat());
       this.hints.learn(answer);
       if (answer.heartbeat === undefined) return;
       for (const topic of Object.values(this.gossip.topics))
@@ -113,9 +113,9 @@ export class PeerExchange {
   }
 
   /** Returns the addresses that connected nodes have reported for themselves. The result is cached for a few seconds. */
-  private async peersSeen(libp2p: Libp2p): Promise<PeersAnswer["peers"]> {
+  private async peersSeen(libp2p: Libp2p): Promise<PeersResponse["peers"]> {
     const now = performance.now();
-    if (this.seen !== undefined && now - this.seen.at < SEEN_MS) return this.seen.peers;
+    if (this.seen !== undefined && now - this.seen.at < PEER_LIST_TTL_MS) return this.seen.peers;
     const peers: { node: Address; multiaddrs: string[] }[] = [];
     for (const peer of connectedPeers(libp2p)) {
       const node = registeredNode(peer, this.context.directory)?.node;
@@ -132,7 +132,7 @@ export class PeerExchange {
   }
 }
 
-export function asText({ data, sequenceNumber, signature }: SignedHeartbeat) {
+export function heartbeatToJson({ data, sequenceNumber, signature }: SignedHeartbeat) {
   return {
     data: bytesToHex(data),
     sequenceNumber: sequenceNumber.toString(),
@@ -140,14 +140,14 @@ export function asText({ data, sequenceNumber, signature }: SignedHeartbeat) {
   };
 }
 
-async function askPeers(raw: Stream, own: SignedHeartbeat | undefined): Promise<PeersAnswer> {
-  const stream = new FramedStream(raw, { idleMs: TIMEOUT_MS });
+async function requestPeers(raw: Stream, own: SignedHeartbeat | undefined): Promise<PeersResponse> {
+  const stream = new FramedStream(raw, { idleMs: REQUEST_TIMEOUT_MS });
   try {
-    await stream.writeFrame(canonicalJson(own === undefined ? {} : { heartbeat: asText(own) }));
+    await stream.writeFrame(canonicalJson(own === undefined ? {} : { heartbeat: heartbeatToJson(own) }));
     await stream.end();
-    const frame = await stream.readFrame(MAX_ANSWER_BYTES);
+    const frame = await stream.readFrame(MAX_RESPONSE_BYTES);
     if (frame === undefined) throw new DekuperError("PEER_UNREACHABLE", "The node ended without an answer.");
-    return answerSchema.parse(parseJson(frame, "peers answer"));
+    return responseSchema.parse(parseJson(frame, "peers answer"));
   } finally {
     stream.abort(new Error("done"));
   }
@@ -166,7 +166,7 @@ export class AddressHints {
     return this.hints.get(node) ?? [];
   }
 
-  learn(answer: PeersAnswer): void {
+  learn(answer: PeersResponse): void {
     for (const { node, multiaddrs } of answer.peers)
       if (this.directory.find(node) !== undefined) this.hints.set(node, multiaddrs);
     for (const node of this.hints.keys())

@@ -4,10 +4,10 @@ import type { SignedHeartbeat } from "./signed-heartbeat.ts";
 
 const MAX_NODES = 16_384;
 /** Maximum total size of the heartbeats in one response. */
-const ANSWER_BYTES = MAX_HEADER_BYTES - 256;
+const MAX_RESPONSE_BYTES = MAX_HEADER_BYTES - 256;
 
 /** Caches each node's latest signed heartbeat from the paced topic, so that new subscribers need not wait for the next one. */
-export class Roster {
+export class HeartbeatCache {
   private readonly last = new Map<Address, SignedHeartbeat>();
 
   set(node: Address, signed: SignedHeartbeat): void {
@@ -32,7 +32,7 @@ export class Roster {
         sequenceNumber: sequenceNumber.toString(),
         signature: Buffer.from(signature).toString("base64"),
       }));
-    while (JSON.stringify(heartbeats).length > ANSWER_BYTES) heartbeats.pop();
+    while (JSON.stringify(heartbeats).length > MAX_RESPONSE_BYTES) heartbeats.pop();
     return { heartbeats };
   }
 }

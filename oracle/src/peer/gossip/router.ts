@@ -5,10 +5,10 @@ import { createTopicScoreParams } from "@libp2p/gossipsub/score";
 import { registeredNode } from "../remote.ts";
 
 /** Maximum delay before a heartbeat is forwarded, in milliseconds. */
-export const PASS_ON_MS = 400;
+export const MAX_FORWARD_DELAY_MS = 400;
 
 /** Members of the gossipsub service that its public type does not declare. */
-interface Internals {
+interface GossipSubInternals {
   /** The ids of each topic's subscribers. */
   readonly topics: ReadonlyMap<string, ReadonlySet<string>>;
   reportMessageValidationResult(msgId: string, source: string, result: TopicValidatorResult): void;
@@ -92,23 +92,23 @@ export function createRouter(topics: readonly string[], directory: PeerDirectory
  * Forwards an accepted heartbeat after a short delay. Neighbours that send it in the meantime do not get it
  * back, which saves half of all copies.
  */
-export function passOn(service: GossipSub, { msgId, propagationSource }: GossipsubMessage): void {
+export function forwardAfterDelay(service: GossipSub, { msgId, propagationSource }: GossipsubMessage): void {
   const pass = () =>
-    (service as GossipSub & Internals).reportMessageValidationResult(
+    (service as GossipSub & GossipSubInternals).reportMessageValidationResult(
       msgId,
       propagationSource.toString(),
       TopicValidatorResult.Accept,
     );
-  setTimeout(pass, Math.random() * PASS_ON_MS).unref();
+  setTimeout(pass, Math.random() * MAX_FORWARD_DELAY_MS).unref();
 }
 
 /** Returns the ids of the connected peers that subscribe to a topic. */
 export function subscribersOf(service: GossipSub, topic: string): ReadonlySet<string> {
-  return (service as GossipSub & Internals).topics.get(topic) ?? new Set();
+  return (service as GossipSub & GossipSubInternals).topics.get(topic) ?? new Set();
 }
 
 /** Sends a message directly to these peers, without gossiping it to any others. */
-export function sendTo(service: GossipSub, peers: Iterable<string>, message: RPC.Message): void {
+export function sendToPeers(service: GossipSub, peers: Iterable<string>, message: RPC.Message): void {
   for (const peer of peers)
-    (service as GossipSub & Internals).sendRpc(peer, { subscriptions: [], messages: [message] });
+    (service as GossipSub & GossipSubInternals).sendRpc(peer, { subscriptions: [], messages: [message] });
 }

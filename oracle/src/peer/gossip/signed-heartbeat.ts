@@ -9,7 +9,7 @@ export interface SignedHeartbeat {
   readonly signature: Uint8Array;
 }
 
-const PREFIX = new TextEncoder().encode("libp2p-pubsub:");
+const PUBSUB_SIGNING_PREFIX = new TextEncoder().encode("libp2p-pubsub:");
 
 /** Signs a heartbeat in gossipsub's format, so that it can be sent directly to a peer. */
 export async function signHeartbeat(
@@ -28,18 +28,22 @@ export async function isSignedBy(peer: PeerId, topic: string, message: SignedHea
   return peer.publicKey.verify(signedBytes(peer, topic, message), message.signature);
 }
 
-type Unsigned = Omit<SignedHeartbeat, "signature">;
+type UnsignedHeartbeat = Omit<SignedHeartbeat, "signature">;
 
 /** Wraps a signed heartbeat in a gossipsub message. */
-export function asMessage(from: PeerId, topic: string, signed: SignedHeartbeat): RPC.Message {
-  return { ...bodyOf(from, topic, signed), signature: signed.signature };
+export function toGossipMessage(from: PeerId, topic: string, signed: SignedHeartbeat): RPC.Message {
+  return { ...toUnsignedMessage(from, topic, signed), signature: signed.signature };
 }
 
-function signedBytes(from: PeerId, topic: string, message: Unsigned): Uint8Array {
-  return Buffer.concat([PREFIX, RPC.Message.encode(bodyOf(from, topic, message))]);
+function signedBytes(from: PeerId, topic: string, message: UnsignedHeartbeat): Uint8Array {
+  return Buffer.concat([PUBSUB_SIGNING_PREFIX, RPC.Message.encode(toUnsignedMessage(from, topic, message))]);
 }
 
-function bodyOf(from: PeerId, topic: string, { data, sequenceNumber }: Unsigned): RPC.Message {
+function toUnsignedMessage(
+  from: PeerId,
+  topic: string,
+  { data, sequenceNumber }: UnsignedHeartbeat,
+): RPC.Message {
   const seqno = new Uint8Array(8);
   new DataView(seqno.buffer).setBigUint64(0, sequenceNumber);
   return { from: from.toMultihash().bytes, data, seqno, topic };

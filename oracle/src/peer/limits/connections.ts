@@ -1,25 +1,31 @@
 import type { ConnectionGater, MultiaddrConnection, PeerId } from "@libp2p/interface";
-import type { CountPeer, PeerContext } from "../options.ts";
-import { hostOf } from "../remote.ts";
-import type { Place } from "./places.ts";
-import type { Pools, Standing } from "./pools.ts";
+import type { IncrementPeerCounter, PeerContext } from "../options.ts";
+import { connectionSourceOf } from "../remote.ts";
+import type { PoolSlot } from "./places.ts";
+import type { PoolsByTrustLevel, TrustLevel } from "./pools.ts";
 import { TokenBuckets } from "./token-buckets.ts";
 
 /** Returns a peer's trust level, and the account or host that its usage is counted against. */
-export type Rank = (peer: PeerId, host: string) => { readonly standing: Standing; readonly owner: string };
+export type PeerClassifier = (
+  peer: PeerId,
+  host: string,
+) => { readonly standing: TrustLevel; readonly owner: string };
 
 /**
  * Limits inbound connections. At the limit, a new connection evicts the one that has been idle longest. (In Akash support
  * issue 659, one tenant's 120,000 connections took a provider offline.)
  */
 export class ConnectionLimits {
-  private readonly pools: Pools;
-  private readonly rank: Rank;
-  private readonly count: CountPeer;
+  private readonly pools: PoolsByTrustLevel;
+  private readonly rank: PeerClassifier;
+  private readonly count: IncrementPeerCounter;
   private readonly newcomers: TokenBuckets;
-  private readonly held = new Map<MultiaddrConnection, { readonly place: Place; readonly peer?: PeerId }>();
+  private readonly held = new Map<
+    MultiaddrConnection,
+    { readonly place: PoolSlot; readonly peer?: PeerId }
+  >();
 
-  constructor({ limits, count }: PeerContext, pools: Pools, rank: Rank) {
+  constructor({ limits, count }: PeerContext, pools: PoolsByTrustLevel, rank: PeerClassifier) {
     this.pools = pools;
     this.rank = rank;
     this.count = count;
@@ -53,7 +59,7 @@ export class ConnectionLimits {
   }
 
   private admit(raw: MultiaddrConnection): boolean {
-    if (this.newcomers.take(hostOf(raw.remoteAddr)) === undefined) {
+    if (this.newcomers.take(connectionSourceOf(raw.remoteAddr)) === undefined) {
       this.count("connections_refused");
       return false;
     }
@@ -66,7 +72,7 @@ export class ConnectionLimits {
   }
 
   private hold(raw: MultiaddrConnection, peer?: PeerId): void {
-    const host = hostOf(raw.remoteAddr);
+    const host = connectionSourceOf(raw.remoteAddr);
     const { standing, owner } =
       peer === undefined ? { standing: "stranger" as const, owner: host } : this.rank(peer, host);
     this.held.get(raw)?.place.leave();

@@ -1,5 +1,5 @@
 /** A slot in a bounded pool. Its owner holds it until it calls `leave` or is evicted. */
-export interface Place {
+export interface PoolSlot {
   /** Marks the slot as recently used, because idle slots are evicted first. */
   touch(): void;
   leave(): void;
@@ -9,7 +9,7 @@ export interface Place {
  * A bounded pool of slots for connections or streams. When it is full, the owner with the most slots loses its least
  * recently used one, so that a few addresses cannot lock everybody else out.
  */
-export class Places {
+export class SlotPool {
   private readonly most: number;
   private readonly mostOfOne: number;
   /** The slots of each owner. Both owners and slots are ordered from least to most recently used. */
@@ -26,7 +26,7 @@ export class Places {
   }
 
   /** Gives the owner a slot immediately, evicting another if necessary. `evict` is called if this slot is evicted later. */
-  take(owner: string, evict: () => void): Place {
+  take(owner: string, evict: () => void): PoolSlot {
     const own = this.owners.get(owner)?.size ?? 0;
     if (own >= this.mostOfOne) this.evictFrom(owner);
     else if (this.count >= this.most) this.evictFrom(this.greediest(owner, own));

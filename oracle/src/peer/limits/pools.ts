@@ -1,4 +1,4 @@
-import { Places } from "./places.ts";
+import { SlotPool } from "./places.ts";
 import { TokenBuckets } from "./token-buckets.ts";
 
 /**
@@ -7,10 +7,10 @@ import { TokenBuckets } from "./token-buckets.ts";
  * - `customer`: a signed-in consumer with an escrow balance or a lease here. Limits apply per consumer.
  * - `node`: a registered node.
  */
-export type Standing = "stranger" | "customer" | "node";
+export type TrustLevel = "stranger" | "customer" | "node";
 
 /** The limits for the peers of one trust level. */
-export interface Allowance {
+export interface TrustLevelLimits {
   /** Maximum number of connections in total (`most`), and for each host, consumer or node (`mostOfOne`). */
   readonly connections: { readonly most: number; readonly mostOfOne: number };
   readonly streams: { readonly most: number; readonly mostOfOne: number };
@@ -19,12 +19,12 @@ export interface Allowance {
 }
 
 /** A separate pool for each trust level, so that anonymous peers cannot use up the slots of customers and nodes. */
-export type Pools = ReturnType<typeof createPools>;
+export type PoolsByTrustLevel = ReturnType<typeof createPools>;
 
-export function createPools(allowances: Readonly<Record<Standing, Allowance>>) {
-  const pool = ({ connections, streams, requests }: Allowance) => ({
-    connections: new Places(connections),
-    streams: new Places(streams),
+export function createPools(allowances: Readonly<Record<TrustLevel, TrustLevelLimits>>) {
+  const pool = ({ connections, streams, requests }: TrustLevelLimits) => ({
+    connections: new SlotPool(connections),
+    streams: new SlotPool(streams),
     requests: new TokenBuckets(requests),
   });
   return {

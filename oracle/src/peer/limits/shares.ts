@@ -1,6 +1,6 @@
-import { type Place, Places } from "./places.ts";
+import { type PoolSlot, SlotPool } from "./places.ts";
 
-interface Waiting {
+interface QueuedSlotRequest {
   readonly owner: string;
   start(): void;
 }
@@ -9,25 +9,25 @@ interface Waiting {
  * A bounded pool of slots for memory-heavy work. An owner that already has its fair share must wait. An owner with no slot
  * gets one immediately, if necessary by evicting one from the owner with the most.
  */
-export class Shares {
+export class FairSharePool {
   private readonly most: number;
-  private readonly places: Places;
+  private readonly places: SlotPool;
   private readonly held = new Map<string, number>();
-  private readonly queue = new Set<Waiting>();
+  private readonly queue = new Set<QueuedSlotRequest>();
 
   constructor(most: number) {
     this.most = most;
-    this.places = new Places({ most, mostOfOne: most });
+    this.places = new SlotPool({ most, mostOfOne: most });
   }
 
   /** Waits for a slot. `evict` is called if the slot is evicted later. */
-  take(owner: string, evict: () => void, signal: AbortSignal): Promise<Place> {
+  take(owner: string, evict: () => void, signal: AbortSignal): Promise<PoolSlot> {
     return new Promise((resolve, reject) => {
       const leave = () => {
         this.queue.delete(waiting);
         reject(signal.reason);
       };
-      const waiting: Waiting = {
+      const waiting: QueuedSlotRequest = {
         owner,
         start: () => {
           signal.removeEventListener("abort", leave);
@@ -55,7 +55,7 @@ export class Shares {
     return Math.max(1, Math.floor(this.most / owners.size));
   }
 
-  private hold(owner: string, evict: () => void): Place {
+  private hold(owner: string, evict: () => void): PoolSlot {
     let isHeld = true;
     const release = () => {
       if (!isHeld) return;

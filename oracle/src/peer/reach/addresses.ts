@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { isPublicAddress } from "@dekuper/protocol/node";
 
 /** Returns the IP address or the name that a multiaddr begins with. */
-export const hostIn = (address: string): string => address.split("/")[2] ?? "";
+export const hostOfMultiaddr = (address: string): string => address.split("/")[2] ?? "";
 
 export const isLoopback = (address: string): boolean =>
   /^\/(ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(address);
@@ -10,11 +10,11 @@ export const isLoopback = (address: string): boolean =>
 /** Tells whether a multiaddr is publicly reachable. A DNS name is assumed to be, because the provider chose it. */
 export function isPublic(address: string): boolean {
   if (!/^\/(ip|dns)/.test(address) || isLoopback(address)) return false;
-  return isIP(hostIn(address)) === 0 || isPublicAddress(hostIn(address));
+  return isIP(hostOfMultiaddr(address)) === 0 || isPublicAddress(hostOfMultiaddr(address));
 }
 
 /** Rewrites the listening multiaddrs to use other IP addresses, such as a NAT router's. */
-export function movedTo(hosts: readonly string[], listening: readonly string[]): string[] {
+export function replaceHosts(hosts: readonly string[], listening: readonly string[]): string[] {
   const moved = hosts.flatMap((host) => {
     const kind = `/ip${isIP(host)}/`;
     const same = listening.filter((address) => address.startsWith(kind) && !address.includes("/p2p-circuit"));
@@ -24,7 +24,7 @@ export function movedTo(hosts: readonly string[], listening: readonly string[]):
 }
 
 /** Returns the distinct TCP and UDP ports of the IPv4 multiaddrs. */
-export function portsIn(
+export function portsOfMultiaddrs(
   addresses: readonly string[],
 ): { readonly protocol: "tcp" | "udp"; readonly port: number }[] {
   const found = new Set(

@@ -9,12 +9,12 @@ import { isIP } from "node:net";
 import type { Address } from "viem";
 import type { DaemonLibp2p } from "../libp2p-node.ts";
 import type { PeerContext } from "../options.ts";
-import { hostIn, isPublic, movedTo, portsIn } from "./addresses.ts";
-import { Reservations } from "./reservations.ts";
-import { readCertificate, securedBy, type TlsCertificate } from "./tls-certificate.ts";
+import { hostOfMultiaddr, isPublic, portsOfMultiaddrs, replaceHosts } from "./addresses.ts";
+import { RelayReservations } from "./reservations.ts";
+import { readCertificate, secureWebSocketAddresses, type TlsCertificate } from "./tls-certificate.ts";
 
 /** How often to refresh the port mappings, the DNS names and the TLS certificate. */
-const LOOK_MS = 5 * 60_000;
+const REFRESH_INTERVAL_MS = 5 * 60_000;
 
 /** How others reach this node. */
 export interface Reachability {
@@ -26,10 +26,10 @@ export interface Reachability {
 }
 
 /** Keeps the node reachable: directly, through ports that its router forwards, or through relays. */
-export class Reach {
+export class ReachabilityMaintainer {
   private readonly context: PeerContext;
   private readonly peer: DaemonLibp2p;
-  private readonly reservations: Reservations;
+  private readonly reservations: RelayReservations;
   private readonly stopped = new AbortController();
   /** The public address of a router that has opened the ports. */
   private router: string | undefined;
@@ -43,7 +43,7 @@ export class Reach {
   constructor(context: PeerContext, peer: DaemonLibp2p) {
     this.context = context;
     this.peer = peer;
-    this.reservations = new Reservations(context);
+    this.reservations = new RelayReservations(context);
     this.renewCertificate();
   }
 
@@ -54,17 +54,21 @@ export class Reach {
   get now(): Reachability {
     const { listening, certificate } = this;
     const { announce: named = [] } = this.context;
-    const hosts = named.map((address) => this.resolved.get(hostIn(address)) ?? hostIn(address));
+    const hosts = named.map(
+      (address) => this.resolved.get(hostOfMultiaddr(address)) ?? hostOfMultiaddr(address),
+    );
     const direct = listening.filter(isWebRtcDirect);
     const plain = [
-      ...movedTo(
+      ...replaceHosts(
         this.router === undefined ? [] : [this.router],
         listening.filter((address) => !address.includes("/tls/")),
       ),
       ...named,
-      ...(named.some(isWebRtcDirect) ? [] : movedTo(hosts, direct)),
+      ...(named.some(isWebRtcDirect) ? [] : replaceHosts(hosts, direct)),
     ];
-    const announce = [...new Set([...(certificate ? securedBy(certificate, plain) : []), ...plain])];
+    const announce = [
+      ...new Set([...(certificate ? secureWebSocketAddresses(certificate, plain) : []), ...plain]),
+    ];
     const { relays } = this.reservations;
     return { announce, isPublic: (announce.length > 0 ? announce : listening).some(isPublic), relays };
   }
@@ -92,7 +96,7 @@ export class Reach {
   }
 
   private async work(): Promise<void> {
-    if (this.context.clock.now() - this.lookedAt >= LOOK_MS) {
+    if (this.context.clock.now() - this.lookedAt >= REFRESH_INTERVAL_MS) {
       this.lookedAt = this.context.clock.now();
       await Promise.all([this.askRouter(), this.resolveNames()]);
       this.checkCertificate();
@@ -106,7 +110,7 @@ export class Reach {
     const { upnp, log } = this.context;
     if (upnp === undefined) return;
     const ports = [
-      ...portsIn(this.listening),
+      ...portsOfMultiaddrs(this.listening),
       ...upnp.tcpPorts.map((port) => ({ protocol: "tcp" as const, port })),
     ];
     try {
@@ -124,7 +128,9 @@ export class Reach {
 
   private async resolveNames(): Promise<void> {
     if (!this.listening.some(isWebRtcDirect)) return;
-    for (const name of new Set(this.context.announce?.map(hostIn).filter((host) => isIP(host) === 0))) {
+    for (const name of new Set(
+      this.context.announce?.map(hostOfMultiaddr).filter((host) => isIP(host) === 0),
+    )) {
       const found = await lookup(name, { family: 4 }).catch(() => undefined); // On failure, keep the previous address.
       if (found !== undefined) this.resolved.set(name, found.address);
     }

@@ -12,16 +12,16 @@ export interface ReservationStore {
 }
 
 /** How long a lost relay stays in the offer. The relay may just be restarting, and changing the offer costs gas. */
-const GRACE_MS = 60_000;
+const LOST_RELAY_GRACE_MS = 60_000;
 /** Delay before retrying a relay that refused a reservation. It may not have seen this node's registration yet. */
-const REFUSED_MS = 10_000;
+const RESERVATION_RETRY_DELAY_MS = 10_000;
 
-interface Candidate extends DirectoryNode {
+interface RelayCandidate extends DirectoryNode {
   readonly peer: PeerId;
 }
 
 /** Maintains reservations on other nodes' relays. */
-export class Reservations {
+export class RelayReservations {
   private readonly context: PeerContext;
   /** When this node last held a reservation on each chosen relay. */
   private readonly heldAt = new Map<Address, number>();
@@ -54,14 +54,15 @@ export class Reservations {
     for (const candidate of candidates)
       if (this.heldAt.has(candidate.node)) await this.reserve(store, candidate);
     for (const [relay, at] of this.heldAt) {
-      if (clock.now() - at < GRACE_MS) continue;
+      if (clock.now() - at < LOST_RELAY_GRACE_MS) continue;
       this.heldAt.delete(relay);
       log.info({ relay }, "relay-lost");
     }
     for (const candidate of candidates) {
       const held = candidates.filter(({ node }) => this.heldAt.has(node));
       const isFull = this.heldAt.size >= MAX_RELAYS;
-      const worse = carriesFiles(candidate) && !held.some(carriesFiles) ? held.at(-1) : undefined;
+      const worse =
+        relaysFileTransfers(candidate) && !held.some(relaysFileTransfers) ? held.at(-1) : undefined;
       if (held.includes(candidate) || (isFull && worse === undefined)) continue;
       if (!(await this.reserve(store, candidate))) continue;
       if (isFull && worse !== undefined) this.heldAt.delete(worse.node);
@@ -70,7 +71,7 @@ export class Reservations {
   }
 
   /** Returns the directly reachable nodes that could act as relays, sorted by daily relay quota, largest first. */
-  private candidatesAmong(connections: readonly Connection[]): Candidate[] {
+  private candidatesAmong(connections: readonly Connection[]): RelayCandidate[] {
     const { directory, relay } = this.context;
     const found = connections.flatMap(({ direct, direction, remoteAddr, remotePeer: peer }) => {
       const node = registeredNode(peer, directory);
@@ -81,9 +82,10 @@ export class Reservations {
     return found.sort((one, other) => (other.relayBytesPerDay ?? 0) - (one.relayBytesPerDay ?? 0));
   }
 
-  private async reserve(store: ReservationStore, { node, peer }: Candidate): Promise<boolean> {
+  private async reserve(store: ReservationStore, { node, peer }: RelayCandidate): Promise<boolean> {
     const { clock, log } = this.context;
-    if (clock.now() - (this.refusedAt.get(node) ?? Number.NEGATIVE_INFINITY) < REFUSED_MS) return false;
+    if (clock.now() - (this.refusedAt.get(node) ?? Number.NEGATIVE_INFINITY) < RESERVATION_RETRY_DELAY_MS)
+      return false;
     try {
       if (!store.hasReservation(peer)) await store.addRelay(peer, "configured");
       this.heldAt.set(node, clock.now());
@@ -96,4 +98,4 @@ export class Reservations {
   }
 }
 
-const carriesFiles = ({ relayBytesPerDay = 0 }: DirectoryNode) => relayBytesPerDay > 0;
+const relaysFileTransfers = ({ relayBytesPerDay = 0 }: DirectoryNode) => relayBytesPerDay > 0;

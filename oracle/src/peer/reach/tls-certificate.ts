@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { DekuperError } from "@dekuper/protocol";
-import { hostIn } from "./addresses.ts";
+import { hostOfMultiaddr } from "./addresses.ts";
 
 export interface TlsFiles {
   readonly certFile: string;
@@ -33,11 +33,11 @@ export function readCertificate({ certFile, keyFile }: TlsFiles): TlsCertificate
 }
 
 /** Returns a `wss` address, on the same port, for each WebSocket address whose host the certificate covers. */
-export function securedBy({ cert }: TlsCertificate, addresses: readonly string[]): string[] {
+export function secureWebSocketAddresses({ cert }: TlsCertificate, addresses: readonly string[]): string[] {
   const names = new X509Certificate(cert);
   const isNamed = (host: string) =>
     (isIP(host) > 0 ? names.checkIP(host) : names.checkHost(host)) !== undefined;
   return addresses
-    .filter((address) => /\/tcp\/\d+\/ws$/.test(address) && isNamed(hostIn(address)))
+    .filter((address) => /\/tcp\/\d+\/ws$/.test(address) && isNamed(hostOfMultiaddr(address)))
     .map((address) => address.replace(/\/ws$/, "/tls/ws"));
 }

@@ -7,8 +7,8 @@ import { X509CertificateGenerator } from "@peculiar/x509";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 /** The multihash prefix of a SHA-256 digest. */
-const SHA_256 = Uint8Array.of(0x12, 32);
-const NEVER = new Date("9999-12-31T23:59:59Z");
+const SHA256_MULTIHASH_PREFIX = Uint8Array.of(0x12, 32);
+const NO_EXPIRY_DATE = new Date("9999-12-31T23:59:59Z");
 
 /**
  * Loads the WebRTC Direct certificate, creating it on the first start. It must not change, because its hash is part of the
@@ -16,7 +16,7 @@ const NEVER = new Date("9999-12-31T23:59:59Z");
  */
 export async function webRtcCertificateIn(file: string): Promise<TransportCertificate> {
   if (!existsSync(file)) {
-    await writeFile(`${file}.draft`, await generate(), { mode: 0o600, flush: true });
+    await writeFile(`${file}.draft`, await generateCertificatePem(), { mode: 0o600, flush: true });
     await rename(`${file}.draft`, file);
   }
   const text = await readFile(file, "utf8");
@@ -25,18 +25,18 @@ export async function webRtcCertificateIn(file: string): Promise<TransportCertif
   return {
     pem: certificate.toString(),
     privateKey: text.slice(text.indexOf("-----BEGIN PRIVATE KEY")),
-    certhash: `u${Buffer.concat([SHA_256, digest]).toString("base64url")}`,
+    certhash: `u${Buffer.concat([SHA256_MULTIHASH_PREFIX, digest]).toString("base64url")}`,
   };
 }
 
-async function generate(): Promise<string> {
+async function generateCertificatePem(): Promise<string> {
   const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
   const certificate = await X509CertificateGenerator.createSelfSigned(
     {
       name: "CN=dekuper",
       keys,
       signingAlgorithm: ALGORITHM,
-      notAfter: NEVER,
+      notAfter: NO_EXPIRY_DATE,
     },
     crypto,
   );

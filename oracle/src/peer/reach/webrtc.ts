@@ -4,7 +4,7 @@ import { TokenBuckets } from "../limits/token-buckets.ts";
 import type { PeerContext } from "../options.ts";
 
 /** A rate limit shared by all peers, because each WebRTC connection allocates native memory before its peer is identified. */
-const NEW_CONNECTIONS = { burst: 64, perSecond: 8 };
+const CONNECTION_RATE_LIMIT = { burst: 64, perSecond: 8 };
 
 /** Loads the WebRTC transports, which need a native module. If that fails, it logs a warning and returns none. */
 export async function webRtcTransports({
@@ -21,7 +21,7 @@ export async function webRtcTransports({
     ]);
     const certificate = await webRtcCertificateIn(webRtc.certificateFile);
     const limited = (iceServers: typeof webRtc.iceServers) => {
-      const newcomers = new TokenBuckets(NEW_CONNECTIONS);
+      const newcomers = new TokenBuckets(CONNECTION_RATE_LIMIT);
       return () => {
         if (newcomers.take("") === undefined) throw new Error("too many new WebRTC connections");
         return { iceServers };
