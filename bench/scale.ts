@@ -4,7 +4,7 @@ import { createMarket, findOffers, prepareTask, publicClientOf, spendingKeyOf } 
 import { createNodeLinks } from "@dekuper/client/node";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { type Network, nodeRegistryAbi } from "@dekuper/protocol";
-import type { LocalProcess } from "../cli/src/processes.ts";
+import type { DetachedProcess } from "../cli/src/processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, rpc, startChain } from "../devnet/market/src/chain.ts";
 import { stopProcess } from "../devnet/market/src/processes.ts";
 import { startDaemon } from "../devnet/market/src/provider.ts";
@@ -28,7 +28,7 @@ const PLANS = 5;
 
 /** Measures what a daemon and a client spend in a market with 10,000 registered nodes, most of them dead. */
 export async function measureScale(): Promise<Report> {
-  let chain: LocalProcess | undefined;
+  let chain: DetachedProcess | undefined;
   const stopChain = () => {
     if (chain !== undefined) signalProcess(chain.identity.pid, "SIGTERM");
     chain = undefined;
@@ -137,7 +137,7 @@ async function requireRegistered(network: Network, rpcUrl: string, count: number
   if (rows.length !== 1) throw new Error(`${count} nodes should be registered`);
 }
 
-function daemonOf(processes: readonly LocalProcess[]): LocalProcess {
+function daemonOf(processes: readonly DetachedProcess[]): DetachedProcess {
   const daemon = processes.find(({ name }) => name.endsWith(" daemon"));
   if (daemon === undefined) throw new Error("the network has no daemon");
   return daemon;

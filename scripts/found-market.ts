@@ -14,8 +14,8 @@ import {
 } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
 import { BaseError, createPublicClient } from "viem";
-import { quoted } from "../cli/src/invocation.ts";
-import { givenKey } from "../cli/src/keys.ts";
+import { shellQuote } from "../cli/src/invocation.ts";
+import { keyFromFlagOrEnv } from "../cli/src/keys.ts";
 import { printMarket } from "../cli/src/market/join.ts";
 import { readNetworkFile } from "../cli/src/network-file.ts";
 import { exitCodeOf, printError, toDekuperError } from "../cli/src/output/errors.ts";
@@ -93,7 +93,7 @@ async function found(wish: Founding): Promise<void> {
       );
   out.line();
   out.line("Give the file to all members. Each of them runs:");
-  out.line(`  dekuper market join ${quoted(typed(file))}`);
+  out.line(`  dekuper market join ${shellQuote(typed(file))}`);
 }
 
 async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deployment> {
@@ -140,7 +140,7 @@ async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deplo
 
 async function keyOf({ keyFile }: Founding): Promise<SpendingKey> {
   const sources = { file: keyFile, env: { ...env, DEKUPER_KEY: env.DEKUPER_DEPLOYER_KEY }, out };
-  const key = await givenKey({ ...sources, signal: new AbortController().signal });
+  const key = await keyFromFlagOrEnv({ ...sources, signal: new AbortController().signal });
   if (key !== undefined) return key;
   throw usage("Give --key FILE, or set DEKUPER_DEPLOYER_KEY.");
 }

@@ -4,7 +4,7 @@ import { mkdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { quoted } from "../cli/src/invocation.ts";
+import { shellQuote } from "../cli/src/invocation.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "../cli/src/output/errors.ts";
 import { Terminal } from "../cli/src/output/terminal.ts";
 import { writeArchive, writeChart, writeImages, writeLayers } from "./images/build.ts";
@@ -46,7 +46,7 @@ async function publish(wish: ImagesWish): Promise<void> {
   const access = isPushed ? await check(oci, [node, agent, chart.slice(OCI.length)], wish) : "archive";
   await save({ node, agent, chart, access });
 
-  const typed = (name: string) => quoted(relative(cwd, join(wish.folder, name)));
+  const typed = (name: string) => shellQuote(relative(cwd, join(wish.folder, name)));
   out.line(`daemon   ${node}`);
   out.line(`agent    ${agent}`);
   out.line(`chart    ${isPushed ? chart : typed(chart)}`);
@@ -95,7 +95,7 @@ async function check(
 ): Promise<"public" | "private"> {
   if (!isPrivate) {
     const to =
-      relative(cwd, folder) === join("dist", "images") ? "" : ` --to ${quoted(relative(cwd, folder))}`;
+      relative(cwd, folder) === join("dist", "images") ? "" : ` --to ${shellQuote(relative(cwd, folder))}`;
     const hint = `Make the repositories node, agent and dekuper public in the registry's settings, and run \`npm run images -- --check${to}\`. To keep them private, add --private to that.`;
     await oci(["pull-as-stranger", ...references]).catch((error) => {
       throw explained(error, "All is pushed, but a stranger cannot pull it", hint);

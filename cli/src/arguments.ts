@@ -26,7 +26,7 @@ export function readAddress(text: string, what: string): Address {
 }
 
 /** Calls `parse`. If it rejects a quantity with `UNIT_INVALID`, rethrows the error with the flag's name in the message. */
-export function withFlagName<Value>(flag: string, parse: () => Value): Value {
+export function parseFlagValue<Value>(flag: string, parse: () => Value): Value {
   try {
     return parse();
   } catch (error) {
@@ -38,18 +38,21 @@ export function withFlagName<Value>(flag: string, parse: () => Value): Value {
 }
 
 /** The `--from` and `--to` flags: the first and last day of a report, both inclusive. */
-export interface Days {
+export interface DateRangeFlags {
   readonly from?: string | undefined;
   readonly to?: string | undefined;
 }
 
-const DAY = 86_400;
+const SECONDS_PER_DAY = 86_400;
 
 /** Converts `--from` and `--to` to Unix times: the start of the first day and the end of the last. */
-export function readDays({ from, to }: Days): { from: number | undefined; until: number | undefined } {
+export function readDateRange({ from, to }: DateRangeFlags): {
+  from: number | undefined;
+  until: number | undefined;
+} {
   return {
     from: from === undefined ? undefined : readDay(from, "--from"),
-    until: to === undefined ? undefined : readDay(to, "--to") + DAY,
+    until: to === undefined ? undefined : readDay(to, "--to") + SECONDS_PER_DAY,
   };
 }
 

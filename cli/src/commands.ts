@@ -3,17 +3,23 @@
  * handler lazily, so a command line loads only the code that it runs.
  */
 
-import { fromLocalMarket } from "./local-market.ts";
-import { csv, days } from "./report-options.ts";
+import { localMarketHandlerLoader } from "./local-market.ts";
+import { csvOption, dateRangeOptions } from "./report-options.ts";
 import { resumeOptions } from "./resume-flag.ts";
-import { type Entry, REPEATED } from "./run.ts";
-import { env, machine, providers, taskOptions, to } from "./task-options.ts";
+import { type CommandDefinition, REPEATABLE_OPTION } from "./run.ts";
+import {
+  envOption,
+  machineOptions,
+  providerOptions,
+  resultFolderOption,
+  taskOptions,
+} from "./task-options.ts";
 
 export { copiesCommands } from "./consumer/copies-commands.ts";
 export { nodeCommands } from "./node/node-commands.ts";
 
 /** The commands that launch and manage runs. A `run` argument is a run's name or a prefix of its id. */
-export const consumerCommands: readonly Entry[] = [
+export const consumerCommands: readonly CommandDefinition[] = [
   {
     usage: "plan <file> [arguments...]",
     about: "show which providers can run a task, a script or a command, and what it costs",
@@ -26,7 +32,7 @@ export const consumerCommands: readonly Entry[] = [
     options: [
       ...taskOptions,
       ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
-      to,
+      resultFolderOption,
       ["-d, --detach", "leave the run to a background supervisor, once it has a provider or waits for one"],
       ["--stop-on-exit", "stop the run on Ctrl-C or SIGTERM, as when CI cancels its job"],
       ...resumeOptions,
@@ -36,7 +42,7 @@ export const consumerCommands: readonly Entry[] = [
       [
         "--sweep <name=values>",
         "run once for each value: lr=1e-3,1e-4 sets a variable, optimizer.lr=... an argument",
-        REPEATED,
+        REPEATABLE_OPTION,
       ],
       ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
     ],
@@ -72,7 +78,7 @@ export const consumerCommands: readonly Entry[] = [
     usage: "show [run]",
     about: "show a run: state, workers, loss, money, timeline, result (default: the newest)",
     options: [
-      ["--metric <name>", "draw this metric; can be repeated", REPEATED],
+      ["--metric <name>", "draw this metric; can be repeated", REPEATABLE_OPTION],
       ["--payments", "read each payment, even if the RPC needs many requests for that"],
     ],
     load: async () => (await import("./consumer/show.ts")).show,
@@ -92,11 +98,11 @@ export const consumerCommands: readonly Entry[] = [
     options: [
       ["--worker <number>", "in which worker, from 0 (default: 0)"],
       ["--gpu <gpus>", "rent a machine with these GPUs until you leave the shell; 0 for none"],
-      ...machine,
-      env,
+      ...machineOptions,
+      envOption,
       ["--duration <time>", "time limit of that machine (default: 2h)"],
-      ...providers,
-      to,
+      ...providerOptions,
+      resultFolderOption,
     ],
     more: "A command can follow --. Without a terminal it reads stdin and forwards all bytes unchanged: dekuper shell RUN -- cat FILE > copy",
     load: async () => (await import("./consumer/shell.ts")).shell,
@@ -129,12 +135,12 @@ export const consumerCommands: readonly Entry[] = [
     about: "open JupyterLab on a GPU, with your project",
     options: [
       ["--gpu <gpus>", "which GPUs, such as H100; 0 for none (default: 1)"],
-      ...machine,
-      env,
+      ...machineOptions,
+      envOption,
       ["--duration <time>", "time limit (default: 2h)"],
-      ...providers,
+      ...providerOptions,
       ["--port <number>", "port on this machine (default: 8888, or a free one)"],
-      to,
+      resultFolderOption,
     ],
     more: "The first call writes notebook.task.yaml, which sets the image, the setup and the inputs. What you save comes back while you work. Ctrl-C does not stop it, and the same command connects again.",
     load: async () => (await import("./consumer/notebook.ts")).notebook,
@@ -175,7 +181,7 @@ export const consumerCommands: readonly Entry[] = [
     usage: "fetch [run]",
     about: "download the result of a run and check it (default: the newest)",
     options: [
-      to,
+      resultFolderOption,
       ["--checkpoint", "download the newest checkpoint instead"],
       ["--previous", "download the checkpoint before the newest one instead"],
       ["--earlier", "download what was saved before a restart, a move or --resume instead"],
@@ -185,7 +191,7 @@ export const consumerCommands: readonly Entry[] = [
   },
 ];
 
-export const volumeCommands: readonly Entry[] = [
+export const volumeCommands: readonly CommandDefinition[] = [
   {
     usage: "list",
     about: "list the volumes, inputs and caches that providers store for you",
@@ -200,7 +206,7 @@ export const volumeCommands: readonly Entry[] = [
   },
 ];
 
-export const accountCommands: readonly Entry[] = [
+export const accountCommands: readonly CommandDefinition[] = [
   {
     usage: "show [address]",
     about: "show your balance, how long it lasts, and the address for new money",
@@ -227,7 +233,11 @@ export const accountCommands: readonly Entry[] = [
   {
     usage: "statement [address]",
     about: "list all payments: who got them, for how many seconds, at which rate",
-    options: [...days, ["--by-run", "only sum the cost by allowance and run, which is quick"], csv],
+    options: [
+      ...dateRangeOptions,
+      ["--by-run", "only sum the cost by allowance and run, which is quick"],
+      csvOption,
+    ],
     load: async () => (await import("./account/statement.ts")).statement,
   },
   {
@@ -243,7 +253,7 @@ export const accountCommands: readonly Entry[] = [
   },
 ];
 
-const parts = [
+const localMarketOptions = [
   ["--state <folder>", "folder for all data of the network (default: in this user's home)"],
   ["--providers <count>", "number of providers, each with its own cluster", "2"],
   ["--light", "run pods as local processes, which needs no root (default where Kubernetes cannot run)"],
@@ -256,34 +266,34 @@ const parts = [
   ["--private-host <host...>", "let tasks reach these hosts with private addresses, such as a package cache"],
 ] as const;
 
-export const networkCommands: readonly Entry[] = [
+export const localMarketCommands: readonly CommandDefinition[] = [
   {
     usage: "start",
     about: "start a local market with the app and a sample task; Ctrl-C stops it",
-    options: parts,
-    load: fromLocalMarket("startUntilInterrupted"),
+    options: localMarketOptions,
+    load: localMarketHandlerLoader("startUntilInterrupted"),
   },
   {
     usage: "up",
     about: "start a local market, or show the running one: chain, contracts and providers",
-    options: [...parts, ["--dapp", "serve the app too"]],
-    load: fromLocalMarket("up"),
+    options: [...localMarketOptions, ["--dapp", "serve the app too"]],
+    load: localMarketHandlerLoader("up"),
   },
   {
     usage: "down",
     about: "stop the local market and delete all its data",
-    options: [parts[0]],
-    load: fromLocalMarket("down"),
+    options: [localMarketOptions[0]],
+    load: localMarketHandlerLoader("down"),
   },
   {
     usage: "demo",
     about: "run one sample task on a new local market, print the result, and remove everything",
     options: [
-      ...parts,
+      ...localMarketOptions,
       ["--sample <name>", "train (PyTorch) or hello (a shell script)", "train"],
       ["--task <file>", "another task file"],
       ["--keep", "leave the market running"],
     ],
-    load: fromLocalMarket("demo"),
+    load: localMarketHandlerLoader("demo"),
   },
 ];

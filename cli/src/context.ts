@@ -7,9 +7,9 @@
 import type { Market, ScanOptions, SpendingKey, TokenInfo } from "@dekuper/client/internal";
 import type { NodeDekuper } from "@dekuper/client/node";
 import { DekuperError, type Hex } from "@dekuper/protocol";
-import { BACKGROUND_LOG } from "./interrupt.ts";
+import { SUPERVISOR_LOG_ENV_VAR } from "./interrupt.ts";
 import { invocationOf } from "./invocation.ts";
-import { formerKeys, givenKey, type KeySources, openSpendingKey } from "./keys.ts";
+import { formerKeys, type KeySources, keyFromFlagOrEnv, openSpendingKey } from "./keys.ts";
 import { type FoundNetwork, findNetwork } from "./network-file.ts";
 import { callerOf } from "./output/callers-words.ts";
 import { createProgress, type Progress } from "./output/progress.ts";
@@ -17,7 +17,7 @@ import { confirm } from "./output/prompt.ts";
 import type { Streams } from "./output/terminal.ts";
 import { Terminal } from "./output/terminal.ts";
 import type { Session } from "./session.ts";
-import type { Place } from "./standby/listener.ts";
+import type { StandbyEndpoint } from "./standby/listener.ts";
 
 /** The streams, environment and abort signal that a command runs with, supplied by the process or by a test. */
 export interface Runtime {
@@ -34,13 +34,13 @@ export interface Runtime {
   /** Makes a closed terminal or pipe abort `signal` instead of exiting, so that the command can hand over its runs. */
   readonly holdRuns?: () => void;
   /** The socket at which a standby process can wait for the next `dekuper run` in this folder. */
-  readonly standby?: Place | undefined;
+  readonly standby?: StandbyEndpoint | undefined;
   /** The state that is reused between commands. Set only inside a standby process. */
-  readonly held?: HeldAccount | undefined;
+  readonly held?: StandbyState | undefined;
 }
 
 /** The state that a long-lived standby process reuses from one command to the next. */
-export interface HeldAccount {
+export interface StandbyState {
   /** The connected SDK client. Undefined while a command is using it, and after a command has failed. */
   dekuper?: NodeDekuper | undefined;
   /** The record id of the run whose machine is being kept for reuse. */
@@ -60,7 +60,7 @@ export interface GlobalOptions {
 }
 
 /** How many RPC requests an event log scan may make before its progress is shown. */
-const QUIET_REQUESTS = 3;
+const SCAN_REQUESTS_BEFORE_PROGRESS = 3;
 
 /** Services for a command. Each is created when it is first needed, and closed at the end. */
 export class CommandContext {
@@ -128,13 +128,13 @@ export class CommandContext {
   get scan(): ScanOptions {
     let requests = 0;
     const onProgress = (done: number, total: number) => {
-      if (++requests > QUIET_REQUESTS && done < total)
+      if (++requests > SCAN_REQUESTS_BEFORE_PROGRESS && done < total)
         this.progress.step(
           "reading the market's logs",
           `${done.toLocaleString("en")} of ${total.toLocaleString("en")} blocks`,
         );
       if (done < total) return;
-      if (requests > QUIET_REQUESTS) this.progress.clear();
+      if (requests > SCAN_REQUESTS_BEFORE_PROGRESS) this.progress.clear();
       requests = 0;
     };
     return { onProgress, signal: this.signal };
@@ -151,7 +151,7 @@ export class CommandContext {
    * the user whose key is needed.
    */
   async ownersMarket(role = "the node's owner"): Promise<{ market: Market; owner: SpendingKey }> {
-    const owner = await givenKey(this.keySources);
+    const owner = await keyFromFlagOrEnv(this.keySources);
     if (owner === undefined) {
       throw new DekuperError("USAGE", `This command needs the key of ${role}.`, {
         hint: "Give --key FILE, or set DEKUPER_KEY. Keep that key off the machines of nodes.",
@@ -195,7 +195,7 @@ export class CommandContext {
       stateFolder: found.stateDir,
       env: this.env,
       scan: Object.assign(held?.scan ?? {}, this.scan),
-      logFile: this.env[BACKGROUND_LOG],
+      logFile: this.env[SUPERVISOR_LOG_ENV_VAR],
       onTakeover: ({ words, ids }) => {
         this.progress.clear();
         this.out.warn(words);

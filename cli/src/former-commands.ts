@@ -4,11 +4,11 @@
  * before the command line is parsed.
  */
 
-import { fromLocalMarket } from "./local-market.ts";
-import type { Entry } from "./run.ts";
+import { localMarketHandlerLoader } from "./local-market.ts";
+import type { CommandDefinition } from "./run.ts";
 
 /** A feature that has been removed: why, and what to use instead. */
-export interface Gone {
+export interface RemovedFeature {
   readonly because: string;
   readonly hint: string;
 }
@@ -21,95 +21,111 @@ export type FormerFlag = { readonly hasValue?: true } & (
   | { readonly flag: string }
   | { readonly variable: string }
   | { readonly isDefault: true }
-  | (Gone & { /** The one value that is still accepted, because it is the default. */ readonly except?: string })
+  | (RemovedFeature & {
+      /** The one value that is still accepted, because it is the default. */ readonly except?: string;
+    })
 );
 
-type Flags = Readonly<Record<string, FormerFlag>>;
+type FormerFlagRules = Readonly<Record<string, FormerFlag>>;
 
 /** A legacy command that has a current equivalent. Flags that are not listed in `flags` pass through unchanged. */
-export interface Alias {
+export interface CommandAlias {
   /** The current command to run, such as `run --detach`. Defaults to the legacy command's own name. */
   readonly runs?: string;
-  readonly flags?: Flags;
+  readonly flags?: FormerFlagRules;
   /** Translates the positional arguments. `given` holds the names of the long flags on the command line. */
   readonly operands?: (operands: readonly string[], given: ReadonlySet<string>) => readonly string[];
   /** The definition of a hidden command, for a legacy command that no current command replaces. */
-  readonly entry?: Entry;
+  readonly entry?: CommandDefinition;
 }
 
-const gone = (because: string, hint: string): Gone => ({ because, hint });
-const valued = (mechanism: Gone): FormerFlag => ({ ...mechanism, hasValue: true });
+const removedFeature = (because: string, hint: string): RemovedFeature => ({ because, hint });
+const removedFlagWithValue = (mechanism: RemovedFeature): FormerFlag => ({ ...mechanism, hasValue: true });
 
-const openOrders = gone(
+const removedOpenOrders = removedFeature(
   "every order names its provider",
   "Leave it out: the run goes to the cheapest provider.",
 );
-const topUps = gone(
+const removedTopUps = removedFeature(
   "a run draws on your balance by itself",
   "`dekuper account deposit AMOUNT` adds to it. `budget` in the task file limits a run.",
 );
-const failovers = gone(
+const removedFailovers = removedFeature(
   "nodes do not take over each other's leases",
   "`dekuper run FILE` replaces a lost provider while it follows the run.",
 );
-const settlement = gone(
+const removedSettlement = removedFeature(
   "providers are paid by the second, without a waiting time",
   "`dekuper show RUN` lists the payments.",
 );
-const disputes = gone(
+const removedDisputes = removedFeature(
   "the market has no attesters, bonds or disputes",
   "`dekuper stop RUN --now` stops paying. `dekuper fetch RUN` checks a result against its signature.",
 );
-const stakes = gone(
+const removedStaking = removedFeature(
   "nodes have no stake",
   "`dekuper node withdraw all` pays out what your nodes have earned.",
 );
-const seats = gone("the market has no attesters", "`dekuper node start` is all that a node needs.");
-const relays = gone(
+const removedAttesterBids = removedFeature(
+  "the market has no attesters",
+  "`dekuper node start` is all that a node needs.",
+);
+const removedTransactionRelays = removedFeature(
   "the spending key sends its own transactions",
   "`dekuper account deposit AMOUNT --from WALLET_KEY_FILE` also gives it coin for gas.",
 );
-const helperImage: Flags = {
-  "--helper-image": valued(
-    gone("pods use Dekuper's agent, not busybox", "Name its image with --agent-image."),
+const removedHelperImageFlag: FormerFlagRules = {
+  "--helper-image": removedFlagWithValue(
+    removedFeature("pods use Dekuper's agent, not busybox", "Name its image with --agent-image."),
   ),
 };
-const ordering: Flags = { "--open": openOrders, "--fallback-open": openOrders };
+const removedOpenOrderFlags: FormerFlagRules = {
+  "--open": removedOpenOrders,
+  "--fallback-open": removedOpenOrders,
+};
 
 /** Legacy flags that every command in `formerCommands` accepts. */
-export const formerGlobalFlags: Flags = {
+export const formerGlobalFlags: FormerFlagRules = {
   "--key-file": { hasValue: true, flag: "--key" },
   "--keystore": { hasValue: true, flag: "--key" },
   "--password-file": { hasValue: true, variable: "DEKUPER_PASSWORD_FILE" },
   "--as": {
-    ...valued(
-      gone("accounts have no names", "Give --key FILE. `dekuper up --json` names the owners' key files."),
+    ...removedFlagWithValue(
+      removedFeature(
+        "accounts have no names",
+        "Give --key FILE. `dekuper up --json` names the owners' key files.",
+      ),
     ),
     except: "consumer",
   },
-  "--age-key": valued(gone("the spending key opens results", "Leave it out, or give that key with --key.")),
-  "--relay": valued(relays),
-  "--max-relay-fee": valued(relays),
+  "--age-key": removedFlagWithValue(
+    removedFeature("the spending key opens results", "Leave it out, or give that key with --key."),
+  ),
+  "--relay": removedFlagWithValue(removedTransactionRelays),
+  "--max-relay-fee": removedFlagWithValue(removedTransactionRelays),
 };
 
 /** Legacy names for the `DEKUPER_KEY` variable, read only by legacy commands that map to another name. The first one set wins. */
 export const formerKeyVariables: readonly string[] = ["DEKUPER_PRIVATE_KEY", "DEKUPER_KEYSTORE"];
 
 /** Every command of the preview before release 0.1.0 (commit a6651d0). Neither the help nor the manual shows them. */
-export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
-  "task plan": { runs: "plan", flags: ordering },
-  "task submit": { runs: "run --detach", flags: ordering },
+export const formerCommands: Readonly<Record<string, CommandAlias | RemovedFeature>> = {
+  "task plan": { runs: "plan", flags: removedOpenOrderFlags },
+  "task submit": { runs: "run --detach", flags: removedOpenOrderFlags },
   "task list": {
     runs: "list",
     flags: {
-      "--consumer": valued(
-        gone(
+      "--consumer": removedFlagWithValue(
+        removedFeature(
           "the list shows your own runs",
           "`dekuper account statement ADDRESS` lists any account's payments.",
         ),
       ),
-      "--node": valued(
-        gone("the list shows your own runs", "`dekuper node status NODE` shows what a node has earned."),
+      "--node": removedFlagWithValue(
+        removedFeature(
+          "the list shows your own runs",
+          "`dekuper node status NODE` shows what a node has earned.",
+        ),
       ),
     },
   },
@@ -119,31 +135,35 @@ export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
     runs: "fetch",
     flags: {
       "--no-receipt": { isDefault: true },
-      "--force": gone(
+      "--force": removedFeature(
         "a download never deletes other files",
         "Delete the folder, or give another with --to.",
       ),
-      "--member": valued(gone("one result holds the files of all workers", "Leave it out.")),
+      "--member": removedFlagWithValue(
+        removedFeature("one result holds the files of all workers", "Leave it out."),
+      ),
     },
   },
   "task cancel": { runs: "stop" },
-  "task top-up": topUps,
-  "task watch": topUps,
-  "task hand-key": failovers,
-  "task failover": failovers,
-  "task approve": settlement,
-  "task settle": settlement,
-  "task expire": gone(
+  "task top-up": removedTopUps,
+  "task watch": removedTopUps,
+  "task hand-key": removedFailovers,
+  "task failover": removedFailovers,
+  "task approve": removedSettlement,
+  "task settle": removedSettlement,
+  "task expire": removedFeature(
     "leases have no deadlines to enforce",
     "`dekuper stop RUN --now` stops paying at once.",
   ),
-  "task claim": disputes,
-  "task lapse-claim": disputes,
-  "task tally": disputes,
-  "task report-equivocation": disputes,
+  "task claim": removedDisputes,
+  "task lapse-claim": removedDisputes,
+  "task tally": removedDisputes,
+  "task report-equivocation": removedDisputes,
   "account show": {},
   "account deposit": {
-    flags: { "--no-permit": gone("a deposit uses a permit only if the token has them", "Leave it out.") },
+    flags: {
+      "--no-permit": removedFeature("a deposit uses a permit only if the token has them", "Leave it out."),
+    },
   },
   "account withdraw": {},
   "account statement": {},
@@ -151,8 +171,8 @@ export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
     flags: { "--offline": { isDefault: true } },
     operands: (operands, given) => (given.has("--offline") && operands.length === 0 ? ["all"] : operands),
   },
-  "node doctor": { flags: helperImage },
-  "node init": { flags: helperImage },
+  "node doctor": { flags: removedHelperImageFlag },
+  "node init": { flags: removedHelperImageFlag },
   "node withdraw": {
     // The legacy form takes an optional node address and withdraws everything. With `--to`, the user means the current form
     // and has forgotten the amount.
@@ -160,33 +180,36 @@ export const formerCommands: Readonly<Record<string, Alias | Gone>> = {
       !given.has("--to") && /^(0x[0-9a-f]{40})?$/i.test(operands.join(" ")) ? ["all"] : operands,
   },
   "node revoke": { runs: "node retire" },
-  "node register": gone("the daemon registers its node by itself", "Run `dekuper node start`."),
-  "node stake": stakes,
-  "node unstake": stakes,
-  "node migrate": stakes,
-  "node bid": seats,
-  "node withdraw-bid": seats,
-  "node cancel-quotes": gone(
+  "node register": removedFeature("the daemon registers its node by itself", "Run `dekuper node start`."),
+  "node stake": removedStaking,
+  "node unstake": removedStaking,
+  "node migrate": removedStaking,
+  "node bid": removedAttesterBids,
+  "node withdraw-bid": removedAttesterBids,
+  "node cancel-quotes": removedFeature(
     "a quote is for one order, and expires by itself",
     "`dekuper node price` changes the price of new quotes.",
   ),
   "oracle run": {
     runs: "node start",
     flags: {
-      "--adopt": gone("a lease needs the state folder that accepted it", "Start with that `stateDir`."),
+      "--adopt": removedFeature(
+        "a lease needs the state folder that accepted it",
+        "Start with that `stateDir`.",
+      ),
     },
   },
-  relay: relays,
+  relay: removedTransactionRelays,
   status: {
     entry: {
       usage: "status",
       about: "show what runs of the local market",
       options: [["--state <folder>", "folder for all data of the network (default: in this user's home)"]],
-      load: fromLocalMarket("status"),
+      load: localMarketHandlerLoader("status"),
     },
   },
-  up: { flags: { ...helperImage, "--torch": { isDefault: true } } },
+  up: { flags: { ...removedHelperImageFlag, "--torch": { isDefault: true } } },
   down: {},
-  demo: { flags: { ...helperImage, "--quoted": { isDefault: true } } },
-  start: { flags: helperImage },
+  demo: { flags: { ...removedHelperImageFlag, "--quoted": { isDefault: true } } },
+  start: { flags: removedHelperImageFlag },
 };

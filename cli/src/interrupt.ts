@@ -6,7 +6,7 @@ export class Interrupt extends DOMException {
 }
 
 /** The environment variable that marks a process as a background supervisor. Its value is the path of the log file. */
-export const BACKGROUND_LOG = "DEKUPER_SUPERVISOR_LOG";
+export const SUPERVISOR_LOG_ENV_VAR = "DEKUPER_SUPERVISOR_LOG";
 
 /** The environment variable that passes the standby's socket address and identity to a background supervisor or standby. */
-export const STANDBY = "DEKUPER_STANDBY";
+export const STANDBY_ENV_VAR = "DEKUPER_STANDBY";

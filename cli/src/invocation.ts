@@ -7,23 +7,26 @@ export interface Invocation {
 }
 
 /** The options that select the network and the account, which suggested commands must repeat. */
-export type RepeatedOptions = { readonly [Name in "network" | "key"]?: string | undefined };
+export type NetworkAndKeyOptions = { readonly [Name in "network" | "key"]?: string | undefined };
 
-export function invocationOf(env: NodeJS.ProcessEnv, options: RepeatedOptions): Invocation {
+export function invocationOf(env: NodeJS.ProcessEnv, options: NetworkAndKeyOptions): Invocation {
   const repeated = (["network", "key"] as const).flatMap((name) => {
     const value = options[name];
-    return value === undefined ? [] : [` --${name} ${quoted(value)}`];
+    return value === undefined ? [] : [` --${name} ${shellQuote(value)}`];
   });
-  return { program: programOf(env), options: repeated.join("") };
+  return { program: detectCommandPrefix(env), options: repeated.join("") };
 }
 
 /** Detects from npm's environment variables whether the CLI was started by npx, by an npm script, or directly. */
-function programOf({ npm_command: command, npm_lifecycle_event: script }: NodeJS.ProcessEnv): string {
+function detectCommandPrefix({
+  npm_command: command,
+  npm_lifecycle_event: script,
+}: NodeJS.ProcessEnv): string {
   if (command === "exec") return "npx dekuper";
   return script === undefined ? "dekuper" : "npm run -s dekuper --";
 }
 
 /** Quotes text as one shell argument, unless it is safe without quotes. */
-export function quoted(text: string): string {
+export function shellQuote(text: string): string {
   return /^[\w@%+=:,./~-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

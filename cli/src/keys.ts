@@ -14,7 +14,7 @@ import { configFolder } from "./folders.ts";
 import type { FoundNetwork } from "./network-file.ts";
 import { askPassword } from "./output/prompt.ts";
 import type { Terminal } from "./output/terminal.ts";
-import { writeWhole } from "./write-whole.ts";
+import { writeFileAtomically } from "./write-whole.ts";
 
 /** The places to look for a key, and the terminal on which to prompt for its password. */
 export interface KeySources {
@@ -50,13 +50,18 @@ export function formerKeys(env: NodeJS.ProcessEnv): Promise<SpendingKey[]> {
 }
 
 /** Returns the key from `--key` or `DEKUPER_KEY`, or undefined if neither is set. */
-export async function givenKey({ file, env, out, signal }: KeySources): Promise<SpendingKey | undefined> {
+export async function keyFromFlagOrEnv({
+  file,
+  env,
+  out,
+  signal,
+}: KeySources): Promise<SpendingKey | undefined> {
   const named = file ?? (env.DEKUPER_KEY || undefined);
   if (named === undefined) return undefined;
   // CI services provide secrets as variables, so `DEKUPER_KEY` may hold the contents of a key file instead of a path.
   if (file === undefined && /\bkey:\s*0x/i.test(named))
     return (await import("@dekuper/client/internal")).readKeyFile(named);
-  return (file === undefined ? await rawKey(named) : undefined) ?? readKey(named, { env, out, signal });
+  return (file === undefined ? await parseHexKey(named) : undefined) ?? readKey(named, { env, out, signal });
 }
 
 /**
@@ -74,7 +79,7 @@ export async function openSpendingKey(sources: KeySources, found: FoundNetwork):
 }
 
 async function findSpendingKey(sources: KeySources, found: FoundNetwork): Promise<SpendingKey> {
-  const given = await givenKey(sources);
+  const given = await keyFromFlagOrEnv(sources);
   if (given !== undefined) return given;
   const { newSpendingKey, readKeyFile, spendingKeyOf, writeKeyFile } = await import(
     "@dekuper/client/internal"
@@ -83,13 +88,13 @@ async function findSpendingKey(sources: KeySources, found: FoundNetwork): Promis
   const path = spendingKeyFile(sources.env);
   if (existsSync(path)) return readKeyFile(await readText(path));
   const key = newSpendingKey();
-  writeWhole(path, writeKeyFile(key));
+  writeFileAtomically(path, writeKeyFile(key));
   sources.out.note(`Created your spending key: ${path}. Keep a copy of it.`);
   return key;
 }
 
 /** Parses a private key of 64 hex digits, as wallets export it. Returns undefined for any other text. */
-async function rawKey(text: string): Promise<SpendingKey | undefined> {
+async function parseHexKey(text: string): Promise<SpendingKey | undefined> {
   const [, digits] = /^(?:0x)?([0-9a-f]{64})$/i.exec(text.trim()) ?? [];
   return digits === undefined
     ? undefined
@@ -106,7 +111,7 @@ export async function readKey(
 ): Promise<SpendingKey> {
   const text = await readText(path);
   const { readKeyFile, spendingKeyOf } = await import("@dekuper/client/internal");
-  const raw = await rawKey(text);
+  const raw = await parseHexKey(text);
   if (raw !== undefined) return raw;
   const isKeystore = text.trimStart().startsWith("{");
   if (!isKeystore && !/^(key|account|version):/im.test(text))

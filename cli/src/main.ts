@@ -7,20 +7,20 @@
 import { DekuperError } from "@dekuper/protocol";
 import { CommanderError } from "commander";
 import type { Runtime } from "./context.ts";
-import { Interrupt, STANDBY } from "./interrupt.ts";
+import { Interrupt, STANDBY_ENV_VAR } from "./interrupt.ts";
 import { invocationOf } from "./invocation.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "./output/errors.ts";
 import { type Streams, Terminal } from "./output/terminal.ts";
 import { addCommands, buildProgram } from "./program.ts";
-import { withResumeApart } from "./resume-flag.ts";
+import { disambiguateResumeFlag } from "./resume-flag.ts";
 import { runtimeOf } from "./run.ts";
-import { translateFormer } from "./translate-former.ts";
+import { translateFormerCommand } from "./translate-former.ts";
 
 const SAME_SIGNAL_MS = 1_000;
 
 /** Runs one command line and returns the exit code. */
 export async function main(argv: readonly string[], standby?: Runtime["standby"]): Promise<number> {
-  if (standby !== undefined && argv[2] === "standby" && process.env[STANDBY] !== undefined)
+  if (standby !== undefined && argv[2] === "standby" && process.env[STANDBY_ENV_VAR] !== undefined)
     return (await import("./standby/standby.ts")).standBy(standby, argv.slice(3), runAs);
   const code = await runAs(argv, process, { standby });
   return typeof process.exitCode === "number" ? process.exitCode : code;
@@ -71,10 +71,10 @@ export async function runCommandLine(argv: readonly string[], runtime: Runtime):
     if (/(^|,)https?_proxy/i.test(Object.keys(process.env).join()))
       (await import("@dekuper/protocol/node")).useProxy();
     const program = buildProgram(runtime);
-    const { args, env, entry } = translateFormer(argv.slice(2), runtime.env, program);
+    const { args, env, entry } = translateFormerCommand(argv.slice(2), runtime.env, program);
     Object.assign(runtime, { env, args });
     if (entry !== undefined) addCommands(program, [entry], runtime);
-    await program.parseAsync(withResumeApart(args), { from: "user" });
+    await program.parseAsync(disambiguateResumeFlag(args), { from: "user" });
     return runtime.exitCode;
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0; // help or version was asked for

@@ -11,7 +11,7 @@ import { DekuperError, LOCAL_CHAIN_IDS, type Network, newerThanThis, ownRpcUrls 
 import { decodeText } from "@dekuper/protocol/internal";
 import { type Hex, isHex, size } from "viem";
 import { stateFolder } from "./folders.ts";
-import { LOCAL, networkFileOf, usedMarket } from "./market/known-markets.ts";
+import { LOCAL_MARKET_NAME, networkFileOf, readDefaultMarket } from "./market/known-markets.ts";
 
 /** The network that a command uses, and the folder that holds its local state. */
 export interface FoundNetwork {
@@ -34,9 +34,11 @@ export interface NetworkFile {
  */
 export async function findNetwork(named: string | undefined, env: NodeJS.ProcessEnv): Promise<FoundNetwork> {
   const stateDir = stateFolder(env);
-  const wanted = named ?? (env.DEKUPER_NETWORK || usedMarket(stateDir));
+  const wanted = named ?? (env.DEKUPER_NETWORK || readDefaultMarket(stateDir));
   const path =
-    wanted !== undefined && /[/\\]|\.json$/.test(wanted) ? wanted : networkFileOf(stateDir, wanted ?? LOCAL);
+    wanted !== undefined && /[/\\]|\.json$/.test(wanted)
+      ? wanted
+      : networkFileOf(stateDir, wanted ?? LOCAL_MARKET_NAME);
   const text = await readFile(path)
     .then(decodeText)
     .catch((cause) => {
@@ -46,7 +48,7 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
           : `There is no network ${wanted} (${path} cannot be read).`;
       throw new DekuperError("NETWORK_UNKNOWN", message, { details: { path }, cause });
     });
-  const isHere = resolve(path) === resolve(networkFileOf(stateDir, LOCAL));
+  const isHere = resolve(path) === resolve(networkFileOf(stateDir, LOCAL_MARKET_NAME));
   const { network: found, content } = parseNetworkFile(text, path, isHere);
   const network = {
     ...found,
@@ -77,7 +79,7 @@ export function parseNetworkFile(text: string, path: string, isOwn = false): Net
       cause,
     });
   }
-  const network = networkOf(content, path);
+  const network = validateNetwork(content, path);
   const { chainId } = network.deployment;
   if (content.burnerKey === undefined || (isOwn && network.local) || LOCAL_CHAIN_IDS.has(chainId))
     return { network, content };
@@ -87,7 +89,7 @@ export function parseNetworkFile(text: string, path: string, isOwn = false): Net
 }
 
 /** Validates a network file's fields, ignoring unknown ones. A newer format version is reported only if validation fails. */
-function networkOf(content: unknown, path: string): Network {
+function validateNetwork(content: unknown, path: string): Network {
   try {
     return parseNetwork(content, path);
   } catch (error) {

@@ -7,7 +7,7 @@ import { DekuperError } from "@dekuper/protocol";
 export { identify, isAlive, type ProcessIdentity } from "@dekuper/client/machine";
 
 /** A process that was started to outlive this one. */
-export interface LocalProcess {
+export interface DetachedProcess {
   readonly name: string;
   readonly identity: ProcessIdentity;
   readonly logFile: string;
@@ -21,7 +21,7 @@ export function startDetached(options: {
   logFile: string;
   env?: Readonly<Record<string, string>>;
   cwd?: string;
-}): LocalProcess {
+}): DetachedProcess {
   mkdirSync(dirname(options.logFile), { recursive: true });
   const log = openSync(options.logFile, "a", 0o600);
   const child = spawn(options.file, options.args, {

@@ -4,13 +4,13 @@ import {
   accountCommands,
   consumerCommands,
   copiesCommands,
-  networkCommands,
+  localMarketCommands,
   nodeCommands,
   volumeCommands,
 } from "./commands.ts";
 import type { Runtime } from "./context.ts";
 import { marketCommands } from "./market/commands.ts";
-import { type Entry, handle, REPEATED } from "./run.ts";
+import { type CommandDefinition, REPEATABLE_OPTION, registerHandler } from "./run.ts";
 
 /** Builds the Commander program with all its commands. A command's module is imported only when that command runs. */
 export function buildProgram(runtime: Runtime): Command {
@@ -58,29 +58,29 @@ export function buildProgram(runtime: Runtime): Command {
   const node = program.command("node").description("your node: set it up, run it, see what it earns");
   addCommands(node, nodeCommands, runtime);
   program.commandsGroup("A whole market on this machine:");
-  addCommands(program, networkCommands, runtime);
+  addCommands(program, localMarketCommands, runtime);
   return program;
 }
 
 /** The width of help text when stdout is not a terminal. Matches Commander's default. */
 const HELP_COLUMNS = 80;
 
-const collect = (value: string, before: readonly string[] = []) => [...before, value];
+const collectRepeatedOption = (value: string, before: readonly string[] = []) => [...before, value];
 
 /** Adds commands to the program or to one of its groups. */
-export function addCommands(parent: Command, entries: readonly Entry[], runtime: Runtime): void {
+export function addCommands(parent: Command, entries: readonly CommandDefinition[], runtime: Runtime): void {
   for (const entry of entries) {
     const [name = "", ...args] = entry.usage.split(" ");
     const command = parent.command(name, { isDefault: entry.isDefault === true }).description(entry.about);
     for (const arg of args) command.argument(arg);
     for (const [flags, about, initial] of entry.options ?? [])
-      if (initial === REPEATED) command.option(flags, about, collect);
+      if (initial === REPEATABLE_OPTION) command.option(flags, about, collectRepeatedOption);
       else command.option(flags, about, initial);
     const { more } = entry;
     if (more !== undefined) {
       const width = runtime.streams.stdout.columns || HELP_COLUMNS;
       command.addHelpText("after", () => `\n${command.createHelp().boxWrap(more, width)}`);
     }
-    handle(command, runtime, entry.load);
+    registerHandler(command, runtime, entry.load);
   }
 }

@@ -1,6 +1,6 @@
 /** Options of the commands that report over a period. */
-export const days = [
+export const dateRangeOptions = [
   ["--from <day>", "first day, such as 2026-01-31 (UTC)"],
   ["--to <day>", "last day"],
 ] as const;
-export const csv = ["--csv", "print CSV for a spreadsheet"] as const;
+export const csvOption = ["--csv", "print CSV for a spreadsheet"] as const;

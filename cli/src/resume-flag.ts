@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
  * Unless the next word looks like a run, this moves the flag to the end of the options. After a script, only an id counts
  * as a run, and a name must be written as `--resume=NAME`.
  */
-export function withResumeApart(args: readonly string[]): string[] {
+export function disambiguateResumeFlag(args: readonly string[]): string[] {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const at = args.slice(0, end).indexOf("--resume");
   const next = args[at + 1] ?? "";
@@ -30,7 +30,7 @@ export interface ResumeFlags {
 }
 
 /** Normalizes the resume flags: `--earlier` implies `--resume`. */
-export const resumeOf = ({ resume, earlier }: ResumeFlags): ResumeFlags => ({
+export const normalizeResumeFlags = ({ resume, earlier }: ResumeFlags): ResumeFlags => ({
   resume: resume ?? earlier,
   earlier,
 });

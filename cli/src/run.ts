@@ -11,7 +11,7 @@ import { renderErrorForCaller } from "./output/callers-words.ts";
 import type { Streams, Terminal } from "./output/terminal.ts";
 
 /** A command's result: the value to print with `--json`, and a function that prints the human-readable form. */
-export interface Answer {
+export interface CommandResult {
   readonly json: unknown;
   print(out: Terminal): void;
   /** The process's exit code. Defaults to 0. */
@@ -28,18 +28,18 @@ export type Handler<Options = Record<never, never>> = (
   context: CommandContext,
   args: readonly string[],
   options: Options,
-) => Promise<Answer>;
+) => Promise<CommandResult>;
 
 /** Put this in place of an option's default value to make the option repeatable. Its value is then a list. */
-export const REPEATED = Symbol("repeated");
+export const REPEATABLE_OPTION = Symbol("repeated");
 
 /** The definition of one command: its help and its implementation. */
-export interface Entry {
+export interface CommandDefinition {
   /** Name and arguments, such as `fetch [run]`. */
   readonly usage: string;
   readonly about: string;
   /** The command's options, each as `[flags, description, default]`. */
-  readonly options?: readonly (readonly [string, string, (string | typeof REPEATED)?])[];
+  readonly options?: readonly (readonly [string, string, (string | typeof REPEATABLE_OPTION)?])[];
   /** Text to print below the help. */
   readonly more?: string;
   /** True if this command runs when the user names only its group. */
@@ -49,7 +49,7 @@ export interface Entry {
 }
 
 /** Registers a command's action, which loads the handler, runs it in a new context, prints the result and cleans up. */
-export function handle(command: Command, runtime: Runtime, load: Entry["load"]): void {
+export function registerHandler(command: Command, runtime: Runtime, load: CommandDefinition["load"]): void {
   command.action(async (...called: unknown[]) => {
     // Commander passes a variadic argument as an array, so flatten the arguments into one list.
     const args = called.slice(0, -2).flatMap((arg) => [arg ?? ""].flat().map(String));

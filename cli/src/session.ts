@@ -24,7 +24,7 @@ export async function openSession(dekuper: NodeDekuper): Promise<Session> {
 }
 
 /** Returns a session for the key that ordered a run, because nodes accept requests about the run only from that key. */
-export function sessionFor(session: Session, consumer: Address): Session {
+export function sessionForConsumer(session: Session, consumer: Address): Session {
   const { key, market, links } = session.dekuper.account.access(consumer);
   return { ...session, key, market, links };
 }

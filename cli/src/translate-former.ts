@@ -5,20 +5,20 @@ import {
   formerCommands,
   formerGlobalFlags,
   formerKeyVariables,
-  type Gone,
+  type RemovedFeature,
 } from "./former-commands.ts";
-import type { Entry } from "./run.ts";
+import type { CommandDefinition } from "./run.ts";
 
 /** A command line whose legacy commands and flags have been translated to their current equivalents. */
-export interface Translated {
+export interface TranslatedCommandLine {
   readonly args: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   /** The definition of a hidden legacy command, if the command line invokes one. */
-  readonly entry?: Entry | undefined;
+  readonly entry?: CommandDefinition | undefined;
 }
 
 /** A flag from the command line, with its value and its original arguments in `words`. */
-interface Flag {
+interface ParsedFlag {
   readonly name: string;
   readonly value: string | undefined;
   readonly words: readonly string[];
@@ -28,19 +28,19 @@ interface Flag {
  * Translates a command line that uses `formerCommands`, and leaves any other unchanged. Throws `USAGE` if it uses a
  * removed feature.
  */
-export function translateFormer(
+export function translateFormerCommand(
   args: readonly string[],
   env: NodeJS.ProcessEnv,
   program: Command,
-): Translated {
-  const { operands, flags, rest } = splitWords(args, flagsWithValue(program));
-  const name = [operands.slice(0, 2).join(" "), operands[0] ?? ""].find(isFormer);
+): TranslatedCommandLine {
+  const { operands, flags, rest } = splitOperandsAndFlags(args, flagsWithValue(program));
+  const name = [operands.slice(0, 2).join(" "), operands[0] ?? ""].find(isFormerCommand);
   if (name === undefined) {
     refuseFormerGroup(operands[0], program);
     return { args, env };
   }
   const former = formerCommands[name] ?? {};
-  if ("because" in former) throw goneError(`\`${name}\``, former);
+  if ("because" in former) throw removedFeatureError(`\`${name}\``, former);
   const rules = { ...formerGlobalFlags, ...former.flags };
   const given = [...operands.slice(name.split(" ").length), ...rest];
   const wanted = former.operands?.(given, new Set(flags.map((flag) => flag.name))) ?? given;
@@ -55,11 +55,11 @@ export function translateFormer(
   return { args: [...command, ...ordered], env: variables, entry: former.entry };
 }
 
-const isFormer = (name: string): boolean => Object.hasOwn(formerCommands, name);
+const isFormerCommand = (name: string): boolean => Object.hasOwn(formerCommands, name);
 
 /** Returns the current arguments for a legacy flag. A flag that maps to an environment variable is set in `variables` instead. */
 function translateFlag(
-  flag: Flag,
+  flag: ParsedFlag,
   rule: FormerFlag | undefined,
   variables: NodeJS.ProcessEnv,
 ): readonly string[] {
@@ -67,7 +67,7 @@ function translateFlag(
   if (rule === undefined) return flag.words;
   if ("because" in rule) {
     if (value !== undefined && value === rule.except) return [];
-    throw goneError(name, rule);
+    throw removedFeatureError(name, rule);
   }
   if ("isDefault" in rule) return [];
   if (value === undefined) throw new DekuperError("USAGE", `${name} needs a value.`);
@@ -87,7 +87,7 @@ function refuseFormerGroup(word: string | undefined, program: Command): void {
   });
 }
 
-function goneError(what: string, { because, hint }: Gone): DekuperError {
+function removedFeatureError(what: string, { because, hint }: RemovedFeature): DekuperError {
   return new DekuperError("USAGE", `${what} is gone: ${because}.`, { hint });
 }
 
@@ -107,12 +107,12 @@ function flagsWithValue(program: Command): ReadonlySet<string> {
 }
 
 /** Separates positional arguments from flags. `rest` holds the arguments after `--`. */
-function splitWords(
+function splitOperandsAndFlags(
   args: readonly string[],
   withValue: ReadonlySet<string>,
-): { operands: string[]; flags: Flag[]; rest: string[] } {
+): { operands: string[]; flags: ParsedFlag[]; rest: string[] } {
   const operands: string[] = [];
-  const flags: Flag[] = [];
+  const flags: ParsedFlag[] = [];
   const rest = [...args];
   for (let word = rest.shift(); word !== undefined && word !== "--"; word = rest.shift()) {
     const [, name, attached] = /^(-[^=]+)(?:=(.*))?$/s.exec(word) ?? [];

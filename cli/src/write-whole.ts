@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 
 /** Writes a file atomically, readable only by this user, and creates its folder if needed. */
-export function writeWhole(path: string, content: string | Uint8Array): void {
+export function writeFileAtomically(path: string, content: string | Uint8Array): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const draft = `${path}.${process.pid}.draft`;
   writeFileSync(draft, content, { mode: 0o600, flush: true });

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { readInputs, readTaskFile } from "@dekuper/client/node";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { findTask, type ScriptOptions } from "../src/running/find-task.ts";
-import { saveAs, saveTask } from "../src/running/generated-file.ts";
+import { saveTask, saveTaskAs } from "../src/running/generated-file.ts";
 
 /** Does what `dekuper run` does in a folder, up to the hire. */
 async function typed(here: string, line: string, flags: ScriptOptions = {}) {
@@ -149,8 +149,8 @@ describe("the words after --", () => {
     const { path, sent, ...file } = await typed(join(root, "src"), "-- python -m train");
     assert.deepEqual(sent, ["configs/a.yaml", "src/train.py"]);
     const saved = join(root, "configs/job.yaml");
-    await saveAs(saved, file, path);
+    await saveTaskAs(saved, file, path);
     assert.partialDeepStrictEqual(await typed(root, saved), { name: "train", command: file.command, sent });
-    await assert.rejects(saveAs(saved, file, path), /exists already/);
+    await assert.rejects(saveTaskAs(saved, file, path), /exists already/);
   });
 });

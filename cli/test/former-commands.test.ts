@@ -10,13 +10,13 @@ import { formerCommands } from "../src/former-commands.ts";
 import { identify } from "../src/processes.ts";
 import { buildProgram } from "../src/program.ts";
 import { runtimeOf } from "../src/run.ts";
-import { translateFormer } from "../src/translate-former.ts";
+import { translateFormerCommand } from "../src/translate-former.ts";
 import { MarketFixture } from "./market-fixture.ts";
 
 const market = new MarketFixture();
 const program = buildProgram(runtimeOf(AbortSignal.abort()));
 const translate = (line: string, env: NodeJS.ProcessEnv = {}) =>
-  translateFormer(line.split(" "), env, program);
+  translateFormerCommand(line.split(" "), env, program);
 const NODE = `0x${"ab".repeat(20)}`;
 
 describe("a former command line", () => {

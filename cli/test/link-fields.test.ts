@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { prepared } from "../../packages/client/test/prepared.ts";
-import { linkFields, syncsOf } from "../src/running/link-fields.ts";
+import { bandwidthFields, estimateModelSyncs } from "../src/running/link-fields.ts";
 
 it("the plan of a script with dekuper.torch says how many syncs fit, and when one provider is better", async () => {
   const planOf = async (script: string) => ({
@@ -12,13 +12,13 @@ it("the plan of a script with dekuper.torch says how many syncs fit, and when on
   });
   const found = await planOf("import dekuper.torch\n");
   assert.match(
-    linkFields(found).at(-1)?.join(": ") ?? "",
+    bandwidthFields(found).at(-1)?.join(": ") ?? "",
     /^syncs: up to 160 with 1B parameters; above 3\.8B, one provider is better$/,
   );
   const library = readFileSync(
     new URL("../../packages/python/dekuper/torch/pace.py", import.meta.url),
     "utf8",
   );
-  assert.ok(library.includes(`\nTIME_SHARE = ${syncsOf(found)?.share}\n`));
-  assert.equal(syncsOf(await planOf("import torch\n")), undefined);
+  assert.ok(library.includes(`\nTIME_SHARE = ${estimateModelSyncs(found)?.share}\n`));
+  assert.equal(estimateModelSyncs(await planOf("import torch\n")), undefined);
 });

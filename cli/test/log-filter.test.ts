@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
-import { logFilter } from "../src/output/log-filter.ts";
+import { createLogSanitizer } from "../src/output/log-filter.ts";
 import { type Streams, Terminal } from "../src/output/terminal.ts";
 
 /** What is shown of a log that comes in these pieces. */
 function shownOf(pieces: readonly (string | Uint8Array)[], isTTY = true): string {
   const stdout = Object.assign(new PassThrough(), { isTTY, columns: 80 });
-  const filter = logFilter(
+  const filter = createLogSanitizer(
     new Terminal({ stdout, stderr: stdout, stdin: stdout } as unknown as Streams, false),
   );
   return Buffer.concat(pieces.map((piece) => filter(0, Buffer.from(piece)))).toString();

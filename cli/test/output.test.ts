@@ -5,9 +5,9 @@ import { stripVTControlCharacters } from "node:util";
 import type { DoctorReport } from "@dekuper/node";
 import { DekuperError, toJson } from "@dekuper/protocol";
 import { runHere } from "../../test/kit/in-process.ts";
-import { type Invocation, invocationOf, quoted } from "../src/invocation.ts";
+import { type Invocation, invocationOf, shellQuote } from "../src/invocation.ts";
 import { printReport } from "../src/node/doctor.ts";
-import { describeReach } from "../src/node/status.ts";
+import { describeReachability } from "../src/node/status.ts";
 import { exitCodeOf, printError, toDekuperError } from "../src/output/errors.ts";
 import {
   formatBytes,
@@ -21,7 +21,7 @@ import {
 import { createProgress } from "../src/output/progress.ts";
 import { printFields, printTable } from "../src/output/table.ts";
 import { type Streams, Terminal } from "../src/output/terminal.ts";
-import { widthOf } from "../src/output/width.ts";
+import { displayWidth } from "../src/output/width.ts";
 
 /** A terminal whose output is kept. */
 function recorded(json = false, invocation?: Invocation) {
@@ -60,8 +60,8 @@ describe("a table", () => {
   });
 
   it("counts characters as seen, not the colours around them", () => {
-    assert.equal(widthOf("\u001b[32myes\u001b[39m"), 3);
-    assert.equal(widthOf("0x12…cd"), 7);
+    assert.equal(displayWidth("\u001b[32myes\u001b[39m"), 3);
+    assert.equal(displayWidth("0x12…cd"), 7);
   });
 
   it("of fields leaves out what is not known", () => {
@@ -210,8 +210,8 @@ describe("progress", () => {
 
 describe("a suggested command", () => {
   it("is quoted for a shell where it must be", () => {
-    assert.equal(quoted("/tmp/a-b_c.yaml"), "/tmp/a-b_c.yaml");
-    assert.equal(quoted("it's here"), `'it'\\''s here'`);
+    assert.equal(shellQuote("/tmp/a-b_c.yaml"), "/tmp/a-b_c.yaml");
+    assert.equal(shellQuote("it's here"), `'it'\\''s here'`);
   });
 
   it("is what started this one, with its network and account", () => {
@@ -260,10 +260,10 @@ describe("a doctor's report", () => {
 
 it("does not call a node reached at its public address while it waits for a relay", () => {
   const reach = { announce: ["/ip4/11.0.0.1/tcp/4001"], isPublic: true, relays: [] };
-  assert.equal(describeReach(reach, "auto"), "at 11.0.0.1");
-  assert.match(describeReach(reach, "always"), /^not yet: .* open TCP port 4001$/);
+  assert.equal(describeReachability(reach, "auto"), "at 11.0.0.1");
+  assert.match(describeReachability(reach, "always"), /^not yet: .* open TCP port 4001$/);
 });
 
 it("counts two columns for an East Asian character, and none for an accent", () => {
-  assert.deepEqual(["東京", "e\u0301", "\u001b[1mab\u001b[0m"].map(widthOf), [4, 1, 2]);
+  assert.deepEqual(["東京", "e\u0301", "\u001b[1mab\u001b[0m"].map(displayWidth), [4, 1, 2]);
 });

@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { Socket } from "node:net";
 import { createInterface } from "node:readline/promises";
 import { styleText } from "node:util";
-import type { Caller } from "../src/standby/caller.ts";
-import { Listener } from "../src/standby/listener.ts";
+import type { CallerProcess } from "../src/standby/caller.ts";
+import { StandbyServer } from "../src/standby/listener.ts";
 
 const [role, place = "", act = ""] = process.argv.slice(2);
 
-const ACTS: Readonly<Record<string, (caller: Caller) => Promise<number>>> = {
+const ACTS: Readonly<Record<string, (caller: CallerProcess) => Promise<number>>> = {
   tell: async ({ stdout, stderr }) => {
     stdout.write(JSON.stringify([process.env.WORD, process.env.OF_STANDBY, stdout.isTTY]));
     stderr.write(Buffer.from("ü"));
@@ -44,7 +44,7 @@ const ACTS: Readonly<Record<string, (caller: Caller) => Promise<number>>> = {
 };
 
 if (role === "listen") {
-  const listener = new Listener(JSON.parse(place), {
+  const listener = new StandbyServer(JSON.parse(place), {
     isReady: () => true,
     run: async ([, , , name = ""], caller) => {
       console.log(name);

@@ -7,8 +7,8 @@ import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { until } from "../../oracle/test/until.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { quoted } from "../src/invocation.ts";
-import type { Place } from "../src/standby/listener.ts";
+import { shellQuote } from "../src/invocation.ts";
+import type { StandbyEndpoint } from "../src/standby/listener.ts";
 
 const program = join(import.meta.dirname, "standby-process.ts");
 
@@ -24,14 +24,14 @@ function start(t: TestContext, [file = "", ...args]: readonly string[], env: Nod
   return { child, ended, until: (text: string) => until(() => printed.stdout.includes(text), text) };
 }
 
-const wordsOf = (role: string, place: Place, act = "") => [
+const wordsOf = (role: string, place: StandbyEndpoint, act = "") => [
   process.execPath,
   program,
   role,
   JSON.stringify(place),
   act,
 ];
-const aPlace = (): Place => ({ address: join(scratchFolder(), "own", "socket"), identity: "same" });
+const aPlace = (): StandbyEndpoint => ({ address: join(scratchFolder(), "own", "socket"), identity: "same" });
 
 async function aStandby(t: TestContext, place = aPlace()) {
   const standby = start(t, wordsOf("listen", place), { OF_STANDBY: "1" });
@@ -66,7 +66,7 @@ describe("a standby", () => {
 
   it("asks on its caller's terminal, in its colours and width, and hears Ctrl-C there", async (t) => {
     const { place } = await aStandby(t);
-    const command = `stty cols 57; exec ${wordsOf("run", place, "ask").map(quoted).join(" ")}`;
+    const command = `stty cols 57; exec ${wordsOf("run", place, "ask").map(shellQuote).join(" ")}`;
     for (const [keys, answer] of [
       ["yex\u007fs\r", "yes"],
       ["\u0003", "^C"],
@@ -152,7 +152,7 @@ describe("the command", () => {
   it("shares a standby only with the same build, folder and settings of Node and Dekuper", () => {
     const folder = scratchFolder({ "main.js": "", "other/main.ts": "" });
     const launcher = new URL("../bin/launcher/standby.mjs", import.meta.url);
-    const placeOf = (env = {}, cwd = folder, entry = "main.js"): Place | null => {
+    const placeOf = (env = {}, cwd = folder, entry = "main.js"): StandbyEndpoint | null => {
       const script = `import { standbyPlace } from "${launcher}";
         console.log(JSON.stringify(standbyPlace(new URL("file://${join(folder, entry)}")) ?? null))`;
       return JSON.parse(

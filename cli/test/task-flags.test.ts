@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
-import { withResume } from "../src/running/resume-words.ts";
-import { withSettings } from "../src/running/setting-flags.ts";
+import { addResumeFlag } from "../src/running/resume-words.ts";
+import { applySettingFlags } from "../src/running/setting-flags.ts";
 import { withEnvFlags } from "../src/running/task-flags.ts";
-import { runCommand } from "../src/running/typed-task.ts";
+import { formatRunCommand } from "../src/running/typed-task.ts";
 
 describe("--env", () => {
   it("wins over the task file, and takes a bare name from the user's environment", () => {
@@ -31,7 +31,7 @@ describe("the flags for fields", () => {
 
   it("replace values, and add to lists", () => {
     const flags = { gpu: "2x H100", cpu: "4", memory: "64Gi", storage: "1Ti", workers: "2-4", budget: "40" };
-    const { resources, workers, budget, network, image } = withSettings(
+    const { resources, workers, budget, network, image } = applySettingFlags(
       file,
       { ...flags, image: "python:3.13", allowHost: ["huggingface", "github"] },
       "task.yaml",
@@ -40,13 +40,13 @@ describe("the flags for fields", () => {
       { ...resources, workers, budget, network, image },
       { ...flags, cuda: "12.4", duration: "1h", network: ["github", "huggingface"], image: "python:3.13" },
     );
-    assert.equal(withSettings(file, { gpu: "0" }, "task.yaml").resources.cuda, undefined);
+    assert.equal(applySettingFlags(file, { gpu: "0" }, "task.yaml").resources.cuda, undefined);
   });
 
   it("put an input of the project where it is at home, and any other under its last name", () => {
     const inSubfolder = { ...file, inputs: [{ from: "..", to: "" }] };
     const input = ["data/set", "../other", "data/*.bin", "hf://org/model"];
-    assert.deepEqual(withSettings(inSubfolder, { input }, join("src", "a.task.yaml")).inputs?.slice(1), [
+    assert.deepEqual(applySettingFlags(inSubfolder, { input }, join("src", "a.task.yaml")).inputs?.slice(1), [
       { from: "../data/set", to: "data/set" },
       { from: "../../other", to: "other" },
       { from: "../data/*.bin", to: "data" },
@@ -61,12 +61,12 @@ describe("the flags for fields", () => {
       [{ budget: "-1" }, /^--budget: got "-1", expected an amount/],
       [{ allowHost: ["https://a.org/b"] }, /^--allow-host: got "https:/],
     ] as const)
-      assert.throws(() => withSettings(file, flags, "task.yaml"), { code: "USAGE", message });
+      assert.throws(() => applySettingFlags(file, flags, "task.yaml"), { code: "USAGE", message });
   });
 
   it("stand before the user's own command when it is typed again", () => {
-    const again = runCommand(["python", "a b.py"], { gpu: "2", memory: "8Gi" }, true);
-    assert.equal(withResume(again), "dekuper run --resume --gpu 2 --memory 8Gi -- python 'a b.py'");
-    assert.equal(withResume(runCommand(["a.py", "1"], {}, false)), "dekuper run a.py --resume -- 1");
+    const again = formatRunCommand(["python", "a b.py"], { gpu: "2", memory: "8Gi" }, true);
+    assert.equal(addResumeFlag(again), "dekuper run --resume --gpu 2 --memory 8Gi -- python 'a b.py'");
+    assert.equal(addResumeFlag(formatRunCommand(["a.py", "1"], {}, false)), "dekuper run a.py --resume -- 1");
   });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import { drawChart, sideBySide } from "../src/output/chart.ts";
-import { MergedLog, printMerged } from "../src/output/merged-log.ts";
+import { createMergedLog, MergedLog } from "../src/output/merged-log.ts";
 import { type Streams, Terminal } from "../src/output/terminal.ts";
 
 describe("the merged log of several workers", () => {
@@ -42,7 +42,7 @@ describe("the merged log on a terminal", () => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
     const stdout = Object.assign(new PassThrough(), { isTTY: true, columns: 30, rows: 24 });
     const out = new Terminal({ stdout, stderr: stdout, stdin: stdout } as unknown as Streams, false);
-    const log = printMerged(out, 2);
+    const log = createMergedLog(out, 2);
     const screen: string[] = [];
     const painted = () => {
       t.mock.timers.tick(150);

@@ -5,9 +5,9 @@ import { rankTrials, taskOfTrial, trialsOf } from "@dekuper/client";
 import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { environmentOf, parseTaskFile, readMetrics } from "@dekuper/protocol";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { answerOf } from "../src/consumer/sweep-answer.ts";
+import { reportSweep } from "../src/consumer/sweep-answer.ts";
 import { drawChart } from "../src/output/chart.ts";
-import { chosenFigures, figuresJson } from "../src/output/figures.ts";
+import { metricsJson, selectMetrics } from "../src/output/figures.ts";
 
 describe("the trials of a sweep", () => {
   it("are every combination of the values", () => {
@@ -65,7 +65,7 @@ describe("the trials of a sweep", () => {
       ...{ name: loss, values: {}, folder: "", endKind: "succeeded" },
       figures: readMetrics(`{"step": 1, "loss": 1}\n{"step": 2, "loss": ${loss}}`),
     }));
-    const json = JSON.parse(JSON.stringify(answerOf("x", trials, undefined, {}).json));
+    const json = JSON.parse(JSON.stringify(reportSweep("x", trials, undefined, {}).json));
     assert.deepEqual([json.direction, json.best.value], ["min", 2]);
     assert.deepEqual([json.trials[1].isDiverged, "value" in json.trials[1]], [true, false]);
   });
@@ -105,14 +105,14 @@ describe("the curves that `show` has", () => {
   const figures = readMetrics('{"step": 1, "loss": 2, "charts/return": 5}\n{"step": 2, "loss": NaN}');
 
   it("are chosen by name, and an unknown name lists the others", () => {
-    assert.deepEqual([...chosenFigures(figures, ["return", "Loss"]).keys()], ["charts/return", "loss"]);
-    assert.throws(() => chosenFigures(figures, ["acc"]), /has no acc. There are loss and charts\/return\./);
+    assert.deepEqual([...selectMetrics(figures, ["return", "Loss"]).keys()], ["charts/return", "loss"]);
+    assert.throws(() => selectMetrics(figures, ["acc"]), /has no acc. There are loss and charts\/return\./);
   });
 
   it("say since when they are no number, and keep such points apart in JSON", () => {
     const [title] = drawChart(figures.get("loss") ?? [], { title: "loss", width: 38, height: 6 });
     assert.equal(title, "loss nan since step 2");
-    assert.deepEqual(figuresJson(chosenFigures(figures, ["loss"])), {
+    assert.deepEqual(metricsJson(selectMetrics(figures, ["loss"])), {
       figures: new Map([["loss", [{ step: 1, value: 2 }]]]),
       nonFiniteFigures: new Map([["loss", [{ step: 2, value: "nan" }]]]),
     });

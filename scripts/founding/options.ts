@@ -3,7 +3,7 @@ import { DekuperError, isImageByDigest, type Network, networkSchema } from "@dek
 import { Command } from "commander";
 import type { Address } from "viem";
 import { readAddress } from "../../cli/src/arguments.ts";
-import { checkedName } from "../../cli/src/market/join.ts";
+import { validateMarketName } from "../../cli/src/market/join.ts";
 import { marketImages, readImagesFile } from "../images/images-file.ts";
 import type { MarketTerms } from "./ignite.ts";
 
@@ -61,7 +61,7 @@ export function readFounding(args: readonly string[], cwd: string): Founding {
     )
     .parse(args, { from: "user" })
     .opts();
-  const name = checkedName(options.name);
+  const name = validateMarketName(options.name);
   if (options.credits && options.token) throw usage("--token and --credits exclude each other.");
   const token = options.credits ? "Credits" : options.token && readAddress(options.token, "--token");
   const feeRecipient = options.feeRecipient && readAddress(options.feeRecipient, "--fee-recipient");

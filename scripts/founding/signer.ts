@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type EIP1193Provider, trackTransaction } from "@nomicfoundation/ignition-core";
 import { type Hex, keccak256, type LocalAccount, type PublicClient, parseTransaction, toHex } from "viem";
-import { writeWhole } from "../../cli/src/write-whole.ts";
+import { writeFileAtomically } from "../../cli/src/write-whole.ts";
 import type { FoundingGas } from "./founding-gas.ts";
 
 /** A transaction as Ignition sends it. All numbers are in hex. */
@@ -53,7 +53,7 @@ export class Signer implements EIP1193Provider {
       nonce: Number(nonce),
       ...Object.fromEntries(numbers),
     });
-    writeWhole(this.lastFile, signed);
+    writeFileAtomically(this.lastFile, signed);
     return this.client.sendRawTransaction({ serializedTransaction: signed });
   }
 
@@ -69,7 +69,7 @@ export class Signer implements EIP1193Provider {
       const known = await this.client.request({ method: "eth_getTransactionByHash", params: [hash] });
       if (known !== null) return void (await trackTransaction(this.folder, hash, this));
     }
-    writeWhole(journal, lines.slice(0, -1).join("\n")); // the chain has never seen it
+    writeFileAtomically(journal, lines.slice(0, -1).join("\n")); // the chain has never seen it
   }
 
   private get lastFile(): string {

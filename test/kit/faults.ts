@@ -8,7 +8,7 @@ import { placeOf, type Run, workersOf } from "@dekuper/client";
 import { clusterStatus } from "@dekuper/kubernetes";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { CoreV1Api, KubeConfig } from "@kubernetes/client-node";
-import type { LocalProcess } from "../../cli/src/processes.ts";
+import type { DetachedProcess } from "../../cli/src/processes.ts";
 import { isAlive } from "../../cli/src/processes.ts";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
 import { rpc } from "../../devnet/market/src/chain.ts";
@@ -25,7 +25,7 @@ import { until } from "./until.ts";
 type Market = Pick<Consumer, "state">;
 
 /** Returns the process of the chain, or of a provider's daemon. */
-export function processOf({ state }: Market, owner: LocalProvider | "chain"): LocalProcess {
+export function processOf({ state }: Market, owner: LocalProvider | "chain"): DetachedProcess {
   const name = owner === "chain" ? owner : `${owner.name} daemon`;
   return state.require().processes.findLast((one) => one.name === name) ?? assert.fail(`No ${name} runs.`);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { join } from "node:path";
-import { quoted } from "../../cli/src/invocation.ts";
+import { shellQuote } from "../../cli/src/invocation.ts";
 import { until } from "./until.ts";
 
 export type Env = Readonly<Record<string, string>>;
@@ -35,7 +35,7 @@ export class Program implements AsyncDisposable {
 
   constructor(file: string, args: readonly string[], options: ProgramOptions = {}) {
     const { env, cwd = join(import.meta.dirname, "../.."), hasTerminal = false } = options;
-    this.#line = [file, ...args].map(quoted).join(" ");
+    this.#line = [file, ...args].map(shellQuote).join(" ");
     const inScript = [
       "--quiet",
       "--return",

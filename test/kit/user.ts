@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { quoted } from "../../cli/src/invocation.ts";
+import { shellQuote } from "../../cli/src/invocation.ts";
 import { scratchFolder, writeFiles } from "../../packages/protocol/test/scratch.ts";
 import { type Env, Program, type ProgramOptions } from "./program.ts";
 import { RELEASE, smallTask, type TaskFields } from "./tasks.ts";
@@ -120,7 +120,7 @@ export class User implements AsyncDisposable {
   }
 
   #commandLine(): string {
-    return [process.execPath, this.command].map(quoted).join(" ");
+    return [process.execPath, this.command].map(shellQuote).join(" ");
   }
 
   #twin(options: UserOptions): User {

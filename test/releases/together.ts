@@ -7,7 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { findOffers } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import type { Hex } from "viem";
-import { readJson } from "../../cli/src/node/own-node.ts";
+import { tryFetchJson } from "../../cli/src/node/own-node.ts";
 import { until } from "../kit/until.ts";
 import { whyMissing } from "./history.ts";
 import { MixedMarket, type Provider } from "./mixed-market.ts";
@@ -90,7 +90,7 @@ export async function describeTogether(release: Release): Promise<void> {
 
     async function untilHeard({ name, statusUrl }: Provider): Promise<void> {
       await until(`a heartbeat at ${name}`, async () => {
-        const status = (await readJson(`${statusUrl}/status`)) as
+        const status = (await tryFetchJson(`${statusUrl}/status`)) as
           | { heartbeats?: { peers: number } }
           | undefined;
         return status?.heartbeats?.peers === 1;

@@ -1,12 +1,12 @@
 import { resolve } from "node:path";
 import { writeKeyFile } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { readKey, spendingKeyFile } from "../keys.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { refuseToOverwrite, writeWhole } from "../write-whole.ts";
-import { rotate } from "./rotate.ts";
+import { refuseToOverwrite, writeFileAtomically } from "../write-whole.ts";
+import { rotateKey } from "./rotate.ts";
 
 interface Options {
   readonly export?: string;
@@ -22,12 +22,12 @@ export const key: Handler<Options> = async (context, _, options) => {
     (options.rotate || options.collect)
   )
     throw new DekuperError("USAGE", "--rotate and --collect go with no other option.");
-  if (options.rotate || options.collect) return rotate(context, options.rotate === true);
+  if (options.rotate || options.collect) return rotateKey(context, options.rotate === true);
   const own = spendingKeyFile(context.env);
   if (options.import !== undefined) {
     const taken = await readKey(options.import, context);
     refuseToOverwrite(own, `Move it away first; it may still own a balance.`);
-    writeWhole(own, writeKeyFile(taken));
+    writeFileAtomically(own, writeKeyFile(taken));
     const { address } = taken.account;
     return {
       json: { account: address, file: own },
@@ -42,7 +42,7 @@ export const key: Handler<Options> = async (context, _, options) => {
   const file = options.export === undefined ? null : resolve(options.export);
   if (file !== null) {
     refuseToOverwrite(file, "Give another name.");
-    writeWhole(file, writeKeyFile(spending));
+    writeFileAtomically(file, writeKeyFile(spending));
   }
   return {
     json: { account: address, file },
@@ -53,7 +53,7 @@ export const key: Handler<Options> = async (context, _, options) => {
       ]);
       if (file === null) return page.next("dekuper account key --export spending-key");
       page.line("Anyone with this file can spend your balance.");
-      page.line(page.dim(`On another machine: dekuper account key --import ${quoted(file)}`));
+      page.line(page.dim(`On another machine: dekuper account key --import ${shellQuote(file)}`));
     },
   };
 };

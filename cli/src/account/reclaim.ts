@@ -6,7 +6,7 @@ import { formatAmount } from "../output/format.ts";
  * Reclaims money that is still locked for providers that have disappeared, and reports the amount. A failure only prints a
  * warning, and a later command tries again.
  */
-export async function reclaim(context: CommandContext): Promise<void> {
+export async function reclaimLockedFunds(context: CommandContext): Promise<void> {
   const { market, token } = await context.session();
   const found = await market.reclaim().catch((error: unknown) => {
     if (!isDekuperError(error)) throw error;

@@ -8,18 +8,18 @@ import {
 } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { formerKeyFile, formerKeys, spendingKeyFile } from "../keys.ts";
 import { formatAmount, plural } from "../output/format.ts";
-import type { Answer } from "../run.ts";
+import type { CommandResult } from "../run.ts";
 import { logStoreOf } from "../session.ts";
-import { writeWhole } from "../write-whole.ts";
+import { writeFileAtomically } from "../write-whole.ts";
 
 /**
  * Moves the money of all former spending keys to the current key (`dekuper account key --collect`). With `isNew`, replaces
  * the current key first (`--rotate`).
  */
-export async function rotate(context: CommandContext, isNew: boolean): Promise<Answer> {
+export async function rotateKey(context: CommandContext, isNew: boolean): Promise<CommandResult> {
   const { env, progress } = context;
   const { key: before, market, token, dekuper } = await context.session();
   if (!(await context.usesOwnKey()))
@@ -30,30 +30,30 @@ export async function rotate(context: CommandContext, isNew: boolean): Promise<A
   const key = isNew ? newSpendingKey() : before;
   if (isNew) {
     await context.confirm(`Replace the key of ${before.account.address}, and move its money?`);
-    writeWhole(formerKeyFile(env, before.account.address), writeKeyFile(before));
-    writeWhole(file, writeKeyFile(key));
+    writeFileAtomically(formerKeyFile(env, before.account.address), writeKeyFile(before));
+    writeFileAtomically(file, writeKeyFile(key));
   }
   const { address } = key.account;
   const { network } = market;
   const logStore = logStoreOf((await context.findNetwork()).stateDir, network);
   const moves: MovedBalance[] = [];
   const former = (await formerKeys(env)).filter(({ account }) => account.address !== address);
-  const nodes = (await market.allNodes().catch(notMoved))
+  const nodes = (await market.allNodes().catch(rethrowWithCollectHint))
     .filter(({ owner, isRetired }) => !isRetired && former.some(({ account }) => account.address === owner))
     .map(({ address: node, owner }) => ({ node, owner }));
   for (const { node, owner } of nodes)
     context.out.warn(
       `The former key ${owner} still owns the node ${node}, and gets its pay. Hand it over with ` +
-        `\`dekuper node successor ${node} ${address} --key ${quoted(formerKeyFile(env, owner))}\`, then ` +
-        `\`dekuper node take-over ${node} --key ${quoted(file)}\`.`,
+        `\`dekuper node successor ${node} ${address} --key ${shellQuote(formerKeyFile(env, owner))}\`, then ` +
+        `\`dekuper node take-over ${node} --key ${shellQuote(file)}\`.`,
     );
   for (const old of former) {
     progress.step(`moving the money of ${old.account.address}`);
     const from = createMarket({ network, logStore, wallet: walletClientOf(network, old.account) });
-    moves.push(await moveBalance(from, address).catch(notMoved));
+    moves.push(await moveBalance(from, address).catch(rethrowWithCollectHint));
   }
   // Hand over the allowances only after moving the money, which is urgent if the old key was stolen.
-  await dekuper.allowances.handOver(key).catch(notMoved);
+  await dekuper.allowances.handOver(key).catch(rethrowWithCollectHint);
   const exposed = (await dekuper.allowances.list()).filter(
     ({ isClosed, isOfFormerKey }) => !isClosed && (isNew || isOfFormerKey),
   );
@@ -81,7 +81,7 @@ export async function rotate(context: CommandContext, isNew: boolean): Promise<A
   };
 }
 
-function notMoved(cause: unknown): never {
+function rethrowWithCollectHint(cause: unknown): never {
   if (!(cause instanceof DekuperError)) throw cause;
   const hint = `${cause.hint} Nothing is lost: \`dekuper account key --collect\` moves the money later.`;
   throw new DekuperError(cause.code, cause.message, { details: cause.details, hint, cause });

@@ -11,18 +11,18 @@ import { readAddress } from "../arguments.ts";
 import { formatAmount, formatCoin, formatSeconds } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { reclaim } from "./reclaim.ts";
+import { reclaimLockedFunds } from "./reclaim.ts";
 
 /** `dekuper account [show] [ADDRESS]`: shows an account's balance and gas, and how long the balance will last. */
 export const show: Handler = async (context, [text = ""]) => {
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
-  if (own !== undefined) await reclaim(context);
+  if (own !== undefined) await reclaimLockedFunds(context);
   const [account, token, ratePerHour, former, allowances = []] = await Promise.all([
     market.account(address),
     market.token(),
-    runningRate(market, address),
+    currentHourlyCost(market, address),
     Promise.all(
       (own?.dekuper.account.signers.slice(1) ?? []).map(({ key }) => market.funds(key.account.address)),
     ),
@@ -34,7 +34,7 @@ export const show: Handler = async (context, [text = ""]) => {
   // If the account has too little gas for its next order, tell the user how much to send.
   const advised = own === undefined ? 0n : await market.coinFor(ADVISED_ORDERS);
   const isShort = account.coin * BigInt(ADVISED_ORDERS) < 3n * advised;
-  const lastsSeconds = ratePerHour === 0n ? null : lasts(account, ratePerHour);
+  const lastsSeconds = ratePerHour === 0n ? null : secondsOfBalanceLeft(account, ratePerHour);
   return {
     json: {
       ...account,
@@ -80,12 +80,12 @@ export const show: Handler = async (context, [text = ""]) => {
 };
 
 /** Returns the total price of an account's current leases, in token base units per hour. */
-async function runningRate(market: Market, consumer: Address): Promise<bigint> {
+async function currentHourlyCost(market: Market, consumer: Address): Promise<bigint> {
   const running = (await market.runs(consumer)).filter(({ state }) => state === "running");
   return running.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
 }
 
 /** Returns how many seconds the free and prepaid balance lasts at the given hourly rate. */
-function lasts({ free, prepaid }: AccountInfo, ratePerHour: bigint): number {
+function secondsOfBalanceLeft({ free, prepaid }: AccountInfo, ratePerHour: bigint): number {
   return Number(((free + prepaid) * 3600n) / ratePerHour);
 }

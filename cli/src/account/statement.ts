@@ -11,34 +11,34 @@ import {
 } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { type Days, readAddress, readDays } from "../arguments.ts";
+import { type DateRangeFlags, readAddress, readDateRange } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { formatAmount, formatTime, shortId } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
-import type { Answer, Handler } from "../run.ts";
-import { idOf, ofAllowance } from "../running/find-run.ts";
-import { runJson, stateOf } from "../running/run-view.ts";
+import type { CommandResult, Handler } from "../run.ts";
+import { shortRunId, withAllowancePrefix } from "../running/find-run.ts";
+import { formatRunState, runJson } from "../running/run-view.ts";
 import { providerNames } from "./provider-names.ts";
 
-interface Options extends Days {
+interface Options extends DateRangeFlags {
   readonly csv?: boolean;
   readonly byRun?: boolean;
 }
 
 /** `dekuper account statement [ADDRESS]`: lists an account's payments over a period. */
 export const statement: Handler<Options> = async (context, [text = ""], { csv = false, byRun, ...days }) => {
-  const period = readDays(days);
+  const period = readDateRange(days);
   if (byRun && text !== "")
     throw new DekuperError("USAGE", "--by-run goes without an address.", {
       hint: "Only an account's key finds its allowances and the names of its runs.",
     });
-  if (byRun) return sums(context, period, csv);
+  if (byRun) return spendingByRun(context, period, csv);
   const own = text === "" ? await context.session() : undefined;
   const market = own?.market ?? (await context.readMarket());
   const address = own?.key.account.address ?? readAddress(text, "address");
   const [found, token] = await Promise.all([
-    market.statement(address, period, context.scan).catch(withHint),
+    market.statement(address, period, context.scan).catch(rethrowWithRpcHint),
     market.token(),
   ]);
   const names = await providerNames(market, context.out.json ? [] : found.lines);
@@ -56,7 +56,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
     print: (out) => {
       if (csv) out.streams.stdout.write(statementCsv(found, token, own && new Map([...runNames, ...names])));
       else
-        print(out, found, token, {
+        printStatement(out, found, token, {
           names,
           byTask,
           printRuns: runs.length === 0 ? undefined : () => printSpending(out, spending, listed, token),
@@ -66,7 +66,7 @@ export const statement: Handler<Options> = async (context, [text = ""], { csv = 
 };
 
 /** Implements `--by-run`: totals the cost per run and allowance, without reading the chain's event logs. */
-async function sums(context: CommandContext, period: Period, csv: boolean): Promise<Answer> {
+async function spendingByRun(context: CommandContext, period: Period, csv: boolean): Promise<CommandResult> {
   const { dekuper, token } = await context.session();
   const listed = await dekuper.list();
   const spending = spendingOf(listed, period);
@@ -81,7 +81,7 @@ async function sums(context: CommandContext, period: Period, csv: boolean): Prom
   };
 }
 
-function print(
+function printStatement(
   out: Terminal,
   { account, opening, closing, lines, totals }: Statement,
   token: TokenInfo,
@@ -145,7 +145,12 @@ function printSpending(
     spending.flatMap(({ runs }) =>
       runs.map(({ id, cost }) => {
         const run = byId.get(id) as RunOverview;
-        return [ofAllowance(run), idOf(run), stateOf(out, run), formatAmount(cost, token)];
+        return [
+          withAllowancePrefix(run),
+          shortRunId(run),
+          formatRunState(out, run),
+          formatAmount(cost, token),
+        ];
       }),
     ),
   );
@@ -167,7 +172,7 @@ function printSpending(
   );
 }
 
-function withHint(cause: unknown): never {
+function rethrowWithRpcHint(cause: unknown): never {
   if (!isDekuperError(cause, "RPC_UNAVAILABLE")) throw cause;
   const hint =
     "What was read is kept. If the RPC has pruned old logs, give a later --from, or another RPC in DEKUPER_RPC_URL.";

@@ -3,14 +3,14 @@ import { DekuperError } from "@dekuper/protocol";
 import { readAddress, readAmount } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { formatAmount } from "../output/format.ts";
-import type { Answer, Handler } from "../run.ts";
-import { reclaim } from "./reclaim.ts";
+import type { CommandResult, Handler } from "../run.ts";
+import { reclaimLockedFunds } from "./reclaim.ts";
 
 /** `dekuper account withdraw AMOUNT`: sends tokens from the escrow balance to a wallet. */
 export const withdraw: Handler<{ to?: string }> = async (context, [text = ""], { to }) => {
   const { market, key } = await context.session();
   // With the 0.1.0 contracts, reclaiming locked money scans all event logs, so only `withdraw all` waits for it.
-  if (text === "all" || (await market.revision()) > 1) await reclaim(context);
+  if (text === "all" || (await market.revision()) > 1) await reclaimLockedFunds(context);
   return withdrawFrom(context, market, key, text, to);
 };
 
@@ -26,7 +26,7 @@ async function withdrawFrom(
   { account }: SpendingKey,
   text: string,
   named: string | undefined,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const token = await market.token();
   const { free } = await market.funds(account.address);
   const to = named === undefined ? account.address : readAddress(named, "--to");

@@ -1,6 +1,6 @@
-import type { Entry } from "../run.ts";
+import type { CommandDefinition } from "../run.ts";
 
-export const allowanceCommands: readonly Entry[] = [
+export const allowanceCommands: readonly CommandDefinition[] = [
   {
     usage: "give <name> [amount]",
     about: "make a key with a balance of its own, or add to its balance",

@@ -3,10 +3,10 @@ import { resolve } from "node:path";
 import { type Allowance, writeKeyFile } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { readAmount } from "../arguments.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { formatAmount, formatCost } from "../output/format.ts";
 import type { Handler } from "../run.ts";
-import { refuseToOverwrite, writeWhole } from "../write-whole.ts";
+import { refuseToOverwrite, writeFileAtomically } from "../write-whole.ts";
 import { allowanceJson } from "./list.ts";
 
 /** `dekuper allowance give NAME [AMOUNT]`: creates an allowance or adds to its balance. */
@@ -20,13 +20,13 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
       hint: "Give an amount to make one.",
     });
   const file = options.export === undefined ? null : resolve(options.export);
-  const isWritten = file !== null && before !== undefined && holds(file, before);
+  const isWritten = file !== null && before !== undefined && fileContainsKey(file, before);
   if (file !== null && !isWritten) refuseToOverwrite(file, "Nothing was given. Choose another file.");
   context.progress.step(`giving ${formatAmount(amount, token)} to ${name}`);
   const allowance = await dekuper.allowances.give(name, amount);
   const again = `dekuper allowance give ${name} --export ${name}.key`;
   try {
-    if (file !== null && !isWritten) writeWhole(file, writeKeyFile(allowance.key));
+    if (file !== null && !isWritten) writeFileAtomically(file, writeKeyFile(allowance.key));
   } catch (cause) {
     throw new DekuperError("PATH_INVALID", `${name} has its money, but ${file} cannot be written.`, {
       details: { path: file },
@@ -43,12 +43,12 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
         out.paragraph("It has a new key. The closed one gets nothing.");
       if (options.export === undefined) return out.next(before ? "dekuper allowance list" : again);
       out.paragraph(`Anyone with ${options.export} can spend or withdraw that money. Its holder runs:`);
-      out.line(`  DEKUPER_KEY=${quoted(options.export)} dekuper run train.py`);
+      out.line(`  DEKUPER_KEY=${shellQuote(options.export)} dekuper run train.py`);
     },
   };
 };
 
-function holds(file: string, { key }: Allowance): boolean {
+function fileContainsKey(file: string, { key }: Allowance): boolean {
   try {
     return readFileSync(file, "utf8") === writeKeyFile(key);
   } catch {

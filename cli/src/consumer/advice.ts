@@ -15,7 +15,7 @@ import {
 } from "../output/callers-words.ts";
 import { formatAmount, formatMiB, formatSeconds } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
-import { typedPath } from "../running/find-run.ts";
+import { displayPath } from "../running/find-run.ts";
 
 /** Advice as the command reports it. The JSON keys are documented in docs/json.md. */
 export interface RenderedAdvice {
@@ -40,7 +40,7 @@ export function adviceFor(
   const { spec } = record?.run ?? record?.task ?? {};
   if (advice === undefined || record === undefined || spec === undefined) return undefined;
   const { file: path, again = "" } = record.origin;
-  const file = path !== undefined && existsSync(path) ? typedPath(path) : undefined;
+  const file = path !== undefined && existsSync(path) ? displayPath(path) : undefined;
   const flags = [...given.flags, ...(again.replace(/ -- .*/s, "").match(/--[\w-]+/g) ?? [])];
   const caller = { ...given, flags, hasFile: file !== undefined };
   const found =
@@ -181,7 +181,7 @@ function diagnoseMissingFile(
     if (home === undefined) continue;
     const excluded = leftOut.find((one) => `${home}${sep}`.startsWith(`${one}${sep}`));
     if (excluded === undefined && (mustBeLeftOut || !/[./]/.test(path) || /\.(py|sh)$/.test(path))) continue;
-    const value = typedPath(excluded ?? home);
+    const value = displayPath(excluded ?? home);
     if (isKeyPath(path, false))
       return { cause: `${path} holds keys, so it was not uploaded.`, change: "pass the keys as variables" };
     const cause = excluded

@@ -1,15 +1,15 @@
 import type { RunHandle } from "@dekuper/client";
 import { goalOf } from "@dekuper/client/internal";
 import type { Hex } from "viem";
-import { BACKGROUND_LOG } from "../interrupt.ts";
+import { SUPERVISOR_LOG_ENV_VAR } from "../interrupt.ts";
 import type { Handler } from "../run.ts";
-import { inForeground } from "../running/background.ts";
+import { superviseInForeground } from "../running/background.ts";
 import { withBoundedLog } from "../running/background-log.ts";
-import { findRuns, handleOf } from "../running/find-run.ts";
-import { hiringQuestions } from "../running/questions.ts";
+import { findRuns, unambiguousRunName } from "../running/find-run.ts";
+import { providerPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
-import { detachedTrials, followTrials } from "./sweep.ts";
+import { detachTrials, followTrials } from "./sweep.ts";
 
 /** `dekuper attach [RUN...]`: follows existing runs to their end, and supervises those that have no supervisor. */
 export const attach: Handler<{ detach?: boolean; metric?: string }> = async (context, texts, flags) => {
@@ -17,8 +17,8 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   const dekuper = await context.dekuper();
   const reporter = new Reporter(context);
   let isOne = true;
-  const options = { ...hiringQuestions(context), signal: context.signal, by: "command" };
-  const logFile = context.env[BACKGROUND_LOG];
+  const options = { ...providerPrompts(context), signal: context.signal, by: "command" };
+  const logFile = context.env[SUPERVISOR_LOG_ENV_VAR];
   const show = logFile === undefined ? reporter.show : withBoundedLog(reporter.show, logFile);
   const onEvent: Reporter["show"] = async (event) => (isOne ? show(event) : undefined);
   // A background supervisor is given the ids of local run records, so it can start even while the chain is unreachable.
@@ -33,12 +33,10 @@ export const attach: Handler<{ detach?: boolean; metric?: string }> = async (con
   const [run] = runs as [RunHandle];
   isOne = runs.length === 1;
   if (flags.detach)
-    return isOne
-      ? detachAndReport(context, run)
-      : detachedTrials(context, runs, texts.join(" "), flags.metric);
+    return isOne ? detachAndReport(context, run) : detachTrials(context, runs, texts.join(" "), flags.metric);
   const name = async () =>
-    isOne ? handleOf(await context.session(), await run.overview()) : texts.join(" ");
-  return inForeground(context, { runs, name }, (onFollowing) => {
+    isOne ? unambiguousRunName(await context.session(), await run.overview()) : texts.join(" ");
+  return superviseInForeground(context, { runs, name }, (onFollowing) => {
     onFollowing();
     return isOne ? followToEnd(context, run, reporter) : followTrials(context, runs, flags.metric);
   });

@@ -1,6 +1,6 @@
-import type { Entry } from "../run.ts";
+import type { CommandDefinition } from "../run.ts";
 
-export const copiesCommands: readonly Entry[] = [
+export const copiesCommands: readonly CommandDefinition[] = [
   {
     usage: "list",
     about: "list the checkpoints, inputs and logs that this machine keeps, and until when",

@@ -5,15 +5,18 @@ import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, formatTime, plural } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
-import type { Answer, Handler } from "../run.ts";
-import { idOf } from "../running/find-run.ts";
+import type { CommandResult, Handler } from "../run.ts";
+import { shortRunId } from "../running/find-run.ts";
 
-const bytesOf = (copies: readonly LocalCopy[]): number => copies.reduce((sum, { bytes }) => sum + bytes, 0);
-const dayOf = (time: number): string => formatTime(time).slice(0, 10);
-const namesOf = (copies: readonly LocalCopy[]): string =>
-  formatPathList(copies.map((copy) => (copy.name === null ? idOf(copy) : `${copy.name} (${idOf(copy)})`)));
-const checkpointsOf = (copies: readonly LocalCopy[]): string =>
-  `the ${copies.length === 1 ? "checkpoint" : "checkpoints"} of ${namesOf(copies)}`;
+const totalBytes = (copies: readonly LocalCopy[]): number =>
+  copies.reduce((sum, { bytes }) => sum + bytes, 0);
+const formatDay = (time: number): string => formatTime(time).slice(0, 10);
+const formatRunNames = (copies: readonly LocalCopy[]): string =>
+  formatPathList(
+    copies.map((copy) => (copy.name === null ? shortRunId(copy) : `${copy.name} (${shortRunId(copy)})`)),
+  );
+const describeCheckpoints = (copies: readonly LocalCopy[]): string =>
+  `the ${copies.length === 1 ? "checkpoint" : "checkpoints"} of ${formatRunNames(copies)}`;
 
 /** `dekuper copies`: lists the checkpoints, inputs and logs stored on this machine, and when they expire. */
 export const list: Handler = async (context) => {
@@ -24,16 +27,16 @@ export const list: Handler = async (context) => {
     copies.filter(({ hasCheckpoint }) => hasCheckpoint === has),
   ) as [LocalCopy[], LocalCopy[]];
   return {
-    json: { folder, bytes: bytesOf(copies), copies },
+    json: { folder, bytes: totalBytes(copies), copies },
     print: (out) => {
       if (copies.length === 0) return out.line("This machine keeps no copies of your runs.");
       const columns = [{ title: "CHECKPOINT OF" }, { title: "ID" }, { title: "RUN", spare: 1 }];
       const rows = saved.map((copy) => [
         copy.name ?? "-",
-        idOf(copy),
+        shortRunId(copy),
         copy.state.replace("-", " "),
         formatBytes(copy.bytes),
-        copy.keptUntil === null ? (copy.state === "in-use" ? "-" : "cleared") : dayOf(copy.keptUntil),
+        copy.keptUntil === null ? (copy.state === "in-use" ? "-" : "cleared") : formatDay(copy.keptUntil),
       ]);
       if (rows.length > 0) {
         printTable(out, [...columns, { title: "SIZE", right: true }, { title: "KEPT UNTIL" }], rows);
@@ -41,14 +44,14 @@ export const list: Handler = async (context) => {
       }
       if (others.length > 0)
         out.paragraph(
-          `Logs and inputs of ${plural(others.length, rows.length > 0 ? "other run" : "run")} take ${formatBytes(bytesOf(others))}, until 30 days after the end.`,
+          `Logs and inputs of ${plural(others.length, rows.length > 0 ? "other run" : "run")} take ${formatBytes(totalBytes(others))}, until 30 days after the end.`,
         );
-      out.paragraph(`In all ${formatBytes(bytesOf(copies))}, in ${folder.replace(homedir(), "~")}`);
+      out.paragraph(`In all ${formatBytes(totalBytes(copies))}, in ${folder.replace(homedir(), "~")}`);
       const ended = saved.find(({ state }) => state === "done" || state === "unfinished");
       if (ended !== undefined)
         out.paragraph("Providers keep a run for 7 days at most. After that, these are the only copies.");
       out.next(
-        ...(ended === undefined ? [] : [`dekuper fetch ${idOf(ended)} --checkpoint`]),
+        ...(ended === undefined ? [] : [`dekuper fetch ${shortRunId(ended)} --checkpoint`]),
         ...(copies.some(({ state }) => state !== "in-use") ? ["dekuper copies clear"] : []),
       );
     },
@@ -60,7 +63,9 @@ export const clear: Handler = async (context, texts) => {
   const { copies: kept } = await context.dekuper();
   const copies = await kept.list();
   const isMeant = (copy: LocalCopy, text: string) =>
-    copy.name === text || idOf(copy) === text || (/^0x[0-9a-f]{4,}/.test(text) && copy.id.startsWith(text));
+    copy.name === text ||
+    shortRunId(copy) === text ||
+    (/^0x[0-9a-f]{4,}/.test(text) && copy.id.startsWith(text));
   const unknown = texts.find((text) => !copies.some((copy) => isMeant(copy, text)));
   if (unknown !== undefined)
     throw new DekuperError("NOT_FOUND", `This machine keeps no copies of ${unknown}.`, {
@@ -75,27 +80,32 @@ export const clear: Handler = async (context, texts) => {
   const saved = cleared.filter(({ hasCheckpoint }) => hasCheckpoint);
   if (saved.length > 0)
     await context.confirm(
-      `Delete ${checkpointsOf(saved)}, with ${formatBytes(bytesOf(saved))}? There may be no other copy.`,
+      `Delete ${describeCheckpoints(saved)}, with ${formatBytes(totalBytes(saved))}? There may be no other copy.`,
     );
   await kept.clear(cleared);
   return {
-    json: { cleared, bytes: bytesOf(cleared), inUse },
+    json: { cleared, bytes: totalBytes(cleared), inUse },
     print: (out) => {
-      const among = saved.length > 0 ? `, with ${checkpointsOf(saved)}` : "";
-      out.paragraph(`Deleted ${formatBytes(bytesOf(cleared))} of ${plural(cleared.length, "run")}${among}.`);
-      if (inUse.length > 0) out.paragraph(`In use, and kept: ${namesOf(inUse)}.`);
+      const among = saved.length > 0 ? `, with ${describeCheckpoints(saved)}` : "";
+      out.paragraph(
+        `Deleted ${formatBytes(totalBytes(cleared))} of ${plural(cleared.length, "run")}${among}.`,
+      );
+      if (inUse.length > 0) out.paragraph(`In use, and kept: ${formatRunNames(inUse)}.`);
     },
   };
 };
 
 /** Deletes expired local copies after a run. Warns about checkpoints that expire soon, on stderr and in the JSON result. */
-export async function withExpiry(context: CommandContext, answer: Answer): Promise<Answer> {
+export async function expireLocalCopies(
+  context: CommandContext,
+  answer: CommandResult,
+): Promise<CommandResult> {
   let expiring: string | undefined;
   const tell = (copies: readonly LocalCopy[]): void => {
-    const day = dayOf(Math.min(...copies.map(({ keptUntil }) => keptUntil ?? 0)));
-    const run = copies.length === 1 ? idOf(copies[0] as LocalCopy) : "RUN";
+    const day = formatDay(Math.min(...copies.map(({ keptUntil }) => keptUntil ?? 0)));
+    const run = copies.length === 1 ? shortRunId(copies[0] as LocalCopy) : "RUN";
     expiring =
-      `On ${day}, this machine deletes ${checkpointsOf(copies)}, with ${formatBytes(bytesOf(copies))}. No other copy is left by then. ` +
+      `On ${day}, this machine deletes ${describeCheckpoints(copies)}, with ${formatBytes(totalBytes(copies))}. No other copy is left by then. ` +
       `\`dekuper fetch ${run} --checkpoint\` saves one, and \`dekuper copies\` lists all.`;
     context.progress.clear();
     context.out.tell(expiring);

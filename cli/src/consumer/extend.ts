@@ -3,8 +3,8 @@ import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
 import type { Handler } from "../run.ts";
-import { PATIENCE_MS, withRequests } from "../running/background.ts";
-import { findRun, handleOf, nameOf } from "../running/find-run.ts";
+import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../running/background.ts";
+import { findRun, runNameOrId, unambiguousRunName } from "../running/find-run.ts";
 
 /** `dekuper extend RUN TIME`: raises a run's time limit at the same hourly price. */
 export const extend: Handler = async (context, [text = "", time = ""]) => {
@@ -17,21 +17,21 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
   const session = await context.session();
   const { token } = session;
   const found = await findRun(session, text);
-  const name = nameOf(found);
+  const name = runNameOrId(found);
   const handle = await session.dekuper.attach(found, { signal: context.signal });
   let proposed: ExtensionProposal | undefined;
   const confirm = async (proposal: ExtensionProposal): Promise<void> => {
     proposed = proposal;
-    await agree(context, `${name} by ${formatSeconds(seconds)}`, name, proposal);
+    await confirmExtension(context, `${name} by ${formatSeconds(seconds)}`, name, proposal);
     context.progress.step(`extending ${name}`);
   };
-  const extended = await withRequests(context, [handle], () =>
-    handle.extend(seconds, { confirm, patienceMs: PATIENCE_MS }),
+  const extended = await withBackgroundRetry(context, [handle], () =>
+    handle.extend(seconds, { confirm, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
   );
   const run = await handle.overview();
   const { taskId, timeLimitAt, atMost } = run;
   const { more = extended?.more, shortfall = null } = proposed ?? {};
-  const typed = await handleOf(session, run);
+  const typed = await unambiguousRunName(session, run);
   return {
     json: {
       taskId,
@@ -61,7 +61,7 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
  * Asks the user to confirm the cost of an extension. Without a terminal, `--yes` is required only if the run could exceed
  * its budget, or if this machine does not know the budget.
  */
-async function agree(
+async function confirmExtension(
   context: CommandContext,
   what: string,
   name: string,

@@ -12,8 +12,8 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
-import type { Answer, Handler } from "../run.ts";
-import { idOf, nameOf, openRun } from "../running/find-run.ts";
+import type { CommandResult, Handler } from "../run.ts";
+import { findLaunchedRun, runNameOrId, shortRunId } from "../running/find-run.ts";
 import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
 import {
@@ -43,7 +43,7 @@ export const fetch: Handler<{
       "USAGE",
       "--earlier has the checkpoint too, and excludes --checkpoint and --previous.",
     );
-  const { run, session } = await openRun(context, text);
+  const { run, session } = await findLaunchedRun(context, text);
   if (earlier || newer) return saveSnapshot(context, session, run, to, newer ? "newer" : "earlier");
   if (checkpoint === true || previous)
     return saveCheckpoint(context, session, run, to, previous).catch((error: unknown) => {
@@ -60,11 +60,11 @@ export const fetch: Handler<{
   try {
     const result = (await handle.fetch(to)) as Delivery;
     return {
-      json: { ...namesOf(run), ...resultJson(result, session.market.network) },
+      json: { ...runIdentityJson(run), ...resultJson(result, session.market.network) },
       exitCode: incompleteResultError(result) === undefined ? 0 : 1,
       print: (out) => {
-        printResult(out, result, idOf(run));
-        out.next(`dekuper show ${nameOf(run)}`);
+        printResult(out, result, shortRunId(run));
+        out.next(`dekuper show ${runNameOrId(run)}`);
       },
     };
   } catch (error) {
@@ -72,7 +72,8 @@ export const fetch: Handler<{
       run.controller !== undefined ||
       run.leases.every(({ state }) => state === "left" || state === "stopped");
     const isRefused = isDekuperError(error, "WRONG_STATE") && !error.retryable;
-    if (!isDekuperError(error) || !(isRefused || (hasNoResult && NO_ANSWER.has(error.code)))) throw error;
+    if (!isDekuperError(error) || !(isRefused || (hasNoResult && RUN_UNAVAILABLE_CODES.has(error.code))))
+      throw error;
     const answer = await saveLastOutput(
       context,
       run,
@@ -86,9 +87,14 @@ export const fetch: Handler<{
 };
 
 /** Error codes that mean the node is unreachable or no longer knows the run. */
-const NO_ANSWER: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);
+const RUN_UNAVAILABLE_CODES: ReadonlySet<string> = new Set(["PEER_UNREACHABLE", "TIMED_OUT", "NOT_FOUND"]);
 
-const namesOf = ({ taskId, id, name, leases }: RunOverview) => ({ taskId, id, name, node: leases[0]?.node });
+const runIdentityJson = ({ taskId, id, name, leases }: RunOverview) => ({
+  taskId,
+  id,
+  name,
+  node: leases[0]?.node,
+});
 
 async function saveCheckpoint(
   context: CommandContext,
@@ -96,7 +102,7 @@ async function saveCheckpoint(
   run: RunOverview,
   to: string | undefined,
   previous: boolean,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const { files: host } = session.dekuper.account.host;
   const own = run.record?.run;
   const sink = await folderSink(to ?? `${resultName(run)}${previous ? "-previous" : ""}-checkpoint`);
@@ -121,12 +127,12 @@ async function saveCheckpoint(
       printSkipped(out, fetched);
       if (unfinished === undefined) return;
       out.paragraph(`Still being written, so perhaps incomplete: ${formatPathList(unfinished)}.`, "yellow");
-      if (!previous) out.next(`dekuper fetch ${nameOf(run)} --previous`);
+      if (!previous) out.next(`dekuper fetch ${runNameOrId(run)} --previous`);
     },
   };
 }
 
-const PICKS = {
+const SNAPSHOT_DOWNLOADS = {
   earlier: { download: fetchEarlier, json: { isEarlier: true }, when: "before a restart" },
   newer: { download: fetchFilesAfterSnapshot, json: { isNewer: true }, when: "after the last good snapshot" },
 } as const;
@@ -136,10 +142,10 @@ async function saveSnapshot(
   session: Session,
   run: RunOverview,
   to: string | undefined,
-  pick: keyof typeof PICKS,
-): Promise<Answer> {
+  pick: keyof typeof SNAPSHOT_DOWNLOADS,
+): Promise<CommandResult> {
   const { record } = run;
-  const { download, json, when } = PICKS[pick];
+  const { download, json, when } = SNAPSHOT_DOWNLOADS[pick];
   const sink = await folderSink(to ?? `${resultName(run)}-${pick}`);
   const doing = `fetching the ${pick} save`;
   context.progress.step(doing);
@@ -184,7 +190,7 @@ async function saveLastOutput(
   handle: RunHandle,
   to: string | undefined,
   ended: string,
-): Promise<Answer | undefined> {
+): Promise<CommandResult | undefined> {
   context.progress.step("fetching the last copy of the output");
   const copy = await handle.fetchLastOutput(to);
   if (copy === undefined) return undefined;
@@ -193,7 +199,7 @@ async function saveLastOutput(
   const problem = incompleteResultError(copy);
   return {
     json: {
-      ...namesOf(run),
+      ...runIdentityJson(run),
       outcome: null,
       exitCode: null,
       isLastCopy: true,
@@ -213,7 +219,7 @@ async function saveLastOutput(
         ],
       ]);
       printFiles(out, copy);
-      out.next(`dekuper show ${nameOf(run)}`);
+      out.next(`dekuper show ${runNameOrId(run)}`);
     },
   };
 }

@@ -4,33 +4,33 @@ import type { RunHandle } from "@dekuper/client";
 import { endMessage, formatProviderNames, type RunRecord, totalWorkersOf } from "@dekuper/client/internal";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { formatCost, formatTime } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
-import type { Answer } from "../run.ts";
-import { detach, leaveStandby } from "../running/background.ts";
-import { handleOf, idOf, typedPath } from "../running/find-run.ts";
+import type { CommandResult } from "../run.ts";
+import { detach, ensureStandbyProcess } from "../running/background.ts";
+import { displayPath, shortRunId, unambiguousRunName } from "../running/find-run.ts";
 import type { Reporter } from "../running/reporter.ts";
-import { withResume } from "../running/resume-words.ts";
+import { addResumeFlag } from "../running/resume-words.ts";
 import { describeWarmMachine } from "../running/run-view.ts";
 import { adviceFor, printNextSteps } from "./advice.ts";
 import { printResult, resultExitCode, resultJson } from "./result.ts";
 
 /** Returns the command line that repeats a recorded run. Release 0.1.0 did not store the task file's path. */
 export const rerunCommandOf = ({ origin: { file, again } }: RunRecord): string =>
-  again ?? `dekuper run ${file === undefined ? "FILE" : quoted(typedPath(file))}`;
+  again ?? `dekuper run ${file === undefined ? "FILE" : shellQuote(displayPath(file))}`;
 
 /** Hands a run over to a background process. `told` holds extra keys for the JSON output. */
 export async function detachAndReport(
   context: CommandContext,
   handle: RunHandle,
   told?: object,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const session = await context.session();
   const { pid, logFile } = await detach(context, [handle]);
   const run = await handle.overview();
   const { id, name, taskId, phase, leases, record } = run;
-  const typed = await handleOf(session, run);
+  const typed = await unambiguousRunName(session, run);
   const folder = record && (record.folder ?? session.dekuper.account.host.files.defaultFolder?.(record));
   const at = {
     node: leases[0]?.node ?? null,
@@ -57,7 +57,7 @@ export async function followToEnd(
   handle: RunHandle,
   reporter: Reporter,
   { again: typedAgain, told }: { readonly again?: string; readonly told?: object | undefined } = {},
-): Promise<Answer> {
+): Promise<CommandResult> {
   reporter.onHired = async () => {
     const { name, run, foreign, pending } = await handle.record();
     const { taskId } = run ?? foreign ?? {};
@@ -72,9 +72,9 @@ export async function followToEnd(
   const { id, taskId, leases, ratePerHour, paid, cost, warmUntil } = run;
   const record = run.record ?? (await handle.record());
   const node = leases[0]?.node;
-  const name = await handleOf(session, run);
+  const name = await unambiguousRunName(session, run);
   const again = typedAgain ?? rerunCommandOf(record);
-  const resume = canResume ? withResume(again) : undefined;
+  const resume = canResume ? addResumeFlag(again) : undefined;
   const diagnosis = await session.dekuper.read(run).advice(end.kind, { isLocalOnly: true });
   const advice = adviceFor(context.out.caller, diagnosis, record, token);
   const first = advice === undefined ? "" : `${advice.cause} First ${advice.change}. `;
@@ -87,7 +87,7 @@ export async function followToEnd(
         hint: `${first}\`dekuper show ${name}\` says what was paid; ${resume === undefined ? "`dekuper run` starts anew" : `\`${resume}\` resumes from what was saved`}.`,
       },
     );
-  if (warmUntil !== undefined) await leaveStandby(context, handle);
+  if (warmUntil !== undefined) await ensureStandbyProcess(context, handle);
   const exitCode = resultExitCode(delivery);
   const keptUntil = Math.min(
     Math.floor(Date.now() / 1000) + KEPT_FETCHED_SECONDS,
@@ -117,7 +117,7 @@ export async function followToEnd(
     print: (out) => {
       const isWarm = warmUntil !== undefined;
       out.line();
-      printResult(out, delivery, idOf(run), end.words);
+      printResult(out, delivery, shortRunId(run), end.words);
       out.line();
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;
       printFields(out, [

@@ -3,7 +3,7 @@ import { locateWorker, type NodeLeaseRef } from "@dekuper/client/internal";
 import { type ForwardState, forwardPort } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
-import { nameOf, openRun } from "../running/find-run.ts";
+import { findLaunchedRun, runNameOrId } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
 import { readRank } from "./worker.ts";
 
@@ -18,7 +18,7 @@ const POLL_INTERVAL_MS = 15_000;
 export const forward: Handler<Options> = async (context, [text = "", ports = ""], { worker = "0" }) => {
   const { localPort, port } = readPorts(ports);
   const { out, progress } = context;
-  const { run, session } = await openRun(context, text, { waits: true });
+  const { run, session } = await findLaunchedRun(context, text, { waits: true });
   const { taskId, name } = run;
   const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);
@@ -34,7 +34,7 @@ export const forward: Handler<Options> = async (context, [text = "", ports = ""]
   const forwarded = await forwardPort({ ...options, onState: (state) => out.note(words[state]) }).catch(
     (error: unknown) => {
       if (!isDekuperError(error, "PORT_TAKEN")) throw error;
-      const hint = `Choose another one: \`dekuper forward ${nameOf(run)} ${localPort + 1}:${port}\`.`;
+      const hint = `Choose another one: \`dekuper forward ${runNameOrId(run)} ${localPort + 1}:${port}\`.`;
       throw new DekuperError("PORT_TAKEN", error.message, { hint });
     },
   );
@@ -42,7 +42,7 @@ export const forward: Handler<Options> = async (context, [text = "", ports = ""]
   const url = `http://127.0.0.1:${forwarded.localPort}`;
   if (!out.json) out.line(url);
   out.note(`It leads to port ${port} of worker-${rank} of ${name} until you press Ctrl-C.`);
-  const watched = untilOver(session, { node, ...lease }, signal).finally(() => ended.abort());
+  const watched = waitForRunEnd(session, { node, ...lease }, signal).finally(() => ended.abort());
   await forwarded.ended.catch((error: unknown) => {
     if (!isDekuperError(error, "WRONG_STATE")) throw error; // `WRONG_STATE` only means that the run has ended
   });
@@ -52,7 +52,7 @@ export const forward: Handler<Options> = async (context, [text = "", ports = ""]
     json: { taskId, name, worker: rank, port, url },
     print: () => {
       if (!context.signal.aborted)
-        out.note(`The run has ended. \`${out.typed(`dekuper show ${nameOf(run)}`)}\` tells how.`);
+        out.note(`The run has ended. \`${out.typed(`dekuper show ${runNameOrId(run)}`)}\` tells how.`);
     },
   };
 };
@@ -70,7 +70,7 @@ function readPorts(text: string): { readonly localPort: number; readonly port: n
 }
 
 /** Waits until the run has ended and its machine is no longer kept, or until the signal aborts. */
-export async function untilOver(
+export async function waitForRunEnd(
   { links }: Session,
   { node, ...lease }: NodeLeaseRef,
   signal: AbortSignal,

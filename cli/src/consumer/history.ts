@@ -3,21 +3,21 @@ import { describeGoodput, type Goodput, goodputOf, type Run } from "@dekuper/cli
 import type { RunStatus } from "@dekuper/protocol";
 import { formatBytes, formatTime } from "../output/format.ts";
 
-export interface Moment {
+export interface TimelineEntry {
   /** When the event happened, in Unix seconds. */
   readonly time: number;
   readonly words: string;
 }
 
 /** The part of `dekuper show` that covers a run's whole life, across all of its providers. */
-export interface History {
+export interface RunHistory {
   readonly goodput: Goodput | undefined;
   /** One timeline entry for each time the run changed providers. */
-  readonly moments: readonly Moment[];
+  readonly moments: readonly TimelineEntry[];
   readonly fields: readonly (readonly [string, string | undefined])[];
 }
 
-export function historyOf(run: RunOverview, statuses: readonly (RunStatus | undefined)[]): History {
+export function historyOf(run: RunOverview, statuses: readonly (RunStatus | undefined)[]): RunHistory {
   const { tasks } = run;
   const record = run.record?.run;
   const { former = [], leases = [] } = record ?? {};
@@ -37,12 +37,12 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
     fields: [
       ["goodput", words?.share],
       ["the rest", words?.rest.map(([use, time]) => `${time} ${use}`).join(", ") || undefined],
-      ["checkpoints", describeBucket(record, statuses)],
+      ["checkpoints", describeCheckpointBucket(record, statuses)],
     ],
   };
 }
 
-function describeBucket(
+function describeCheckpointBucket(
   record: Run | undefined,
   statuses: readonly (RunStatus | undefined)[],
 ): string | undefined {

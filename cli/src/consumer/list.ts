@@ -1,8 +1,8 @@
 import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { idOf, ofAllowance } from "../running/find-run.ts";
-import { runJson, stateOf } from "../running/run-view.ts";
+import { shortRunId, withAllowancePrefix } from "../running/find-run.ts";
+import { formatRunState, runJson } from "../running/run-view.ts";
 
 /** `dekuper list`: lists the account's runs, newest first. */
 export const list: Handler = async (context) => {
@@ -39,9 +39,9 @@ export const list: Handler = async (context) => {
           { title: "STARTED", spare: 2 },
         ],
         runs.map((run) => [
-          ofAllowance(run),
-          idOf(run),
-          stateOf(out, run),
+          withAllowancePrefix(run),
+          shortRunId(run),
+          formatRunState(out, run),
           formatSeconds(Math.max(0, (run.isActive ? now : (run.endedAt ?? now)) - run.startedAt)),
           ...(hasLimits ? [leftOf(run)] : []),
           formatCost(run.cost, token),
@@ -51,10 +51,12 @@ export const list: Handler = async (context) => {
       const unattended = runs.filter(
         ({ phase, supervisor }) => supervisor === undefined && (phase === "waiting" || phase === "replacing"),
       );
-      if (unattended.length === 0) return out.next(`dekuper show ${idOf(newest)}`);
+      if (unattended.length === 0) return out.next(`dekuper show ${shortRunId(newest)}`);
       const names = [
         ...new Set(
-          unattended.map((run) => (run.sweep === undefined ? idOf(run) : ofAllowance(run, run.sweep))),
+          unattended.map((run) =>
+            run.sweep === undefined ? shortRunId(run) : withAllowancePrefix(run, run.sweep),
+          ),
         ),
       ].join(" ");
       out.line();

@@ -1,9 +1,9 @@
 import { formatBytes } from "../output/format.ts";
-import { logEvents } from "../output/log-events.ts";
-import { logFilter } from "../output/log-filter.ts";
-import { printMerged } from "../output/merged-log.ts";
+import { createLogEventPrinter } from "../output/log-events.ts";
+import { createLogSanitizer } from "../output/log-filter.ts";
+import { createMergedLog } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
-import { nameOf, openRun } from "../running/find-run.ts";
+import { findLaunchedRun, runNameOrId } from "../running/find-run.ts";
 import { readRank } from "./worker.ts";
 
 interface LogsOptions {
@@ -14,15 +14,15 @@ interface LogsOptions {
 /** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers. */
 export const logs: Handler<LogsOptions> = async (context, [text = ""], { follow = false, worker }) => {
   const { out, progress, signal } = context;
-  const { run, session } = await openRun(context, text, { waits: follow });
+  const { run, session } = await findLaunchedRun(context, text, { waits: follow });
   const reader = session.dekuper.read(run, signal);
   progress.step("reading the log");
   const { taskId, name } = run;
   const workers = await reader.workerCount();
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
-  const merged = printMerged(out, workers);
-  const shown = logFilter(out);
-  const asEvent = logEvents(out);
+  const merged = createMergedLog(out, workers);
+  const shown = createLogSanitizer(out);
+  const asEvent = createLogEventPrinter(out);
   const { stdout } = out.streams;
   const collected = ranks.map((): Uint8Array[] => []);
   await reader.logs({ ranks, follow, onWarning: (message) => out.warn(message) }, async (event) => {
@@ -47,7 +47,7 @@ export const logs: Handler<LogsOptions> = async (context, [text = ""], { follow 
     },
     print: () => {
       merged.end();
-      if (out.columns !== undefined) out.next(`dekuper show ${nameOf(run)}`);
+      if (out.columns !== undefined) out.next(`dekuper show ${runNameOrId(run)}`);
     },
   };
 };

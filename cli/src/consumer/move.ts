@@ -5,9 +5,9 @@ import { type Address, isAddress } from "viem";
 import { formatBytes, formatCost, formatSeconds } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { PATIENCE_MS, withRequests } from "../running/background.ts";
-import { findRun, handleOf } from "../running/find-run.ts";
-import { hiringQuestions } from "../running/questions.ts";
+import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../running/background.ts";
+import { findRun, unambiguousRunName } from "../running/find-run.ts";
+import { providerPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
 
@@ -17,7 +17,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
   const { token } = session;
   const found = await findRun(session, text);
   const { taskId } = found;
-  const name = await handleOf(session, found);
+  const name = await unambiguousRunName(session, found);
   if (!found.isActive || found.phase === "warm")
     throw new DekuperError("WRONG_STATE", `${name} has ended.`, {
       hint: `\`dekuper show ${name}\` says how, and whether it can resume.`,
@@ -31,7 +31,7 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
       : new DekuperError("NOT_FOUND", `This machine has not ordered ${name}, so it lacks its task.`, {
           hint: "Move it on the machine that started it. Or stop it, and resume with `dekuper run TASK --resume`.",
         });
-  const site = siteOf(run, options.from);
+  const site = findSiteToMove(run, options.from);
   const old = leaseAt(run, site);
   const reporter = new Reporter(context);
   // The times of the move's `activity` events. The task is paused between the two, which gives the reported downtime.
@@ -43,8 +43,8 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
       return reporter.show(event);
     },
   });
-  const to = options.to === undefined ? undefined : await nodeCalled(session, options.to);
-  const { confirmProvider: askAboutSecrets } = hiringQuestions(context);
+  const to = options.to === undefined ? undefined : await resolveTargetNode(session, options.to);
+  const { confirmProvider: askAboutSecrets } = providerPrompts(context);
   const confirmProvider: typeof askAboutSecrets =
     askAboutSecrets &&
     (async (offer, task) => {
@@ -66,8 +66,8 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
     await context.confirm(
       "Let the controller move it, within its budget? The command starts again from what it saves.",
     );
-  const moved = await withRequests(context, [handle], () =>
-    handle.move({ site, to, confirmProvider, patienceMs: PATIENCE_MS }),
+  const moved = await withBackgroundRetry(context, [handle], () =>
+    handle.move({ site, to, confirmProvider, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }),
   ).catch(async (error: unknown) => {
     const { pending, run: now } = await handle.record();
     if (
@@ -114,12 +114,12 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
   };
 };
 
-const isSame = (one: string | undefined, other: string): boolean =>
+const equalsIgnoringCase = (one: string | undefined, other: string): boolean =>
   one?.toLowerCase() === other.toLowerCase();
 
-function siteOf(run: Run, from: string | undefined): number {
+function findSiteToMove(run: Run, from: string | undefined): number {
   const [site, other] = run.leases.flatMap(({ node, provider }, at) =>
-    from === undefined || isSame(node, from) || isSame(provider, from) ? at : [],
+    from === undefined || equalsIgnoringCase(node, from) || equalsIgnoringCase(provider, from) ? at : [],
   );
   if (site !== undefined && other === undefined) return site;
   const got = from === undefined ? "" : `--from: got ${JSON.stringify(from)}. `;
@@ -129,10 +129,10 @@ function siteOf(run: Run, from: string | undefined): number {
 }
 
 /** Resolves `--to` to a node's address. Anybody can take any name, so a name is accepted only if exactly one node has it. */
-async function nodeCalled({ market }: Session, text: string): Promise<Address> {
+async function resolveTargetNode({ market }: Session, text: string): Promise<Address> {
   if (isAddress(text, { strict: false })) return checksummed(text, "--to");
   const [node, other] = (await market.allNodes()).filter(
-    ({ offer, isRetired }) => !isRetired && isSame(offer?.name, text),
+    ({ offer, isRetired }) => !isRetired && equalsIgnoringCase(offer?.name, text),
   );
   if (node !== undefined && other === undefined) return node.address;
   throw new DekuperError(

@@ -3,32 +3,42 @@ import { posix } from "node:path";
 import { SHELL_TASK } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
-import type { Answer } from "../run.ts";
-import { detach, inForeground, PATIENCE_MS, withRequests } from "../running/background.ts";
-import { typedPath } from "../running/find-run.ts";
-import { commandTask, projectAt } from "../running/find-task.ts";
-import { inFlags, questionsOf } from "../running/questions.ts";
+import { shellQuote } from "../invocation.ts";
+import type { CommandResult } from "../run.ts";
+import {
+  detach,
+  FOREGROUND_RETRY_TIMEOUT_MS,
+  superviseInForeground,
+  withBackgroundRetry,
+} from "../running/background.ts";
+import { displayPath } from "../running/find-run.ts";
+import { projectAt, taskForCommand } from "../running/find-task.ts";
+import { explainRunExistsError, launchPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
 import { type TaskFlags, taskOptionsOf } from "../running/task-flags.ts";
-import { runIn } from "./session-streams.ts";
-import { reachWorker } from "./worker.ts";
+import { execInWorker } from "./session-streams.ts";
+import { waitForWorker } from "./worker.ts";
 
 export async function newShell(
   context: CommandContext,
   command: readonly string[],
   flags: TaskFlags & { readonly to?: string | undefined },
-): Promise<Answer> {
+): Promise<CommandResult> {
   const { out, progress } = context;
   const here = process.cwd();
-  const found = await commandTask(command.length > 0 ? command : ["bash"], { ...flags, name: "shell" }, here);
+  const found = await taskForCommand(
+    command.length > 0 ? command : ["bash"],
+    { ...flags, name: "shell" },
+    here,
+  );
   const file = found.file && { ...found.file, command: SHELL_TASK.command };
   const options = { ...context.options, duration: flags.duration ?? SHELL_TASK.duration };
   const task = await taskOptionsOf({ env: context.env, options }, { ...found, ...(file && { file }) });
-  const commandText = command.length > 0 ? command.map(quoted).join(" ") : "your shell, until you leave it";
+  const commandText =
+    command.length > 0 ? command.map(shellQuote).join(" ") : "your shell, until you leave it";
   const inferred = { hasFile: false, warnings: [], ...task.file?.inferred, commandText };
   const session = await context.session();
-  const questions = questionsOf(context, session, { new: true }, new Reporter(context));
+  const questions = launchPrompts(context, session, { new: true }, new Reporter(context));
   const started = await session.dekuper
     .run(found.path, {
       ...questions,
@@ -37,14 +47,14 @@ export async function newShell(
       file: task.file && { ...task.file, inferred },
       to: flags.to,
     })
-    .catch((error: unknown) => Promise.reject(inFlags(session, error)));
+    .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   const { id, record } = await started.overview();
   const name = id.slice(0, 10);
   const runs = [started];
-  return inForeground(context, { runs, name: async () => name, stopsOnExit: true }, async () => {
-    const open = async (): Promise<Answer> => {
+  return superviseInForeground(context, { runs, name: async () => name, stopsOnExit: true }, async () => {
+    const open = async (): Promise<CommandResult> => {
       await detach(context, runs);
-      const worker = await reachWorker(context, id, "0");
+      const worker = await waitForWorker(context, id, "0");
       progress.step("setting up", `dekuper logs ${name} -f shows that`);
       const waiting = await worker.session.links.shell(
         worker.node,
@@ -55,10 +65,10 @@ export async function newShell(
       for await (const piece of waiting.pieces()) if ("exitCode" in piece) exitCode = piece.exitCode;
       waiting.close();
       if (exitCode !== 0) throw new DekuperError("WRONG_STATE", "The run has ended.");
-      const folder = quoted(posix.join("/input", projectAt(here).folder ?? ""));
+      const folder = shellQuote(posix.join("/input", projectAt(here).folder ?? ""));
       const start = `${SHELL_TASK.takeVariables}; cd ${folder} && ${command.length > 0 ? 'exec "$@"' : SHELL_TASK.shell}`;
       const words = command.length === 1 && /\s/.test(command[0] ?? "") ? ["sh", "-c", ...command] : command;
-      return runIn(context, worker, ["sh", "-c", start, "sh", ...words]);
+      return execInWorker(context, worker, ["sh", "-c", start, "sh", ...words]);
     };
     const answer = await open().catch((cause: unknown) => {
       if (!isDekuperError(cause) || context.signal.aborted) throw cause;
@@ -67,9 +77,9 @@ export async function newShell(
     });
     progress.step("ending the run and saving its files");
     const own = session.dekuper.handle(started.id, { by: "command" });
-    await withRequests(context, [own], () => own.stop({ patienceMs: PATIENCE_MS }));
+    await withBackgroundRetry(context, [own], () => own.stop({ patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }));
     progress.clear();
-    out.note(`The machine is returned. What you have saved comes to ${typedPath(record?.folder ?? ".")}.`);
+    out.note(`The machine is returned. What you have saved comes to ${displayPath(record?.folder ?? ".")}.`);
     return answer;
   });
 }

@@ -5,21 +5,21 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import type { Handler } from "../run.ts";
 import { detach } from "../running/background.ts";
-import { handleOf } from "../running/find-run.ts";
+import { unambiguousRunName } from "../running/find-run.ts";
 import { projectAt } from "../running/find-task.ts";
-import { generatedText, readOwnTaskFile, saveTask } from "../running/generated-file.ts";
-import { inFlags, questionsOf } from "../running/questions.ts";
+import { readGeneratedTaskFile, renderGeneratedTaskFile, saveTask } from "../running/generated-file.ts";
+import { explainRunExistsError, launchPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
-import { type NamedTask, type TaskFlags, taskOptionsOf } from "../running/task-flags.ts";
-import { sessionFor } from "../session.ts";
-import { untilOver } from "./forward.ts";
+import { type ResolvedTask, type TaskFlags, taskOptionsOf } from "../running/task-flags.ts";
+import { sessionForConsumer } from "../session.ts";
+import { waitForRunEnd } from "./forward.ts";
 
 interface Options extends TaskFlags {
   readonly port?: string;
   readonly to?: string;
 }
 
-const FILE = "notebook.task.yaml";
+const NOTEBOOK_TASK_FILE = "notebook.task.yaml";
 const { port: PORT } = NOTEBOOK_TASK;
 
 /** `dekuper notebook`: launches JupyterLab or reconnects to it, and forwards its port to this machine. */
@@ -28,19 +28,24 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
   const localPort = Number(options.port ?? PORT);
   if (!Number.isInteger(localPort) || localPort < 0 || localPort > 65_535)
     throw new DekuperError("USAGE", `--port: got ${options.port}, expected a number such as 8888.`);
-  const wanted = await taskFor(options.gpu);
-  const { project = "" } = originOf(FILE);
+  const wanted = await resolveNotebookTask(options.gpu);
+  const { project = "" } = originOf(NOTEBOOK_TASK_FILE);
   const { name } = wanted.file;
   const running = (await (await context.dekuper()).list()).find(
     (run) =>
       run.state === "running" && run.isActive && run.name === name && run.record?.origin.project === project,
   );
-  const session = running ? sessionFor(await context.session(), running.consumer) : await context.session();
+  const session = running
+    ? sessionForConsumer(await context.session(), running.consumer)
+    : await context.session();
   const token = notebookTokenOf(session.key, project);
   const run =
     running ??
-    (await start(context, wanted, { ...options, env: [...(options.env ?? []), `JUPYTER_TOKEN=${token}`] }));
-  const handle = await handleOf(session, run);
+    (await launchNotebook(context, wanted, {
+      ...options,
+      env: [...(options.env ?? []), `JUPYTER_TOKEN=${token}`],
+    }));
+  const handle = await unambiguousRunName(session, run);
   if (running !== undefined)
     out.note(`${handle} is running already, with the settings and files of its start.`);
 
@@ -60,7 +65,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
     if (!isDekuperError(error, "PORT_TAKEN") || options.port !== undefined) throw error;
     return forwardPort({ ...way, localPort: 0 });
   });
-  const over = Promise.race([untilOver(session, { node, ...lease }, signal), forwarded.ended])
+  const over = Promise.race([waitForRunEnd(session, { node, ...lease }, signal), forwarded.ended])
     .catch((error: unknown) => {
       if (!isDekuperError(error, "WRONG_STATE")) throw error;
     })
@@ -68,7 +73,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
   progress.step("waiting for JupyterLab", `dekuper logs ${handle} shows the setup`);
   const url = `http://127.0.0.1:${forwarded.localPort}/lab?token=${token}`;
   const folder = run.record?.folder;
-  const isOpen = await Promise.race([answers(forwarded.localPort, signal), over]);
+  const isOpen = await Promise.race([waitForJupyter(forwarded.localPort, signal), over]);
   progress.clear();
   if (isOpen) {
     out.event("notebook", { url });
@@ -95,7 +100,7 @@ export const notebook: Handler<Options> = async (context, _args, options) => {
  * Returns true once JupyterLab responds, or false if the signal aborts. The forwarded port holds each request until the
  * server is listening.
  */
-async function answers(port: number, signal: AbortSignal): Promise<boolean> {
+async function waitForJupyter(port: number, signal: AbortSignal): Promise<boolean> {
   const look = async (): Promise<boolean> => {
     const answer = await fetch(`http://127.0.0.1:${port}/api`, { signal }).catch(() => undefined);
     await answer?.body?.cancel();
@@ -104,15 +109,19 @@ async function answers(port: number, signal: AbortSignal): Promise<boolean> {
   return poll(look, { everyMs: 1_000, signal }).then(Boolean, () => false);
 }
 
-async function start(context: CommandContext, wanted: NamedTask, flags: Options): Promise<RunOverview> {
+async function launchNotebook(
+  context: CommandContext,
+  wanted: ResolvedTask,
+  flags: Options,
+): Promise<RunOverview> {
   const session = await context.session();
   const run = await session.dekuper
     .run(wanted.path, {
-      ...questionsOf(context, session, { new: true }, new Reporter(context)),
+      ...launchPrompts(context, session, { new: true }, new Reporter(context)),
       ...(await taskOptionsOf({ env: context.env, options: { ...context.options, ...flags } }, wanted)),
       to: flags.to,
     })
-    .catch((error: unknown) => Promise.reject(inFlags(session, error)));
+    .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   context.progress.clear();
   await saveTask(wanted, (line) => context.out.note(line));
   await detach(context, [run]);
@@ -120,9 +129,11 @@ async function start(context: CommandContext, wanted: NamedTask, flags: Options)
 }
 
 /** Returns the task in `notebook.task.yaml` if the user has edited that file. Otherwise generates a task for the project. */
-async function taskFor(gpu: string | undefined): Promise<NamedTask & Required<Pick<NamedTask, "file">>> {
-  const saved = await readOwnTaskFile(FILE);
-  if (saved?.isEdited) return { path: FILE, file: saved.file };
+async function resolveNotebookTask(
+  gpu: string | undefined,
+): Promise<ResolvedTask & Required<Pick<ResolvedTask, "file">>> {
+  const saved = await readGeneratedTaskFile(NOTEBOOK_TASK_FILE);
+  if (saved?.isEdited) return { path: NOTEBOOK_TASK_FILE, file: saved.file };
   const here = process.cwd();
   const { root, ...place } = projectAt(here);
   const { file: made } = await inferTask({
@@ -141,6 +152,10 @@ async function taskFor(gpu: string | undefined): Promise<NamedTask & Required<Pi
     resources: { ...made.resources, duration: NOTEBOOK_TASK.duration },
     inferred: { warnings: made.inferred?.warnings ?? [], hasFile: true },
   };
-  const text = generatedText(file, "dekuper notebook");
-  return { path: FILE, file, ...(text !== saved?.text && { text, isNew: saved === undefined }) };
+  const text = renderGeneratedTaskFile(file, "dekuper notebook");
+  return {
+    path: NOTEBOOK_TASK_FILE,
+    file,
+    ...(text !== saved?.text && { text, isNew: saved === undefined }),
+  };
 }

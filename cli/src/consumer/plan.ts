@@ -1,29 +1,29 @@
 import { goalOf, taskOfTrial, trialsOf } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import { renderErrorForCaller } from "../output/callers-words.ts";
-import { type ResumeFlags, resumeOf } from "../resume-flag.ts";
+import { normalizeResumeFlags, type ResumeFlags } from "../resume-flag.ts";
 import type { Handler } from "../run.ts";
-import { briefingJson, printBriefing } from "../running/briefing.ts";
-import { runLine } from "../running/find-run.ts";
+import { planSummaryJson, printPlanSummary } from "../running/briefing.ts";
+import { describeActiveRun } from "../running/find-run.ts";
 import { offersJson } from "../running/offers.ts";
 import { printPlan } from "../running/print-plan.ts";
 import { Reporter } from "../running/reporter.ts";
-import { withResume } from "../running/resume-words.ts";
+import { addResumeFlag } from "../running/resume-words.ts";
 import { taskOptionsOf } from "../running/task-flags.ts";
-import { type TypedFlags, typedTask } from "../running/typed-task.ts";
+import { type TaskCommandLineFlags, taskFromCommandLine } from "../running/typed-task.ts";
 import { describeSweep } from "./sweep-words.ts";
 
-interface Flags extends TypedFlags, ResumeFlags {
+interface Flags extends TaskCommandLineFlags, ResumeFlags {
   readonly wait?: boolean | undefined;
   readonly metric?: string | undefined;
 }
 
 /** `dekuper plan FILE` and `dekuper run FILE --dry-run`: shows the offers and the cost without ordering anything. */
 export const plan: Handler<Flags> = async (context, args, flags) => {
-  const wanted = await typedTask(context, args, flags);
+  const wanted = await taskFromCommandLine(context, args, flags);
   const session = await context.session();
   const trials = flags.sweep && trialsOf(flags.sweep);
-  const { resume, earlier, wait } = { ...flags, ...resumeOf(flags) };
+  const { resume, earlier, wait } = { ...flags, ...normalizeResumeFlags(flags) };
   context.progress.step("reading the task and its inputs");
   const options = await taskOptionsOf(context, wanted);
   // Validate `--metric` here too, so that the plan fails if the real sweep would.
@@ -43,11 +43,11 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   const { task, warm, namesakes = [] } = proposal;
   const problem = renderErrorForCaller(context.out.caller, proposal.problem);
   context.progress.clear();
-  if (context.out.json) printBriefing(context.out, proposal);
+  if (context.out.json) printPlanSummary(context.out, proposal);
   return {
     json: {
       ...offersJson(proposal),
-      ...briefingJson(context.out.caller, task, proposal),
+      ...planSummaryJson(context.out.caller, task, proposal),
       ...(trials && { trials }),
       running: namesakes.map(({ taskId }) => taskId),
       problem: problem?.toJSON() ?? null,
@@ -58,9 +58,9 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
       for (const words of trials ? describeSweep(proposal) : []) out.paragraph(`\n${words}`);
       const others = namesakes.filter(({ id }) => id !== warm?.run.id);
       if (others.length > 0) out.paragraph("\nStill running under this name:", "yellow");
-      for (const run of others) out.paragraph(runLine(session, run));
+      for (const run of others) out.paragraph(describeActiveRun(session, run));
       const command = wanted.again;
-      if (problem === undefined) return out.next(resume ? withResume(command, resume, earlier) : command);
+      if (problem === undefined) return out.next(resume ? addResumeFlag(command, resume, earlier) : command);
       out.line();
       out.paragraph(problem.message, "yellow");
       out.paragraph(problem.hint);

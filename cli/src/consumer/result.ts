@@ -13,7 +13,7 @@ import { renderForCaller } from "../output/callers-words.ts";
 import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
-import { padEnd, widthOf } from "../output/width.ts";
+import { displayWidth, padEnd } from "../output/width.ts";
 
 /** Maximum number of files to list on a terminal. */
 const MAX_LISTED_FILES = 20;
@@ -118,7 +118,7 @@ export function describeEarlierSave(
 
 /** Lists the files of an output, and those that were left out. */
 export function printFiles(out: Terminal, { files, skipped }: DownloadSummary): void {
-  const width = Math.max(0, ...files.slice(0, MAX_LISTED_FILES).map(({ path }) => widthOf(path)));
+  const width = Math.max(0, ...files.slice(0, MAX_LISTED_FILES).map(({ path }) => displayWidth(path)));
   if (files.length > 0) out.line();
   for (const { path, size } of files.slice(0, MAX_LISTED_FILES))
     out.line(`  ${padEnd(path, width)}  ${out.dim(formatBytes(size))}`);

@@ -1,21 +1,21 @@
 import type { RunHandle } from "@dekuper/client";
 import { DekuperError } from "@dekuper/protocol";
-import { type ResumeFlags, resumeOf } from "../resume-flag.ts";
+import { normalizeResumeFlags, type ResumeFlags } from "../resume-flag.ts";
 import type { Handler } from "../run.ts";
-import { inForeground } from "../running/background.ts";
-import { briefingJson } from "../running/briefing.ts";
-import { handleOf } from "../running/find-run.ts";
+import { superviseInForeground } from "../running/background.ts";
+import { planSummaryJson } from "../running/briefing.ts";
+import { unambiguousRunName } from "../running/find-run.ts";
 import { saveTask } from "../running/generated-file.ts";
-import { type ChoiceFlags, inFlags, questionsOf } from "../running/questions.ts";
+import { explainRunExistsError, launchPrompts, type NameConflictFlags } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
 import { taskOptionsOf } from "../running/task-flags.ts";
-import { type TypedFlags, typedTask } from "../running/typed-task.ts";
-import { withExpiry } from "./copies.ts";
+import { type TaskCommandLineFlags, taskFromCommandLine } from "../running/typed-task.ts";
+import { expireLocalCopies } from "./copies.ts";
 import { detachAndReport, followToEnd } from "./follow.ts";
 import { plan } from "./plan.ts";
 import { sweep } from "./sweep.ts";
 
-export interface RunFlags extends TypedFlags, ChoiceFlags, ResumeFlags {
+export interface RunFlags extends TaskCommandLineFlags, NameConflictFlags, ResumeFlags {
   readonly to?: string | undefined;
   readonly wait?: boolean | undefined;
   readonly dryRun?: boolean;
@@ -29,12 +29,12 @@ export interface RunFlags extends TypedFlags, ChoiceFlags, ResumeFlags {
 export const run: Handler<RunFlags> = async (context, args, flags) =>
   flags.dryRun === true
     ? plan(context, args, flags)
-    : withExpiry(context, await submit(context, args, flags));
+    : expireLocalCopies(context, await submit(context, args, flags));
 
 const submit: Handler<RunFlags> = async (context, args, flags) => {
   if (flags.detach && flags.stopOnExit)
     throw new DekuperError("USAGE", "--detach and --stop-on-exit exclude each other.");
-  const wanted = await typedTask(context, args, flags);
+  const wanted = await taskFromCommandLine(context, args, flags);
   (await context.dekuper()).expectTask();
   const session = await context.session();
   const save = () =>
@@ -43,28 +43,32 @@ const submit: Handler<RunFlags> = async (context, args, flags) => {
       context.out.note(line);
     });
   if (flags.sweep !== undefined)
-    return sweep(context, wanted, save, { ...flags, ...resumeOf(flags), sweep: flags.sweep });
+    return sweep(context, wanted, save, { ...flags, ...normalizeResumeFlags(flags), sweep: flags.sweep });
   const { to, wait } = flags;
   const reporter = new Reporter(context);
   const options = {
-    ...questionsOf(context, session, flags, reporter),
+    ...launchPrompts(context, session, flags, reporter),
     ...(await taskOptionsOf(context, wanted)),
     to,
     wait,
-    ...resumeOf(flags),
+    ...normalizeResumeFlags(flags),
   };
   const runs: RunHandle[] = [];
-  const name = async () => handleOf(session, await (runs[0] as RunHandle).overview());
-  return inForeground(context, { runs, name, stopsOnExit: flags.stopOnExit }, async (onFollowing) => {
-    const started = await session.dekuper
-      .run(wanted.path, { ...options, onSubmitted: (run) => runs.splice(0, 1, run) })
-      .catch((error: unknown) => Promise.reject(inFlags(session, error)));
-    const { task, proposal } = started.admission;
-    if (task !== undefined) await save();
-    const known = task ?? (await started.record()).run;
-    const told = known && briefingJson(context.out.caller, known, proposal);
-    if (flags.detach) return detachAndReport(context, started, told);
-    onFollowing();
-    return followToEnd(context, started, reporter, { again: wanted.again, told });
-  });
+  const name = async () => unambiguousRunName(session, await (runs[0] as RunHandle).overview());
+  return superviseInForeground(
+    context,
+    { runs, name, stopsOnExit: flags.stopOnExit },
+    async (onFollowing) => {
+      const started = await session.dekuper
+        .run(wanted.path, { ...options, onSubmitted: (run) => runs.splice(0, 1, run) })
+        .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
+      const { task, proposal } = started.admission;
+      if (task !== undefined) await save();
+      const known = task ?? (await started.record()).run;
+      const told = known && planSummaryJson(context.out.caller, known, proposal);
+      if (flags.detach) return detachAndReport(context, started, told);
+      onFollowing();
+      return followToEnd(context, started, reporter, { again: wanted.again, told });
+    },
+  );
 };

@@ -2,19 +2,19 @@ import { once } from "node:events";
 import type { TerminalSize, WorkerSession } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import type { Streams } from "../output/terminal.ts";
-import type { Answer } from "../run.ts";
+import type { CommandResult } from "../run.ts";
 import type { Worker } from "./worker.ts";
 
 /** Runs a command inside a worker, connected to the CLI's stdin, stdout and stderr. */
-export async function runIn(
+export async function execInWorker(
   context: CommandContext,
   { run, session, rank, node, place }: Worker,
   command: string[],
-): Promise<Answer> {
+): Promise<CommandResult> {
   const { out, progress, signal } = context;
   const { stdin, stdout, stderr } = out.streams;
   const hasTerminal = !out.json && stdin.isTTY === true && stdout.isTTY === true;
-  const terminal = hasTerminal ? { ...sizeOf(stdout), type: context.env.TERM ?? "xterm" } : undefined;
+  const terminal = hasTerminal ? { ...terminalSizeOf(stdout), type: context.env.TERM ?? "xterm" } : undefined;
   const request = { ...place, command, ...(terminal === undefined ? {} : { terminal }) };
   const onCut = (isCut: boolean) => {
     const words = isCut ? "The connection broke. Reconnecting for up to two minutes." : "Connected again.";
@@ -23,7 +23,7 @@ export async function runIn(
   const joined = await session.links.shell(node, request, signal, onCut);
   progress.clear();
   const written = { stdout: [] as Uint8Array[], stderr: [] as Uint8Array[] };
-  const exitCode = await converse(joined, out.streams, {
+  const exitCode = await pipeSession(joined, out.streams, {
     hasTerminal,
     signal,
     write: async (stream, bytes) => {
@@ -49,7 +49,7 @@ export async function runIn(
 }
 
 /** Pipes the local streams to and from a worker session until the remote command exits. Returns its exit code. */
-async function converse(
+async function pipeSession(
   session: WorkerSession,
   { stdin, stdout }: Streams,
   options: {
@@ -66,7 +66,7 @@ async function converse(
     session.write(bytes).then(() => stdin.resume(), ignore);
   };
   const onEnd = () => void session.end().catch(ignore);
-  const onResize = () => void session.resize(sizeOf(stdout)).catch(ignore);
+  const onResize = () => void session.resize(terminalSizeOf(stdout)).catch(ignore);
   const onAbort = () => session.close();
   signal.addEventListener("abort", onAbort, { once: true });
   if (hasTerminal) {
@@ -92,4 +92,4 @@ async function converse(
   }
 }
 
-const sizeOf = ({ columns, rows }: NodeJS.WriteStream): TerminalSize => ({ columns, rows });
+const terminalSizeOf = ({ columns, rows }: NodeJS.WriteStream): TerminalSize => ({ columns, rows });

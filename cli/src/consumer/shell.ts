@@ -1,8 +1,8 @@
 import { DekuperError } from "@dekuper/protocol";
 import type { Handler } from "../run.ts";
-import { type TaskFlags, taskFlagWords } from "../running/task-flags.ts";
-import { runIn } from "./session-streams.ts";
-import { reachWorker } from "./worker.ts";
+import { type TaskFlags, taskFlagsToArgs } from "../running/task-flags.ts";
+import { execInWorker } from "./session-streams.ts";
+import { waitForWorker } from "./worker.ts";
 
 interface Options extends TaskFlags {
   readonly worker?: string;
@@ -15,9 +15,9 @@ interface Options extends TaskFlags {
  */
 export const shell: Handler<Options> = async (context, args, options) => {
   const [text = "", ...command] = args;
-  const [flag] = taskFlagWords(options);
+  const [flag] = taskFlagsToArgs(options);
   if (flag === undefined)
-    return runIn(context, await reachWorker(context, text, options.worker ?? "0"), command);
+    return execInWorker(context, await waitForWorker(context, text, options.worker ?? "0"), command);
   const words = args.filter((word, at) => at > 0 || word !== "");
   if (words.length !== (options.afterDashes ?? 0) || options.worker !== undefined)
     throw new DekuperError("USAGE", `${flag} rents a new machine, so it goes without a run or a worker.`, {

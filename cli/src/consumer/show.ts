@@ -20,19 +20,19 @@ import {
 } from "@dekuper/protocol";
 import { describeSnapshot } from "@dekuper/protocol/internal";
 import { providerNames } from "../account/provider-names.ts";
-import { chosenFigures, figuresJson, printFigures } from "../output/figures.ts";
+import { metricsJson, printMetrics, selectMetrics } from "../output/figures.ts";
 import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { findRun, handleOf, idOf } from "../running/find-run.ts";
+import { findRun, shortRunId, unambiguousRunName } from "../running/find-run.ts";
 import { describeController } from "../running/managed.ts";
-import { withResume } from "../running/resume-words.ts";
-import { describeWarmMachine, runJson, stateOf } from "../running/run-view.ts";
-import { type Session, sessionFor } from "../session.ts";
+import { addResumeFlag } from "../running/resume-words.ts";
+import { describeWarmMachine, formatRunState, runJson } from "../running/run-view.ts";
+import { type Session, sessionForConsumer } from "../session.ts";
 import { adviceFor, printNextSteps } from "./advice.ts";
 import { rerunCommandOf } from "./follow.ts";
-import { historyOf, type Moment } from "./history.ts";
+import { historyOf, type TimelineEntry } from "./history.ts";
 import { paymentsOf } from "./payments.ts";
 import { describeEarlierSave } from "./result.ts";
 
@@ -48,7 +48,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   options,
 ) => {
   const run = await findRun(await context.session(), text);
-  const session = sessionFor(await context.session(), run.consumer);
+  const session = sessionForConsumer(await context.session(), run.consumer);
   const { market, token } = session;
   const { record, supervisor, timeLimitAt, extendedSeconds } = run;
   context.progress.step("asking chain and provider");
@@ -75,7 +75,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       context.out.warn(`The curves lack what is in the log: ${problem}`);
     },
   });
-  const figures = wanted.length === 0 ? found : chosenFigures(found, wanted);
+  const figures = wanted.length === 0 ? found : selectMetrics(found, wanted);
   context.progress.clear();
   const timeline = [
     ...timelineOf(run, payments, (line) => describeStatementLine(line, token, wording)),
@@ -85,7 +85,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
   const result = status?.result;
   const ended = run.end?.ended ?? status?.ended;
   const [name, resume, shortfall] = await Promise.all([
-    handleOf(session, run),
+    unambiguousRunName(session, run),
     resumeCommandOf(session, details),
     run.state === "running"
       ? readCommitments(market, run.consumer).then((account) => shortfallOfRunning(account, run.leases))
@@ -119,7 +119,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
       timeline,
       folder: folder ?? null,
       follower: supervisor?.pid ?? null,
-      ...figuresJson(figures),
+      ...metricsJson(figures),
       goodput: history.goodput ?? null,
       ended: ended ?? null,
       shortfall: shortfall ?? null,
@@ -135,7 +135,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         ["run", out.bold(run.name)],
         ["id", run.id],
         ["allowance", run.allowance],
-        ["state", `${stateOf(out, details, kind)}${describeStateDetail(run, status, ended)}`],
+        ["state", `${formatRunState(out, details, kind)}${describeStateDetail(run, status, ended)}`],
         ["cause", advice?.cause],
         ...run.leases.map(({ node }, site) => {
           const name = `${names[site] ?? "unnamed"} (${shortAddress(node)})`;
@@ -156,10 +156,10 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         [
           "newer",
           statuses.some((one) => one?.newer)
-            ? `files that no restart takes\n${out.typed(`dekuper fetch ${idOf(run)} --newer`)}`
+            ? `files that no restart takes\n${out.typed(`dekuper fetch ${shortRunId(run)} --newer`)}`
             : undefined,
         ],
-        ["old save", needed && describeEarlierSave(out, needed, idOf(run))],
+        ["old save", needed && describeEarlierSave(out, needed, shortRunId(run))],
         [
           run.isActive ? "cost" : "paid",
           run.leases.length === 0
@@ -187,7 +187,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
         out.paragraph(message, "yellow");
       }
       printWorkers(out, status);
-      printFigures(out, figures, wanted.length || undefined);
+      printMetrics(out, figures, wanted.length || undefined);
       out.line();
       printTable(
         out,
@@ -279,7 +279,7 @@ function timelineOf(
   run: RunOverview,
   payments: readonly PaymentLine[],
   words: (line: PaymentLine) => string,
-): Moment[] {
+): TimelineEntry[] {
   const count = run.leases.length;
   if (count === 0) return [{ time: run.startedAt, words: "Submitted the task" }];
   const whom = count === 1 ? "The provider" : "The providers";
@@ -333,7 +333,7 @@ async function resumeCommandOf(session: Session, run: RunDetails): Promise<strin
   const newest = records.find(
     ({ name, origin, run }) => run && name === record.name && origin.project === record.origin.project,
   );
-  return withResume(rerunCommandOf(record), newest?.id === record.id || idOf(run));
+  return addResumeFlag(rerunCommandOf(record), newest?.id === record.id || shortRunId(run));
 }
 
 function suggestedCommandsFor(run: RunOverview, name: string): string[] {

@@ -15,21 +15,21 @@ import { fileURLToPath } from "node:url";
 import { connectSsh, type SshStreams } from "@dekuper/client/node/internal";
 import { DekuperError, nodeTooOld } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { createProgress } from "../output/progress.ts";
 import { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { findRun } from "../running/find-run.ts";
-import { runIn } from "./session-streams.ts";
-import { reachWorker, type Worker } from "./worker.ts";
+import { execInWorker } from "./session-streams.ts";
+import { type Worker, waitForWorker } from "./worker.ts";
 
-const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
-const SERVER = ["/dekuper/bin/agent", "sshd"];
+const CLI_ENTRY_PATH = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
+const SSH_SERVER_COMMAND = ["/dekuper/bin/agent", "sshd"];
 /**
  * Environment variables that select the account and market. They are written into the ProxyCommand, because editors start
  * ssh without the environment of the user's shell.
  */
-const KEPT_VARIABLES = ["DEKUPER_STATE", "XDG_CONFIG_HOME"];
+const PROXY_COMMAND_ENV_VARS = ["DEKUPER_STATE", "XDG_CONFIG_HOME"];
 
 /** `dekuper ssh-proxy [WORKER.]RUN.dekuper`: the ProxyCommand that connects ssh to a worker. */
 export const proxy: Handler = async (context, [host = ""]) => {
@@ -42,22 +42,22 @@ export const proxy: Handler = async (context, [host = ""]) => {
   const silent: CommandContext = Object.assign(Object.create(context), {
     progress: createProgress(new Terminal(context.out.streams, true)),
   });
-  const reached = await reachWorker(silent, run, worker);
-  const direct = await joinDirectly(context, reached);
+  const reached = await waitForWorker(silent, run, worker);
+  const direct = await tryDirectConnection(context, reached);
   if (direct !== undefined) {
     await direct.ended;
     return { json: {}, print: () => undefined };
   }
   context.signal.throwIfAborted();
   // Fall back to an exec session. Every node supports that, and its error explains why a worker is unreachable.
-  const answer = await runIn(silent, reached, SERVER);
+  const answer = await execInWorker(silent, reached, SSH_SERVER_COMMAND);
   // The SSH server itself never fails, so exit code 1 means an older agent without the `sshd` subcommand.
   if (answer.exitCode === 1) throw nodeTooOld("serve ssh");
   return answer;
 };
 
 /** Connects ssh to the worker without an exec session. Returns undefined if no direct connection can be made. */
-async function joinDirectly({ out, signal }: CommandContext, { session, node, place }: Worker) {
+async function tryDirectConnection({ out, signal }: CommandContext, { session, node, place }: Worker) {
   const stdin = fstatSync(0);
   const isCalledBySsh = out.streams === process && !out.json && (stdin.isFIFO() || stdin.isSocket());
   if (!isCalledBySsh) return undefined;
@@ -73,7 +73,7 @@ async function joinDirectly({ out, signal }: CommandContext, { session, node, pl
 export const configure: Handler = async (context) => {
   const folder = join(context.env.HOME ?? homedir(), ".ssh");
   const [own, theirs] = [join(folder, "dekuper.conf"), join(folder, "config")];
-  const lines = settingsOf(context).map((setting) => `  ${setting}`);
+  const lines = sshOptionsOf(context).map((setting) => `  ${setting}`);
   await mkdir(folder, { recursive: true, mode: 0o700 });
   await writeFile(own, ["# Written by `dekuper ssh-config`.", "Host *.dekuper", ...lines, ""].join("\n"), {
     mode: 0o600,
@@ -108,7 +108,7 @@ export const copy: Handler<{ worker?: string }> = async (context, [from = "", to
   const { taskId } = await findRun(await context.session(), name);
   const remote = `${worker}.${taskId.slice(0, 34)}.dekuper:${path}`;
   const sides = source ? [remote, resolve(to)] : [resolve(from), remote];
-  const options = settingsOf(context).flatMap((setting) => ["-o", setting]);
+  const options = sshOptionsOf(context).flatMap((setting) => ["-o", setting]);
   context.progress.clear();
   const scp = spawn("scp", ["-r", "-p", "-s", "-F", "none", ...options, ...sides], {
     env: context.env,
@@ -129,15 +129,22 @@ export const copy: Handler<{ worker?: string }> = async (context, [from = "", to
  * Returns the ssh options for `*.dekuper` hosts. Host key checking is off, because the server makes a new key each time:
  * on either route, the proxy has authenticated the peer and encrypted the connection before ssh starts.
  */
-function settingsOf({ env, options }: CommandContext): string[] {
-  const variables = KEPT_VARIABLES.flatMap((name) => (env[name] ? `${name}=${resolve(env[name])}` : []));
+function sshOptionsOf({ env, options }: CommandContext): string[] {
+  const variables = PROXY_COMMAND_ENV_VARS.flatMap((name) =>
+    env[name] ? `${name}=${resolve(env[name])}` : [],
+  );
   const given = (["network", "key"] as const).flatMap((name) => {
     const value = options[name];
     return value === undefined ? [] : [`--${name}`, /[./]/.test(value) ? resolve(value) : value];
   });
-  const words = [...(variables.length > 0 ? ["env", ...variables] : []), process.execPath, entry, ...given];
+  const words = [
+    ...(variables.length > 0 ? ["env", ...variables] : []),
+    process.execPath,
+    CLI_ENTRY_PATH,
+    ...given,
+  ];
   return [
-    `ProxyCommand ${words.map(quoted).join(" ").replaceAll("%", "%%")} ssh-proxy '%h'`,
+    `ProxyCommand ${words.map(shellQuote).join(" ").replaceAll("%", "%%")} ssh-proxy '%h'`,
     "StrictHostKeyChecking no",
     "UserKnownHostsFile /dev/null",
     "LogLevel ERROR",

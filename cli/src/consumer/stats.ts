@@ -5,16 +5,16 @@ import { formatBytes } from "../output/format.ts";
 import { type Column, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { openRun } from "../running/find-run.ts";
+import { findLaunchedRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
-import { readRank, untilStarted } from "./worker.ts";
+import { readRank, waitForWorkersToStart } from "./worker.ts";
 
 interface Options {
   readonly worker?: string;
 }
 
 /** One worker's resource usage, with the average number of busy processors since the last measurement. */
-interface Row {
+interface WorkerUsage {
   readonly worker: number;
   readonly now: WorkerStats | undefined;
   readonly cpus: number | undefined;
@@ -22,30 +22,30 @@ interface Row {
 
 const POLL_INTERVAL_MS = 2_000;
 /** Sustained number of requests per second that a node accepts from one consumer. */
-const REQUESTS_PER_SECOND = 32;
+const MAX_REQUESTS_PER_SECOND = 32;
 
 /** `dekuper stats [RUN]`: shows each worker's resource usage. The table refreshes on a terminal, and otherwise prints once. */
 export const stats: Handler<Options> = async (context, [text = ""], { worker }) => {
   const { out, progress, signal } = context;
-  const { run, session } = await openRun(context, text, { waits: true });
+  const { run, session } = await findLaunchedRun(context, text, { waits: true });
   progress.step("asking the workers");
   const workers = await session.dekuper.read(run, signal).workerCount();
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
-  const waitMs = Math.max(POLL_INTERVAL_MS, (ranks.length / REQUESTS_PER_SECOND) * 1000);
+  const waitMs = Math.max(POLL_INTERVAL_MS, (ranks.length / MAX_REQUESTS_PER_SECOND) * 1000);
   const resources = run.record?.run?.spec.resources;
   const places = ranks.map((rank) => ({ ...locateWorker(run, rank, workers), worker: rank }));
-  await Promise.all(run.leases.map((lease) => untilStarted(context, session, lease)));
-  let rows = await look(session, places, [], signal);
+  await Promise.all(run.leases.map((lease) => waitForWorkersToStart(context, session, lease)));
+  let rows = await sampleUsage(session, places, [], signal);
   await sleep(POLL_INTERVAL_MS / 2, undefined, { signal });
-  rows = await look(session, places, rows, signal);
+  rows = await sampleUsage(session, places, rows, signal);
   progress.clear();
-  const table = () => printRows(out, rows, resources);
+  const table = () => printUsageTable(out, rows, resources);
   if (out.columns !== undefined && !out.json) {
     table();
     for (;;) {
       await sleep(waitMs, undefined, { signal }).catch(() => undefined);
       if (signal.aborted) break;
-      const next = await look(session, places, rows, signal).catch((error: unknown) => {
+      const next = await sampleUsage(session, places, rows, signal).catch((error: unknown) => {
         if (signal.aborted || isDekuperError(error, "WRONG_STATE")) return undefined;
         throw error;
       });
@@ -68,14 +68,14 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
 };
 
 /** Requests each worker's resource usage. A worker that does not respond, such as during a pod replacement, gets an empty row. */
-async function look(
+async function sampleUsage(
   { links }: Session,
   places: readonly (ReturnType<typeof locateWorker> & { readonly worker: number })[],
-  before: readonly Row[],
+  before: readonly WorkerUsage[],
   signal: AbortSignal,
-): Promise<Row[]> {
+): Promise<WorkerUsage[]> {
   return Promise.all(
-    places.map(async ({ node, taskId, index, rank, worker }, at): Promise<Row> => {
+    places.map(async ({ node, taskId, index, rank, worker }, at): Promise<WorkerUsage> => {
       const now = await links.ask(node, "stats", { taskId, index, rank }, signal).catch((error: unknown) => {
         if (isDekuperError(error) && error.retryable) return undefined;
         throw error;
@@ -86,7 +86,7 @@ async function look(
   );
 }
 
-const columns: readonly Column[] = [
+const USAGE_COLUMNS: readonly Column[] = [
   { title: "WORKER" },
   { title: "CPU", right: true },
   { title: "MEMORY", right: true },
@@ -96,7 +96,7 @@ const columns: readonly Column[] = [
 ];
 
 /** Prints the usage table. `ordered` holds the resources that the run requested, if this machine has the run's record. */
-function printRows(out: Terminal, rows: readonly Row[], ordered: Resources | undefined): void {
+function printUsageTable(out: Terminal, rows: readonly WorkerUsage[], ordered: Resources | undefined): void {
   const of = (value: string | undefined, most: string | undefined) =>
     value === undefined ? "-" : most === undefined ? value : `${value} of ${most}`;
   const bytes = (value: number | undefined) => (value ? formatBytes(value) : undefined);
@@ -111,5 +111,5 @@ function printRows(out: Terminal, rows: readonly Row[], ordered: Resources | und
       gpus.length === 0 ? "-" : gpus.map((gpu) => formatBytes(gpu.memoryBytes)).join(" "),
     ];
   });
-  printTable(out, columns, cells);
+  printTable(out, USAGE_COLUMNS, cells);
 }

@@ -5,10 +5,17 @@ import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
 import { plural } from "../output/format.ts";
-import type { Answer, Handler } from "../run.ts";
-import { PATIENCE_MS, withRequests } from "../running/background.ts";
-import { findRun, findRuns, handleOf, idOf, nameOf, runLine } from "../running/find-run.ts";
-import { type Session, sessionFor } from "../session.ts";
+import type { CommandResult, Handler } from "../run.ts";
+import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../running/background.ts";
+import {
+  describeActiveRun,
+  findRun,
+  findRuns,
+  runNameOrId,
+  shortRunId,
+  unambiguousRunName,
+} from "../running/find-run.ts";
+import { type Session, sessionForConsumer } from "../session.ts";
 
 interface Flags {
   readonly now?: boolean;
@@ -19,21 +26,25 @@ interface Flags {
 export const stop: Handler<Flags> = async (context, texts, flags) => {
   const { now = false, all = false } = flags;
   if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
-  const { session, runs, early } = await findAll(context, texts, flags).catch(async (error: unknown) => {
-    // If the chain is unreachable, still try to stop the runs that this machine's records identify.
-    const known = isDekuperError(error, "RPC_UNAVAILABLE") ? await recordsMeant(context, texts, all) : [];
-    await stopAll(context, await handlesOf(context, known), { now, patienceMs: 0 });
-    throw error;
-  });
+  const { session, runs, early } = await findRunsToStop(context, texts, flags).catch(
+    async (error: unknown) => {
+      // If the chain is unreachable, still try to stop the runs that this machine's records identify.
+      const known = isDekuperError(error, "RPC_UNAVAILABLE")
+        ? await matchLocalRecords(context, texts, all)
+        : [];
+      await stopAll(context, await runHandlesOf(context, known), { now, patienceMs: 0 });
+      throw error;
+    },
+  );
   const isOver = ({ id, isActive, state }: RunOverview) =>
     id !== early && !isActive && state !== "stopped" && state !== "running";
   const stopping = runs.filter((run) => !isOver(run) && run.id !== early);
   const [first] = runs;
-  const name = runs.length === 1 ? nameOf(first as RunOverview) : plural(stopping.length, "run");
+  const name = runs.length === 1 ? runNameOrId(first as RunOverview) : plural(stopping.length, "run");
   if (stopping.length > 0)
     context.progress.step(now ? `stopping the billing of ${name}` : `ending ${name} and saving the output`);
-  const handles = await Promise.all(stopping.map((run) => handleOrStop(context, session, run, now)));
-  await stopAll(context, handles.flat(), { now, patienceMs: PATIENCE_MS });
+  const handles = await Promise.all(stopping.map((run) => attachOrStopDirectly(context, session, run, now)));
+  await stopAll(context, handles.flat(), { now, patienceMs: FOREGROUND_RETRY_TIMEOUT_MS });
   const listed = await session.dekuper.account.listAll();
   const after = runs.map(
     (run) =>
@@ -41,25 +52,29 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   );
   const isOne = !all && texts.length <= 1 && first !== undefined && first.sweep !== texts[0];
   if (isOne || (texts.length === 0 && !all))
-    return answerForOne(session, after[0] as RunOverview, listed, isOver(first as RunOverview));
+    return reportStoppedRun(session, after[0] as RunOverview, listed, isOver(first as RunOverview));
   return {
-    json: { stopped: after.map(jsonOf) },
+    json: { stopped: after.map(stoppedRunJson) },
     print: (out) => {
-      if (runs.length === 0) out.line(describeNothing(listed));
-      for (const run of runs) out.line(`${nameOf(run)} ${isOver(run) ? "has ended already" : "is stopped"}.`);
-      if (all && runs.length > 0 && hasOthers(listed)) out.line("Runs of your allowances keep running.");
+      if (runs.length === 0) out.line(describeNothingToStop(listed));
+      for (const run of runs)
+        out.line(`${runNameOrId(run)} ${isOver(run) ? "has ended already" : "is stopped"}.`);
+      if (all && runs.length > 0 && hasActiveAllowanceRuns(listed))
+        out.line("Runs of your allowances keep running.");
       out.next("dekuper list");
     },
   };
 };
 
-const hasOthers = (listed: readonly RunOverview[]): boolean =>
+const hasActiveAllowanceRuns = (listed: readonly RunOverview[]): boolean =>
   listed.some(({ isActive, allowance }) => isActive && allowance !== undefined);
 
-const describeNothing = (listed: readonly RunOverview[]): string =>
-  hasOthers(listed) ? "Only runs of your allowances are active. Name those to stop." : "Nothing runs.";
+const describeNothingToStop = (listed: readonly RunOverview[]): string =>
+  hasActiveAllowanceRuns(listed)
+    ? "Only runs of your allowances are active. Name those to stop."
+    : "Nothing runs.";
 
-const jsonOf = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
+const stoppedRunJson = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
   taskId,
   id,
   name,
@@ -69,20 +84,20 @@ const jsonOf = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => 
   cost,
 });
 
-async function answerForOne(
+async function reportStoppedRun(
   session: Session,
   run: RunOverview,
   listed: readonly RunOverview[],
   wasOver: boolean,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const others = listed.filter(({ id, name, isActive }) => isActive && name === run.name && id !== run.id);
-  const handle = await handleOf(session, run);
+  const handle = await unambiguousRunName(session, run);
   return {
-    json: jsonOf(run),
+    json: stoppedRunJson(run),
     print: (out) => {
-      out.line(`${nameOf(run)} ${wasOver ? "has ended already" : "is stopped"}.`);
+      out.line(`${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.`);
       if (others.length > 0) out.line("Still running under this name:");
-      for (const other of others) out.paragraph(runLine(session, other));
+      for (const other of others) out.paragraph(describeActiveRun(session, other));
       out.next(
         run.state === "left" || run.record?.isDelivered
           ? `dekuper show ${handle}`
@@ -96,13 +111,18 @@ async function answerForOne(
  * Finds the runs to stop. If the search would be slow, `--now` first stops the billing of a locally known run, whose id is
  * returned as `early`.
  */
-async function findAll(context: CommandContext, texts: readonly string[], { now, all }: Flags) {
+async function findRunsToStop(context: CommandContext, texts: readonly string[], { now, all }: Flags) {
   const session = await context.session();
   // With the 0.1.0 contracts, finding a run means scanning event logs, which can take a long time.
   const isSlow = now && texts.length === 1 && (await session.market.revision()) === 1;
-  const [known, other] = isSlow ? await paidAmong(session, await recordsMeant(context, texts, false)) : [];
+  const [known, other] = isSlow
+    ? await filterStillBilled(session, await matchLocalRecords(context, texts, false))
+    : [];
   if (known !== undefined && other === undefined) {
-    await stopAll(context, await handlesOf(context, [known]), { now: true, patienceMs: PATIENCE_MS });
+    await stopAll(context, await runHandlesOf(context, [known]), {
+      now: true,
+      patienceMs: FOREGROUND_RETRY_TIMEOUT_MS,
+    });
     context.out.note(`The billing of ${known.name} is stopped.`);
     const run = await findRun(session, known.id);
     return { session, runs: [run], early: run.id };
@@ -111,15 +131,15 @@ async function findAll(context: CommandContext, texts: readonly string[], { now,
   const runs = (await session.dekuper.account.list()).filter(({ isActive }) => isActive);
   if (all || runs.length === 1) return { session, runs };
   if (runs.length === 0)
-    throw new DekuperError("USAGE", describeNothing(await session.dekuper.list()), {
+    throw new DekuperError("USAGE", describeNothingToStop(await session.dekuper.list()), {
       hint: "`dekuper list` shows your runs.",
     });
-  const lines = [`${runs.length} runs are active.`, ...runs.map((run) => `${idOf(run)} ${run.name}`)];
+  const lines = [`${runs.length} runs are active.`, ...runs.map((run) => `${shortRunId(run)} ${run.name}`)];
   throw new DekuperError("USAGE", lines.join("\n"), { hint: "Name those to stop, or give --all." });
 }
 
 /** Returns the local records of the unfinished runs that the arguments identify unambiguously. */
-async function recordsMeant(
+async function matchLocalRecords(
   context: CommandContext,
   texts: readonly string[],
   all: boolean,
@@ -138,7 +158,7 @@ async function recordsMeant(
   });
 }
 
-async function paidAmong({ market }: Session, records: readonly RunRecord[]): Promise<RunRecord[]> {
+async function filterStillBilled({ market }: Session, records: readonly RunRecord[]): Promise<RunRecord[]> {
   const { timestamp } = await market.head();
   const leases = await Promise.all(
     records.map(({ run }) =>
@@ -148,30 +168,30 @@ async function paidAmong({ market }: Session, records: readonly RunRecord[]): Pr
   return records.filter((_, at) => leases[at]?.some((lease) => (lease?.endsAt ?? 0) > timestamp));
 }
 
-const optionsOf = ({ signal }: CommandContext) => ({ by: "command", signal });
+const runHandleOptions = ({ signal }: CommandContext) => ({ by: "command", signal });
 
-async function handlesOf(context: CommandContext, records: readonly RunRecord[]): Promise<RunHandle[]> {
+async function runHandlesOf(context: CommandContext, records: readonly RunRecord[]): Promise<RunHandle[]> {
   const dekuper = await context.dekuper();
-  return records.map(({ id }) => dekuper.handle(id, optionsOf(context)));
+  return records.map(({ id }) => dekuper.handle(id, runHandleOptions(context)));
 }
 
 /**
  * Returns a handle for stopping a run. If the run's record cannot be written, because a newer Dekuper version wrote it or
  * the disk is full, stops the run directly and returns no handle.
  */
-async function handleOrStop(
+async function attachOrStopDirectly(
   context: CommandContext,
   session: Session,
   run: RunOverview,
   now: boolean,
 ): Promise<RunHandle[]> {
   try {
-    const handle = await session.dekuper.attach(run, optionsOf(context));
+    const handle = await session.dekuper.attach(run, runHandleOptions(context));
     await session.dekuper.account.update(handle.id, (record) => ({ ...record }));
     return [handle];
   } catch {
     const why = endedBecause("requested", "command");
-    await stopRun({ ...sessionFor(session, run.consumer), run, now, why, signal: context.signal });
+    await stopRun({ ...sessionForConsumer(session, run.consumer), run, now, why, signal: context.signal });
     return [];
   }
 }
@@ -182,7 +202,7 @@ function stopAll(
   runs: readonly RunHandle[],
   how: Parameters<RunHandle["stop"]>[0],
 ): Promise<void> {
-  return withRequests(context, runs, async () => {
+  return withBackgroundRetry(context, runs, async () => {
     const stops = runs.map((run) => run.stop(how));
     await Promise.allSettled(stops);
     await Promise.all(stops);

@@ -5,7 +5,7 @@ import type { CommandContext } from "../context.ts";
 import { toDekuperError } from "../output/errors.ts";
 import type { Handler } from "../run.ts";
 import { needsSupervisor } from "../running/background.ts";
-import { idOf } from "../running/find-run.ts";
+import { shortRunId } from "../running/find-run.ts";
 
 /** How often to scan the local run records, in milliseconds. */
 const POLL_INTERVAL_MS = 2_000;
@@ -30,7 +30,7 @@ export const supervise: Handler = async (context) => {
       )
         orphans.push(record);
     for (const record of orphans.filter(({ id }) => seen.has(id))) {
-      const done = takeUp(context, record).then(() => rest(RETRY_DELAY_MS));
+      const done = superviseToEnd(context, record).then(() => rest(RETRY_DELAY_MS));
       taken.set(
         record.id,
         done.then(() => taken.delete(record.id)),
@@ -43,9 +43,9 @@ export const supervise: Handler = async (context) => {
 };
 
 /** Supervises a run until it ends. The task's output is not printed, because many runs share this process's log. */
-async function takeUp(context: CommandContext, record: RunRecord): Promise<void> {
+async function superviseToEnd(context: CommandContext, record: RunRecord): Promise<void> {
   const { out, signal } = context;
-  const say = (words: string) => out.tell(`${record.name} ${idOf(record)}: ${words}`);
+  const say = (words: string) => out.tell(`${record.name} ${shortRunId(record)}: ${words}`);
   const run = (await context.dekuper()).handle(record.id, { signal, by: "command" });
   say("taken up.");
   try {

@@ -1,16 +1,16 @@
 import { describeTrial, rankTrials, type TrialValues } from "@dekuper/client/internal";
-import { quoted } from "../invocation.ts";
-import { formatFigure } from "../output/chart.ts";
-import { describeMetrics, type Figures } from "../output/figures.ts";
+import { shellQuote } from "../invocation.ts";
+import { formatMetricValue } from "../output/chart.ts";
+import { describeMetrics, type MetricCurves } from "../output/figures.ts";
 import { plural } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
-import type { Answer } from "../run.ts";
+import type { CommandResult } from "../run.ts";
 
-export interface Trial {
+export interface TrialResult {
   readonly name: string;
   readonly values: TrialValues;
   readonly folder: string;
-  readonly figures: Figures;
+  readonly figures: MetricCurves;
   readonly endKind: string;
   /** Why the trial failed, or undefined if it succeeded. */
   readonly problem?: string;
@@ -22,12 +22,12 @@ export interface Trial {
  * Ranks a sweep's trials by a metric and builds the command's result. `sweep` is the name to use in suggested commands,
  * and `more` holds extra JSON fields.
  */
-export function answerOf(
+export function reportSweep(
   sweep: string,
-  trials: readonly Trial[],
+  trials: readonly TrialResult[],
   wanted: string | undefined,
   more: object,
-): Answer {
+): CommandResult {
   const { metric, direction, metrics, ranked, best } = rankTrials(trials, wanted);
   const names = Object.keys(trials[0]?.values ?? {});
   const json = ranked.map(({ figures: _, value, ...trial }) => ({
@@ -52,7 +52,7 @@ export function answerOf(
         ranked.map(({ name, values, value, problem, isDiverged }) => [
           name,
           ...names.map((variable) => values[variable] ?? ""),
-          value === undefined ? "-" : describeValue(value),
+          value === undefined ? "-" : formatTrialScore(value),
           isDiverged ? ["diverged", problem].filter(Boolean).join(". ") : (problem ?? "succeeded"),
         ]),
       );
@@ -64,15 +64,16 @@ export function answerOf(
       const sound = ranked.filter(({ isDiverged, isFailed }) => !isDiverged && !isFailed);
       const [worst] = ranked.slice(-1);
       if (sound.length === 0) {
-        out.paragraph(`No trial is the best: ${describeFailure(ranked)}.`, "yellow");
+        out.paragraph(`No trial is the best: ${describeFailedTrials(ranked)}.`, "yellow");
         return out.next(`dekuper logs ${worst?.name}`);
       }
-      if (sound.length < ranked.length) out.paragraph(`Ranked last: ${describeFailure(ranked)}.`, "yellow");
+      if (sound.length < ranked.length)
+        out.paragraph(`Ranked last: ${describeFailedTrials(ranked)}.`, "yellow");
       if (metrics.length === 0)
         return out.paragraph(
           "There is nothing to compare: the task wrote no metrics to /output/metrics.jsonl, and no loss to its log.",
         );
-      const again = (goal: string): string => `dekuper attach ${sweep} --metric ${quoted(goal)}`;
+      const again = (goal: string): string => `dekuper attach ${sweep} --metric ${shellQuote(goal)}`;
       if (direction === undefined && metric !== "") {
         out.paragraph(`Dekuper does not know whether a higher ${metric} is better.`, "yellow");
         return out.next(again(`${metric}:max`), again(`${metric}:min`));
@@ -98,11 +99,11 @@ export function answerOf(
   };
 }
 
-const describeValue = (value: number): string =>
-  Number.isFinite(value) ? String(Number(value.toPrecision(6))) : formatFigure(value);
+const formatTrialScore = (value: number): string =>
+  Number.isFinite(value) ? String(Number(value.toPrecision(6))) : formatMetricValue(value);
 
 /** Summarizes the unsuccessful trials, as in `1 trial diverged, and 2 trials failed`. */
-function describeFailure(
+function describeFailedTrials(
   trials: readonly { readonly isDiverged: boolean; readonly isFailed: boolean }[],
 ): string {
   const counts = {

@@ -11,16 +11,16 @@ import { metricsOnDisk } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { plural } from "../output/format.ts";
-import type { Answer } from "../run.ts";
-import { detach, inForeground } from "../running/background.ts";
-import { briefingJson } from "../running/briefing.ts";
-import { inFlags, questionsOf } from "../running/questions.ts";
-import { Reporter, WARNINGS } from "../running/reporter.ts";
-import { type NamedTask, taskOptionsOf } from "../running/task-flags.ts";
+import type { CommandResult } from "../run.ts";
+import { detach, superviseInForeground } from "../running/background.ts";
+import { planSummaryJson } from "../running/briefing.ts";
+import { explainRunExistsError, launchPrompts } from "../running/questions.ts";
+import { Reporter, WARNING_NOTICES } from "../running/reporter.ts";
+import { type ResolvedTask, taskOptionsOf } from "../running/task-flags.ts";
 import { resultExitCode } from "./result.ts";
-import { answerOf, type Trial } from "./sweep-answer.ts";
+import { reportSweep, type TrialResult } from "./sweep-answer.ts";
 import { describeSweep } from "./sweep-words.ts";
 
 interface SweepFlags
@@ -38,10 +38,10 @@ interface SweepFlags
  */
 export async function sweep(
   context: CommandContext,
-  wanted: NamedTask,
+  wanted: ResolvedTask,
   save: () => Promise<void>,
   flags: SweepFlags,
-): Promise<Answer> {
+): Promise<CommandResult> {
   if (flags.keep !== undefined)
     throw new DekuperError("USAGE", "--keep goes with one run, and not with --sweep.");
   if (flags.resume)
@@ -55,25 +55,25 @@ export async function sweep(
   let isSubmitted = false;
   const runs = await session.dekuper
     .sweep(wanted.path, flags.sweep, {
-      ...questionsOf(context, session, flags, reporter, describeSweep),
+      ...launchPrompts(context, session, flags, reporter, describeSweep),
       ...(await taskOptionsOf(context, wanted)),
       to: flags.to,
       onEvent: (event) => (isSubmitted ? undefined : reporter.show(event)),
     })
-    .catch((error: unknown) => Promise.reject(inFlags(session, error)));
+    .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
   isSubmitted = true;
   const first = runs.find(({ admission }) => admission.isNew) ?? (runs[0] as RunHandle);
   const { task, proposal } = first.admission;
-  const told = task && briefingJson(context.out.caller, task, proposal);
+  const told = task && planSummaryJson(context.out.caller, task, proposal);
   const { name, trial } = await first.record();
   const sweepName = trial?.sweep ?? name;
-  return inForeground(
+  return superviseInForeground(
     context,
     { runs, name: async () => sweepName, stopsOnExit: flags.stopOnExit },
     async (onFollowing) => {
       await save();
       if (proposal?.controller) await first.start();
-      if (flags.detach) return detachedTrials(context, runs, sweepName, flags.metric, told);
+      if (flags.detach) return detachTrials(context, runs, sweepName, flags.metric, told);
       onFollowing();
       return followTrials(context, runs, flags.metric, { told, values });
     },
@@ -81,13 +81,13 @@ export async function sweep(
 }
 
 /** Hands several runs to one background supervisor. `name` identifies them in the suggested commands. */
-export async function detachedTrials(
+export async function detachTrials(
   context: CommandContext,
   runs: readonly RunHandle[],
   name: string,
   metric: string | undefined,
   told?: object,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const { pid, logFile } = await detach(context, runs);
   const records = await Promise.all(runs.map((run) => run.record()));
   const trials = records.map(({ id, name, run, trial, folder }) => ({
@@ -109,7 +109,7 @@ export async function detachedTrials(
         ? "under a controller, so this machine can be off."
         : `in the background.${folder ?? ""}`;
       out.paragraph(`${name}: ${plural(runs.length, "run")} ${where}`);
-      const flag = metric === undefined ? "" : ` --metric ${quoted(metric)}`;
+      const flag = metric === undefined ? "" : ` --metric ${shellQuote(metric)}`;
       out.next("dekuper list", `dekuper attach ${name}${flag}`, `dekuper stop ${name}`);
     },
   };
@@ -124,7 +124,7 @@ export async function followTrials(
   runs: readonly RunHandle[],
   metric: string | undefined,
   { told, values }: { readonly told?: object | undefined; readonly values?: readonly TrialValues[] } = {},
-): Promise<Answer> {
+): Promise<CommandResult> {
   const { progress } = context;
   const wanted = metric === undefined ? [] : [goalOf(metric).metric];
   let ended = 0;
@@ -139,7 +139,7 @@ export async function followTrials(
   await Promise.allSettled(trials);
   const records = await Promise.all(runs.map((run) => run.record()));
   const names = new Set(records.map(({ name, trial }) => trial?.sweep ?? name));
-  return answerOf([...names].join(" "), await Promise.all(trials), metric, told ?? {});
+  return reportSweep([...names].join(" "), await Promise.all(trials), metric, told ?? {});
 }
 
 async function followTrial(
@@ -148,7 +148,7 @@ async function followTrial(
   given: TrialValues | undefined,
   wanted: readonly string[],
   showProgress: () => void,
-): Promise<Trial> {
+): Promise<TrialResult> {
   const { out, progress, signal } = context;
   const { name, trial, folder = "", end: before } = await run.record();
   const values = given ?? trial?.values ?? {};
@@ -172,7 +172,7 @@ async function followTrial(
     let isBegun = false;
     for await (const event of run.events()) {
       if (event.kind === "message") say(event.words, event.isWarning);
-      if (event.kind === "notice" && WARNINGS.includes(event.notice)) say(event.words, true);
+      if (event.kind === "notice" && WARNING_NOTICES.includes(event.notice)) say(event.words, true);
       if (isBegun || event.kind !== "phase" || event.phase !== "running") continue;
       isBegun = true;
       const { run: own } = await run.record();

@@ -6,15 +6,17 @@ import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 
-type Shown = Volume & { readonly provider: string };
+type VolumeWithProvider = Volume & { readonly provider: string };
 
 /** Returns a volume's name as users type it. Caches get the prefix `cache:`; named volumes never contain a colon. */
-const nameOf = ({ kind, name }: Volume): string => (kind === "named" ? name : `cache:${name}`);
+const volumeDisplayName = ({ kind, name }: Volume): string => (kind === "named" ? name : `cache:${name}`);
 
-const markOf = ({ isOutdated, conflicts, merge }: Volume): string =>
+const volumeStatusSuffix = ({ isOutdated, conflicts, merge }: Volume): string =>
   isOutdated ? " (old)" : conflicts ? " (conflict)" : merge ? ` (${merge.saves} saves)` : "";
 
-async function find(context: CommandContext): Promise<{ volumes: Shown[]; silent: string[] }> {
+async function findVolumes(
+  context: CommandContext,
+): Promise<{ volumes: VolumeWithProvider[]; silent: string[] }> {
   const session = await context.session();
   context.progress.step("asking the providers of your runs");
   const { volumes, silent } = await listVolumes({
@@ -32,13 +34,13 @@ async function find(context: CommandContext): Promise<{ volumes: Shown[]; silent
   };
 }
 
-function printSilent(out: Terminal, silent: readonly string[]): void {
+function printUnreachableProviders(out: Terminal, silent: readonly string[]): void {
   if (silent.length > 0) out.paragraph(`No answer from ${silent.join(", ")}, which may have more.`, "yellow");
 }
 
 /** `dekuper volume list`: lists the volumes, inputs and caches that providers store for the account. */
 export const list: Handler = async (context) => {
-  const { volumes, silent } = await find(context);
+  const { volumes, silent } = await findVolumes(context);
   return {
     json: { volumes, silent },
     print: (out) => {
@@ -56,11 +58,12 @@ export const list: Handler = async (context) => {
           volumes
             .toSorted(
               (one, other) =>
-                one.project.localeCompare(other.project) || nameOf(one).localeCompare(nameOf(other)),
+                one.project.localeCompare(other.project) ||
+                volumeDisplayName(one).localeCompare(volumeDisplayName(other)),
             )
             .map((volume) => [
               volume.project,
-              `${nameOf(volume)}${markOf(volume)}`,
+              `${volumeDisplayName(volume)}${volumeStatusSuffix(volume)}`,
               formatBytes((volume.merge ?? volume).bytes),
               volume.provider,
               formatTime(volume.keptUntil),
@@ -71,19 +74,20 @@ export const list: Handler = async (context) => {
         conflicts ? describeConflict(`${name} of ${project}`, conflicts) : [],
       );
       for (const words of new Set(conflicts)) out.paragraph(words, "yellow");
-      printSilent(out, silent);
+      printUnreachableProviders(out, silent);
     },
   };
 };
 
 /** `dekuper volume remove NAME...`: deletes volumes from every provider that stores them. */
 export const remove: Handler<{ project?: string }> = async (context, names, options) => {
-  const { volumes, silent } = await find(context);
+  const { volumes, silent } = await findVolumes(context);
   const dekuper = await context.dekuper();
   const named = names.filter((name) => !name.includes(":"));
   const { project = await dekuper.projectOf(".", named, volumes) } = options;
   const isCalled = (volume: Volume, name: string) =>
-    volume.project === project && (name === "cache:" ? volume.kind !== "named" : nameOf(volume) === name);
+    volume.project === project &&
+    (name === "cache:" ? volume.kind !== "named" : volumeDisplayName(volume) === name);
   const unknown = names.find((name) => !volumes.some((volume) => isCalled(volume, name)));
   if (unknown !== undefined)
     throw new DekuperError("NOT_FOUND", `The project ${project} has no volume ${unknown}.`, {
@@ -100,8 +104,8 @@ export const remove: Handler<{ project?: string }> = async (context, names, opti
   return {
     json: { removed, silent },
     print: (out) => {
-      out.line(`Removed ${plural(new Set(removed.map(nameOf)).size, "volume")} with ${bytes}.`);
-      printSilent(out, silent);
+      out.line(`Removed ${plural(new Set(removed.map(volumeDisplayName)).size, "volume")} with ${bytes}.`);
+      printUnreachableProviders(out, silent);
     },
   };
 };

@@ -2,7 +2,7 @@ import type { RunOverview } from "@dekuper/client";
 import { locateWorker, type NodeLeaseRef, poll } from "@dekuper/client/internal";
 import { DekuperError, MAX_WORKERS, type RequestOf } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { openRun } from "../running/find-run.ts";
+import { findLaunchedRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
 
 /** How often to poll a node while its workers are starting, in milliseconds. */
@@ -18,13 +18,13 @@ export interface Worker {
 }
 
 /** Finds a worker by a run's name and `--worker`, and waits until its command has started. */
-export async function reachWorker(context: CommandContext, text: string, worker: string): Promise<Worker> {
-  const { run, session } = await openRun(context, text, { waits: true });
+export async function waitForWorker(context: CommandContext, text: string, worker: string): Promise<Worker> {
+  const { run, session } = await findLaunchedRun(context, text, { waits: true });
   context.progress.step("connecting to the provider");
   const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);
   const { node, ...place } = locateWorker(run, rank, workers);
-  await untilStarted(context, session, { node, ...place });
+  await waitForWorkersToStart(context, session, { node, ...place });
   return { run, session, rank, node, place };
 }
 
@@ -39,7 +39,7 @@ export function readRank(text: string, workers: number = MAX_WORKERS): number {
  * Waits while the node reports that a lease's workers are still starting. If the node cannot be asked, returns so that the
  * caller's next request reports the error.
  */
-export async function untilStarted(
+export async function waitForWorkersToStart(
   context: CommandContext,
   { links }: Session,
   { node, taskId, index }: NodeLeaseRef,

@@ -3,16 +3,24 @@ import { stateFolder } from "../folders.ts";
 import { readNetworkFile } from "../network-file.ts";
 import { printTable } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { knownMarkets, LOCAL, networkFileOf, usedMarket, useMarket } from "./known-markets.ts";
+import {
+  knownMarkets,
+  LOCAL_MARKET_NAME,
+  networkFileOf,
+  readDefaultMarket,
+  setDefaultMarket,
+} from "./known-markets.ts";
 
 /** `dekuper market list`: lists the markets that this machine has joined. */
 export const list: Handler = async ({ env }) => {
   const stateDir = stateFolder(env);
-  const used = env.DEKUPER_NETWORK || (usedMarket(stateDir) ?? LOCAL);
+  const used = env.DEKUPER_NETWORK || (readDefaultMarket(stateDir) ?? LOCAL_MARKET_NAME);
   const markets = await Promise.all(
     knownMarkets(stateDir).map(async (name) => {
       const file = networkFileOf(stateDir, name);
-      const { network } = await readNetworkFile(file, name === LOCAL).catch(() => ({ network: undefined }));
+      const { network } = await readNetworkFile(file, name === LOCAL_MARKET_NAME).catch(() => ({
+        network: undefined,
+      }));
       const [chainId, providers] = [network?.deployment.chainId ?? null, network?.providers ?? null];
       return {
         name,
@@ -49,12 +57,12 @@ export const list: Handler = async ({ env }) => {
 export const use: Handler = async ({ env }, [name = ""]) => {
   const stateDir = stateFolder(env);
   const known = knownMarkets(stateDir);
-  if (name !== LOCAL && !known.includes(name)) {
+  if (name !== LOCAL_MARKET_NAME && !known.includes(name)) {
     throw new DekuperError("NETWORK_UNKNOWN", `You have joined no market called ${name}.`, {
       hint: known.length > 0 ? `There is ${known.join(", ")}.` : "`dekuper market join URL` joins one.",
     });
   }
-  useMarket(stateDir, name);
+  setDefaultMarket(stateDir, name);
   return {
     json: { name },
     print: (out) => {

@@ -1,6 +1,6 @@
-import type { Entry } from "../run.ts";
+import type { CommandDefinition } from "../run.ts";
 
-export const marketCommands: readonly Entry[] = [
+export const marketCommands: readonly CommandDefinition[] = [
   {
     usage: "join <file|url>",
     about: "check a market's network file against the chain, and remember the market",

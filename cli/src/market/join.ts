@@ -9,22 +9,31 @@ import { plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { writeWhole } from "../write-whole.ts";
-import { knownMarkets, LOCAL, networkFileOf, usedMarket, useMarket } from "./known-markets.ts";
+import { writeFileAtomically } from "../write-whole.ts";
+import {
+  knownMarkets,
+  LOCAL_MARKET_NAME,
+  networkFileOf,
+  readDefaultMarket,
+  setDefaultMarket,
+} from "./known-markets.ts";
 
 /** Maximum size of a network file, in bytes. */
-const MAX_BYTES = 2 ** 20;
-const FETCH_MS = 30_000;
+const MAX_NETWORK_FILE_BYTES = 2 ** 20;
+const FETCH_TIMEOUT_MS = 30_000;
 
 /** `dekuper market join URL|FILE`: checks a market's network file against the chain, and saves it on this machine. */
 export const join: Handler<{ name?: string }> = async (context, [source = ""], options) => {
   const stateDir = stateFolder(context.env);
   context.progress.step("reading the network file");
-  const { network, content } = parseNetworkFile(await textOf(source, context.signal), source);
-  const name = checkedName(options.name ?? network.name);
+  const { network, content } = parseNetworkFile(await readFileOrUrl(source, context.signal), source);
+  const name = validateMarketName(options.name ?? network.name);
   const { chainId } = network.deployment;
   if (network.local && !LOCAL_CHAIN_IDS.has(chainId))
-    throw invalid(`${source} calls itself local, but chain ${chainId} is no development chain.`, source);
+    throw invalidNetworkFileError(
+      `${source} calls itself local, but chain ${chainId} is no development chain.`,
+      source,
+    );
   const file = networkFileOf(stateDir, name);
   const known = existsSync(file) ? await readNetworkFile(file).catch(() => undefined) : undefined;
   if (known !== undefined) requireSameMarket(known.network, network, file, name);
@@ -36,10 +45,11 @@ export const join: Handler<{ name?: string }> = async (context, [source = ""], o
     context.out.warn(`${name} is a closed market, and this file lets anybody get your data.`);
     await context.confirm("Take this file?");
   }
-  const isFirst = usedMarket(stateDir) === undefined && !knownMarkets(stateDir).includes(LOCAL);
-  writeWhole(file, `${JSON.stringify({ ...content, name }, null, 2)}\n`);
-  if (isFirst) useMarket(stateDir, name);
-  const isUsed = usedMarket(stateDir) === name;
+  const isFirst =
+    readDefaultMarket(stateDir) === undefined && !knownMarkets(stateDir).includes(LOCAL_MARKET_NAME);
+  writeFileAtomically(file, `${JSON.stringify({ ...content, name }, null, 2)}\n`);
+  if (isFirst) setDefaultMarket(stateDir, name);
+  const isUsed = readDefaultMarket(stateDir) === name;
   return {
     json: { name, file, isUsed, chainId, providers: network.providers ?? null, ...facts },
     print: (out) => {
@@ -79,8 +89,9 @@ export function printMarket(out: Terminal, network: Network, facts: MarketFacts)
  * Returns a valid market name. Throws `USAGE` if it is unfit as a file name, or `--network` would read it as a path or
  * `local`.
  */
-export function checkedName(name: string): string {
-  if (/^[a-z0-9][\w.-]{0,62}$/i.test(name) && name !== LOCAL && !name.endsWith(".json")) return name;
+export function validateMarketName(name: string): string {
+  if (/^[a-z0-9][\w.-]{0,62}$/i.test(name) && name !== LOCAL_MARKET_NAME && !name.endsWith(".json"))
+    return name;
   throw new DekuperError("USAGE", `A market cannot be called ${JSON.stringify(name)} here.`, {
     hint: "Give --name with letters, digits and hyphens, other than `local`.",
   });
@@ -96,7 +107,7 @@ function requireSameMarket(known: Network, { deployment }: Network, file: string
   });
 }
 
-async function textOf(source: string, signal: AbortSignal): Promise<string> {
+async function readFileOrUrl(source: string, signal: AbortSignal): Promise<string> {
   const unreadable = (why: string, cause?: unknown) =>
     new DekuperError("NETWORK_UNKNOWN", `${source} cannot be read: ${why}.`, {
       hint: "Give the path or the https address of the network file that the market's founder has published.",
@@ -108,19 +119,20 @@ async function textOf(source: string, signal: AbortSignal): Promise<string> {
       .catch((cause) => {
         throw unreadable(cause.code === "ENOENT" ? "there is no such file" : cause.code, cause);
       });
-  if (!isSecure(source)) throw unreadable("anybody on the way could change a file that comes without https");
+  if (!isHttpsOrLoopback(source))
+    throw unreadable("anybody on the way could change a file that comes without https");
   try {
     const response = await fetch(source, {
-      signal: AbortSignal.any([signal, AbortSignal.timeout(FETCH_MS)]),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(FETCH_TIMEOUT_MS)]),
     });
     if (!response.ok) throw new Error(`the server answers ${response.status}`);
-    if (!isSecure(response.url)) throw new Error("it leads to an address without https");
+    if (!isHttpsOrLoopback(response.url)) throw new Error("it leads to an address without https");
     const chunks: Uint8Array[] = [];
     let bytes = 0;
     for await (const chunk of response.body ?? []) {
       chunks.push(chunk);
       bytes += chunk.length;
-      if (bytes > MAX_BYTES) throw new Error("it is larger than any network file");
+      if (bytes > MAX_NETWORK_FILE_BYTES) throw new Error("it is larger than any network file");
     }
     return decodeText(Buffer.concat(chunks));
   } catch (error) {
@@ -129,12 +141,12 @@ async function textOf(source: string, signal: AbortSignal): Promise<string> {
   }
 }
 
-function isSecure(url: string): boolean {
+function isHttpsOrLoopback(url: string): boolean {
   const { protocol, hostname } = URL.parse(url) ?? {};
   return protocol === "https:" || ["localhost", "127.0.0.1", "[::1]"].includes(hostname ?? "");
 }
 
-const invalid = (message: string, path: string) =>
+const invalidNetworkFileError = (message: string, path: string) =>
   new DekuperError("CONFIG_INVALID", message, {
     details: { path, key: "local" },
     hint: "Ask the founder for the right file.",

@@ -6,10 +6,10 @@
 import { type Address, zeroAddress } from "viem";
 import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
-import type { Answer, Handler } from "../run.ts";
+import type { CommandResult, Handler } from "../run.ts";
 
 /** A role that can pass to another address: the owner of a node, or the recipient of the market's fee. */
-interface Office {
+interface TransferableRole {
   readonly of: Address | "fee";
   readonly words: string;
   readonly holder: string;
@@ -17,33 +17,34 @@ interface Office {
   readonly command: string;
 }
 
-const FEE: Office = {
+const FEE_RECIPIENT_ROLE: TransferableRole = {
   of: "fee",
   words: "the fee",
   holder: "the fee's recipient",
   command: "dekuper market take-over",
 };
 
-function nodeOf(text: string): Office {
+function nodeOwnerRole(text: string): TransferableRole {
   const of = readAddress(text, "node");
   return { of, words: `the node ${of}`, holder: "the node's owner", command: `dekuper node take-over ${of}` };
 }
 
 /** `dekuper node successor NODE ADDRESS`: names the address that may take ownership of a node. */
 export const nameNodeSuccessor: Handler = (context, [node = "", text = ""]) =>
-  name(context, nodeOf(node), text);
+  nameSuccessor(context, nodeOwnerRole(node), text);
 /** `dekuper market successor ADDRESS`: names the address that may become the recipient of the market's fee. */
-export const nameFeeSuccessor: Handler = (context, [text = ""]) => name(context, FEE, text);
+export const nameFeeSuccessor: Handler = (context, [text = ""]) =>
+  nameSuccessor(context, FEE_RECIPIENT_ROLE, text);
 /** `dekuper node take-over NODE`: accepts ownership of a node, as its named successor. */
-export const takeOverNode: Handler = (context, [node = ""]) => takeOver(context, nodeOf(node));
+export const takeOverNode: Handler = (context, [node = ""]) => takeOverRole(context, nodeOwnerRole(node));
 /** `dekuper market take-over`: makes the named successor the recipient of the market's fee. */
-export const takeOverFee: Handler = (context) => takeOver(context, FEE);
+export const takeOverFee: Handler = (context) => takeOverRole(context, FEE_RECIPIENT_ROLE);
 
-async function name(
+async function nameSuccessor(
   context: CommandContext,
-  { of, words, holder, command }: Office,
+  { of, words, holder, command }: TransferableRole,
   text: string,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const successor = text === "none" ? null : readAddress(text, "successor");
   const { market } = await context.ownersMarket(holder);
   if (successor !== null) await context.confirm(`Let ${successor} take over ${words} at any time?`);
@@ -59,7 +60,10 @@ async function name(
   };
 }
 
-async function takeOver(context: CommandContext, { of, words }: Office): Promise<Answer> {
+async function takeOverRole(
+  context: CommandContext,
+  { of, words }: TransferableRole,
+): Promise<CommandResult> {
   const { market, owner } = await context.ownersMarket("the successor");
   const { address } = owner.account;
   context.progress.step(`taking over ${words}`);

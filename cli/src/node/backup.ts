@@ -3,23 +3,23 @@ import { PassThrough, type Readable, type Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { DekuperError, formatBytes } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { plural } from "../output/format.ts";
-import type { Answer, Handler } from "../run.ts";
+import type { CommandResult, Handler } from "../run.ts";
 import { isRunning } from "./leases.ts";
-import { ownNode, releaseOf } from "./own-node.ts";
+import { helmReleaseOf, loadOwnNode } from "./own-node.ts";
 
 /** `dekuper node backup FILE`: saves the node's key and state to a file, or to stdout for `-`. */
 export const backup: Handler<{ config: string }> = async (context, [file = ""], options) => {
   const { writeBackup } = await import("@dekuper/node");
-  const { config, address } = await ownNode(context, options.config);
+  const { config, address } = await loadOwnNode(context, options.config);
   const { stdout } = context.out.streams;
   if (file === "-" && (stdout.isTTY === true || context.out.json))
     throw new DekuperError("USAGE", "A backup cannot go to a terminal, or beside JSON.", {
       hint: "Redirect it into a file, and give `kubectl exec` no -t.",
     });
   const write = (to: Writable) => writeBackup(config, to, context.signal);
-  const bytes = await (file === "-" ? write(stdout) : intoFile(file, write));
+  const bytes = await (file === "-" ? write(stdout) : writeBackupFile(file, write));
   return {
     json: { node: address, file, bytes },
     print: (out) =>
@@ -28,7 +28,7 @@ export const backup: Handler<{ config: string }> = async (context, [file = ""], 
 };
 
 /** Writes to a temporary file and renames it, so that an existing backup survives until the new one is complete. */
-async function intoFile(file: string, write: (to: Writable) => Promise<number>): Promise<number> {
+async function writeBackupFile(file: string, write: (to: Writable) => Promise<number>): Promise<number> {
   const draft = `${file}.${process.pid}.draft`;
   const to = createWriteStream(draft, { mode: 0o600, flush: true });
   try {
@@ -59,10 +59,10 @@ async function restoreFrom(
   context: CommandContext,
   open: () => Readable,
   options: { readonly config: string },
-): Promise<Answer> {
+): Promise<CommandResult> {
   const { loadConfig, stageBackup } = await import("@dekuper/node");
   const config = loadConfig(options.config, context.env);
-  const present = existsSync(config.keystore) ? await ownNode(context, options.config) : undefined;
+  const present = existsSync(config.keystore) ? await loadOwnNode(context, options.config) : undefined;
   const running = (await present?.status())?.leases.filter(isRunning) ?? [];
   if (running.length > 0)
     throw new DekuperError(
@@ -73,7 +73,7 @@ async function restoreFrom(
       },
     );
   const node = await stageBackup(config, open(), context.signal);
-  const release = releaseOf(config);
+  const release = helmReleaseOf(config);
   return {
     json: { node },
     print: (out) => {
@@ -82,7 +82,7 @@ async function restoreFrom(
       else
         out.nextAfter(
           "stop the daemon if it runs, then",
-          `dekuper node start --config ${quoted(options.config)}`,
+          `dekuper node start --config ${shellQuote(options.config)}`,
         );
     },
   };

@@ -5,7 +5,7 @@ import { zeroAddress } from "viem";
 import type { CommandContext } from "../context.ts";
 
 /** A cluster to inspect. Without a kubeconfig, the in-cluster configuration of this process's pod is used. */
-export interface NamedCluster {
+export interface ClusterOptions {
   readonly kubeconfig?: string | undefined;
   readonly agentImage: string;
 }
@@ -27,7 +27,7 @@ export async function agentImageOf(context: CommandContext, named: string | unde
 /** Reads the capacity of the cluster's machines, without creating anything in the cluster. */
 export async function measureCluster(
   { progress, signal }: CommandContext,
-  { kubeconfig, agentImage }: NamedCluster,
+  { kubeconfig, agentImage }: ClusterOptions,
 ): Promise<ClusterCapacity> {
   const { createKubernetesDriver } = await import("@dekuper/node");
   progress.step("looking at the cluster");

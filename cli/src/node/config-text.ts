@@ -6,10 +6,10 @@ import { z } from "zod";
 export function configText(config: OracleConfigInput): string {
   const { properties = {} } = z.toJSONSchema(oracleConfigSchema, { io: "input", unrepresentable: "any" });
   const blocks = Object.entries(properties).map(([key, about]) => {
-    const { description = "" } = about as Described;
-    const initial = defaultOf(about as Described);
+    const { description = "" } = about as SettingSchema;
+    const initial = defaultValueOf(about as SettingSchema);
     const set = config[key as keyof OracleConfigInput];
-    const lines = set === undefined ? commented(key, initial) : stringify({ [key]: set }).trimEnd();
+    const lines = set === undefined ? commentedOutSetting(key, initial) : stringify({ [key]: set }).trimEnd();
     return `# ${description}\n${lines}\n`;
   });
   const head =
@@ -17,19 +17,19 @@ export function configText(config: OracleConfigInput): string {
   return `${head}\n\n${blocks.join("\n")}`;
 }
 
-interface Described {
+interface SettingSchema {
   readonly description?: string;
   readonly default?: unknown;
   /** The schemas of the nested settings, if this setting is an object. */
-  readonly properties?: Readonly<Record<string, Described>>;
+  readonly properties?: Readonly<Record<string, SettingSchema>>;
 }
 
-function defaultOf({ default: initial, properties }: Described): unknown {
+function defaultValueOf({ default: initial, properties }: SettingSchema): unknown {
   if (initial === undefined || properties === undefined) return initial;
   return Object.fromEntries(Object.entries(properties).map(([key, setting]) => [key, setting.default]));
 }
 
-function commented(key: string, initial: unknown): string {
+function commentedOutSetting(key: string, initial: unknown): string {
   const text = initial === undefined ? `${key}:` : stringify({ [key]: initial }).trimEnd();
   return text.replace(/^/gm, "# ");
 }

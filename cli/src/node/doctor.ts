@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import type { DoctorReport } from "@dekuper/node";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { exitCodes } from "../output/errors.ts";
 import { plural } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 import { agentImageOf, kubeconfigOf } from "./cluster.ts";
-import { ownNode, USUAL_CONFIG } from "./own-node.ts";
+import { DEFAULT_CONFIG_PATH, loadOwnNode } from "./own-node.ts";
 
 interface Options {
   readonly config: string;
@@ -18,7 +18,7 @@ interface Options {
 /** `dekuper node doctor`: checks that the node's cluster, or the cluster in `--kubeconfig`, can run tasks safely. */
 export const doctor: Handler<Options> = async (context, _, options) => {
   const { checkNode, loadConfig, networkOf, runDoctor, USUAL_TARGETS } = await import("@dekuper/node");
-  const isNew = options.config === USUAL_CONFIG && !existsSync(options.config);
+  const isNew = options.config === DEFAULT_CONFIG_PATH && !existsSync(options.config);
   const kubeconfig = isNew ? kubeconfigOf(context, options.kubeconfig) : options.kubeconfig;
   const config = kubeconfig === undefined ? loadConfig(options.config, context.env) : undefined;
   const cluster = config ?? { kubeconfig, agentImage: await agentImageOf(context, options.agentImage) };
@@ -35,14 +35,14 @@ export const doctor: Handler<Options> = async (context, _, options) => {
   });
   const report = { ...found, checks: [...found.checks, ...(config ? await checkNode(config) : [])] };
   const isHealthy = report.checks.every(({ ok }) => ok);
-  const own = config && (await ownNode(context, options.config));
+  const own = config && (await loadOwnNode(context, options.config));
   const next = own && ((await own.status()) === undefined ? own.revive() : own.command("status"));
   return {
     json: { ok: isHealthy, ...report },
     exitCode: isHealthy ? 0 : exitCodes.failed,
     print: (out) => {
       printReport(out, report);
-      if (isHealthy) out.next(next ?? `dekuper node init --kubeconfig ${quoted(kubeconfig ?? "")}`);
+      if (isHealthy) out.next(next ?? `dekuper node init --kubeconfig ${shellQuote(kubeconfig ?? "")}`);
     },
   };
 };

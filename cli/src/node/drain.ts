@@ -2,12 +2,12 @@ import { DekuperError, parseSeconds } from "@dekuper/protocol";
 import { formatTime, plural } from "../output/format.ts";
 import type { Handler } from "../run.ts";
 import { isRunning } from "./leases.ts";
-import { ownNode } from "./own-node.ts";
+import { loadOwnNode } from "./own-node.ts";
 
 /** `dekuper node drain`: stops accepting orders. With `--by`, current runs also end at that deadline. */
 export const drain: Handler<{ config: string; by?: string }> = async (context, _, options) => {
   const { readDrain, writeDrain } = await import("@dekuper/node");
-  const node = await ownNode(context, options.config);
+  const node = await loadOwnNode(context, options.config);
   const { stateDir } = node.config;
   const by = options.by === undefined ? readDrain(stateDir)?.by : readDeadline(options.by);
   writeDrain(stateDir, by === undefined ? {} : { by });
@@ -19,10 +19,10 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
       if (running === undefined) out.warn("Its daemon does not answer. The drain begins when it starts.");
       if (running === 0) out.line("No run is going on.");
       else if (by === undefined)
-        out.line(`${runs(running)} may continue until the end. --by sets a deadline.`);
+        out.line(`${describeRunCount(running)} may continue until the end. --by sets a deadline.`);
       else
         out.line(
-          `At ${formatTime(by)}, ${runs(running).toLowerCase()} will save and end. Consumers get notice.`,
+          `At ${formatTime(by)}, ${describeRunCount(running).toLowerCase()} will save and end. Consumers get notice.`,
         );
       out.next(node.command("status"), node.command("resume"));
     },
@@ -32,7 +32,7 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
 /** `dekuper node resume`: accepts orders again after a drain. */
 export const resume: Handler<{ config: string }> = async (context, _, options) => {
   const { readDrain, writeDrain } = await import("@dekuper/node");
-  const node = await ownNode(context, options.config);
+  const node = await loadOwnNode(context, options.config);
   const wasDraining = readDrain(node.config.stateDir) !== undefined;
   writeDrain(node.config.stateDir, undefined);
   return {
@@ -44,7 +44,8 @@ export const resume: Handler<{ config: string }> = async (context, _, options) =
   };
 };
 
-const runs = (count: number | undefined): string => (count === undefined ? "Its runs" : plural(count, "run"));
+const describeRunCount = (count: number | undefined): string =>
+  count === undefined ? "Its runs" : plural(count, "run");
 
 /**
  * Parses `now`, `2h` or `2026-01-31T18:00Z` into a Unix time. Rejects a bare time of day, which looks like a duration, and

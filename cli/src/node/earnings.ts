@@ -2,17 +2,17 @@ import type { TokenInfo } from "@dekuper/client/internal";
 import type { Earning } from "@dekuper/node";
 import { DekuperError, isDekuperError, toCsv } from "@dekuper/protocol";
 import { formatUnits } from "viem";
-import { type Days, readDays } from "../arguments.ts";
+import { type DateRangeFlags, readDateRange } from "../arguments.ts";
 import { formatAmount, formatMoney } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { ownNode } from "./own-node.ts";
+import { loadOwnNode } from "./own-node.ts";
 
-const GROUPS = ["day", "model", "consumer"] as const;
-type Group = (typeof GROUPS)[number];
+const GROUP_BY_FIELDS = ["day", "model", "consumer"] as const;
+type GroupByField = (typeof GROUP_BY_FIELDS)[number];
 
-interface Options extends Days {
+interface Options extends DateRangeFlags {
   readonly config: string;
   readonly by?: string;
   readonly csv?: boolean;
@@ -21,14 +21,14 @@ interface Options extends Days {
 /** `dekuper node earnings`: reports earnings from the daemon's own records, without scanning the chain's event logs. */
 export const earnings: Handler<Options> = async (context, _, options) => {
   const { readEarnings } = await import("@dekuper/node");
-  const group = GROUPS.find((name) => name === options.by);
+  const group = GROUP_BY_FIELDS.find((name) => name === options.by);
   if (options.by !== undefined && group === undefined)
     throw new DekuperError(
       "USAGE",
       `--by: got ${JSON.stringify(options.by)}, expected day, model or consumer.`,
     );
-  const { from = 0, until = Number.MAX_SAFE_INTEGER } = readDays(options);
-  const node = await ownNode(context, options.config);
+  const { from = 0, until = Number.MAX_SAFE_INTEGER } = readDateRange(options);
+  const node = await loadOwnNode(context, options.config);
   const market = await node.market();
   const [token, paid] = await Promise.all([
     market.token(),
@@ -38,16 +38,16 @@ export const earnings: Handler<Options> = async (context, _, options) => {
     ),
   ]);
   const lines = readEarnings(node.config.stateDir, { from, until });
-  const total = sumOf(lines);
+  const total = sumEarnings(lines);
   const isAll = options.from === undefined && options.to === undefined;
   const unrecorded = isAll && paid > total.earned + total.fee ? paid - total.earned - total.fee : 0n;
   return {
     json: { lines, ...total, unrecorded, token },
     print: (out) => {
       if (options.csv === true)
-        return void out.streams.stdout.write(csvOf(lines, group ? [group] : GROUPS, token));
+        return void out.streams.stdout.write(earningsCsv(lines, group ? [group] : GROUP_BY_FIELDS, token));
       if (lines.length === 0) out.line(`The node has recorded no pay${isAll ? " yet" : " for these days"}.`);
-      else printGroups(out, lines, group ?? "day", token);
+      else printEarningsTable(out, lines, group ?? "day", token);
       if (unrecorded > 0n)
         out.line(
           `The chain shows ${formatAmount(unrecorded, token)} more, which the daemon has no record of.`,
@@ -62,7 +62,7 @@ export const earnings: Handler<Options> = async (context, _, options) => {
   };
 };
 
-function sumOf(lines: readonly Earning[]): Pick<Earning, "gpuSeconds" | "earned" | "fee"> {
+function sumEarnings(lines: readonly Earning[]): Pick<Earning, "gpuSeconds" | "earned" | "fee"> {
   return {
     gpuSeconds: lines.reduce((sum, { gpuSeconds }) => sum + gpuSeconds, 0),
     earned: lines.reduce((sum, { earned }) => sum + earned, 0n),
@@ -70,22 +70,31 @@ function sumOf(lines: readonly Earning[]): Pick<Earning, "gpuSeconds" | "earned"
   };
 }
 
-function grouped(lines: readonly Earning[], groups: readonly Group[]) {
+function groupEarnings(lines: readonly Earning[], groups: readonly GroupByField[]) {
   const namesOf = (line: Earning) => groups.map((group) => line[group]);
   const sets = [...Map.groupBy(lines, (line) => namesOf(line).join()).values()];
-  return sets.map((set) => ({ names: set.slice(0, 1).flatMap(namesOf), ...sumOf(set) }));
+  return sets.map((set) => ({ names: set.slice(0, 1).flatMap(namesOf), ...sumEarnings(set) }));
 }
 
-function csvOf(lines: readonly Earning[], groups: readonly Group[], { decimals, symbol }: TokenInfo): string {
-  const rows = grouped(lines, groups).map(({ names, gpuSeconds, earned, fee }) => [
+function earningsCsv(
+  lines: readonly Earning[],
+  groups: readonly GroupByField[],
+  { decimals, symbol }: TokenInfo,
+): string {
+  const rows = groupEarnings(lines, groups).map(({ names, gpuSeconds, earned, fee }) => [
     ...names,
     ...[gpuSeconds, formatUnits(earned, decimals), formatUnits(fee, decimals), symbol],
   ]);
   return toCsv([[...groups, "gpu_seconds", "earned", "fee", "token"], ...rows]);
 }
 
-function printGroups(out: Terminal, lines: readonly Earning[], group: Group, token: TokenInfo): void {
-  const sums = grouped(lines, [group]);
+function printEarningsTable(
+  out: Terminal,
+  lines: readonly Earning[],
+  group: GroupByField,
+  token: TokenInfo,
+): void {
+  const sums = groupEarnings(lines, [group]);
   if (group !== "day") sums.sort((one, other) => Number(other.earned - one.earned));
   printTable(
     out,
@@ -95,7 +104,7 @@ function printGroups(out: Terminal, lines: readonly Earning[], group: Group, tok
       { title: "EARNED", right: true },
       { title: "FEE", right: true, spare: 2 },
     ],
-    [...sums, { names: ["in all"], ...sumOf(lines) }].map(({ names, gpuSeconds, earned, fee }) => [
+    [...sums, { names: ["in all"], ...sumEarnings(lines) }].map(({ names, gpuSeconds, earned, fee }) => [
       ...names,
       ...[(gpuSeconds / 3600).toFixed(2), formatMoney(earned, token), formatMoney(fee, token)],
     ]),

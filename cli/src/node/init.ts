@@ -4,15 +4,15 @@ import { DekuperError } from "@dekuper/protocol";
 import { chainName, coinSymbol } from "@dekuper/protocol/internal";
 import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import { formatResources } from "../output/format.ts";
 import { askText } from "../output/prompt.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
-import { refuseToOverwrite, writeWhole } from "../write-whole.ts";
+import { refuseToOverwrite, writeFileAtomically } from "../write-whole.ts";
 import { agentImageOf, kubeconfigOf, measureCluster } from "./cluster.ts";
 import { createKey } from "./key.ts";
-import { describeRates, readRate, writtenRates } from "./rates.ts";
+import { describeRates, ratesForConfig, readRate } from "./rates.ts";
 
 interface Options {
   readonly dir: string;
@@ -40,13 +40,13 @@ export const init: Handler<Options> = async (context, _, options) => {
   const agentImage = await agentImageOf(context, options.agentImage);
   const kubeconfig = kubeconfigOf(context, options.kubeconfig);
   const capacity = await measureCluster(context, { kubeconfig, agentImage });
-  const answers = await complete(context, options, capacity);
+  const answers = await promptForMissingOptions(context, options, capacity);
 
   context.progress.step("encrypting the node's key");
   const node = await createKey(files);
   const text = configText({
     ...answers,
-    rates: writtenRates(answers.rates),
+    rates: ratesForConfig(answers.rates),
     network,
     // These paths are relative to the configuration file, so that the folder can be moved.
     stateDir: "state",
@@ -55,9 +55,9 @@ export const init: Handler<Options> = async (context, _, options) => {
     agentImage,
     ...(kubeconfig !== undefined && { kubeconfig: resolve(kubeconfig) }),
   });
-  writeWhole(files.config, text);
+  writeFileAtomically(files.config, text);
   return {
-    json: { node, owner: answers.owner, rates: writtenRates(answers.rates), ...files, capacity },
+    json: { node, owner: answers.owner, rates: ratesForConfig(answers.rates), ...files, capacity },
     print: (out) => {
       const [largest] = capacity.machines;
       printFields(out, [
@@ -74,14 +74,18 @@ export const init: Handler<Options> = async (context, _, options) => {
       out.paragraph(
         `Send the node ${coinSymbol(network)} for gas, on ${chainName(network)}. The doctor says how much.`,
       );
-      const config = quoted(join(options.dir, "node.yaml"));
+      const config = shellQuote(join(options.dir, "node.yaml"));
       out.next(`dekuper node doctor --config ${config}`, `dekuper node start --config ${config}`);
     },
   };
 };
 
 /** Prompts for missing options. Without a terminal, throws an error that lists them. */
-async function complete(context: CommandContext, options: Options, { machines }: ClusterCapacity) {
+async function promptForMissingOptions(
+  context: CommandContext,
+  options: Options,
+  { machines }: ClusterCapacity,
+) {
   const gpus = Math.max(0, ...machines.map((machine) => machine.gpus));
   const missing: string[] = [];
   const answer = async (given: string | undefined, flag: string, question: string) => {
@@ -113,13 +117,13 @@ async function complete(context: CommandContext, options: Options, { machines }:
     provider,
     owner: readAddress(owner, "--owner"),
     rates,
-    announce: addressesOf(host),
+    announce: announceAddressesOf(host),
     ...(options.region !== undefined && { region: options.region }),
   };
 }
 
 /** Returns the libp2p addresses that a node announces for a host, using the default ports. */
-function addressesOf(host: string): string[] {
+function announceAddressesOf(host: string): string[] {
   if (host === "none") return [];
   const kind = /^[\d.]+$/.test(host) ? "ip4" : host.includes(":") ? "ip6" : "dns4";
   return [`/${kind}/${host}/tcp/4001`, `/${kind}/${host}/tcp/4002/ws`];

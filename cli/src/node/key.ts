@@ -5,7 +5,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { encryptKeystore, Secret, writeKeystore } from "@dekuper/protocol/node";
 import type { Address } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
-import { writeWhole } from "../write-whole.ts";
+import { writeFileAtomically } from "../write-whole.ts";
 
 /** Generates a node's key and password. The keystore is written last, so an interruption never leaves it without a password. */
 export async function createKey(files: {
@@ -14,7 +14,7 @@ export async function createKey(files: {
 }): Promise<Address> {
   const key = generatePrivateKey();
   const password = randomBytes(32).toString("base64url");
-  writeWhole(files.password, `${password}\n`);
+  writeFileAtomically(files.password, `${password}\n`);
   await writeKeystore(files.keystore, await encryptKeystore(new Secret(key), new Secret(password)));
   return privateKeyToAccount(key).address;
 }

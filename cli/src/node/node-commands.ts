@@ -1,10 +1,10 @@
-import { csv, days } from "../report-options.ts";
-import type { Entry } from "../run.ts";
-import { USUAL_CONFIG } from "./own-node.ts";
+import { csvOption, dateRangeOptions } from "../report-options.ts";
+import type { CommandDefinition } from "../run.ts";
+import { DEFAULT_CONFIG_PATH } from "./own-node.ts";
 
-const config = ["--config <file>", "the node's configuration", USUAL_CONFIG] as const;
+const configOption = ["--config <file>", "the node's configuration", DEFAULT_CONFIG_PATH] as const;
 
-export const nodeCommands: readonly Entry[] = [
+export const nodeCommands: readonly CommandDefinition[] = [
   {
     usage: "init",
     about: "make the node's key and its configuration",
@@ -29,7 +29,7 @@ export const nodeCommands: readonly Entry[] = [
     usage: "start",
     about: "register the node and rent it out until it is stopped",
     options: [
-      config,
+      configOption,
       ["--create-key", "make the node's key and its password if it has never run"],
       ["--check", "only check that a daemon would start with these settings, also beside a running one"],
     ],
@@ -39,7 +39,7 @@ export const nodeCommands: readonly Entry[] = [
     usage: "price",
     about: "show or change the node's prices",
     options: [
-      config,
+      configOption,
       ["--gpu-rate <amount>", "price of a GPU for an hour"],
       ["--model <gpu>", "with --gpu-rate: only for this model, such as H100"],
       ["--cpu-rate <amount>", "price of a vCPU for an hour"],
@@ -49,31 +49,31 @@ export const nodeCommands: readonly Entry[] = [
   {
     usage: "status [node]",
     about: "show the offer, runs and earnings of a node (default: your own; `all` lists the market)",
-    options: [config],
+    options: [configOption],
     load: async () => (await import("./status.ts")).status,
   },
   {
     usage: "earnings",
     about: "show what your node has earned, by day, model or consumer",
     options: [
-      config,
+      configOption,
       ["--by <group>", "day, model or consumer (default: day; in CSV, all three)"],
-      ...days,
-      csv,
+      ...dateRangeOptions,
+      csvOption,
     ],
     load: async () => (await import("./earnings.ts")).earnings,
   },
   {
     usage: "why",
     about: "show which requests your node took, and why not the others (default: of the last week)",
-    options: [config, ...days],
+    options: [configOption, ...dateRangeOptions],
     load: async () => (await import("./why.ts")).why,
   },
   {
     usage: "drain",
     about: "take no more orders, for example before maintenance",
     options: [
-      config,
+      configOption,
       ["--by <time>", "let the runs save and end then: now, 2h, or 2026-01-31T18:00Z (default: never)"],
     ],
     more: "A drain outlasts restarts, until `dekuper node resume`. Saving can take some minutes after the deadline.",
@@ -82,14 +82,14 @@ export const nodeCommands: readonly Entry[] = [
   {
     usage: "resume",
     about: "take orders again after a drain",
-    options: [config],
+    options: [configOption],
     load: async () => (await import("./drain.ts")).resume,
   },
   {
     usage: "doctor",
     about: "check whether the cluster can run tasks safely, and the node's ports, RPC and gas",
     options: [
-      config,
+      configOption,
       ["--kubeconfig <file>", "kubeconfig of a cluster that has no configuration yet"],
       ["--agent-image <reference>", "image of the pod agent, by digest; the cluster must be able to pull it"],
     ],
@@ -98,13 +98,13 @@ export const nodeCommands: readonly Entry[] = [
   {
     usage: "backup <file>",
     about: "save the node's key and state, also while it runs; - is the standard output",
-    options: [config],
+    options: [configOption],
     load: async () => (await import("./backup.ts")).backup,
   },
   {
     usage: "restore <file>",
     about: "let the daemon's next start take over a backup; - is the standard input",
-    options: [config],
+    options: [configOption],
     load: async () => (await import("./backup.ts")).restore,
   },
   {

@@ -11,11 +11,11 @@ import { decodeText } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { parseDocument } from "yaml";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 
-export const USUAL_CONFIG = "dekuper-node/node.yaml";
+export const DEFAULT_CONFIG_PATH = "dekuper-node/node.yaml";
 /** The settings that locate the node's state, key, daemon and RPCs. An error in one of them cannot be ignored. */
-const PLACES = ["stateDir", "keystore", "httpHost", "httpPort", "rpcUrls"];
+const ESSENTIAL_SETTINGS = ["stateDir", "keystore", "httpHost", "httpPort", "rpcUrls"];
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /** The provider's own node, as described by a configuration file on this machine. */
@@ -32,7 +32,7 @@ export interface OwnNode {
 }
 
 /** Returns the node's Helm release, namespace and kubectl arguments, or undefined if the Helm chart did not install it. */
-export function releaseOf({
+export function helmReleaseOf({
   settingsSecret,
 }: OracleConfig):
   | { readonly name: string; readonly namespace: string; readonly deployment: string }
@@ -41,21 +41,21 @@ export function releaseOf({
   return name === undefined ? undefined : { name, namespace, deployment: `-n ${namespace} deploy/${name}` };
 }
 
-export async function ownNode(context: CommandContext, path: string): Promise<OwnNode> {
+export async function loadOwnNode(context: CommandContext, path: string): Promise<OwnNode> {
   const { networkOf, nodeAddressOf, statusUrlOf } = await import("@dekuper/node");
-  const config = await readTolerantly(context, path);
+  const config = await loadConfigLeniently(context, path);
   const address = nodeAddressOf(config);
-  const release = releaseOf(config);
+  const release = helmReleaseOf(config);
   const inPod = release === undefined ? "" : `kubectl exec ${release.deployment} -- `;
   const command = (words: string) =>
-    `${inPod}dekuper node ${words}${path === USUAL_CONFIG ? "" : ` --config ${quoted(path)}`}`;
+    `${inPod}dekuper node ${words}${path === DEFAULT_CONFIG_PATH ? "" : ` --config ${shellQuote(path)}`}`;
   return {
     config,
     address,
     command,
     revive: () => (release === undefined ? command("start") : `kubectl logs ${release.deployment}`),
     status: async () => {
-      const status = (await readJson(statusUrlOf(config))) as Partial<NodeStatus> | undefined;
+      const status = (await tryFetchJson(statusUrlOf(config))) as Partial<NodeStatus> | undefined;
       // Check the address, because another node may be listening on this port. A 0.1.0 daemon omits `problems`.
       return status?.node === address ? ({ problems: [], ...status } as NodeStatus) : undefined;
     },
@@ -74,14 +74,14 @@ export async function ownNode(context: CommandContext, path: string): Promise<Ow
  * Loads the configuration, skipping an invalid setting with a warning. A running daemon ignores an invalid file, so its
  * owner must still be able to inspect and drain the node.
  */
-async function readTolerantly({ env, out }: CommandContext, path: string): Promise<OracleConfig> {
+async function loadConfigLeniently({ env, out }: CommandContext, path: string): Promise<OracleConfig> {
   const { loadConfig } = await import("@dekuper/node");
   try {
     return loadConfig(path, env);
   } catch (error) {
     if (!isDekuperError(error) || typeof error.details.key !== "string") throw error;
     const [key = ""] = error.details.key.split(".");
-    if (PLACES.includes(key)) throw error;
+    if (ESSENTIAL_SETTINGS.includes(key)) throw error;
     try {
       const document = parseDocument(decodeText(readFileSync(path)));
       if (key === "rates") document.set(key, { vCpuHour: 1 });
@@ -98,7 +98,7 @@ async function readTolerantly({ env, out }: CommandContext, path: string): Promi
 }
 
 /** Fetches JSON from a URL. Returns undefined if the request fails or the response is not JSON. */
-export async function readJson(url: string): Promise<Record<string, unknown> | undefined> {
+export async function tryFetchJson(url: string): Promise<Record<string, unknown> | undefined> {
   try {
     const answer = await fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
     return (await answer.json()) as Record<string, unknown>;

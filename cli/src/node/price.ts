@@ -3,11 +3,11 @@ import { isDeepStrictEqual } from "node:util";
 import { DekuperError, parseGpu } from "@dekuper/protocol";
 import { decodeText } from "@dekuper/protocol/internal";
 import { parseDocument } from "yaml";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 import type { Handler } from "../run.ts";
-import { writeWhole } from "../write-whole.ts";
-import { releaseOf } from "./own-node.ts";
-import { describeRates, readRate, writtenRates } from "./rates.ts";
+import { writeFileAtomically } from "../write-whole.ts";
+import { helmReleaseOf } from "./own-node.ts";
+import { describeRates, ratesForConfig, readRate } from "./rates.ts";
 
 interface Options {
   readonly config: string;
@@ -20,44 +20,44 @@ interface Options {
 export const price: Handler<Options> = async (context, _, { config: path, model, gpuRate, cpuRate }) => {
   const { loadConfig, parseConfig } = await import("@dekuper/node");
   const config = loadConfig(path, {});
-  const [before, release] = [config.rates, releaseOf(config)];
+  const [before, release] = [config.rates, helmReleaseOf(config)];
   const rates = { ...before };
   if (cpuRate !== undefined) rates.vCpuHour = readRate(cpuRate, "--cpu-rate");
-  if (model !== undefined) rates.gpus = { ...before.gpus, ...ratesOfModel(model, gpuRate) };
+  if (model !== undefined) rates.gpus = { ...before.gpus, ...parseGpuModelRates(model, gpuRate) };
   else if (gpuRate !== undefined) rates.gpuHour = readRate(gpuRate, "--gpu-rate");
   const isChanged = !isDeepStrictEqual(rates, before);
   if (isChanged) {
     await context.confirm(`Ask ${describeRates(rates)} from now on?`);
     const document = parseDocument(decodeText(readFileSync(path))); // preserves the file's YAML comments
-    document.set("rates", document.createNode(writtenRates(rates)));
+    document.set("rates", document.createNode(ratesForConfig(rates)));
     parseConfig(document.toJS(), path);
-    write(path, document.toString({ lineWidth: 0 }));
+    writeConfigFile(path, document.toString({ lineWidth: 0 }));
   }
   return {
-    json: { rates: writtenRates(rates), before: writtenRates(before), isChanged },
+    json: { rates: ratesForConfig(rates), before: ratesForConfig(before), isChanged },
     print: (out) => {
       out.paragraph(`The node asks ${out.bold(describeRates(rates))}.`);
       if (!isChanged && release !== undefined)
         return out.next(
           `helm upgrade ${release.name} CHART -n ${release.namespace} --reset-then-reuse-values --set rates.gpuHour=PRICE`,
         );
-      if (!isChanged) return out.next(`dekuper node price --config ${quoted(path)} --gpu-rate PRICE`);
+      if (!isChanged) return out.next(`dekuper node price --config ${shellQuote(path)} --gpu-rate PRICE`);
       out.line("Its daemon announces that within a minute. Current runs keep their price.");
-      out.next(`dekuper node status --config ${quoted(path)}`);
+      out.next(`dekuper node status --config ${shellQuote(path)}`);
     },
   };
 };
 
-function ratesOfModel(text: string, rate: string | undefined): Record<string, bigint> {
+function parseGpuModelRates(text: string, rate: string | undefined): Record<string, bigint> {
   const { model } = parseGpu(text);
   if (model === "" || rate === undefined)
     throw new DekuperError("USAGE", "--model needs a model and a price, as in --model H100 --gpu-rate 2.50.");
   return Object.fromEntries(model.split(" or ").map((name) => [name, readRate(rate, "--gpu-rate")]));
 }
 
-function write(path: string, text: string): void {
+function writeConfigFile(path: string, text: string): void {
   try {
-    writeWhole(path, text);
+    writeFileAtomically(path, text);
   } catch (cause) {
     if (!["EROFS", "EACCES"].includes((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
     throw new DekuperError("PATH_INVALID", `${path} cannot be changed from here.`, {

@@ -17,21 +17,24 @@ export function readRate(text: string, flag: string): bigint {
 
 type PriceList = OracleConfig["rates"];
 
-const written = (rate: bigint): string => formatUnits(rate, TOKEN_DECIMALS);
+const rateToDecimal = (rate: bigint): string => formatUnits(rate, TOKEN_DECIMALS);
 
 /** Converts rates from base units to the decimal strings that the configuration file uses. */
-export function writtenRates({ gpuHour, vCpuHour, gpus }: PriceList) {
-  const models = Object.entries(gpus ?? {}).map(([model, rate]) => [model, written(rate)] as const);
+export function ratesForConfig({ gpuHour, vCpuHour, gpus }: PriceList) {
+  const models = Object.entries(gpus ?? {}).map(([model, rate]) => [model, rateToDecimal(rate)] as const);
   return {
-    gpuHour: written(gpuHour),
-    vCpuHour: written(vCpuHour),
+    gpuHour: rateToDecimal(gpuHour),
+    vCpuHour: rateToDecimal(vCpuHour),
     ...(gpus && { gpus: Object.fromEntries(models) }),
   };
 }
 
 export function describeRates({ gpuHour, vCpuHour, gpus = {} }: PriceList): string {
-  const models = Object.entries(gpus).map(([model, rate]) => `${written(rate)} an hour for ${model}`);
+  const models = Object.entries(gpus).map(([model, rate]) => `${rateToDecimal(rate)} an hour for ${model}`);
   const others = models.length === 0 ? "a GPU hour" : "for other GPUs";
-  const all = [...models, ...(models.length > 0 && gpuHour === 0n ? [] : [`${written(gpuHour)} ${others}`])];
-  return `${all.join(", ")} and ${written(vCpuHour)} a vCPU hour`;
+  const all = [
+    ...models,
+    ...(models.length > 0 && gpuHour === 0n ? [] : [`${rateToDecimal(gpuHour)} ${others}`]),
+  ];
+  return `${all.join(", ")} and ${rateToDecimal(vCpuHour)} a vCPU hour`;
 }

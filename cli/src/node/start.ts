@@ -26,7 +26,7 @@ export const start: Handler<Options> = async (context, _, options) => {
   if (options.createKey === true) await createMissingKey(config);
   const reload = (text?: string) => loadConfig(options.config, context.env, text);
   const oracle = await runOracle({ config, reload, signal: context.signal });
-  collectBuffersYoung();
+  reduceBufferGcOverhead();
   const interrupted = context.signal.aborted || once(context.signal, "abort");
   try {
     await Promise.race([oracle.ended, interrupted]);
@@ -40,7 +40,7 @@ export const start: Handler<Options> = async (context, _, options) => {
  * Works around V8 in Node 24, which marks the whole heap for every 16 MB of checkpoint data transferred and so doubles the
  * cost. Later versions enable this flag by default. Setting it before startup would invalidate the compile cache.
  */
-function collectBuffersYoung(): void {
+function reduceBufferGcOverhead(): void {
   if (process.versions.v8.startsWith("13.6."))
     setFlagsFromString("--external-memory-accounted-in-global-limit");
 }

@@ -27,26 +27,26 @@ import {
 } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
-import type { Answer, Handler } from "../run.ts";
+import type { CommandResult, Handler } from "../run.ts";
 import { isRunning, printLeases } from "./leases.ts";
-import { type OwnNode, ownNode, releaseOf } from "./own-node.ts";
+import { helmReleaseOf, loadOwnNode, type OwnNode } from "./own-node.ts";
 
-type Fields = Parameters<typeof printFields>[1];
+type StatusFields = Parameters<typeof printFields>[1];
 
 /** `dekuper node status [NODE|all]`: shows a node's offer, runs and earnings. Defaults to the node in the configuration file. */
 export const status: Handler<{ config: string }> = async (context, [text = ""], { config }) => {
-  const own = text === "" ? await ownNode(context, config) : undefined;
+  const own = text === "" ? await loadOwnNode(context, config) : undefined;
   const market = await (own?.market() ?? context.readMarket());
   const token = await market.token();
   if (text === "all") {
     const nodes = await market.nodes();
-    return { json: nodes, print: (out) => printAll(out, nodes, token) };
+    return { json: nodes, print: (out) => printNodeTable(out, nodes, token) };
   }
   try {
     return await showNode(market, own?.address ?? readAddress(text, "node"), own, token);
   } catch (error) {
     if (own === undefined || !isDekuperError(error, "NOT_FOUND")) throw error;
-    return showNewNode(market, own);
+    return showUnregisteredNode(market, own);
   }
 };
 
@@ -55,7 +55,7 @@ async function showNode(
   address: Address,
   own: OwnNode | undefined,
   token: TokenInfo,
-): Promise<Answer> {
+): Promise<CommandResult> {
   const node = await market.node(address);
   const [gas, owner, daemon] = await Promise.all([
     market.funds(address),
@@ -69,8 +69,8 @@ async function showNode(
       const unused = Object.keys(own?.config.rates.gpus ?? {}).filter(
         (model) => !node.offer?.machines.some((machine) => machine.gpus > 0 && isGpuWanted(model, machine)),
       );
-      const fields: Fields = [
-        ...fieldsOf(out, { node, owner }, token),
+      const fields: StatusFields = [
+        ...nodeStatusFields(out, { node, owner }, token),
         ["gas", formatCoin(gas.coin, market.network)],
         ["explorer", explorerUrl(market.network, "address", address)],
         [
@@ -81,12 +81,12 @@ async function showNode(
         ],
       ];
       if (own === undefined) printFields(out, fields);
-      else printProblems(out, own, daemon, fields);
+      else printDaemonStatus(out, own, daemon, fields);
       if (daemon !== undefined) out.line();
       if (running.length > 0) printLeases(out, running, token);
       else if (daemon !== undefined) out.line("No run is going on.");
       // Do not suggest `withdraw` inside the daemon's pod, because the owner's key must never be copied there.
-      const isInPod = own !== undefined && releaseOf(own.config) !== undefined;
+      const isInPod = own !== undefined && helmReleaseOf(own.config) !== undefined;
       const withdraw = owner.free > 0n && !isInPod ? ["dekuper node withdraw all --key OWNER_KEY_FILE"] : [];
       out.next(...(own === undefined ? [] : [own.command(node.paid > 0n ? "earnings" : "why")]), ...withdraw);
     },
@@ -94,7 +94,7 @@ async function showNode(
 }
 
 /** Shows a node that is not registered on the chain yet, including the address to fund with gas. */
-async function showNewNode(market: Market, own: OwnNode): Promise<Answer> {
+async function showUnregisteredNode(market: Market, own: OwnNode): Promise<CommandResult> {
   const { address, config } = own;
   const { network, publicClient } = market;
   const [{ coin }, daemon, prices] = await Promise.all([
@@ -109,7 +109,7 @@ async function showNewNode(market: Market, own: OwnNode): Promise<Answer> {
   return {
     json: { address, owner: config.owner, isRegistered: false, coin, daemon: daemon ?? null },
     print: (out) => {
-      printProblems(out, own, daemon, [
+      printDaemonStatus(out, own, daemon, [
         ["node", `${out.bold(address)}  ${config.provider}`],
         ["state", "not on the market yet"],
         ["owner", config.owner],
@@ -122,11 +122,11 @@ async function showNewNode(market: Market, own: OwnNode): Promise<Answer> {
 }
 
 /** Prints `fields`, followed by whether the daemon accepts orders and, if it does not, why and how to fix that. */
-export function printProblems(
+export function printDaemonStatus(
   out: Terminal,
   { config }: OwnNode,
   daemon: NodeStatus | undefined,
-  fields: Fields,
+  fields: StatusFields,
 ): void {
   const { problems = [], gpuWarnings = [], formerKeys = [], drain } = daemon ?? {};
   const state =
@@ -138,21 +138,21 @@ export function printProblems(
   printFields(out, [
     ...fields,
     ["daemon", state],
-    ["reached", daemon?.reachability && describeReach(daemon.reachability, config.relay.use)],
+    ["reached", daemon?.reachability && describeReachability(daemon.reachability, config.relay.use)],
     ...problems.flatMap(
-      ({ words, hint }): Fields => [
+      ({ words, hint }): StatusFields => [
         ["no orders", out.paint("yellow", words)],
         ["", out.typed(hint)],
       ],
     ),
     ...formerKeys.flatMap(
-      ({ words, hint }): Fields => [
+      ({ words, hint }): StatusFields => [
         ["former key", out.paint("yellow", words)],
         ["", out.typed(hint)],
       ],
     ),
     ...gpuWarnings.flatMap(
-      ({ words, hint }): Fields => [
+      ({ words, hint }): StatusFields => [
         ["warning", out.paint("yellow", words)],
         ["", out.typed(hint)],
       ],
@@ -162,7 +162,7 @@ export function printProblems(
 }
 
 /** Describes how consumers can connect to a node: directly, through relays, or not yet. `use` is the `relay.use` setting. */
-export function describeReach(
+export function describeReachability(
   { announce, isPublic, relays }: NonNullable<NodeStatus["reachability"]>,
   use: OwnNode["config"]["relay"]["use"],
 ): string {
@@ -173,12 +173,16 @@ export function describeReach(
   return `at ${announce[0]?.split("/")[2] ?? "its machine's public address"}`;
 }
 
-interface NodeFacts {
+interface NodeWithOwnerFunds {
   readonly node: MarketNode;
   readonly owner: Funds;
 }
 
-function fieldsOf(out: Terminal, { node, owner }: NodeFacts, token: TokenInfo): Fields {
+function nodeStatusFields(
+  out: Terminal,
+  { node, owner }: NodeWithOwnerFunds,
+  token: TokenInfo,
+): StatusFields {
   const { offer } = node;
   const amount = (value: bigint) => formatAmount(value, token);
   const state = node.isRetired
@@ -214,7 +218,7 @@ function describeMachine(machine: NodeOffer["machines"][number], token: TokenInf
   return words.filter(Boolean).join(", ");
 }
 
-function printAll(out: Terminal, nodes: readonly MarketNode[], token: TokenInfo): void {
+function printNodeTable(out: Terminal, nodes: readonly MarketNode[], token: TokenInfo): void {
   if (nodes.length === 0) {
     out.line("There is no node on the market now.");
     return;

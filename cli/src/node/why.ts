@@ -1,13 +1,13 @@
-import { type Days, readDays } from "../arguments.ts";
+import { type DateRangeFlags, readDateRange } from "../arguments.ts";
 import { plural } from "../output/format.ts";
 import type { Handler } from "../run.ts";
-import { ownNode } from "./own-node.ts";
-import { printProblems } from "./status.ts";
+import { loadOwnNode } from "./own-node.ts";
+import { printDaemonStatus } from "./status.ts";
 
-const WEEK = 7 * 86_400;
+const SECONDS_PER_WEEK = 7 * 86_400;
 
 /** The text for each outcome of a price request. It follows a count, as in `6 needed more memory`. */
-const WORDS: Readonly<Record<string, string>> = {
+const OUTCOME_DESCRIPTIONS: Readonly<Record<string, string>> = {
   offered: "did not order at your price",
   busy: "came while the machines were in use",
   "gpu-memory": "needed more GPU memory",
@@ -39,7 +39,7 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Summarizes the outcomes of price requests, as in `Took 31 of 40 requests; 6 did not order at your price.` */
-export function describeRequest(
+export function describeRequestOutcomes(
   requests: readonly { readonly outcome: string; readonly count: number }[],
 ): string {
   const total = requests.reduce((sum, { count }) => sum + count, 0);
@@ -47,25 +47,25 @@ export function describeRequest(
   const taken = requests.find(({ outcome }) => outcome === "taken")?.count ?? 0;
   const lost = requests
     .filter(({ outcome }) => outcome !== "taken")
-    .map(({ outcome, count }) => `${count} ${WORDS[outcome] ?? `got the refusal ${outcome}`}`);
+    .map(({ outcome, count }) => `${count} ${OUTCOME_DESCRIPTIONS[outcome] ?? `got the refusal ${outcome}`}`);
   return `Took ${taken} of ${plural(total, "request")}${lost.length > 0 ? `; ${lost.join(", ")}` : ""}.`;
 }
 
 /** `dekuper node why`: shows how many price requests became orders, and why the others did not. */
-export const why: Handler<Days & { config: string }> = async (context, _, options) => {
+export const why: Handler<DateRangeFlags & { config: string }> = async (context, _, options) => {
   const { readRequests } = await import("@dekuper/node");
-  const days = readDays(options);
-  const { until = Math.ceil(Date.now() / 1000) + 1, from = until - WEEK } = days;
-  const node = await ownNode(context, options.config);
+  const days = readDateRange(options);
+  const { until = Math.ceil(Date.now() / 1000) + 1, from = until - SECONDS_PER_WEEK } = days;
+  const node = await loadOwnNode(context, options.config);
   const requests = readRequests(node.config.stateDir, { from, until });
   const status = await node.status();
   return {
     json: { from, until, requests, problems: status?.problems ?? null },
     print: (out) => {
       const dayOf = (time: number) => new Date(time * 1000).toISOString().slice(0, 10);
-      printProblems(out, node, status, [
+      printDaemonStatus(out, node, status, [
         ["days", `${dayOf(from)} to ${dayOf(until - 1)}`],
-        ["requests", describeRequest(requests)],
+        ["requests", describeRequestOutcomes(requests)],
         [
           "not counted",
           "Consumers do not ask if your offer shows that it does not fit, or costs more than they allow.",

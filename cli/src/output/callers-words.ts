@@ -4,7 +4,7 @@
  */
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { type Message, type OptionName, plainText, type SettingName } from "@dekuper/protocol/internal";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 
 /** The Python package sets this variable to `python`. */
 const CALLER_ENV_VAR = "DEKUPER_CALLER";
@@ -54,7 +54,7 @@ export function describeSetting(
   ...values: string[]
 ): string {
   const { flag, argument } = SETTINGS[setting];
-  if (!isPython) return values.map((value) => `${flag} ${quoted(value)}`).join(" ") || flag;
+  if (!isPython) return values.map((value) => `${flag} ${shellQuote(value)}`).join(" ") || flag;
   const texts = values.map((value) => (/^\d+$/.test(value) ? value : JSON.stringify(value)));
   return `${argument}=${texts.length > 1 ? `[${texts.join(", ")}]` : texts.join("")}`;
 }

@@ -18,17 +18,17 @@ export function drawChart(
   const low = values.reduce((one, other) => Math.min(one, other));
   const high = values.reduce((one, other) => Math.max(one, other));
   const [first, last] = [points[0]?.step ?? 0, points.at(-1)?.step ?? 0];
-  const labels = [formatFigure(high), formatFigure(low)];
+  const labels = [formatMetricValue(high), formatMetricValue(low)];
   const margin = Math.max(...labels.map(({ length }) => length));
   const room = width - margin - 2;
-  const columns = columnsOf(points, room);
+  const columns = meanPerColumn(points, room);
   const plot = Array.from({ length: height }, (_, row) => {
     const label = row === 0 ? labels[0] : row === height - 1 ? labels[1] : "";
     const marks = columns.map((value) => (value !== undefined && rowOf(value) === row ? "*" : " "));
     return `${(label ?? "").padStart(margin)} |${marks.join("")}`.trimEnd();
   });
   const steps = first === last ? `${first}` : `${first}${`${last}`.padStart(room - `${first}`.length)}`;
-  return [`${title} ${describeNewest(points)}`, ...plot, `${" ".repeat(margin + 2)}${steps}`];
+  return [`${title} ${describeLatestValue(points)}`, ...plot, `${" ".repeat(margin + 2)}${steps}`];
 
   function rowOf(value: number): number {
     return high === low ? height - 1 : Math.round(((high - value) / (high - low)) * (height - 1));
@@ -36,9 +36,9 @@ export function drawChart(
 }
 
 /** Formats a metric's latest value: `0.25`, or `nan since step 40` if it has diverged. */
-export function describeNewest(points: readonly MetricPoint[]): string {
+export function describeLatestValue(points: readonly MetricPoint[]): string {
   const broken = points[points.findLastIndex(({ value }) => Number.isFinite(value)) + 1];
-  return `${formatFigure(points.at(-1)?.value ?? 0)}${broken ? ` since step ${broken.step}` : ""}`;
+  return `${formatMetricValue(points.at(-1)?.value ?? 0)}${broken ? ` since step ${broken.step}` : ""}`;
 }
 
 /** Puts blocks of lines side by side, `gap` characters apart, each as wide as `width`. */
@@ -56,7 +56,7 @@ export function sideBySide(
 }
 
 /** Buckets points by step into `room` chart columns. Returns each column's mean value, or undefined for an empty column. */
-function columnsOf(points: readonly MetricPoint[], room: number): (number | undefined)[] {
+function meanPerColumn(points: readonly MetricPoint[], room: number): (number | undefined)[] {
   const first = points[0]?.step ?? 0;
   const range = (points.at(-1)?.step ?? 0) - first;
   const sums = Array.from({ length: room }, () => ({ sum: 0, count: 0 }));
@@ -70,7 +70,7 @@ function columnsOf(points: readonly MetricPoint[], room: number): (number | unde
 }
 
 /** Formats a number with three significant digits: `0.00123`, `12.3`, `5,120`, `nan`. */
-export function formatFigure(value: number): string {
+export function formatMetricValue(value: number): string {
   if (!Number.isFinite(value)) return `${value}`.replace("Infinity", "inf").toLowerCase();
   if (Math.abs(value) >= 1e12) return value.toExponential(2);
   if (Math.abs(value) >= 100) return Math.round(value).toLocaleString("en-US");

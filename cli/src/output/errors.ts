@@ -1,8 +1,8 @@
 import { DekuperError, type ErrorDetails, isDekuperError, toJson } from "@dekuper/protocol";
-import { LOCAL_MARKET } from "../local-market.ts";
-import { MIN_ROOM } from "./table.ts";
+import { LOCAL_MARKET_PACKAGE } from "../local-market.ts";
+import { MIN_WRAP_WIDTH } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
-import { brokenInto, padEnd } from "./width.ts";
+import { padEnd, wrapLine } from "./width.ts";
 
 /** Exit codes: 1 for a failure, 2 for an invalid command line, 130 after Ctrl-C. */
 export const exitCodes = { failed: 1, usage: 2, interrupted: 130 } as const;
@@ -13,12 +13,12 @@ export function toDekuperError(thrown: unknown): DekuperError {
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   if (isKubernetesError(error)) {
     return new DekuperError("COMPONENT_FAILED", error.message, {
-      details: { reason: error.code, ...plainDetails(error.details) },
+      details: { reason: error.code, ...stringifyNestedDetails(error.details) },
       cause: error,
       ...(error.hint === undefined ? {} : { hint: error.hint }),
     });
   }
-  const missing = missingPart(error);
+  const missing = missingPackageError(error);
   if (missing !== undefined) return missing;
   if ((error as NodeJS.ErrnoException).code === "ENOSPC") {
     return new DekuperError("DISK_FULL", `${error.message}.`, { cause: error });
@@ -30,13 +30,13 @@ export function toDekuperError(thrown: unknown): DekuperError {
 }
 
 /** Explains missing packages. The daemon is a separate package, and the local network exists only in the repository. */
-function missingPart({ code, message }: NodeJS.ErrnoException): DekuperError | undefined {
+function missingPackageError({ code, message }: NodeJS.ErrnoException): DekuperError | undefined {
   if (code !== "ERR_MODULE_NOT_FOUND") return undefined;
   if (message.includes("'@dekuper/node'"))
     return new DekuperError("PART_MISSING", "To run a node, install the package @dekuper/node too.", {
       hint: "Clone Dekuper's repository, run `npm run pack` there, and install all of dist/*.tgz.",
     });
-  if (!message.includes(`'${LOCAL_MARKET}'`)) return undefined;
+  if (!message.includes(`'${LOCAL_MARKET_PACKAGE}'`)) return undefined;
   return new DekuperError("PART_MISSING", "Only Dekuper's repository can start a local market.", {
     hint: "Clone it and run `npm start` there. This command then finds the market by itself.",
   });
@@ -54,7 +54,7 @@ function isKubernetesError(error: Error): error is KubernetesError {
   return error.name === "KubernetesError";
 }
 
-function plainDetails(details: Readonly<Record<string, unknown>>): ErrorDetails {
+function stringifyNestedDetails(details: Readonly<Record<string, unknown>>): ErrorDetails {
   return Object.fromEntries(
     Object.entries(details).map(([key, value]) => [
       key,
@@ -73,14 +73,14 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
     out.streams.stdout.write(`${toJson({ error: error.toJSON() })}\n`);
   } else {
     const { isTTY, columns } = out.streams.stderr;
-    const room = isTTY ? Math.max(MIN_ROOM, columns - INDENT.length) : Number.POSITIVE_INFINITY;
+    const room = isTTY ? Math.max(MIN_WRAP_WIDTH, columns - INDENT.length) : Number.POSITIVE_INFINITY;
     const say = (label: string, text: string) => {
-      const lines = text.split("\n").flatMap((line) => brokenInto(line, room));
+      const lines = text.split("\n").flatMap((line) => wrapLine(line, room));
       for (const [index, line] of lines.entries()) out.note(`${index === 0 ? label : INDENT}${line}`);
     };
     say(`${out.paintNote(["red", "bold"], "error:")} `, error.message);
     const values = Object.entries(error.details).filter(
-      ([, value]) => isShown(value) && !error.message.includes(String(value)),
+      ([, value]) => shouldPrintDetail(value) && !error.message.includes(String(value)),
     );
     const width = Math.max(0, ...values.map(([key]) => key.length));
     for (const [key, value] of values) {
@@ -93,7 +93,7 @@ export function printError(out: Terminal, error: DekuperError, debug: boolean): 
 }
 
 /** Returns true if an error detail is worth printing. Amounts in base units are not, because the message gives them in tokens. */
-function isShown(value: ErrorDetails[string]): boolean {
+function shouldPrintDetail(value: ErrorDetails[string]): boolean {
   return value !== undefined && value !== null && value !== "" && typeof value !== "bigint";
 }
 

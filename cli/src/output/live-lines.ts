@@ -1,7 +1,7 @@
 import type { Terminal } from "./terminal.ts";
 
 /** Minimum time between updates, in milliseconds, because progress bars change faster than people can read. */
-const PAINT_MS = 100;
+const REDRAW_INTERVAL_MS = 100;
 
 /** Lines at the bottom of a terminal that are redrawn in place, such as the progress bars of several workers. */
 export class LiveLines {
@@ -18,14 +18,14 @@ export class LiveLines {
   /** Replaces the lines after a short delay. */
   show(lines: readonly string[]): void {
     this.#lines = lines;
-    this.#timer ??= setTimeout(() => this.#paint(), PAINT_MS).unref();
+    this.#timer ??= setTimeout(() => this.#paint(), REDRAW_INTERVAL_MS).unref();
   }
 
   /** Prints a permanent line above the lines that are being redrawn. */
   above(line: string): void {
     this.clear();
     this.#out.line(line);
-    this.#timer ??= setTimeout(() => this.#paint(), PAINT_MS).unref();
+    this.#timer ??= setTimeout(() => this.#paint(), REDRAW_INTERVAL_MS).unref();
   }
 
   /** Wipes the lines, so that something else can be printed. */

@@ -3,18 +3,18 @@ import { LiveLines } from "./live-lines.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** How often to print an unfinished line, such as a progress bar, when it cannot be redrawn in place. In milliseconds. */
-const UNFINISHED_MS = 5_000;
+const PARTIAL_LINE_INTERVAL_MS = 5_000;
 /** Maximum length of an unfinished line, in characters. */
-const MAX_LINE = 16_384;
+const MAX_LINE_LENGTH = 16_384;
 
-interface Writer {
+interface WorkerLineBuffer {
   readonly decoder: StringDecoder;
   line: string;
   shownAt: number;
 }
 
 /** Merges the logs of workers on stdout. A terminal shows unfinished lines live, below the others. */
-export function printMerged(out: Terminal, workers: number): MergedLog {
+export function createMergedLog(out: Terminal, workers: number): MergedLog {
   if (out.columns === undefined) return new MergedLog(workers, (line) => out.line(line));
   const live = new LiveLines(out);
   return new MergedLog(workers, (line) => live.above(line), { live });
@@ -29,7 +29,7 @@ export class MergedLog {
   readonly #workers: number;
   readonly #now: () => number;
   readonly #live: LiveLines | undefined;
-  readonly #writers = new Map<number, Writer>();
+  readonly #writers = new Map<number, WorkerLineBuffer>();
 
   constructor(
     workers: number,
@@ -47,13 +47,13 @@ export class MergedLog {
     const writer = this.#writerOf(rank);
     const lines = (writer.line + writer.decoder.write(bytes)).split("\n");
     writer.line = lines.pop() ?? "";
-    for (const line of lines) this.#show(rank, writer, lastState(line));
+    for (const line of lines) this.#show(rank, writer, applyCarriageReturns(line));
     const end = writer.line.lastIndexOf("\r");
-    if (end > 0 && this.#live === undefined && this.#now() - writer.shownAt >= UNFINISHED_MS)
-      this.#show(rank, writer, lastState(writer.line.slice(0, end)));
+    if (end > 0 && this.#live === undefined && this.#now() - writer.shownAt >= PARTIAL_LINE_INTERVAL_MS)
+      this.#show(rank, writer, applyCarriageReturns(writer.line.slice(0, end)));
     if (end > 0) writer.line = writer.line.slice(end);
-    if (writer.line.length > MAX_LINE) {
-      this.#show(rank, writer, lastState(writer.line));
+    if (writer.line.length > MAX_LINE_LENGTH) {
+      this.#show(rank, writer, applyCarriageReturns(writer.line));
       writer.line = "";
     }
     this.#live?.show(this.#unfinished());
@@ -68,20 +68,21 @@ export class MergedLog {
   end(): void {
     this.#live?.end();
     for (const [rank, writer] of this.#writers) {
-      if (lastState(writer.line) !== "") this.#show(rank, writer, lastState(writer.line));
+      if (applyCarriageReturns(writer.line) !== "")
+        this.#show(rank, writer, applyCarriageReturns(writer.line));
       writer.line = "";
     }
   }
 
   #unfinished(): string[] {
     return [...this.#writers]
-      .map(([rank, { line }]) => [rank, lastState(line)] as const)
+      .map(([rank, { line }]) => [rank, applyCarriageReturns(line)] as const)
       .filter(([, state]) => state !== "")
       .sort(([one], [other]) => one - other)
       .map(([rank, state]) => this.#named(rank, state));
   }
 
-  #writerOf(rank: number): Writer {
+  #writerOf(rank: number): WorkerLineBuffer {
     const known = this.#writers.get(rank);
     if (known !== undefined) return known;
     const writer = { decoder: new StringDecoder("utf8"), line: "", shownAt: this.#now() };
@@ -89,7 +90,7 @@ export class MergedLog {
     return writer;
   }
 
-  #show(rank: number, writer: Writer, line: string): void {
+  #show(rank: number, writer: WorkerLineBuffer, line: string): void {
     writer.shownAt = this.#now();
     this.#print(this.#named(rank, line));
   }
@@ -100,6 +101,6 @@ export class MergedLog {
 }
 
 /** Returns what a terminal would show for a line with carriage returns. */
-function lastState(line: string): string {
+function applyCarriageReturns(line: string): string {
   return line.split("\r").findLast((state) => state !== "") ?? "";
 }

@@ -1,7 +1,7 @@
 import type { Terminal } from "./terminal.ts";
 
-const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
-const FRAME_MS = 80;
+const SPINNER_FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
+const SPINNER_INTERVAL_MS = 80;
 
 /** Shows progress on stderr: a spinner on a terminal, one line per step in a pipe or file, and nothing with `--json`. */
 export type Progress = ReturnType<typeof createProgress>;
@@ -24,7 +24,9 @@ export function createProgress(out: Terminal) {
     const room = Math.max(10, (stderr.columns || 80) - 4);
     const text = `${current ?? ""}${detail === "" ? "" : `: ${detail}`}`;
     wipe();
-    stderr.write(`${out.paintNote("cyan", FRAMES[frame % FRAMES.length] ?? "")} ${text.slice(0, room)}`);
+    stderr.write(
+      `${out.paintNote("cyan", SPINNER_FRAMES[frame % SPINNER_FRAMES.length] ?? "")} ${text.slice(0, room)}`,
+    );
   };
   const stop = () => {
     clearInterval(timer);
@@ -49,7 +51,7 @@ export function createProgress(out: Terminal) {
         printed = text;
         return;
       }
-      timer = setInterval(draw, FRAME_MS);
+      timer = setInterval(draw, SPINNER_INTERVAL_MS);
       timer.unref();
       draw();
     },

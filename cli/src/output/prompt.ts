@@ -30,7 +30,7 @@ export async function confirm(
 /** Prompts for a line of text. Returns an empty string if the user presses Ctrl-D. */
 export async function askText(out: Terminal, question: string, signal: AbortSignal): Promise<string> {
   const prompt = createInterface({ input: out.streams.stdin, output: out.streams.stderr });
-  return (await ask(out, prompt, `${question} `, signal)).trim();
+  return (await readPromptLine(out, prompt, `${question} `, signal)).trim();
 }
 
 /** Asks for a password without showing it. */
@@ -47,13 +47,18 @@ export async function askPassword(out: Terminal, question: string, signal: Abort
   const silent = new Writable({ write: (_chunk, _encoding, done) => done() });
   const prompt = createInterface({ input: out.streams.stdin, output: silent, terminal: true });
   out.streams.stderr.write(`${question} `);
-  const password = await ask(out, prompt, "", signal);
+  const password = await readPromptLine(out, prompt, "", signal);
   out.streams.stderr.write("\n");
   return password;
 }
 
 /** Reads a line. Forwards Ctrl-C to the process, because readline would catch it. Returns "" after Ctrl-D. */
-async function ask(out: Terminal, prompt: Interface, question: string, signal: AbortSignal): Promise<string> {
+async function readPromptLine(
+  out: Terminal,
+  prompt: Interface,
+  question: string,
+  signal: AbortSignal,
+): Promise<string> {
   prompt.on("SIGINT", () => process.kill(process.pid, "SIGINT"));
   try {
     return await prompt.question(question, { signal });

@@ -1,5 +1,5 @@
 import type { Terminal } from "./terminal.ts";
-import { brokenInto, padEnd, padStart, widthOf, wrapped } from "./width.ts";
+import { displayWidth, padEnd, padStart, wrapLine, wrapText } from "./width.ts";
 
 export interface Column {
   readonly title: string;
@@ -12,7 +12,7 @@ export interface Column {
 }
 
 /** The narrowest width to which text is word-wrapped. With less space, the terminal breaks the lines itself. */
-export const MIN_ROOM = 24;
+export const MIN_WRAP_WIDTH = 24;
 
 /** Prints rows under titles, each column as wide as its widest cell. */
 export function printTable(
@@ -21,9 +21,9 @@ export function printTable(
   rows: readonly (readonly string[])[],
 ): void {
   const widths = columns.map(({ title }, at) =>
-    Math.max(widthOf(title), ...rows.map((row) => widthOf(row[at] ?? ""))),
+    Math.max(displayWidth(title), ...rows.map((row) => displayWidth(row[at] ?? ""))),
   );
-  const shown = fitting(columns, widths, out.columns);
+  const shown = selectVisibleColumns(columns, widths, out.columns);
   const lineOf = (cells: readonly string[]) =>
     columns
       .map(({ right }, at) => (right ? padStart : padEnd)(cells[at] ?? "", widths[at] ?? 0))
@@ -35,18 +35,18 @@ export function printTable(
   const indent = [...shown].filter((at) => at !== last).reduce((sum, at) => sum + (widths[at] ?? 0) + 2, 0);
   const room = (out.columns ?? Number.POSITIVE_INFINITY) - indent;
   for (const row of rows) {
-    if (columns[last]?.wraps !== true || room < MIN_ROOM) {
+    if (columns[last]?.wraps !== true || room < MIN_WRAP_WIDTH) {
       out.line(lineOf(row));
       continue;
     }
-    const [first = "", ...rest] = brokenInto(row[last] ?? "", room);
+    const [first = "", ...rest] = wrapLine(row[last] ?? "", room);
     out.line(lineOf([...row.slice(0, last), first]));
     for (const line of rest) out.line(" ".repeat(indent) + line);
   }
 }
 
 /** Returns the indexes of the columns to show, dropping optional columns until the table fits the terminal. */
-function fitting(
+function selectVisibleColumns(
   columns: readonly Column[],
   widths: readonly number[],
   room: number | undefined,
@@ -71,10 +71,10 @@ function fitting(
  */
 export function printFields(out: Terminal, fields: readonly (readonly [string, string | undefined])[]): void {
   const shown = fields.filter((field): field is [string, string] => field[1] !== undefined);
-  const width = Math.max(...shown.map(([name]) => widthOf(name)));
-  const room = Math.max(MIN_ROOM, (out.columns ?? Number.POSITIVE_INFINITY) - width - 2);
+  const width = Math.max(...shown.map(([name]) => displayWidth(name)));
+  const room = Math.max(MIN_WRAP_WIDTH, (out.columns ?? Number.POSITIVE_INFINITY) - width - 2);
   for (const [name, value] of shown) {
-    const [first = "", ...rest] = wrapped(value, room);
+    const [first = "", ...rest] = wrapText(value, room);
     out.line(`${out.dim(padEnd(name, width))}  ${first}`);
     for (const line of rest) out.line(" ".repeat(width + 2) + line);
   }

@@ -2,7 +2,7 @@ import { styleText } from "node:util";
 import { toJson } from "@dekuper/protocol";
 import type { Invocation } from "../invocation.ts";
 import { type Caller, callerOf } from "./callers-words.ts";
-import { wrapped } from "./width.ts";
+import { wrapText } from "./width.ts";
 
 type Style = Parameters<typeof styleText>[0];
 
@@ -56,7 +56,7 @@ export class Terminal {
   /** Prints a message on stderr, even with `--json`. The text is word-wrapped on a terminal. */
   tell(text: string, style?: Style): void {
     const { stderr } = this.streams;
-    for (const line of wrapped(this.typed(text), stderr.isTTY === true ? stderr.columns : undefined))
+    for (const line of wrapText(this.typed(text), stderr.isTTY === true ? stderr.columns : undefined))
       stderr.write(`${style === undefined ? line : this.paintNote(style, line)}\n`);
   }
 
@@ -67,7 +67,7 @@ export class Terminal {
 
   /** Prints a paragraph of the result on stdout, word-wrapped on a terminal. */
   paragraph(text: string, style?: Style): void {
-    for (const line of wrapped(this.typed(text), this.columns))
+    for (const line of wrapText(this.typed(text), this.columns))
       this.line(style === undefined ? line : this.paint(style, line));
   }
 
@@ -97,7 +97,7 @@ export class Terminal {
   /** Suggests commands like `next`, preceded by a manual step that the user must take first. */
   nextAfter(step: string, ...commands: readonly string[]): void {
     const steps =
-      step === "" ? [] : wrapped(this.typed(step), this.columns && this.columns - "next: ".length);
+      step === "" ? [] : wrapText(this.typed(step), this.columns && this.columns - "next: ".length);
     this.line();
     for (const [index, line] of steps.entries())
       this.line(`${this.dim(index === 0 ? "next:" : "     ")} ${line}`);

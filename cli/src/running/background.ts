@@ -11,19 +11,19 @@ import { poll, type RunRecord } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { bytesToHex, type Hex } from "viem";
 import type { CommandContext } from "../context.ts";
-import { BACKGROUND_LOG, Interrupt, STANDBY } from "../interrupt.ts";
-import { isAlive, type LocalProcess, startDetached } from "../processes.ts";
-import { typedPath } from "./find-run.ts";
-import { TASK_FLAGS } from "./task-flags.ts";
+import { Interrupt, STANDBY_ENV_VAR, SUPERVISOR_LOG_ENV_VAR } from "../interrupt.ts";
+import { type DetachedProcess, isAlive, startDetached } from "../processes.ts";
+import { displayPath } from "./find-run.ts";
+import { TASK_FLAGS_ENV_VAR } from "./task-flags.ts";
 
-const entry = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
+const CLI_ENTRY_PATH = fileURLToPath(new URL("../../bin/dekuper.mjs", import.meta.url));
 
 const POLL_INTERVAL_MS = 50;
 /** How long a command retries an unanswered stop, extend or move before a background supervisor takes over, in milliseconds. */
-export const PATIENCE_MS = 15_000;
+export const FOREGROUND_RETRY_TIMEOUT_MS = 15_000;
 
 /** The process that supervises detached runs. Both fields are undefined if the runs have already ended. */
-export interface Background {
+export interface SupervisorProcess {
   readonly pid: number | undefined;
   readonly logFile: string | undefined;
 }
@@ -33,7 +33,7 @@ async function startInBackground(
   context: CommandContext,
   args: readonly string[],
   log: string,
-): Promise<LocalProcess> {
+): Promise<DetachedProcess> {
   const { folder, account } = await context.dekuper();
   const { network, key } = context.options;
   const logFile = join(folder, "supervisors", `${log}.log`);
@@ -45,23 +45,26 @@ async function startInBackground(
   return startDetached({
     name: "The background supervisor",
     file: process.execPath,
-    args: ["--disable-warning=ExperimentalWarning", entry, ...command],
+    args: ["--disable-warning=ExperimentalWarning", CLI_ENTRY_PATH, ...command],
     logFile,
     env: {
       ...(context.env as Record<string, string>),
       ...own,
-      ...(context.standby && { [STANDBY]: JSON.stringify(context.standby) }),
-      [BACKGROUND_LOG]: logFile,
-      [TASK_FLAGS]: "{}",
+      ...(context.standby && { [STANDBY_ENV_VAR]: JSON.stringify(context.standby) }),
+      [SUPERVISOR_LOG_ENV_VAR]: logFile,
+      [TASK_FLAGS_ENV_VAR]: "{}",
     },
   });
 }
 
-const startSupervisor = (context: CommandContext, runs: readonly RunHandle[]): Promise<LocalProcess> =>
+const startSupervisor = (context: CommandContext, runs: readonly RunHandle[]): Promise<DetachedProcess> =>
   startInBackground(context, ["attach", ...runs.map(({ id }) => id), "--yes"], `${runs[0]?.id}`);
 
 /** Leaves a standby process running to speed up the next run on a kept machine. Errors are ignored, as it is optional. */
-export async function leaveStandby(context: CommandContext, { id, admission }: RunHandle): Promise<void> {
+export async function ensureStandbyProcess(
+  context: CommandContext,
+  { id, admission }: RunHandle,
+): Promise<void> {
   // Skip tasks with `git+ssh:` dependencies: ssh may prompt for a passphrase, and a standby process has no terminal.
   if (admission.task?.inputFacts?.commits.some((address) => address.startsWith("git+ssh:"))) return;
   if (context.held !== undefined) context.held.kept = id;
@@ -79,8 +82,8 @@ const hasOpenRequest = ({ wishes }: RunRecord): boolean =>
 export async function detach(
   context: CommandContext,
   runs: readonly RunHandle[],
-  started?: LocalProcess,
-): Promise<Background> {
+  started?: DetachedProcess,
+): Promise<SupervisorProcess> {
   const { account } = await context.dekuper();
   /** Returns a run's supervisor, `{}` if the run needs none, or undefined if it needs one and has none. */
   const holderOf = async ({ id }: RunHandle) => {
@@ -126,13 +129,13 @@ export async function takeOver(context: CommandContext, ids: readonly Hex[]): Pr
 }
 
 /** Stops runs even though the command's signal has aborted. A background supervisor retries any stop that gets no response. */
-async function stopAll(context: CommandContext, runs: readonly RunHandle[]): Promise<void> {
+async function stopRunsAfterInterrupt(context: CommandContext, runs: readonly RunHandle[]): Promise<void> {
   const dekuper = await context.dekuper();
   context.progress.step("stopping");
   const own = runs.map(({ id }) => dekuper.handle(id, { by: "command" }));
   await Promise.all(runs.map((run) => run.release()));
-  await withRequests(context, own, () =>
-    Promise.all(own.map((run) => run.stop({ patienceMs: PATIENCE_MS }))),
+  await withBackgroundRetry(context, own, () =>
+    Promise.all(own.map((run) => run.stop({ patienceMs: FOREGROUND_RETRY_TIMEOUT_MS }))),
   );
   context.progress.clear();
 }
@@ -142,7 +145,7 @@ async function stopAll(context: CommandContext, runs: readonly RunHandle[]): Pro
  * background supervisor, or stops them if `stopsOnExit` is set. `work` may add to `runs` as it submits them. `name`
  * returns the name to use in suggested commands.
  */
-export async function inForeground<Result>(
+export async function superviseInForeground<Result>(
   context: CommandContext,
   {
     runs,
@@ -156,8 +159,8 @@ export async function inForeground<Result>(
   work: (onFollowing: () => void) => Promise<Result>,
 ): Promise<Result> {
   const { out, progress, signal, env } = context;
-  const isInterrupted = () => signal.reason instanceof Interrupt && env[BACKGROUND_LOG] === undefined;
-  let started: Promise<LocalProcess | undefined> | undefined;
+  const isInterrupted = () => signal.reason instanceof Interrupt && env[SUPERVISOR_LOG_ENV_VAR] === undefined;
+  let started: Promise<DetachedProcess | undefined> | undefined;
   // Start the background supervisor on the first Ctrl-C, because a second one exits this process immediately.
   const handOver = (): void => {
     const isManaged = runs.every(({ admission }) => admission.proposal?.controller);
@@ -174,7 +177,7 @@ export async function inForeground<Result>(
     if (!isInterrupted() || open.length === 0) throw error;
     progress.clear();
     out.note("");
-    if (stopsOnExit) await stopAll(context, open);
+    if (stopsOnExit) await stopRunsAfterInterrupt(context, open);
     else
       await detach(context, open, await started).catch((failure: DekuperError) => {
         out.warn(`The run continues, but nobody supervises it. ${failure.message} ${failure.hint}`);
@@ -191,7 +194,7 @@ export async function inForeground<Result>(
       out.tell(
         `${typed} keeps running ${isManaged ? "under its controller" : "in the background"}${isWaiting ? ", and launches when a provider is free" : ""}.`,
       );
-      if (folder !== undefined) out.note(`result: ${typedPath(folder)}`);
+      if (folder !== undefined) out.note(`result: ${displayPath(folder)}`);
       out.note(
         `follow: ${out.typed(`dekuper attach ${typed}`)}\nstop:   ${out.typed(`dekuper stop ${typed}`)}`,
       );
@@ -206,7 +209,7 @@ export async function inForeground<Result>(
  * Runs `work`, which records requests to stop, extend or move runs. If a request gets no response, or the user interrupts,
  * a background supervisor finishes it.
  */
-export async function withRequests<Result>(
+export async function withBackgroundRetry<Result>(
   context: CommandContext,
   runs: readonly RunHandle[],
   work: () => Promise<Result>,

@@ -3,12 +3,12 @@ import { describeCommand, describeSetup, warningsOf } from "@dekuper/client/inte
 import { type Caller, renderForCaller } from "../output/callers-words.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { controllerJson } from "./managed.ts";
-import { chosenOffersOf, shortfallWith } from "./offers.ts";
+import { balanceShortfallOf, chosenOffersOf } from "./offers.ts";
 import { proposalWarnings, taskFields } from "./print-plan.ts";
-import { shortFields, titleOf } from "./short-plan.ts";
+import { planTitleOf, shortPlanFields } from "./short-plan.ts";
 
 /** Returns the command, setup and warnings that the user should see before a launch. See docs/json.md for the fields. */
-export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>[0], found?: Proposal) {
+export function planSummaryJson(caller: Caller, task: Parameters<typeof warningsOf>[0], found?: Proposal) {
   const warnings = warningsOf(task, (found && chosenOffersOf(found)?.chosen) ?? []);
   return {
     command: describeCommand(task),
@@ -17,16 +17,16 @@ export function briefingJson(caller: Caller, task: Parameters<typeof warningsOf>
       kind,
       message: renderForCaller(caller, parts ?? message),
     })),
-    shortfall: (found && shortfallWith(found)) ?? null,
+    shortfall: (found && balanceShortfallOf(found)) ?? null,
     resume: found?.resume ?? null,
     ...(found && controllerJson(found)),
   };
 }
 
 /** Prints the plan on stderr, even with `--json`. It omits the provider and the price, which the launch message gives next. */
-export function printBriefing(out: Terminal, found: Proposal): void {
-  out.tell(`${found.task.spec.name}: ${titleOf(found)}`);
-  for (const [label, text] of out.isVerbose ? taskFields(found) : shortFields(found, [])) {
+export function printPlanSummary(out: Terminal, found: Proposal): void {
+  out.tell(`${found.task.spec.name}: ${planTitleOf(found)}`);
+  for (const [label, text] of out.isVerbose ? taskFields(found) : shortPlanFields(found, [])) {
     if (text === undefined) continue;
     const isBlock = /^(command|setup)$/.test(label) && text.includes("\n");
     const title = label.replace(/^./, (first) => first.toUpperCase());

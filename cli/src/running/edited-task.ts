@@ -9,25 +9,27 @@ import {
 } from "@dekuper/client/internal";
 import { projectFiles } from "@dekuper/client/node";
 import { DekuperError, isListOfLines, type TaskFile } from "@dekuper/protocol";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 
 /** Matches the interpreter that `interpreterPrefixFor` puts at the start of a task file's command. */
-const STARTER = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*)(?= \S+$| '[^']*'$)/;
+const INTERPRETER_PREFIX = /^(sh|"\$\(command -v [^)]*\)"( -\S+( pipefail)?)*)(?= \S+$| '[^']*'$)/;
 /** How many bytes of a shell script are read to choose its interpreter. */
-const SEARCHED_BYTES = 256 * 1024;
+const MAX_SCRIPT_SCAN_BYTES = 256 * 1024;
 
 /** Returns a path relative to `root` with `/` separators, as the SDK expects. */
-export const within = (root: string, path: string): string => relative(root, path).split(sep).join("/");
-export const isBelow = (root: string, path: string): boolean => within(root, path).split("/")[0] !== "..";
+export const relativePosixPath = (root: string, path: string): string =>
+  relative(root, path).split(sep).join("/");
+export const containsPath = (root: string, path: string): boolean =>
+  relativePosixPath(root, path).split("/")[0] !== "..";
 
-export const textOf = ({ command = "" }: TaskFile): string =>
+export const commandTextOf = ({ command = "" }: TaskFile): string =>
   typeof command === "string"
     ? command
     : isListOfLines(command)
       ? ["set -e", ...command].join("\n")
-      : command.map(quoted).join(" ");
+      : command.map(shellQuote).join(" ");
 
-interface Typed {
+interface ScriptInvocation {
   /** The absolute paths of the task file (`path`), the script (`script`) and the working directory (`here`). */
   readonly path: string;
   readonly script: string;
@@ -39,26 +41,26 @@ interface Typed {
 }
 
 /** Replaces the script's arguments in the task's command. Paths among them are resolved from the user's working directory. */
-export async function editedTask(file: TaskFile, typed: Typed): Promise<TaskFile> {
+export async function applyScriptInvocation(file: TaskFile, typed: ScriptInvocation): Promise<TaskFile> {
   const { path, script, here, args, variables } = typed;
   const source = script.endsWith(".sh")
-    ? await projectFiles(dirname(script)).read(basename(script), SEARCHED_BYTES)
+    ? await projectFiles(dirname(script)).read(basename(script), MAX_SCRIPT_SCAN_BYTES)
     : undefined;
   const starter = source && interpreterPrefixFor(new TextDecoder().decode(source));
   const whole = file.inputs?.find(({ from, to }) => to === "" || (from === "." && to === undefined));
   const root = resolve(dirname(path), whole?.from ?? ".");
   const quote = (words: readonly string[] | undefined) => words?.map((one) => quotedArgument(one, variables));
-  if (args === undefined || whole === undefined || !isBelow(root, here))
-    return withArguments(file, typed, quote(args), starter);
-  const folder = within(root, here);
-  const start = /^cd (.*?) && /.exec(textOf(file))?.[1] ?? "";
-  const isElsewhere = start !== (folder && quoted(folder));
+  if (args === undefined || whole === undefined || !containsPath(root, here))
+    return replaceScriptArguments(file, typed, quote(args), starter);
+  const folder = relativePosixPath(root, here);
+  const start = /^cd (.*?) && /.exec(commandTextOf(file))?.[1] ?? "";
+  const isElsewhere = start !== (folder && shellQuote(folder));
   const paths = await resolveCommandPaths(projectFiles(root), ["", ...args], folder, isElsewhere);
   const ignored = paths.named
     .filter((one) => one.isIgnored)
     .map((one) => ({ from: relative(dirname(path), resolve(root, one.path)), to: one.path }));
   return {
-    ...withArguments(file, typed, quote(paths.words.slice(1)), starter),
+    ...replaceScriptArguments(file, typed, quote(paths.words.slice(1)), starter),
     inputs: [...(file.inputs ?? []), ...ignored],
     inferred: { hasFile: true, warnings: [...paths.warnings, ...gitIgnoredInputWarnings(paths)] },
   };
@@ -68,25 +70,26 @@ export async function editedTask(file: TaskFile, typed: Typed): Promise<TaskFile
  * Rewrites the task's command with new script arguments. `starter` is the interpreter that a shell script's `#!` line
  * selects.
  */
-function withArguments(
+function replaceScriptArguments(
   file: TaskFile,
-  { path, script }: Typed,
+  { path, script }: ScriptInvocation,
   words: readonly string[] | undefined,
   starter: string | undefined,
 ): TaskFile {
-  const text = textOf(file);
+  const text = commandTextOf(file);
   const name = basename(script);
   const parts = splitAtArguments(text, name);
   if (parts === undefined) {
     if (!words?.length) return file;
     if (file.command === undefined)
-      return { ...file, command: [starter ?? "python3", quoted(name), ...words].join(" ") };
+      return { ...file, command: [starter ?? "python3", shellQuote(name), ...words].join(" ") };
     throw new DekuperError("USAGE", `The command in ${basename(path)} does not name ${name}.`, {
       details: { path },
       hint: "Write the arguments into its `command`.",
     });
   }
-  const before = starter === undefined ? parts.before : parts.before.replace(STARTER, () => starter);
+  const before =
+    starter === undefined ? parts.before : parts.before.replace(INTERPRETER_PREFIX, () => starter);
   const command = before + (words?.map((word) => ` ${word}`).join("") ?? parts.args) + parts.after;
   return command === text ? file : { ...file, command };
 }

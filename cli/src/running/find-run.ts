@@ -11,7 +11,7 @@ import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatCost, formatTime } from "../output/format.ts";
-import { type Session, sessionFor } from "../session.ts";
+import { type Session, sessionForConsumer } from "../session.ts";
 
 /**
  * Finds a run by its name or an id prefix, or the newest run if `text` is empty. A name prefers active runs to ended ones,
@@ -21,12 +21,12 @@ import { type Session, sessionFor } from "../session.ts";
 export function findRun(session: Session, text: string, runs?: readonly RunOverview[]): Promise<RunOverview> {
   const among = (called: readonly RunOverview[]): RunOverview | undefined => {
     const { startedIn: here = "" } = originOf(".");
-    const scores = called.map(({ record }) => nearness(record?.origin ?? {}, here));
+    const scores = called.map(({ record }) => folderMatchScore(record?.origin ?? {}, here));
     const best = called.filter((_, at) => scores[at] === Math.max(...scores));
     if (!best[1]?.isActive) return best[0];
     const lines = [
       `${best.length} runs called ${text} are running:`,
-      ...best.map((run) => runLine(session, run)),
+      ...best.map((run) => describeActiveRun(session, run)),
     ];
     throw new DekuperError("USAGE", lines.join("\n"), {
       details: { run: text },
@@ -47,7 +47,9 @@ export async function findRuns(
 ): Promise<RunOverview[]> {
   const runs = await session.dekuper.account.listAll();
   const found = (texts.length === 0 ? [""] : texts).map(async (text) => {
-    const trials = runs.filter((run) => run.sweep !== undefined && ofAllowance(run, run.sweep) === text);
+    const trials = runs.filter(
+      (run) => run.sweep !== undefined && withAllowancePrefix(run, run.sweep) === text,
+    );
     const newest = trials.filter((trial) => trials.find(({ name }) => name === trial.name) === trial);
     const active = trials.filter(({ isActive }) => isActive);
     const named = runs.filter(({ name }) => name === text);
@@ -69,7 +71,7 @@ const POLL_INTERVAL_MS = 250;
  * Finds a run that has providers, and returns it with the session of the key that ordered it. With `waits`, waits for a
  * queued run to get a provider.
  */
-export async function openRun(
+export async function findLaunchedRun(
   context: CommandContext,
   text: string,
   { waits = false } = {},
@@ -87,7 +89,7 @@ export async function openRun(
     };
     await poll(look, { everyMs: POLL_INTERVAL_MS, signal: context.signal });
   }
-  const name = nameOf(run);
+  const name = runNameOrId(run);
   if (run.leases.length === 0)
     throw new DekuperError(
       "WRONG_STATE",
@@ -97,52 +99,52 @@ export async function openRun(
       },
     );
   requireNotSuperseded(run);
-  return { run, session: sessionFor(session, run.consumer) };
+  return { run, session: sessionForConsumer(session, run.consumer) };
 }
 
 /** Returns an argument that selects exactly this run: its name if that currently resolves to the run, or else its short id. */
-export async function handleOf(session: Session, run: RunOverview): Promise<string> {
-  const meant = await findRun(session, nameOf(run)).catch(() => undefined);
-  return meant?.id === run.id ? nameOf(run) : idOf(run);
+export async function unambiguousRunName(session: Session, run: RunOverview): Promise<string> {
+  const meant = await findRun(session, runNameOrId(run)).catch(() => undefined);
+  return meant?.id === run.id ? runNameOrId(run) : shortRunId(run);
 }
 
 /** Returns a run's name if it is valid as a command-line argument, or else its short id. */
-export const nameOf = (run: Pick<RunOverview, "name" | "id" | "allowance">): string =>
-  /^[a-z0-9][a-z0-9-]*$/.test(run.name) ? ofAllowance(run) : idOf(run);
+export const runNameOrId = (run: Pick<RunOverview, "name" | "id" | "allowance">): string =>
+  /^[a-z0-9][a-z0-9-]*$/.test(run.name) ? withAllowancePrefix(run) : shortRunId(run);
 
 /** Prefixes the name of a run or sweep with its allowance, if it has one, as in `ALLOWANCE/NAME`. */
-export const ofAllowance = (run: Pick<RunOverview, "name" | "allowance">, name = run.name): string =>
+export const withAllowancePrefix = (run: Pick<RunOverview, "name" | "allowance">, name = run.name): string =>
   run.allowance === undefined ? name : `${run.allowance}/${name}`;
 
 /** Shortens a run's id, preserving the suffix that numbers successive runs on a kept machine. */
-export const idOf = ({ id }: Pick<RunOverview, "id">): string => id.slice(0, 10) + id.slice(66);
+export const shortRunId = ({ id }: Pick<RunOverview, "id">): string => id.slice(0, 10) + id.slice(66);
 
 /**
  * Scores how closely a run is related to the working directory `here`, or returns 0 if it is unrelated. The run's project
  * folder scores highest, then the folder it was started in. Elsewhere inside its project or repository, the deeper of two
  * enclosing folders scores higher.
  */
-export function nearness({ project, root, startedIn }: RunRecord["origin"], here: string): number {
+export function folderMatchScore({ project, root, startedIn }: RunRecord["origin"], here: string): number {
   if (project === here) return here.length + 2;
   if (startedIn === here) return here.length + 1;
-  return [project, root].find((folder) => folder !== undefined && isWithin(here, folder))?.length ?? 0;
+  return [project, root].find((folder) => folder !== undefined && isInsideFolder(here, folder))?.length ?? 0;
 }
 
 /** Makes a path relative if it is inside the working directory, and otherwise returns it unchanged. */
-export function typedPath(path: string): string {
-  return isWithin(path, resolve(".")) ? relative(".", path) || "." : path;
+export function displayPath(path: string): string {
+  return isInsideFolder(path, resolve(".")) ? relative(".", path) || "." : path;
 }
 
-function isWithin(path: string, folder: string): boolean {
+function isInsideFolder(path: string, folder: string): boolean {
   const way = relative(folder, path);
   return way.split(sep)[0] !== ".." && !isAbsolute(way);
 }
 
 /** Describes an active run in one line, so that the user can tell it apart from other runs with the same name. */
-export function runLine({ token }: Session, run: RunOverview): string {
+export function describeActiveRun({ token }: Session, run: RunOverview): string {
   const { project, startedIn } = run.record?.origin ?? {};
   const folder = run.record?.foreign ? undefined : (project ?? startedIn);
-  const path = folder && typedPath(folder);
+  const path = folder && displayPath(folder);
   const from =
     path === "." ? "this folder" : (path ?? (run.record?.run ? "this machine" : "another machine"));
   const whose = run.allowance === undefined ? "" : `, of ${run.allowance}`;
@@ -151,7 +153,7 @@ export function runLine({ token }: Session, run: RunOverview): string {
 }
 
 /** Describes the active runs that have the same name as a new run, with one line for each. */
-export function describeNamesake(session: Session, namesakes: readonly Namesake[]): string {
+export function describeSameNameRuns(session: Session, namesakes: readonly Namesake[]): string {
   const texts = [...Map.groupBy(namesakes, ({ run }) => run.name)].map(([name, found]) => {
     const heads = {
       same: `${name} is running already, and the task has not changed:`,
@@ -160,7 +162,7 @@ export function describeNamesake(session: Session, namesakes: readonly Namesake[
     };
     const head =
       found.length > 1 ? `${found.length} runs called ${name} are running:` : heads[found[0]?.work ?? "same"];
-    return [head, ...found.map(({ run }) => runLine(session, run))].join("\n");
+    return [head, ...found.map(({ run }) => describeActiveRun(session, run))].join("\n");
   });
   return texts.join("\n");
 }

@@ -11,11 +11,11 @@ import { SCRIPT_EXTENSION, splitAtArguments, type TaskRequest } from "@dekuper/c
 import { projectFiles } from "@dekuper/client/node";
 import { isSharedFolder, projectRootOf } from "@dekuper/client/node/internal";
 import { DekuperError, parseGpu, type TaskFile } from "@dekuper/protocol";
-import { withFlagName } from "../arguments.ts";
-import { quoted } from "../invocation.ts";
-import { editedTask, isBelow, textOf, within } from "./edited-task.ts";
-import { generatedText, readOwnTaskFile } from "./generated-file.ts";
-import type { NamedTask } from "./task-flags.ts";
+import { parseFlagValue } from "../arguments.ts";
+import { shellQuote } from "../invocation.ts";
+import { applyScriptInvocation, commandTextOf, containsPath, relativePosixPath } from "./edited-task.ts";
+import { readGeneratedTaskFile, renderGeneratedTaskFile } from "./generated-file.ts";
+import type { ResolvedTask } from "./task-flags.ts";
 
 /** The flags that decide how a script starts. */
 export interface ScriptOptions {
@@ -35,19 +35,19 @@ export async function findTask(
   words: readonly string[],
   options: ScriptOptions,
   here = process.cwd(),
-): Promise<NamedTask> {
+): Promise<ResolvedTask> {
   const [named = "", argument] = words;
-  withFlagName("--gpu", () => parseGpu(options.gpu ?? 0));
+  parseFlagValue("--gpu", () => parseGpu(options.gpu ?? 0));
   const mayBeCommand = options.afterDashes === words.length;
   const facts = await stat(resolve(here, named)).catch(() => undefined);
   if (SCRIPT_EXTENSION.test(named) && (facts !== undefined || !mayBeCommand || !/\s/.test(named)))
-    return scriptTask(words, options, here);
+    return taskForScript(words, options, here);
   const isFile =
     facts !== undefined &&
     !facts.isDirectory() &&
-    !(facts.isFile() && (await isProgram(resolve(here, named))));
+    !(facts.isFile() && (await hasExecutableHeader(resolve(here, named))));
   if (mayBeCommand && !isFile && !/^\S*\.(ya?ml|json)$/i.test(named))
-    return commandTask(words, options, here);
+    return taskForCommand(words, options, here);
   if (argument === undefined) return { path: named };
   throw new DekuperError(
     "USAGE",
@@ -57,13 +57,13 @@ export async function findTask(
     {
       hint:
         facts === undefined
-          ? `Put -- before a command: dekuper run -- ${words.map(quoted).join(" ")}`
+          ? `Put -- before a command: dekuper run -- ${words.map(shellQuote).join(" ")}`
           : `Write all arguments into \`command\` of ${named}.`,
     },
   );
 }
 
-async function isProgram(path: string): Promise<boolean> {
+async function hasExecutableHeader(path: string): Promise<boolean> {
   await using file = await open(path);
   const { buffer } = await file.read({ buffer: Buffer.alloc(4) });
   return /^(#!|.ELF)/.test(buffer.toString("latin1"));
@@ -79,55 +79,64 @@ export function projectAt(
   const project = projectRootOf(here);
   const root = project ?? here;
   const isLoose = project === undefined && isSharedFolder(here);
-  return { root, files: projectFiles(root), folder: within(root, here), isLoose };
+  return { root, files: projectFiles(root), folder: relativePosixPath(root, here), isLoose };
 }
 
-const sweptOf = ({ sweep = [] }: ScriptOptions): string[] => sweep.map((one) => one.replace(/=.*/s, ""));
+const sweepVariableNames = ({ sweep = [] }: ScriptOptions): string[] =>
+  sweep.map((one) => one.replace(/=.*/s, ""));
 
 /** Infers a task for an arbitrary command. No task file is written at the returned `path`. */
-export async function commandTask(
+export async function taskForCommand(
   command: readonly string[],
   options: ScriptOptions & Pick<TaskRequest, "name">,
   here: string,
-): Promise<NamedTask> {
+): Promise<ResolvedTask> {
   const { root, ...place } = projectAt(here);
   const { gpu, workers, name } = options;
-  const { file } = await inferTask({ ...place, command, gpu, workers, name, variables: sweptOf(options) });
+  const { file } = await inferTask({
+    ...place,
+    command,
+    gpu,
+    workers,
+    name,
+    variables: sweepVariableNames(options),
+  });
   return { path: join(root, "dekuper.task.yaml"), file };
 }
 
 /** Returns the task for a script. The task file of `train.py` is `train.task.yaml` in the same folder. */
-async function scriptTask(
+async function taskForScript(
   [named = "", ...args]: readonly string[],
   options: ScriptOptions,
   here: string,
-): Promise<NamedTask> {
+): Promise<ResolvedTask> {
   const script = resolve(here, named);
   const project = projectRootOf(dirname(script));
-  const isNearby = isBelow(here, script) && !isSharedFolder(here) && relative(here, script) === join(named);
+  const isNearby =
+    containsPath(here, script) && !isSharedFolder(here) && relative(here, script) === join(named);
   const root = project ?? (isNearby ? here : dirname(script));
   // If the user is outside the script's project, the script starts in its own folder.
-  const start = isBelow(root, here) ? here : dirname(script);
+  const start = containsPath(root, here) ? here : dirname(script);
   const path = join(dirname(named), `${parse(named).name}.task.yaml`);
   const files = projectFiles(root);
-  if ((await files.read(within(root, script), 0)) === undefined)
+  if ((await files.read(relativePosixPath(root, script), 0)) === undefined)
     throw new DekuperError("INPUT_MISSING", `There is no script ${named}.`, {
       details: { path: named },
       hint: "Correct the path; it is relative to the folder in which you are.",
     });
-  const saved = await readOwnTaskFile(resolve(here, path));
+  const saved = await readGeneratedTaskFile(resolve(here, path));
   const hasArguments = args.length > 0 || options.afterDashes === 0;
-  const variables = sweptOf(options);
+  const variables = sweepVariableNames(options);
   if (saved?.isEdited) {
     const typed = { path: resolve(here, path), script, here, variables };
-    const file = await editedTask(saved.file, { ...typed, args: hasArguments ? args : undefined });
+    const file = await applyScriptInvocation(saved.file, { ...typed, args: hasArguments ? args : undefined });
     return file === saved.file ? { path } : { path, file };
   }
   const { file: made } = await inferTask({
     files,
-    command: [within(start, script), ...args],
-    folder: within(root, start),
-    taskFolder: within(root, dirname(script)),
+    command: [relativePosixPath(start, script), ...args],
+    folder: relativePosixPath(root, start),
+    taskFolder: relativePosixPath(root, dirname(script)),
     isLoose: project === undefined,
     gpu: options.gpu ?? saved?.file.resources.gpu?.toString(),
     workers: options.workers,
@@ -135,7 +144,7 @@ async function scriptTask(
     variables,
   });
   const file = hasArguments || saved === undefined ? made : withLastArguments(made, saved.file, named);
-  const text = generatedText(file, `dekuper run ${quoted(basename(named))}`);
+  const text = renderGeneratedTaskFile(file, `dekuper run ${shellQuote(basename(named))}`);
   const inferred = { warnings: file.inferred?.warnings ?? [], hasFile: true };
   return {
     path,
@@ -146,7 +155,7 @@ async function scriptTask(
 
 /** Reuses the arguments of a script's last run when none are given, provided that both runs start in the same folder. */
 function withLastArguments(made: TaskFile, saved: TaskFile, script: string): TaskFile {
-  const [now, last] = [made, saved].map((file) => splitAtArguments(textOf(file), script));
+  const [now, last] = [made, saved].map((file) => splitAtArguments(commandTextOf(file), script));
   const folderOf = (before: string): string | undefined => /^cd .* && /.exec(before)?.[0];
   if (!now || !last?.args || folderOf(now.before) !== folderOf(last.before)) return made;
   const message = `${basename(script)} gets the arguments of its last run:${last.args}. For none, end the line with --.`;

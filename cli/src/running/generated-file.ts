@@ -10,13 +10,13 @@ import { basename, dirname, isAbsolute, relative, resolve } from "node:path";
 import { readSettingsFile } from "@dekuper/client/node/internal";
 import { DekuperError, isRemote, parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { stringify } from "yaml";
-import type { NamedTask } from "./task-flags.ts";
+import type { ResolvedTask } from "./task-flags.ts";
 
-const HEADER = /^# Made by .*, anew at each run until you edit it \(([0-9a-f]{8})\)\.\n/;
+const CHECKSUM_HEADER = /^# Made by .*, anew at each run until you edit it \(([0-9a-f]{8})\)\.\n/;
 
 const checksumOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
 
-function yamlOf({ inferred: _, translated: __, ...file }: TaskFile): string {
+function taskToYaml({ inferred: _, translated: __, ...file }: TaskFile): string {
   const { name, template, image, setup, command, inputs, network, resources, ...rest } = file;
   const short = inputs?.map(({ from, ...more }) =>
     Object.keys(more).length === 0 ? from : { from, ...more, ...(more.to === "" && { to: "." }) },
@@ -26,14 +26,14 @@ function yamlOf({ inferred: _, translated: __, ...file }: TaskFile): string {
 }
 
 /** Renders a task as YAML under a checksum header. `maker` is the command that the header names as the file's source. */
-export function generatedText(file: TaskFile, maker: string): string {
-  const body = yamlOf(file);
+export function renderGeneratedTaskFile(file: TaskFile, maker: string): string {
+  const body = taskToYaml(file);
   const by = maker.replace(/\p{Cc}/gu, " ");
   return `# Made by \`${by}\`, anew at each run until you edit it (${checksumOf(body)}).\n${body}`;
 }
 
 /** Reads a generated task file, or returns undefined if it does not exist. A wrong or missing checksum marks it as edited. */
-export async function readOwnTaskFile(
+export async function readGeneratedTaskFile(
   path: string,
 ): Promise<{ readonly text: string; readonly file: TaskFile; readonly isEdited: boolean } | undefined> {
   const read = await readSettingsFile(path).catch((error: NodeJS.ErrnoException) => {
@@ -41,7 +41,7 @@ export async function readOwnTaskFile(
   });
   if (read === undefined) return undefined;
   const text = read.replaceAll("\r\n", "\n"); // git may check the file out with CRLF line endings
-  const [header = "", checksum] = HEADER.exec(text) ?? [];
+  const [header = "", checksum] = CHECKSUM_HEADER.exec(text) ?? [];
   const isEdited = checksum !== checksumOf(text.slice(header.length));
   return { text, file: parseTaskFile(read, basename(path)), isEdited };
 }
@@ -51,11 +51,12 @@ export async function readOwnTaskFile(
  * accepted.
  */
 export async function saveTask(
-  { path, text, isNew }: NamedTask,
+  { path, text, isNew }: ResolvedTask,
   note: (line: string) => void,
 ): Promise<void> {
   // Check again for edits: the user may have changed the file while the confirmation prompt was open.
-  if (text === undefined || (await readOwnTaskFile(path).catch(() => ({ isEdited: true })))?.isEdited) return;
+  if (text === undefined || (await readGeneratedTaskFile(path).catch(() => ({ isEdited: true })))?.isEdited)
+    return;
   const isSaved = await writeFile(path, text).then(
     () => true,
     () => false, // ignore the error: the run is already paid for, and does not need the file
@@ -67,7 +68,7 @@ export async function saveTask(
  * Implements `--save`: writes a task to a new file that is never regenerated. `from` is the original task file, to which
  * the input paths are relative.
  */
-export async function saveAs(path: string, file: TaskFile, from: string): Promise<void> {
+export async function saveTaskAs(path: string, file: TaskFile, from: string): Promise<void> {
   const moved = (named: string): string =>
     isRemote(named) || isAbsolute(named) || /^~(?:$|[/\\])/.test(named)
       ? named
@@ -82,7 +83,7 @@ export async function saveAs(path: string, file: TaskFile, from: string): Promis
       ? input
       : { ...input, from: source, to: input.to ?? input.from.replace(/^\.$/, "") };
   });
-  await writeFile(path, yamlOf({ ...file, ...(inputs && { inputs }) }), { flag: "wx" }).catch(
+  await writeFile(path, taskToYaml({ ...file, ...(inputs && { inputs }) }), { flag: "wx" }).catch(
     (cause: NodeJS.ErrnoException) => {
       const why = cause.code === "EEXIST" ? "exists already" : `cannot be written: ${cause.code}`;
       throw new DekuperError("USAGE", `--save: ${path} ${why}.`, { hint: "Give another name.", cause });

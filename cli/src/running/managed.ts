@@ -2,7 +2,7 @@
 import type { Proposal, RunOptions, RunOverview } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import { formatBytes, formatCost, formatSeconds, shortAddress } from "../output/format.ts";
-import { readNode } from "./provider-flags.ts";
+import { readNodeAddress } from "./provider-flags.ts";
 
 export interface ManagedFlags {
   readonly managed?: boolean | undefined;
@@ -10,16 +10,19 @@ export interface ManagedFlags {
 }
 
 /** Converts the flags to SDK options. `--controller` implies `--managed`. */
-export function managedOf({ managed, controller }: ManagedFlags): Pick<RunOptions, "managed" | "controller"> {
+export function parseManagedFlags({
+  managed,
+  controller,
+}: ManagedFlags): Pick<RunOptions, "managed" | "controller"> {
   return {
     managed: managed === true || controller !== undefined,
-    controller: controller?.map((text) => readNode(text, "--controller")),
+    controller: controller?.map((text) => readNodeAddress(text, "--controller")),
   };
 }
 
 /** Turns `--managed` and `--controller` back into arguments for a suggested command. */
-export function describeManaged(flags: ManagedFlags): string[] {
-  const { managed, controller = [] } = managedOf(flags);
+export function managedFlagsToArgs(flags: ManagedFlags): string[] {
+  const { managed, controller = [] } = parseManagedFlags(flags);
   return managed ? ["--managed", ...controller.flatMap((node) => ["--controller", node])] : [];
 }
 

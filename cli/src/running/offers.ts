@@ -8,7 +8,7 @@ import {
   totalRateOf,
 } from "@dekuper/client/internal";
 import { costOf } from "@dekuper/protocol";
-import { syncsOf } from "./link-fields.ts";
+import { estimateModelSyncs } from "./link-fields.ts";
 
 /** Returns the offers that the run would order, with their total workers and hourly price, or undefined if there are none. */
 export function chosenOffersOf({ offers, hires }: FoundOffers) {
@@ -24,7 +24,10 @@ export function chosenOffersOf({ offers, hires }: FoundOffers) {
 }
 
 /** Returns the maximum cost of the run at this rate, and how long the free balance lasts. Amounts in base units. */
-export function costWith({ ratePerHour }: Pick<FoundOffer, "ratePerHour">, { task, account }: Proposal) {
+export function estimateCostAtRate(
+  { ratePerHour }: Pick<FoundOffer, "ratePerHour">,
+  { task, account }: Proposal,
+) {
   const { duration, prepaid } = task.order;
   return {
     ratePerHour,
@@ -35,7 +38,7 @@ export function costWith({ ratePerHour }: Pick<FoundOffer, "ratePerHour">, { tas
 }
 
 /** Returns the shortfall if the balance would run out before the run, or all trials of a sweep, reach the time limit. */
-export function shortfallWith(found: Proposal): Shortfall | undefined {
+export function balanceShortfallOf(found: Proposal): Shortfall | undefined {
   const { task, account, trials } = found;
   const hired = chosenOffersOf(found);
   return hired && shortfallOf(account, { ...task.order, ratePerHour: hired.ratePerHour * BigInt(trials) });
@@ -46,7 +49,10 @@ export function offersJson(found: Proposal): Record<string, unknown> {
   const { task, offers, declined, account } = found;
   const hired = chosenOffersOf(found);
   const { name, image, resources, workers, minWorkers = workers, duration } = task.spec;
-  const cost = hired && { ...costWith(hired, found), ...(found.warm && { atMost: found.price?.atMost }) };
+  const cost = hired && {
+    ...estimateCostAtRate(hired, found),
+    ...(found.warm && { atMost: found.price?.atMost }),
+  };
   const { ratePerHour = null, atMost = null, prepaid = null, lastsSeconds = null } = cost ?? {};
   return {
     ratePerHour,
@@ -56,7 +62,7 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     provider: hired?.chosen[0]?.provider ?? null,
     providers: hired?.chosen.map(({ provider }) => provider) ?? [],
     ways: found.ways,
-    syncs: syncsOf(found) ?? null,
+    syncs: estimateModelSyncs(found) ?? null,
     name,
     image,
     resources,
@@ -72,7 +78,7 @@ export function offersJson(found: Proposal): Record<string, unknown> {
     keep: task.spec.keep ?? null,
     unusedPackageFiles: task.unusedPackageFiles ?? [],
     missingNetwork: task.missingNetwork ?? null,
-    offers: offers.map((offer) => ({ ...offer, ...costWith(offer, found) })),
+    offers: offers.map((offer) => ({ ...offer, ...estimateCostAtRate(offer, found) })),
     declined: declined.map(({ parts: _parts, limit: _limit, ...offer }) => offer),
     balance: account.free,
     lastsSeconds,

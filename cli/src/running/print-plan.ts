@@ -26,19 +26,25 @@ import {
 } from "../output/format.ts";
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
-import { linkFields } from "./link-fields.ts";
+import { bandwidthFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
-import { chosenOffersOf, costWith, shortfallWith } from "./offers.ts";
-import { projectFields, silenceWarning } from "./project-fields.ts";
-import { describeUnusedWork, resumeFields } from "./resume-words.ts";
-import { type Field, fetchFields, secretFields, shortFields, titleOf } from "./short-plan.ts";
+import { balanceShortfallOf, chosenOffersOf, estimateCostAtRate } from "./offers.ts";
+import { projectStorageFields, unreachableProviderWarning } from "./project-fields.ts";
+import { describeResumableWork, resumeFields } from "./resume-words.ts";
+import {
+  type PlanField,
+  planTitleOf,
+  remoteInputFields,
+  secretFields,
+  shortPlanFields,
+} from "./short-plan.ts";
 
 /** Maximum number of offers to show on a terminal. */
-const SHOWN = 8;
-const SHOWN_DECLINED = 20;
+const MAX_SHOWN_OFFERS = 8;
+const MAX_SHOWN_DECLINED = 20;
 
 /** The maximum number of paths to list among those excluded from the upload. */
-const SHOWN_NAMES = 6;
+const MAX_SHOWN_EXCLUDED_PATHS = 6;
 
 /** Describes which files the provider gets, and which it does not. */
 function inputFields(facts: InputSummary): [string, string | undefined][] {
@@ -47,17 +53,17 @@ function inputFields(facts: InputSummary): [string, string | undefined][] {
     files > 1 && largest ? `; the largest is ${largest.path} with ${formatBytes(largest.size)}` : "";
   return [
     ["uploads", `${plural(files, "file")}, ${formatBytes(bytes)}${most}`],
-    ...shareFields(facts),
+    ...inputShardFields(facts),
     ["with", commits.map((name) => name.replace(/(@\w{8})\w+$/, "$1")).join(", ") || undefined],
-    ["excluded", leftOut.length === 0 ? undefined : describeLeftOut(facts)],
+    ["excluded", leftOut.length === 0 ? undefined : describeExcludedPaths(facts)],
   ];
 }
 
 /** Describes how the inputs are split among workers. With many workers, shows only the smallest and the largest share. */
-function shareFields({ shares = [] }: InputSummary): [string, string][] {
+function inputShardFields({ shares = [] }: InputSummary): [string, string][] {
   const all = shares.map((share, rank) => ({ ...share, rank }));
   const bySize = all.toSorted((one, other) => one.bytes - other.bytes);
-  const isCut = all.length > SHOWN;
+  const isCut = all.length > MAX_SHOWN_OFFERS;
   const lines = (isCut ? bySize.toSpliced(1, all.length - 2) : all).map(
     ({ rank, files, bytes }) => `worker-${rank} gets ${plural(files, "file")}, ${formatBytes(bytes)}`,
   );
@@ -66,15 +72,16 @@ function shareFields({ shares = [] }: InputSummary): [string, string][] {
 }
 
 /** Lists the first few paths that are excluded from the upload, and counts the rest. */
-function describeLeftOut({ leftOut }: InputSummary): string {
-  const others = leftOut.length > SHOWN_NAMES ? ` and ${leftOut.length - SHOWN_NAMES} more` : "";
-  return `${leftOut.slice(0, SHOWN_NAMES).join(", ")}${others}`;
+function describeExcludedPaths({ leftOut }: InputSummary): string {
+  const others =
+    leftOut.length > MAX_SHOWN_EXCLUDED_PATHS ? ` and ${leftOut.length - MAX_SHOWN_EXCLUDED_PATHS} more` : "";
+  return `${leftOut.slice(0, MAX_SHOWN_EXCLUDED_PATHS).join(", ")}${others}`;
 }
 
 /** Returns a warning if the balance would run out before the run or sweep ends. */
 function balanceWarning(found: Proposal): string | undefined {
   const { token, trials } = found;
-  const shortfall = shortfallWith(found);
+  const shortfall = balanceShortfallOf(found);
   if (shortfall === undefined) return undefined;
   if (trials === 1) return describeShortfall(shortfall, token);
   return `Your balance ends before the ${trials} trials do. Add ${formatCost(shortfall.missing, token)} so that all reach their time limit.`;
@@ -86,8 +93,8 @@ export function proposalWarnings({ caller }: Terminal, found: Proposal): string[
   return [
     task.missingNetwork && networkMessage(task.missingNetwork),
     ...warningsOf(task, chosenOffersOf(found)?.chosen ?? []).map(({ message, parts }) => parts ?? message),
-    silenceWarning(task),
-    describeUnusedWork(found),
+    unreachableProviderWarning(task),
+    describeResumableWork(found),
     balanceWarning(found),
     ...(found.controller?.warnings ?? []),
   ].flatMap((words) => (words === undefined ? [] : renderForCaller(caller, words)));
@@ -95,11 +102,15 @@ export function proposalWarnings({ caller }: Terminal, found: Proposal): string[
 
 /** Prints what will run, where and for how much, and all warnings. With --verbose: also all offers, and why others decline. */
 export function printPlan(out: Terminal, found: Proposal, next = ""): void {
-  out.line(`${out.bold(found.task.spec.name)}: ${titleOf(found)}`);
+  out.line(`${out.bold(found.task.spec.name)}: ${planTitleOf(found)}`);
   if (out.isVerbose) {
     printFields(out, taskFields(found));
     printOffers(out, found);
-  } else printFields(out, shortFields(found, termFields(out, found), { columns: out.columns, next }));
+  } else
+    printFields(
+      out,
+      shortPlanFields(found, providerAndCostFields(out, found), { columns: out.columns, next }),
+    );
   if (out.isVerbose || found.offers.length === 0) printDeclined(out, found);
   const warnings = proposalWarnings(out, found);
   if (warnings.length > 0) out.line();
@@ -107,7 +118,7 @@ export function printPlan(out: Terminal, found: Proposal, next = ""): void {
 }
 
 /** Returns the full description of a task, as `--verbose` shows it. */
-export function taskFields(found: Proposal): Field[] {
+export function taskFields(found: Proposal): PlanField[] {
   const { task } = found;
   const { spec } = task;
   return [
@@ -117,29 +128,29 @@ export function taskFields(found: Proposal): Field[] {
     ["unused", task.unusedPackageFiles?.join(", ") || undefined],
     ...resumeFields(found.resume),
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
-    ...fetchFields(found),
-    ...projectFields(task, chosenOffersOf(found)?.chosen[0]),
+    ...remoteInputFields(found),
+    ...projectStorageFields(task, chosenOffersOf(found)?.chosen[0]),
     ["reaches", spec.network?.join(", ")],
     [
       "output",
       `up to ${formatBytes(spec.output.maxBytes)}${spec.workers > 1 ? " from each worker" : ""} (output.maxSize)`,
     ],
     ...secretFields(found),
-    ...linkFields(found),
+    ...bandwidthFields(found),
     ...controllerFields(found),
   ];
 }
 
 /** Returns the short plan's lines about the chosen providers and the cost. */
-function termFields(out: Terminal, found: Proposal): Field[] {
+function providerAndCostFields(out: Terminal, found: Proposal): PlanField[] {
   const { offers, hires, token, warm, task } = found;
   const hired = chosenOffersOf(found);
   if (hired === undefined) return [];
   const { chosen, providers, workers } = hired;
   const { ratePerHour, atMost } =
-    (warm || found.isWaiting ? found.price : undefined) ?? costWith(hired, found);
+    (warm || found.isWaiting ? found.price : undefined) ?? estimateCostAtRate(hired, found);
   const size = task.spec.minWorkers === undefined ? "" : ` with ${plural(workers, "worker")}`;
-  const start = describeStart(found, { hasImage: chosen.every(({ hasImage }) => hasImage) });
+  const start = describeStartTime(found, { hasImage: chosen.every(({ hasImage }) => hasImage) });
   const others = offers.length > hires ? `; --verbose has ${offers.length - hires} more` : "";
   return [
     [
@@ -148,7 +159,7 @@ function termFields(out: Terminal, found: Proposal): Field[] {
         ? `needs no new order: it uses the machine that ${providers} keeps for you`
         : `${providers}${size}, starts ${start}${others}`,
     ],
-    passedOver(found),
+    skippedProvidersField(found),
     [
       "cost",
       `${out.bold(formatCost(atMost, token))} at most${warm ? " with its earlier runs" : ""}, ${formatCost(ratePerHour, token)} an hour, paid by the second`,
@@ -156,19 +167,22 @@ function termFields(out: Terminal, found: Proposal): Field[] {
   ];
 }
 
-function describeStart({ isWaiting, task }: Proposal, { hasImage }: { readonly hasImage: boolean }): string {
+function describeStartTime(
+  { isWaiting, task }: Proposal,
+  { hasImage }: { readonly hasImage: boolean },
+): string {
   if (isWaiting) return "when it is free";
   if (hasImage) return "at once";
   return task.spec.login ? "once it has the image, on paid time" : "after it has the image";
 }
 
-function passedOver({ offers, hires }: Proposal): Field {
+function skippedProvidersField({ offers, hires }: Proposal): PlanField {
   const failed = offers.slice(hires).filter(({ record }) => record?.isPassedOver);
   const words = failed.map(({ provider }) => `${provider} gave your last run there no result`);
   return ["passed over", words.join("; ") || undefined];
 }
 
-function describeRecord({ runs, failed }: ProviderTrackRecord): string {
+function describeTrackRecord({ runs, failed }: ProviderTrackRecord): string {
   return `${runs} there, ${failed === 0 ? "each with" : `${failed} without`} a result`;
 }
 
@@ -191,18 +205,18 @@ function printOffers(out: Terminal, found: Proposal): void {
       { title: "STARTS" },
     ],
     offers
-      .slice(0, SHOWN)
+      .slice(0, MAX_SHOWN_OFFERS)
       .map(({ provider, node, region, workers, ratePerHour, hasImage }) => [
         provider || shortAddress(node),
         region ?? "-",
         ...(isElastic ? [`${workers}`] : []),
         formatCost(ratePerHour, token),
-        describeStart(found, { hasImage }),
+        describeStartTime(found, { hasImage }),
       ]),
   );
-  if (offers.length > SHOWN) out.line(out.dim(`and ${offers.length - SHOWN} more`));
+  if (offers.length > MAX_SHOWN_OFFERS) out.line(out.dim(`and ${offers.length - MAX_SHOWN_OFFERS} more`));
   out.line();
-  const { lastsSeconds, ...own } = costWith(hired, found);
+  const { lastsSeconds, ...own } = estimateCostAtRate(hired, found);
   const { atMost } = (found.warm || found.isWaiting ? found.price : undefined) ?? own;
   const free = formatMoney(account.free, token);
   const saving = formatSeconds(handOverSeconds(found.task.spec));
@@ -215,18 +229,18 @@ function printOffers(out: Terminal, found: Proposal): void {
           : `${provider}, which has earned ${paid === 0n ? "nothing yet" : formatMoney(paid, token)}`,
       ] as const,
       ["its node", node] as const,
-      ["your runs", record && describeRecord(record)] as const,
+      ["your runs", record && describeTrackRecord(record)] as const,
     ]),
     ...offers
-      .slice(found.hires, SHOWN)
+      .slice(found.hires, MAX_SHOWN_OFFERS)
       .map(({ provider, node }, at) => [at === 0 ? "or else" : "", `${node} ${provider}`] as const),
-    passedOver(found),
+    skippedProvidersField(found),
     [
       "cost",
       `${out.bold(formatCost(atMost, token))} at most, with ${found.warm ? "the machine's earlier runs and " : ""}${saving} to save the result; you pay by the second`,
     ],
     ["orders", found.hires > 1 ? `the first ${found.hires} providers, in one transaction` : undefined],
-    ["balance", shortfallWith(found) ? free : `${free}, enough for ${formatSeconds(lastsSeconds)}`],
+    ["balance", balanceShortfallOf(found) ? free : `${free}, enough for ${formatSeconds(lastsSeconds)}`],
   ]);
 }
 
@@ -237,11 +251,12 @@ function printDeclined(out: Terminal, { declined }: Proposal): void {
     out,
     [{ title: "DECLINED" }, { title: "WHY", wraps: true }],
     declined
-      .slice(0, SHOWN_DECLINED)
+      .slice(0, MAX_SHOWN_DECLINED)
       .map(({ provider, node, words, parts }) => [
         provider || shortAddress(node),
         renderForCaller(out.caller, parts ?? words),
       ]),
   );
-  if (declined.length > SHOWN_DECLINED) out.line(out.dim(`and ${declined.length - SHOWN_DECLINED} more`));
+  if (declined.length > MAX_SHOWN_DECLINED)
+    out.line(out.dim(`and ${declined.length - MAX_SHOWN_DECLINED} more`));
 }

@@ -2,7 +2,7 @@ import type { FoundOffer, PreparedTask } from "@dekuper/client/internal";
 import { formatBytes, formatSeconds, formatTime } from "../output/format.ts";
 
 /** Returns the plan's lines about storage: where each named volume comes from, and what the chosen provider caches or keeps. */
-export function projectFields(
+export function projectStorageFields(
   { project, spec }: PreparedTask,
   hired: FoundOffer | undefined,
 ): [string, string][] {
@@ -37,7 +37,7 @@ export function projectFields(
 }
 
 /** Returns a warning if a previously used provider does not respond, because it may hold a newer copy of a volume. */
-export function silenceWarning({ project }: PreparedTask): string | undefined {
+export function unreachableProviderWarning({ project }: PreparedTask): string | undefined {
   const silent = project?.silent ?? [];
   if (silent.length === 0 || project?.named.some(({ missed }) => missed)) return undefined;
   return `No answer from ${silent.join(", ")}, which you have used before. If a run of another machine has left a volume there, this run lacks that.`;

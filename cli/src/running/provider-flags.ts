@@ -2,7 +2,7 @@ import type { ProviderChoice } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import { type Address, isAddress } from "viem";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 
 /** The flags of `run` and `plan` that choose providers. Each can be repeated. */
 export interface ProviderFlags {
@@ -12,12 +12,13 @@ export interface ProviderFlags {
 }
 
 /** Converts the flags to the SDK's provider filter. Throws `USAGE` if a value of `--only` or `--never` is not an address. */
-export function choiceOfFlags({ only, never, region }: ProviderFlags): ProviderChoice {
-  const addresses = (flag: string, texts?: readonly string[]) => texts?.map((text) => readNode(text, flag));
+export function parseProviderFlags({ only, never, region }: ProviderFlags): ProviderChoice {
+  const addresses = (flag: string, texts?: readonly string[]) =>
+    texts?.map((text) => readNodeAddress(text, flag));
   return { only: addresses("--only", only), never: addresses("--never", never), region };
 }
 
-export function readNode(text: string, flag: string): Address {
+export function readNodeAddress(text: string, flag: string): Address {
   if (isAddress(text, { strict: false })) return checksummed(text, flag);
   throw new DekuperError("USAGE", `${flag}: got ${JSON.stringify(text)}, expected a node's address.`, {
     details: { got: text },
@@ -26,7 +27,7 @@ export function readNode(text: string, flag: string): Address {
 }
 
 /** Turns `--only`, `--never` and `--region` back into arguments for a suggested command. */
-export function describeProvider(flags: ProviderFlags): string[] {
+export function providerFlagsToArgs(flags: ProviderFlags): string[] {
   const names = ["only", "never", "region"] as const;
-  return names.flatMap((name) => (flags[name] ?? []).flatMap((value) => [`--${name}`, quoted(value)]));
+  return names.flatMap((name) => (flags[name] ?? []).flatMap((value) => [`--${name}`, shellQuote(value)]));
 }

@@ -12,23 +12,23 @@ import type { CommandContext } from "../context.ts";
 import { formatCost, formatSeconds } from "../output/format.ts";
 import { askText } from "../output/prompt.ts";
 import type { Session } from "../session.ts";
-import { printBriefing } from "./briefing.ts";
-import { describeNamesake, nameOf } from "./find-run.ts";
-import { chosenOffersOf, shortfallWith } from "./offers.ts";
+import { printPlanSummary } from "./briefing.ts";
+import { describeSameNameRuns, runNameOrId } from "./find-run.ts";
+import { balanceShortfallOf, chosenOffersOf } from "./offers.ts";
 import { printPlan } from "./print-plan.ts";
 import type { Reporter } from "./reporter.ts";
 
 /** The flags of `dekuper run` that decide what happens if a run of the same name is active. `--yes` implies neither. */
-export interface ChoiceFlags {
+export interface NameConflictFlags {
   readonly replace?: boolean | undefined;
   readonly new?: boolean | undefined;
 }
 
 /** Returns the SDK callbacks that prompt the user and report progress during a launch. `more` adds lines below the plan. */
-export function questionsOf(
+export function launchPrompts(
   context: CommandContext,
   session: Session,
-  flags: ChoiceFlags,
+  flags: NameConflictFlags,
   reporter: Reporter,
   more: (proposal: Proposal) => readonly string[] = () => [],
 ): RunOptions {
@@ -38,7 +38,7 @@ export function questionsOf(
       hint: "--replace stops a running run of this name; --new pays for both.",
     });
   return {
-    ...hiringQuestions(context),
+    ...providerPrompts(context),
     signal,
     by: "command",
     onEvent: reporter.show,
@@ -46,15 +46,17 @@ export function questionsOf(
       ? "replace"
       : flags.new
         ? "both"
-        : (found, preset) => choose(context, session, found, preset),
+        : (found, preset) => askAboutNameConflict(context, session, found, preset),
     confirm: async (proposal) => {
       reporter.together = proposal.hires > 1 ? chosenOffersOf(proposal)?.providers : undefined;
-      reporter.hasWarnedOfBalance = shortfallWith(proposal) !== undefined;
-      await agree(context, proposal, more(proposal));
+      reporter.hasWarnedOfBalance = balanceShortfallOf(proposal) !== undefined;
+      await confirmLaunch(context, proposal, more(proposal));
     },
     confirmRevival: async (run) => {
       if (out.isInteractive)
-        await context.confirm(`${nameOf(run)} lost its provider. Resume at another one from what it saved?`);
+        await context.confirm(
+          `${runNameOrId(run)} lost its provider. Resume at another one from what it saved?`,
+        );
     },
   };
 }
@@ -63,7 +65,7 @@ export function questionsOf(
  * Returns callbacks that ask before paying a higher rate than the plan showed, or before a provider first receives
  * secrets. Returns none with `--yes` or without a terminal.
  */
-export function hiringQuestions(
+export function providerPrompts(
   context: CommandContext,
 ): Pick<RunOptions, "confirmRate" | "confirmProvider"> {
   if (!context.out.isInteractive || context.options.yes === true) return {};
@@ -80,7 +82,11 @@ export function hiringQuestions(
 }
 
 /** Prints the plan and, on a terminal, asks the user to confirm it. Throws if the task cannot be ordered. */
-async function agree(context: CommandContext, proposal: Proposal, lines: readonly string[]): Promise<void> {
+async function confirmLaunch(
+  context: CommandContext,
+  proposal: Proposal,
+  lines: readonly string[],
+): Promise<void> {
   const { out } = context;
   const { problem, price, warm, stopped, trials, isWaiting, token, controller } = proposal;
   const hired = chosenOffersOf(proposal);
@@ -90,7 +96,7 @@ async function agree(context: CommandContext, proposal: Proposal, lines: readonl
   if (!out.json && (problem !== undefined || isAsked)) {
     printPlan(out, proposal);
     out.line();
-  } else printBriefing(out, proposal);
+  } else printPlanSummary(out, proposal);
   if (problem !== undefined || price === undefined || hired === undefined) throw problem;
   for (const line of lines) out.tell(line);
   const [rate, most] = [price.ratePerHour, price.atMost].map((amount) => formatCost(amount, token));
@@ -122,7 +128,7 @@ async function agree(context: CommandContext, proposal: Proposal, lines: readonl
 }
 
 /** Asks whether to follow an active run of the same name, replace it, or pay for both. `preset` is the default answer. */
-async function choose(
+async function askAboutNameConflict(
   context: CommandContext,
   session: Session,
   found: readonly Namesake[],
@@ -131,7 +137,7 @@ async function choose(
   const { out, progress, signal } = context;
   if (!out.isInteractive || (preset && context.options.yes)) return preset;
   progress.clear();
-  out.warn(describeNamesake(session, found));
+  out.warn(describeSameNameRuns(session, found));
   const question = `Follow, replace, or pay for both? ${out.paintNote("gray", preset ? "[F/r/b]" : "[f/r/b]")}`;
   for (;;) {
     const answer = (await askText(out, question, signal)).toLowerCase();
@@ -146,14 +152,14 @@ async function choose(
 }
 
 /** Rewrites the SDK's `RUN_EXISTS` error to list the runs of the same name and suggest flags. Other errors are returned as is. */
-export function inFlags(session: Session, error: unknown): unknown {
+export function explainRunExistsError(session: Session, error: unknown): unknown {
   const { namesakes = [] } = error as { readonly namesakes?: readonly Namesake[] };
   if (!isDekuperError(error, "RUN_EXISTS") || namesakes.length === 0) return error;
   const hint =
     namesakes.length > 1
       ? msg`Stop them with \`dekuper stop ID\`, follow one with \`dekuper logs ID -f\`, or give ${option("new")} to pay for one more.`
       : msg`Give ${option("replace")} to stop it first, or ${option("new")} to pay for both. \`dekuper logs ${String(error.details.run)} -f\` follows it.`;
-  return new DekuperError("RUN_EXISTS", describeNamesake(session, namesakes), {
+  return new DekuperError("RUN_EXISTS", describeSameNameRuns(session, namesakes), {
     details: error.details,
     hint,
   });

@@ -9,11 +9,11 @@ import {
 import type { RunPhase, WorkerState } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { formatBytes } from "../output/format.ts";
-import { logEvents } from "../output/log-events.ts";
-import { logFilter } from "../output/log-filter.ts";
-import { printMerged } from "../output/merged-log.ts";
+import { createLogEventPrinter } from "../output/log-events.ts";
+import { createLogSanitizer } from "../output/log-filter.ts";
+import { createMergedLog } from "../output/merged-log.ts";
 
-const WORDS: Readonly<Record<RunPhase, string>> = {
+const PHASE_LABELS: Readonly<Record<RunPhase, string>> = {
   waiting: "starting the command",
   starting: "unpacking the inputs",
   running: "running",
@@ -23,7 +23,7 @@ const WORDS: Readonly<Record<RunPhase, string>> = {
 };
 
 /** The kinds of supervisor notice that count as warnings, and so are printed even with `--json`. */
-export const WARNINGS: readonly string[] = [
+export const WARNING_NOTICES: readonly string[] = [
   "money-short",
   "unreadable",
   "draining",
@@ -43,9 +43,9 @@ export class Reporter {
   /** Called when a queued run gets a provider, before its first log output. */
   onHired: (() => Promise<void>) | undefined;
   readonly #context: CommandContext;
-  readonly #shown: ReturnType<typeof logFilter>;
-  readonly #asEvent: ReturnType<typeof logEvents>;
-  #merged: ReturnType<typeof printMerged> | undefined;
+  readonly #shown: ReturnType<typeof createLogSanitizer>;
+  readonly #asEvent: ReturnType<typeof createLogEventPrinter>;
+  #merged: ReturnType<typeof createMergedLog> | undefined;
   #states: readonly WorkerState[] = [];
   #state = "";
   #phase: Phase | undefined;
@@ -53,8 +53,8 @@ export class Reporter {
 
   constructor(context: CommandContext) {
     this.#context = context;
-    this.#shown = logFilter(context.out);
-    this.#asEvent = logEvents(context.out);
+    this.#shown = createLogSanitizer(context.out);
+    this.#asEvent = createLogEventPrinter(context.out);
   }
 
   /** Prints the `started` event. Programs that read `--events` expect it first, unless the run has to wait for a provider. */
@@ -79,7 +79,7 @@ export class Reporter {
       case "message":
         return this.#note(event.words, event.isWarning);
       case "notice":
-        return this.#note(event.words, WARNINGS.includes(event.notice));
+        return this.#note(event.words, WARNING_NOTICES.includes(event.notice));
       case "status":
         return this.#showStatus(event.status);
       case "log":
@@ -113,7 +113,7 @@ export class Reporter {
     this.#states = workers;
     this.#state = `${phase} ${workers}`;
     if (phase !== "running" || lastLogAt === undefined) this.#merged?.clear();
-    if (pause === undefined) progress.step(WORDS[phase]);
+    if (pause === undefined) progress.step(PHASE_LABELS[phase]);
   }
 
   async #showLog(rank: number, bytes: Uint8Array): Promise<void> {
@@ -124,7 +124,7 @@ export class Reporter {
     else if (out.json) return;
     else if (this.workers === 1) stdout.write(this.#shown(rank, bytes));
     else {
-      this.#merged ??= printMerged(out, this.workers);
+      this.#merged ??= createMergedLog(out, this.workers);
       this.#merged.write(rank, this.#shown(rank, bytes));
     }
     if (stdout.writableNeedDrain) await once(stdout, "drain", { signal }).catch(() => undefined);

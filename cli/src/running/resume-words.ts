@@ -2,12 +2,12 @@ import type { Proposal } from "@dekuper/client";
 import { formatPathList, type ResumeSummary } from "@dekuper/client/internal";
 import { type Message, msg, option } from "@dekuper/protocol/internal";
 import { formatBytes, formatSeconds, plural } from "../output/format.ts";
-import { idOf } from "./find-run.ts";
+import { shortRunId } from "./find-run.ts";
 
 /** The maximum number of changed inputs that the plan lists. The `--json` output includes all of them. */
-const LISTED = 20;
+const MAX_LISTED_CHANGED_INPUTS = 20;
 /** The maximum number of replaced files that the plan lists. It is so high that only a whole data set exceeds it. */
-const LISTED_REPLACED = 200;
+const MAX_LISTED_REPLACED_FILES = 200;
 
 /** Returns the plan's lines about what a run resumes from, and which files have changed since. */
 export function resumeFields(facts: ResumeSummary | undefined): (readonly [string, string])[] {
@@ -27,21 +27,23 @@ export function resumeFields(facts: ResumeSummary | undefined): (readonly [strin
     from === null
       ? "from the beginning"
       : `from ${what} of run ${from.slice(0, 10)} (${formatBytes(bytes)})${age}`;
-  const replaced = `the saved ${formatPathList(replacedFiles, LISTED_REPLACED)}`;
+  const replaced = `the saved ${formatPathList(replacedFiles, MAX_LISTED_REPLACED_FILES)}`;
   return [
     ["resume", [start, ...notes].join("\n")],
-    ...(changedInputs.length > 0 ? [["changed", formatPathList(changedInputs, LISTED)] as const] : []),
+    ...(changedInputs.length > 0
+      ? [["changed", formatPathList(changedInputs, MAX_LISTED_CHANGED_INPUTS)] as const]
+      : []),
     ...(replacedFiles.length > 0 ? [["replaces", replaced] as const] : []),
   ];
 }
 
 /** Returns a hint about `--resume` if the run starts from scratch although an earlier run has saved work. */
-export const describeUnusedWork = ({ unused }: Pick<Proposal, "unused">): Message | undefined =>
+export const describeResumableWork = ({ unused }: Pick<Proposal, "unused">): Message | undefined =>
   unused &&
-  msg`This starts from the beginning. With ${option("resume")} it continues from what run ${idOf(unused)} has saved.`;
+  msg`This starts from the beginning. With ${option("resume")} it continues from what run ${shortRunId(unused)} has saved.`;
 
 /** Adds --resume to a `dekuper run` command line, before the arguments of a script. */
-export const withResume = (command: string, from: boolean | string = true, earlier = false): string =>
+export const addResumeFlag = (command: string, from: boolean | string = true, earlier = false): string =>
   command.replace(
     /^dekuper run( (?!--)('[^']*'|\\.|[^\s'\\])+)?/,
     (start) => `${start} --resume${from === true ? "" : ` ${from}`}${earlier ? " --earlier" : ""}`,

@@ -5,13 +5,15 @@ import { MIN_SECONDS, type Token } from "@dekuper/protocol";
 import { formatCost, formatTime } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 
-type End = NonNullable<RunOverview["end"]>;
+type RunOutcome = NonNullable<RunOverview["end"]>;
 
 /** A run as it appears in `--json` output. See docs/json.md for the fields. */
 export interface RunJson
   extends Omit<RunOverview, "record" | "tasks" | "isListed" | "supervisor" | "end" | "timeLimitAt"> {
   readonly timeLimitAt: number | null;
-  readonly end: (Omit<End, "error"> & { readonly error: NonNullable<End["error"]> | null }) | null;
+  readonly end:
+    | (Omit<RunOutcome, "error"> & { readonly error: NonNullable<RunOutcome["error"]> | null })
+    | null;
   readonly supervisor: number | null;
 }
 
@@ -32,7 +34,7 @@ export function runJson({
 }
 
 /** Returns a coloured label for a run's phase, or for how it ended. Pass `kind` to use the outcome that the provider reports. */
-export function stateOf(
+export function formatRunState(
   out: Terminal,
   run: Pick<RunOverview, "phase" | "state" | "end">,
   kind = run.end?.kind,

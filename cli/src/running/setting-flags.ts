@@ -2,32 +2,34 @@
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, isRemote, parseGpu, type TaskFile, taskFileSchema } from "@dekuper/protocol";
-import { quoted } from "../invocation.ts";
+import { shellQuote } from "../invocation.ts";
 
-const RESOURCES = ["gpu", "cpu", "memory", "storage"] as const;
-const FIELDS = ["workers", "budget", "image"] as const;
+const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;
+const TASK_FIELD_FLAGS = ["workers", "budget", "image"] as const;
 
 export interface SettingFlags
-  extends Readonly<Partial<Record<(typeof RESOURCES | typeof FIELDS)[number], string | undefined>>> {
+  extends Readonly<
+    Partial<Record<(typeof RESOURCE_FLAGS | typeof TASK_FIELD_FLAGS)[number], string | undefined>>
+  > {
   /** Hosts to add to the task's egress allowlist, `network`. */
   readonly allowHost?: readonly string[] | undefined;
   /** Paths to add to the task's `inputs`, relative to the working directory. */
   readonly input?: readonly string[] | undefined;
 }
 
-export function describeSetting(flags: SettingFlags): string[] {
+export function settingFlagsToArgs(flags: SettingFlags): string[] {
   return [
-    ...[...RESOURCES, ...FIELDS].flatMap((name) => {
+    ...[...RESOURCE_FLAGS, ...TASK_FIELD_FLAGS].flatMap((name) => {
       const value = flags[name];
-      return value === undefined ? [] : [`--${name}`, quoted(value)];
+      return value === undefined ? [] : [`--${name}`, shellQuote(value)];
     }),
-    ...(flags.allowHost ?? []).flatMap((host) => ["--allow-host", quoted(host)]),
-    ...(flags.input ?? []).flatMap((path) => ["--input", quoted(path)]),
+    ...(flags.allowHost ?? []).flatMap((host) => ["--allow-host", shellQuote(host)]),
+    ...(flags.input ?? []).flatMap((path) => ["--input", shellQuote(path)]),
   ];
 }
 
 /** Applies the flags to a task whose file is at `path`. Throws `USAGE` with the flag's name if a value is invalid. */
-export function withSettings(file: TaskFile, flags: SettingFlags, path: string): TaskFile {
+export function applySettingFlags(file: TaskFile, flags: SettingFlags, path: string): TaskFile {
   const { shape } = taskFileSchema;
   const given = <Name extends keyof SettingFlags>(
     names: readonly Name[],
@@ -35,19 +37,24 @@ export function withSettings(file: TaskFile, flags: SettingFlags, path: string):
   ) =>
     Object.fromEntries(
       names.flatMap((name) =>
-        flags[name] === undefined ? [] : [[name, read(name, flags[name], schemas[name])]],
+        flags[name] === undefined ? [] : [[name, parseFlagWithSchema(name, flags[name], schemas[name])]],
       ),
     );
   const { cuda, interconnect, ...withoutGpus } = file.resources;
   const isWithout = flags.gpu !== undefined && parseGpu(flags.gpu).count === 0;
-  const hosts = flags.allowHost?.flatMap((host) => read("allow-host", host, shape.network) ?? []);
+  const hosts = flags.allowHost?.flatMap(
+    (host) => parseFlagWithSchema("allow-host", host, shape.network) ?? [],
+  );
   const inputs = flags.input?.flatMap(
-    (one) => read("input", [inputOf(one, file, path)], shape.inputs, one) ?? [],
+    (one) => parseFlagWithSchema("input", [parseInputFlag(one, file, path)], shape.inputs, one) ?? [],
   );
   return {
     ...file,
-    ...given(FIELDS, shape),
-    resources: { ...(isWithout ? withoutGpus : file.resources), ...given(RESOURCES, shape.resources.shape) },
+    ...given(TASK_FIELD_FLAGS, shape),
+    resources: {
+      ...(isWithout ? withoutGpus : file.resources),
+      ...given(RESOURCE_FLAGS, shape.resources.shape),
+    },
     ...(hosts?.length && { network: [...new Set([...(file.network ?? []), ...hosts])] }),
     ...(inputs?.length && { inputs: [...(file.inputs ?? []), ...inputs] }),
   };
@@ -57,7 +64,12 @@ interface Schema<Value> {
   safeParse(value: unknown): { data?: Value; error?: { issues: readonly { message: string }[] } };
 }
 
-function read<Value>(flag: string, value: unknown, schema: Schema<Value>, typed = value): Value | undefined {
+function parseFlagWithSchema<Value>(
+  flag: string,
+  value: unknown,
+  schema: Schema<Value>,
+  typed = value,
+): Value | undefined {
   const { data, error } = schema.safeParse(value);
   if (error === undefined) return data;
   const expected = error.issues[0]?.message.replace(/^expected /, "");
@@ -65,7 +77,11 @@ function read<Value>(flag: string, value: unknown, schema: Schema<Value>, typed 
 }
 
 /** Converts `--input` to a task input. A path inside the project keeps its relative location; any other uses its base name. */
-function inputOf(typed: string, { inputs = [] }: TaskFile, path: string): { from: string; to?: string } {
+function parseInputFlag(
+  typed: string,
+  { inputs = [] }: TaskFile,
+  path: string,
+): { from: string; to?: string } {
   if (isRemote(typed) || typed === "") return { from: typed };
   const named = resolve(typed.replace(/^~(?=$|\/)/, homedir()));
   const root = resolve(dirname(path), inputs.find(({ to }) => to === "")?.from ?? ".");

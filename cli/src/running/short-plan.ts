@@ -8,25 +8,25 @@ import type { Proposal } from "@dekuper/client";
 import { describeCommand, describeSetup, type InputSummary } from "@dekuper/client/internal";
 import { parseImage, privateBytesOf, type RemoteInput } from "@dekuper/protocol";
 import { formatBytes, formatResources, formatSeconds, plural } from "../output/format.ts";
-import { MIN_ROOM } from "../output/table.ts";
-import { widthOf } from "../output/width.ts";
-import { linkFields } from "./link-fields.ts";
+import { MIN_WRAP_WIDTH } from "../output/table.ts";
+import { displayWidth } from "../output/width.ts";
+import { bandwidthFields } from "./link-fields.ts";
 import { controllerFields } from "./managed.ts";
 import { chosenOffersOf } from "./offers.ts";
-import { projectFields } from "./project-fields.ts";
+import { projectStorageFields } from "./project-fields.ts";
 import { resumeFields } from "./resume-words.ts";
 
-export type Field = readonly [label: string, text: string | undefined];
+export type PlanField = readonly [label: string, text: string | undefined];
 
 /** The lines available for fields in a twelve-line plan. The title takes one line, and the prompt or `next:` hint two. */
-const LINES = 9;
-const COLUMNS = 80;
+const MAX_FIELD_LINES = 9;
+const MAX_PLAN_WIDTH = 80;
 /** Matches paths such as `.git` that nobody expects to be uploaded, so the plan does not mention their exclusion. */
-const OBVIOUS =
+const ROUTINELY_EXCLUDED_PATHS =
   /(^|\/)(\.git|\.dekuper|__pycache__|\.?venv|node_modules|[^/]*task\.yaml)$|-([0-9a-f]{8}(-\d+)?|sweep)$/;
 
 /** Returns the summary after the task's name in the plan's title, such as `1x H100, 8 vCPUs, 64Gi, 1h at most`. */
-export function titleOf(found: Proposal): string {
+export function planTitleOf(found: Proposal): string {
   const { spec } = found.task;
   const needs = formatResources(spec.resources);
   const count = spec.minWorkers === undefined ? spec.workers : `${spec.minWorkers} to ${spec.workers}`;
@@ -38,10 +38,10 @@ export function titleOf(found: Proposal): string {
 }
 
 /** Returns the plan's lines about the inputs that the provider downloads, and how much is downloaded on billed time. */
-export function fetchFields({ task: { spec } }: Proposal): [Field, Field] {
+export function remoteInputFields({ task: { spec } }: Proposal): [PlanField, PlanField] {
   const paid = privateBytesOf(spec.remoteInputs);
   return [
-    ["fetches", spec.remoteInputs?.map(describeFetched).join(", ")],
+    ["fetches", spec.remoteInputs?.map(describeRemoteInput).join(", ")],
     [
       "paid time",
       paid > 0 ? `downloading ${formatBytes(paid)} of that, which needs your HF_TOKEN` : undefined,
@@ -49,7 +49,7 @@ export function fetchFields({ task: { spec } }: Proposal): [Field, Field] {
   ];
 }
 
-function describeFetched({ from, select }: RemoteInput): string {
+function describeRemoteInput({ from, select }: RemoteInput): string {
   const { path, include, exclude } = select ?? {};
   const address = [from.replace(/([@=]\w{8})\w+$/, "$1"), path, include?.join(" and ")]
     .filter(Boolean)
@@ -58,7 +58,7 @@ function describeFetched({ from, select }: RemoteInput): string {
 }
 
 /** Returns the plan's lines about the secrets and the registry login that providers receive. */
-export function secretFields({ task: { spec, secrets = [] }, hires }: Proposal): Field[] {
+export function secretFields({ task: { spec, secrets = [] }, hires }: Proposal): PlanField[] {
   const gets = hires > 1 ? "run's providers get" : "run's provider gets";
   return [
     ["secrets", secrets.length > 0 ? `The ${gets} ${secrets.join(", ")}` : undefined],
@@ -70,48 +70,54 @@ export function secretFields({ task: { spec, secrets = [] }, hires }: Proposal):
  * Returns the short plan's fields: the task, followed by the provider and cost in `terms`. Fields about money or secrets
  * are never truncated. `next` is the suggested command printed below the plan, whose length reduces the space available.
  */
-export function shortFields(
+export function shortPlanFields(
   found: Proposal,
-  terms: readonly Field[],
+  terms: readonly PlanField[],
   { columns = 0, next = "" }: { readonly columns?: number | undefined; readonly next?: string } = {},
 ): [string, string][] {
   const { task } = found;
   const { image, network } = task.spec;
-  const [fetches, paidTime] = fetchFields(found);
-  const shared = projectFields(task, chosenOffersOf(found)?.chosen[0]);
+  const [fetches, paidTime] = remoteInputFields(found);
+  const shared = projectStorageFields(task, chosenOffersOf(found)?.chosen[0]);
   const whole = [
     paidTime,
     ...resumeFields(found.resume),
     ...shared.filter(([label]) => label !== "reuses" && label !== "cached"),
     ...secretFields(found),
-    ...linkFields(found),
+    ...bandwidthFields(found),
     ...terms,
     ...controllerFields(found),
-  ].filter(isSet);
+  ].filter(fieldHasText);
   const indent = Math.max("command".length, ...whole.map(([label]) => label.length)) + 2;
-  const room = Math.max(MIN_ROOM, Math.min(COLUMNS, columns || COLUMNS) - indent);
-  const cuttable: Field[] = [
-    ["setup", setupLine(describeSetup(task))],
-    ["unused", task.unusedPackageFiles?.length ? listed(task.unusedPackageFiles, room) : undefined],
+  const room = Math.max(MIN_WRAP_WIDTH, Math.min(MAX_PLAN_WIDTH, columns || MAX_PLAN_WIDTH) - indent);
+  const cuttable: PlanField[] = [
+    ["setup", summarizeSetup(describeSetup(task))],
+    [
+      "unused",
+      task.unusedPackageFiles?.length ? formatListToWidth(task.unusedPackageFiles, room) : undefined,
+    ],
     ["uploads", task.inputFacts && describeUpload(task.inputFacts, room)],
     fetches,
     [
       "reaches",
       network &&
-        listed(
+        formatListToWidth(
           network.map((host) => (host === "*" ? "all hosts" : host)),
           room,
         ),
     ],
   ];
-  const single = cuttable.filter(isSet).map(([label, text]): [string, string] => [label, cut(text, room)]);
+  const single = cuttable
+    .filter(fieldHasText)
+    .map(([label, text]): [string, string] => [label, truncateToWidth(text, room)]);
   const linesOf = (text: string) =>
-    text.split("\n").reduce((sum, line) => sum + Math.ceil(widthOf(line) / room), 0);
-  const wraps = Math.floor(`next:${next}`.length / COLUMNS);
-  const spare = LINES - wraps - single.length - whole.reduce((sum, [, text]) => sum + linesOf(text), 0);
-  const command = firstLines(describeCommand(task), room, Math.max(1, spare));
+    text.split("\n").reduce((sum, line) => sum + Math.ceil(displayWidth(line) / room), 0);
+  const wraps = Math.floor(`next:${next}`.length / MAX_PLAN_WIDTH);
+  const spare =
+    MAX_FIELD_LINES - wraps - single.length - whole.reduce((sum, [, text]) => sum + linesOf(text), 0);
+  const command = wrapAndTruncate(describeCommand(task), room, Math.max(1, spare));
   const images: [string, string][] =
-    command.length < spare ? [["image", cut(image.replace(/@.*/, ""), room)]] : [];
+    command.length < spare ? [["image", truncateToWidth(image.replace(/@.*/, ""), room)]] : [];
   return [
     ["command", command.join("\n")],
     ...images,
@@ -120,10 +126,10 @@ export function shortFields(
   ];
 }
 
-const isSet = (field: Field): field is readonly [string, string] => field[1] !== undefined;
+const fieldHasText = (field: PlanField): field is readonly [string, string] => field[1] !== undefined;
 
 /** Summarizes a setup script in one line: its opening comment, or else its commands joined by semicolons. */
-function setupLine(setup: string | undefined): string | undefined {
+function summarizeSetup(setup: string | undefined): string | undefined {
   const lines = setup
     ?.split("\n")
     .flatMap((line) => (/^\s*(#!|set -\w+( pipefail)?$|$)/.test(line) ? [] : line.trim()));
@@ -133,27 +139,27 @@ function setupLine(setup: string | undefined): string | undefined {
 
 function describeUpload({ files, bytes, leftOut }: InputSummary, room: number): string {
   const sent = `${plural(files, "file")}, ${formatBytes(bytes)}`;
-  const excluded = leftOut.filter((path) => !OBVIOUS.test(path));
+  const excluded = leftOut.filter((path) => !ROUTINELY_EXCLUDED_PATHS.test(path));
   const start = `${sent}; excludes `;
   if (excluded.length === 0) return sent;
-  const named = start + listed(excluded, room - start.length);
-  return widthOf(named) > room ? start + plural(excluded.length, "path") : named;
+  const named = start + formatListToWidth(excluded, room - start.length);
+  return displayWidth(named) > room ? start + plural(excluded.length, "path") : named;
 }
 
 /** Lists as many names as fit, and counts the others. */
-function listed(names: readonly string[], room: number): string {
+function formatListToWidth(names: readonly string[], room: number): string {
   const wordsOf = (count: number): string =>
     `${names.slice(0, count).join(", ")}${count < names.length ? ` and ${names.length - count} more` : ""}`;
   let count = Math.min(names.length, room);
-  while (count > 1 && widthOf(wordsOf(count)) > room) count--;
+  while (count > 1 && displayWidth(wordsOf(count)) > room) count--;
   return wordsOf(count);
 }
 
-const cut = (text: string, room: number): string =>
-  widthOf(text) > room ? `${[...text].slice(0, room - 1).join("")}…` : text;
+const truncateToWidth = (text: string, room: number): string =>
+  displayWidth(text) > room ? `${[...text].slice(0, room - 1).join("")}…` : text;
 
 /** Word-wraps text to `room` columns and at most `most` lines. The last line ends in an ellipsis if text was dropped. */
-function firstLines(text: string, room: number, most: number): string[] {
+function wrapAndTruncate(text: string, room: number, most: number): string[] {
   const piece = new RegExp(`.{1,${room}}(?= |$)|.{${room}}`, "gu");
   const lines = text
     .replaceAll("\t", "  ")

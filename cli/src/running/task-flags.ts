@@ -7,20 +7,20 @@ import {
   parseSeconds,
   type TaskFile,
 } from "@dekuper/protocol";
-import { withFlagName } from "../arguments.ts";
+import { parseFlagValue } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
-import { quoted } from "../invocation.ts";
-import { type ManagedFlags, managedOf } from "./managed.ts";
-import { choiceOfFlags, type ProviderFlags } from "./provider-flags.ts";
-import { describeSetting, type SettingFlags, withSettings } from "./setting-flags.ts";
+import { shellQuote } from "../invocation.ts";
+import { type ManagedFlags, parseManagedFlags } from "./managed.ts";
+import { type ProviderFlags, parseProviderFlags } from "./provider-flags.ts";
+import { applySettingFlags, type SettingFlags, settingFlagsToArgs } from "./setting-flags.ts";
 
 /**
  * The environment variable in which the Python package passes task flags as JSON. As command-line arguments, the values of
  * `--env` would be visible to every user of the machine.
  */
-export const TASK_FLAGS = "DEKUPER_TASK_FLAGS";
+export const TASK_FLAGS_ENV_VAR = "DEKUPER_TASK_FLAGS";
 
-const INDEX = /^(PIP_(EXTRA_)?INDEX_URL|UV_(DEFAULT_)?INDEX)(=|$)/;
+const PACKAGE_INDEX_VARIABLE = /^(PIP_(EXTRA_)?INDEX_URL|UV_(DEFAULT_)?INDEX)(=|$)/;
 
 /** Flags that change a task for one run. They are not saved. */
 export interface TaskFlags extends SettingFlags {
@@ -31,7 +31,7 @@ export interface TaskFlags extends SettingFlags {
 }
 
 /** The task that the command-line arguments resolve to. */
-export interface NamedTask {
+export interface ResolvedTask {
   /** The path of the task file, which may not exist if the task was inferred. */
   readonly path: string;
   /** New text for the task file, or undefined if it need not change. */
@@ -43,60 +43,62 @@ export interface NamedTask {
 
 /** Converts the command-line flags to the SDK's task options. */
 export async function taskOptionsOf(
-  context: Context,
-  { path, file }: NamedTask,
+  context: FlagSources,
+  { path, file }: ResolvedTask,
 ): Promise<Pick<TaskOptions, "file" | "choice" | "managed" | "controller">> {
   return {
-    ...managedOf(context.options as ManagedFlags),
-    choice: choiceOfFlags(context.options as ProviderFlags),
+    ...parseManagedFlags(context.options as ManagedFlags),
+    choice: parseProviderFlags(context.options as ProviderFlags),
     file: await withTaskFlags(context, path, file),
   };
 }
 
-type Context = Pick<CommandContext, "options" | "env">;
+type FlagSources = Pick<CommandContext, "options" | "env">;
 
-function taskFlagsOf({ options, env: own }: Context): TaskFlags {
-  const { keep, ...flags }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS] ?? "{}"), ...options };
+function taskFlagsOf({ options, env: own }: FlagSources): TaskFlags {
+  const { keep, ...flags }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS_ENV_VAR] ?? "{}"), ...options };
   // Ignore a boolean `keep`, which comes from the unrelated flag `dekuper demo --keep`.
   return { ...flags, keep: typeof keep === "string" ? keep : undefined };
 }
 
-export function taskFlagWords({ env = [], duration, keep, ...settings }: TaskFlags): string[] {
+export function taskFlagsToArgs({ env = [], duration, keep, ...settings }: TaskFlags): string[] {
   return [
-    ...describeSetting(settings),
-    ...env.flatMap((flag) => ["--env", quoted(flag)]),
-    ...(duration === undefined ? [] : ["--duration", quoted(duration)]),
-    ...(keep === undefined ? [] : ["--keep", quoted(keep)]),
+    ...settingFlagsToArgs(settings),
+    ...env.flatMap((flag) => ["--env", shellQuote(flag)]),
+    ...(duration === undefined ? [] : ["--duration", shellQuote(duration)]),
+    ...(keep === undefined ? [] : ["--keep", shellQuote(keep)]),
   ];
 }
 
 /** Applies the flags to the task `known`, or else to the task file at `path`. Returns `known` if no flag is set. */
 async function withTaskFlags(
-  context: Context,
+  context: FlagSources,
   path: string,
   known?: TaskFile,
 ): Promise<TaskFile | undefined> {
   const flags = taskFlagsOf(context);
   const { env = [], duration, keep } = flags;
-  if (taskFlagWords(flags).length === 0) return known;
-  if (keep !== undefined && keep !== "0" && !isKeepTime(keep))
+  if (taskFlagsToArgs(flags).length === 0) return known;
+  if (keep !== undefined && keep !== "0" && !isValidKeepDuration(keep))
     throw new DekuperError(
       "USAGE",
       `--keep: got ${keep}, expected a time such as 15m, at most ${formatSeconds(MAX_KEEP_SECONDS)}, or 0.`,
     );
-  if (duration !== undefined) withFlagName("--duration", () => parseSeconds(duration));
+  if (duration !== undefined) parseFlagValue("--duration", () => parseSeconds(duration));
   const values = env.map((flag) => /^([^=]*)=(.*)$/s.exec(flag)?.slice(1) ?? [flag, context.env[flag] ?? ""]);
   const read = known ?? (await readTaskFile(path, { duration, env: Object.fromEntries(values) }));
   const file = {
-    ...withSettings(env.length > 0 ? withEnvFlags(read, env, context.env) : read, flags, path),
+    ...applySettingFlags(env.length > 0 ? withEnvFlags(read, env, context.env) : read, flags, path),
     // A custom package index may redirect to hosts that are not known in advance, so allow all hosts.
-    ...(read.inferred && read.setup && env.some((flag) => INDEX.test(flag)) && { network: ["*"] }),
+    ...(read.inferred &&
+      read.setup &&
+      env.some((flag) => PACKAGE_INDEX_VARIABLE.test(flag)) && { network: ["*"] }),
     ...(keep !== undefined && { keep: keep === "0" ? undefined : keep }),
   };
   return duration === undefined ? file : { ...file, resources: { ...file.resources, duration } };
 }
 
-function isKeepTime(text: string): boolean {
+function isValidKeepDuration(text: string): boolean {
   try {
     return parseSeconds(text) <= MAX_KEEP_SECONDS;
   } catch {

@@ -9,40 +9,40 @@ import type { Socket } from "node:net";
 import { Readable, Writable } from "node:stream";
 import { WriteStream } from "node:tty";
 
-type Screen = Partial<Pick<NodeJS.WriteStream, "isTTY" | "columns" | "rows">>;
-type Output = "stdout" | "stderr";
+type TtyInfo = Partial<Pick<NodeJS.WriteStream, "isTTY" | "columns" | "rows">>;
+type OutputStreamName = "stdout" | "stderr";
 
 /**
  * The command that a caller wants to run. This is its second JSON line: the first carries its `identity`, which the
  * standby acknowledges if it is idle.
  */
-export interface Request extends Readonly<Record<Output, Screen>> {
+export interface CommandRequest extends Readonly<Record<OutputStreamName, TtyInfo>> {
   readonly argv: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly hasKeyboard: boolean;
 }
 
 /** What the caller sends while its command runs: a signal, input in base64 (null at the end), a resize or a stream error. */
-export type News =
+export type MessageFromCaller =
   | { readonly signal: NodeJS.Signals }
   | { readonly typed: string | null }
-  | { readonly stream: Output; readonly screen?: Screen; readonly error?: object };
+  | { readonly stream: OutputStreamName; readonly screen?: TtyInfo; readonly error?: object };
 
-type Order =
-  | { readonly stream: Output; readonly bytes: string }
+type MessageToCaller =
+  | { readonly stream: OutputStreamName; readonly bytes: string }
   | { readonly isRaw: boolean }
   | { readonly isReading: boolean }
   | { readonly raise: NodeJS.Signals }
   | { readonly exitCode: number };
 
 /** A stand-in for `process` that has the calling process's streams and emits its signals. */
-export class Caller extends EventEmitter {
+export class CallerProcess extends EventEmitter {
   readonly stdout: NodeJS.WriteStream;
   readonly stderr: NodeJS.WriteStream;
   readonly stdin: NodeJS.ReadStream;
   readonly #socket: Socket;
 
-  constructor(socket: Socket, request: Request) {
+  constructor(socket: Socket, request: CommandRequest) {
     super();
     this.#socket = socket;
     this.stdout = this.#output("stdout", request.stdout);
@@ -50,7 +50,7 @@ export class Caller extends EventEmitter {
     this.stdin = this.#input(request.hasKeyboard);
   }
 
-  send(order: Order): void {
+  send(order: MessageToCaller): void {
     if (this.#socket.writable) this.#socket.write(`${JSON.stringify(order)}\n`);
   }
 
@@ -60,7 +60,7 @@ export class Caller extends EventEmitter {
     return process.exit();
   }
 
-  take(news: News): void {
+  take(news: MessageFromCaller): void {
     if ("typed" in news) this.stdin.push(news.typed === null ? null : Buffer.from(news.typed, "base64"));
     else if ("stream" in news) {
       const stream = Object.assign(this[news.stream], news.screen);
@@ -75,7 +75,7 @@ export class Caller extends EventEmitter {
   }
 
   /** Creates a proxy for the caller's stdout or stderr. Both write to the same socket, which preserves their order. */
-  #output(name: Output, screen: Screen): NodeJS.WriteStream {
+  #output(name: OutputStreamName, screen: TtyInfo): NodeJS.WriteStream {
     const socket = this.#socket;
     const stream = new Writable({
       write: (bytes: Buffer, _, done) => {

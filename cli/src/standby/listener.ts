@@ -3,21 +3,21 @@ import { lstatSync, mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
-import { Caller, type Request } from "./caller.ts";
+import { CallerProcess, type CommandRequest } from "./caller.ts";
 
 /**
  * The socket path of a folder's standby process, and a fingerprint of the environment that callers must match.
  * `bin/launcher/standby.mjs` computes both.
  */
-export interface Place {
+export interface StandbyEndpoint {
   readonly address: string;
   readonly identity: string;
 }
 
-export interface Service {
+export interface CommandRunner {
   isReady(): boolean;
   /** Runs a command line, and returns its exit code. */
-  run(argv: readonly string[], caller: Caller): Promise<number>;
+  run(argv: readonly string[], caller: CallerProcess): Promise<number>;
   /** Called before the exit code is sent to the caller. Returns false if the standby process must exit after this command. */
   goesOn(): boolean;
 }
@@ -27,17 +27,17 @@ export interface Service {
  * process adopts the caller's environment variables and exits if the caller is killed, so commands need no special
  * handling.
  */
-export class Listener {
+export class StandbyServer {
   /** The number of callers accepted so far. */
   calls = 0;
-  readonly #place: Place;
-  readonly #service: Service;
+  readonly #place: StandbyEndpoint;
+  readonly #service: CommandRunner;
   #socket: Socket | undefined;
-  #caller: Caller | undefined;
+  #caller: CallerProcess | undefined;
   #inode: bigint | undefined;
   #isEnding = false;
 
-  constructor(place: Place, service: Service) {
+  constructor(place: StandbyEndpoint, service: CommandRunner) {
     this.#place = place;
     this.#service = service;
   }
@@ -106,9 +106,9 @@ export class Listener {
     return isSame && !this.isBusy && !this.#isEnding && this.#service.isReady();
   }
 
-  async #serve(socket: Socket, request: Request): Promise<void> {
+  async #serve(socket: Socket, request: CommandRequest): Promise<void> {
     const own = { ...process.env };
-    const caller = new Caller(socket, request);
+    const caller = new CallerProcess(socket, request);
     this.#caller = caller;
     setEnvironment(request.env);
     process.argv = [...request.argv];

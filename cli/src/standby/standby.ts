@@ -8,32 +8,40 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeDekuper } from "@dekuper/client/node";
 import type { Hex } from "viem";
-import { CommandContext, type HeldAccount, type Runtime } from "../context.ts";
+import { CommandContext, type Runtime, type StandbyState } from "../context.ts";
 import { runtimeOf } from "../run.ts";
-import type { Caller } from "./caller.ts";
-import { Listener, type Place } from "./listener.ts";
+import type { CallerProcess } from "./caller.ts";
+import { type StandbyEndpoint, StandbyServer } from "./listener.ts";
 
 /** How often the standby rereads the run's record and, below, how often it polls the provider. In milliseconds. */
 const POLL_INTERVAL_MS = 1_000;
-const ASK_MS = 10_000;
+const PROVIDER_POLL_INTERVAL_MS = 10_000;
 /** After this long without a reply from the provider, as when a laptop has slept, the connection may be dead. */
-const TRUSTED_MS = 2 * ASK_MS;
+const STALE_CONNECTION_TIMEOUT_MS = 2 * PROVIDER_POLL_INTERVAL_MS;
 
-type Command = (argv: readonly string[], caller: Caller, more: Partial<Runtime>) => Promise<number>;
+type CommandLineRunner = (
+  argv: readonly string[],
+  caller: CallerProcess,
+  more: Partial<Runtime>,
+) => Promise<number>;
 
 /** Implements the hidden command `standby RECORD [--network NETWORK]`, which only the CLI itself starts. It never returns. */
-export async function standBy(place: Place, args: readonly string[], command: Command): Promise<never> {
+export async function standBy(
+  place: StandbyEndpoint,
+  args: readonly string[],
+  command: CommandLineRunner,
+): Promise<never> {
   const [first, , network] = args;
-  const held: HeldAccount = { kept: first as Hex, scan: {} };
+  const held: StandbyState = { kept: first as Hex, scan: {} };
   const own = new CommandContext({ network }, { ...runtimeOf(new AbortController().signal), held });
   const opened = await own.dekuper();
   held.dekuper = opened;
   let askedAt = 0;
-  const listener = new Listener(place, {
-    isReady: () => Date.now() - askedAt < TRUSTED_MS,
+  const listener = new StandbyServer(place, {
+    isReady: () => Date.now() - askedAt < STALE_CONNECTION_TIMEOUT_MS,
     run: (argv, caller) => command(argv, caller, { standby: place, held }),
     goesOn: () => {
-      askedAt = Date.now() - ASK_MS; // the connection works, but recheck that the machine is still kept
+      askedAt = Date.now() - PROVIDER_POLL_INTERVAL_MS; // the connection works, but recheck that the machine is still kept
       // Exit after a failed command, which may have left work or locks behind. A retry then runs in its own process.
       return held.dekuper !== undefined;
     },
@@ -43,10 +51,15 @@ export async function standBy(place: Place, args: readonly string[], command: Co
     const { phase, warmUntil = 0, consumer, run, round = 1 } = await account.load(held.kept);
     const [lease] = run?.leases ?? [];
     if (phase !== "warm" || warmUntil <= account.now() || lease === undefined) return false;
-    if (Date.now() - askedAt < ASK_MS) return true;
+    if (Date.now() - askedAt < PROVIDER_POLL_INTERVAL_MS) return true;
     const { node, taskId, index } = lease;
     const { links } = account.access(consumer);
-    const status = await links.ask(node, "status", { taskId, index }, AbortSignal.timeout(ASK_MS));
+    const status = await links.ask(
+      node,
+      "status",
+      { taskId, index },
+      AbortSignal.timeout(PROVIDER_POLL_INTERVAL_MS),
+    );
     askedAt = Date.now();
     return status.keepsUntil !== undefined && (status.round ?? 1) === round;
   };

@@ -5,7 +5,7 @@ import { acquireLock } from "@dekuper/kubernetes";
 import type { Address } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { isAlive } from "../../../cli/src/processes.ts";
-import { writeWhole } from "../../../cli/src/write-whole.ts";
+import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
 import { signInMessage } from "../../../packages/client/src/account/sign-in.ts";
 import { keyOfSignature } from "../../../packages/client/src/model/keys.ts";
 import { untilReady } from "./processes.ts";
@@ -34,7 +34,10 @@ async function admitAt(
   const daemon = state.require().processes.find((process) => process.name === `${name} daemon`);
   if (added.length === 0 || daemon === undefined) return;
   const logOffset = readFileSync(daemon.logFile).length;
-  writeWhole(file, `${JSON.stringify({ ...config, consumers: [...config.consumers, ...added] }, null, 2)}\n`);
+  writeFileAtomically(
+    file,
+    `${JSON.stringify({ ...config, consumers: [...config.consumers, ...added] }, null, 2)}\n`,
+  );
   const hasReloaded = async () =>
     !isAlive(daemon.identity) || readFileSync(daemon.logFile).includes("settings-changed", logOffset);
   await untilReady(daemon, hasReloaded, { timeoutMs: RELOAD_TIMEOUT_MS });

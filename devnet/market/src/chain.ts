@@ -2,7 +2,7 @@ import { mkdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
-import { type LocalProcess, startDetached } from "../../../cli/src/processes.ts";
+import { type DetachedProcess, startDetached } from "../../../cli/src/processes.ts";
 import { newSecret } from "../../light/src/secret.ts";
 import { IPC_SOCKET } from "./private-rpc.ts";
 import { freePort, untilReady } from "./processes.ts";
@@ -27,7 +27,7 @@ export async function startChain(options: {
   /** More arguments for anvil. */
   args?: readonly string[];
   signal?: AbortSignal | undefined;
-  onStarted: (process: LocalProcess) => void;
+  onStarted: (process: DetachedProcess) => void;
 }): Promise<{ rpcUrl: string }> {
   const { logFile, statesFolder, isPrivate = false } = options;
   const port = await freePort();

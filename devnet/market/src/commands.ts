@@ -8,12 +8,12 @@ import { DekuperError, parseProviders } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import type { CommandContext } from "../../../cli/src/context.ts";
 import { stateFolder } from "../../../cli/src/folders.ts";
-import { quoted } from "../../../cli/src/invocation.ts";
-import { LOCAL, usedMarket } from "../../../cli/src/market/known-markets.ts";
+import { shellQuote } from "../../../cli/src/invocation.ts";
+import { LOCAL_MARKET_NAME, readDefaultMarket } from "../../../cli/src/market/known-markets.ts";
 import { printFields, printTable } from "../../../cli/src/output/table.ts";
 import type { Terminal } from "../../../cli/src/output/terminal.ts";
 import { isAlive } from "../../../cli/src/processes.ts";
-import type { Answer, Handler } from "../../../cli/src/run.ts";
+import type { CommandResult, Handler } from "../../../cli/src/run.ts";
 import { besideDappBuild, startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
@@ -130,7 +130,7 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
     ]);
     printDemo(out, result, await metricsOnDisk(result.outputPath));
     out.line(
-      `\nFor the command, type this in another terminal:\nalias dekuper=${quoted(quoted(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
+      `\nFor the command, type this in another terminal:\nalias dekuper=${shellQuote(shellQuote(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
     );
     out.line(`\nOpen ${url}\nCtrl-C stops everything.`);
   } catch (error) {
@@ -144,7 +144,7 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   return { json: { stopped: true }, print: () => undefined };
 };
 
-function describe(state: NetworkState): Answer {
+function describe(state: NetworkState): CommandResult {
   const { network, providers, processes, dappUrl } = state.require();
   const parts = processes.map(({ name, identity, logFile }) => ({
     name,
@@ -189,7 +189,7 @@ function describe(state: NetworkState): Answer {
         ["app", dappUrl],
       ]);
       warnOfOtherMarket(out, state);
-      if (isRunning) out.next(`dekuper run ${quoted(helloTask())}`, "dekuper down");
+      if (isRunning) out.next(`dekuper run ${shellQuote(helloTask())}`, "dekuper down");
       else out.next("dekuper down");
     },
   };
@@ -202,8 +202,8 @@ function helloTask(): string {
 
 /** Tasks that the user means for the local market must not cost money elsewhere. */
 function warnOfOtherMarket(out: Terminal, state: NetworkState): void {
-  const used = usedMarket(state.dir) ?? LOCAL;
-  if (used !== LOCAL)
+  const used = readDefaultMarket(state.dir) ?? LOCAL_MARKET_NAME;
+  if (used !== LOCAL_MARKET_NAME)
     out.warn(`Your commands go to the market ${used}. \`dekuper market use local\` changes that.`);
 }
 

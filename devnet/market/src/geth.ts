@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type BinaryRecipe, defaultCacheDir, ensureBinaries, printProgress } from "@dekuper/kubernetes";
 import { type Address, toHex } from "viem";
-import { type LocalProcess, startDetached } from "../../../cli/src/processes.ts";
+import { type DetachedProcess, startDetached } from "../../../cli/src/processes.ts";
 import { rpc } from "./chain.ts";
 import { freePort, stopProcess, untilReady } from "./processes.ts";
 
@@ -71,7 +71,7 @@ export async function startGeth(folder: string, options: GethOptions): Promise<G
   };
   const values = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, `${value}`]);
   const args = ["--dev", "--http", "--ipcdisable", ...values];
-  let running: LocalProcess | undefined;
+  let running: DetachedProcess | undefined;
   const stop = async () => running && stopProcess(running);
   const start = async () => {
     running = startDetached({ name: "geth", file, args, logFile: join(folder, "geth.log") });

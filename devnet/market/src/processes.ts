@@ -4,10 +4,10 @@ import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { signalProcess } from "@dekuper/kubernetes/processes";
 import { DekuperError } from "@dekuper/protocol";
-import { isAlive, type LocalProcess } from "../../../cli/src/processes.ts";
+import { type DetachedProcess, isAlive } from "../../../cli/src/processes.ts";
 
 /** Ends a process of `startDetached` with SIGTERM, and with SIGKILL after `graceMs`. Never affects other processes. */
-export async function stopProcess(target: LocalProcess, graceMs = 12_000): Promise<void> {
+export async function stopProcess(target: DetachedProcess, graceMs = 12_000): Promise<void> {
   if (!isAlive(target.identity)) return;
   signalProcess(target.identity.pid, "SIGTERM");
   const deadline = Date.now() + graceMs;
@@ -19,7 +19,7 @@ export async function stopProcess(target: LocalProcess, graceMs = 12_000): Promi
 
 /** Waits until `probe` answers true; fails with the log's last lines when the process dies or time is over. */
 export async function untilReady(
-  target: LocalProcess,
+  target: DetachedProcess,
   probe: () => Promise<boolean>,
   options: { timeoutMs: number; signal?: AbortSignal | undefined },
 ): Promise<void> {

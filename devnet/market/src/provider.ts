@@ -6,7 +6,7 @@ import { type Network, parseImage } from "@dekuper/protocol";
 import { encryptKeystore, LIGHT_SCRYPT, Secret, writeKeystore } from "@dekuper/protocol/node";
 import { bytesToHex } from "viem";
 import { startDetached } from "../../../cli/src/processes.ts";
-import { writeWhole } from "../../../cli/src/write-whole.ts";
+import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
 import type { ClusterSource } from "./clusters.ts";
 import { repositoryRoot } from "./deploy.ts";
 import type { PrivateHosts } from "./private-hosts.ts";
@@ -127,10 +127,10 @@ export async function startDaemon(
 /** The operator's keystore for the daemon; the owner's key beside it, for `dekuper node withdraw --key`. */
 async function writeKeys({ nodeDir, operator, owner }: LocalProvider): Promise<void> {
   const password = bytesToHex(crypto.getRandomValues(new Uint8Array(16)));
-  writeWhole(join(nodeDir, "password"), password);
+  writeFileAtomically(join(nodeDir, "password"), password);
   const keystore = await encryptKeystore(new Secret(operator.privateKey), new Secret(password), LIGHT_SCRYPT);
   await writeKeystore(join(nodeDir, "keystore.json"), keystore);
-  writeWhole(join(nodeDir, "owner-key"), `${owner.privateKey}\n`);
+  writeFileAtomically(join(nodeDir, "owner-key"), `${owner.privateKey}\n`);
 }
 
 function writeConfig(
@@ -147,7 +147,7 @@ function writeConfig(
     logLevel: process.env.DEKUPER_LOG_LEVEL === "debug" ? "debug" : "info",
   };
   // JSON is YAML.
-  writeWhole(join(nodeDir, "node.yaml"), `${JSON.stringify(config, null, 2)}\n`);
+  writeFileAtomically(join(nodeDir, "node.yaml"), `${JSON.stringify(config, null, 2)}\n`);
 }
 
 function ratesOf(provider: string): { gpuHour: string; vCpuHour: string } {

@@ -6,8 +6,8 @@ import { DekuperError, type Network } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
 import { generatePrivateKey, privateKeyToAccount } from "viem/accounts";
 import { runsFolder } from "../../../cli/src/folders.ts";
-import type { LocalProcess } from "../../../cli/src/processes.ts";
-import { writeWhole } from "../../../cli/src/write-whole.ts";
+import type { DetachedProcess } from "../../../cli/src/processes.ts";
+import { writeFileAtomically } from "../../../cli/src/write-whole.ts";
 
 /** An account of the local network. Its key lies in the state folder, which only this user can read. */
 export interface LocalAccount {
@@ -46,7 +46,7 @@ export interface LocalNetwork {
   /** The consumer's deposit. */
   readonly deposit?: { readonly hash: Hex; readonly gasUsed: string };
   readonly providers: readonly LocalProvider[];
-  readonly processes: readonly LocalProcess[];
+  readonly processes: readonly DetachedProcess[];
   readonly clusterDirs: readonly string[];
   readonly dappUrl?: string;
 }
@@ -109,7 +109,7 @@ export class NetworkState {
     writeRecord(FORMAT, this.recordFile, record);
     if (record.network !== undefined) {
       const burnerKey = record.accounts.consumer.privateKey;
-      writeWhole(this.networkFile, `${JSON.stringify({ ...record.network, burnerKey }, null, 2)}\n`);
+      writeFileAtomically(this.networkFile, `${JSON.stringify({ ...record.network, burnerKey }, null, 2)}\n`);
     }
     return record;
   }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { createMarket, publicClientOf } from "@dekuper/client";
 import { taskRegistryAbi } from "@dekuper/protocol";
-import type { LocalProcess } from "../../../cli/src/processes.ts";
+import type { DetachedProcess } from "../../../cli/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { until } from "../../../test/kit/until.ts";
 import { areContractsCompiled } from "../src/artifacts.ts";
@@ -16,7 +16,7 @@ import { freshAccount } from "../src/state.ts";
 describe("the deployment of a local market", () => {
   const logFile = join(scratchFolder(), "chain.log");
   const statesFolder = scratchFolder();
-  const started: LocalProcess[] = [];
+  const started: DetachedProcess[] = [];
   let rpcUrl: string;
   before(async () => {
     ({ rpcUrl } = await startChain({ logFile, statesFolder, onStarted: (chain) => started.push(chain) }));

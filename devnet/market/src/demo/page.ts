@@ -1,5 +1,5 @@
 import { formatAmount } from "@dekuper/protocol";
-import { type Figures, printFigures } from "../../../../cli/src/output/figures.ts";
+import { type MetricCurves, printMetrics } from "../../../../cli/src/output/figures.ts";
 import { formatCount, shortAddress } from "../../../../cli/src/output/format.ts";
 import { printFields, printTable } from "../../../../cli/src/output/table.ts";
 import type { Terminal } from "../../../../cli/src/output/terminal.ts";
@@ -8,7 +8,7 @@ import type { DemoResult } from "./result.ts";
 const DOLLAR = { symbol: "dUSD", decimals: 6 };
 
 /** The finished demo for a person: timeline, transactions, money, and what the task wrote. */
-export function printDemo(out: Terminal, result: DemoResult, figures: Figures): void {
+export function printDemo(out: Terminal, result: DemoResult, figures: MetricCurves): void {
   const { prepaid, paid, fee, refunded, timelineMs } = result;
   const signers =
     result.providers > 1 ? `each of the ${result.providers} providers` : `node ${shortAddress(result.node)}`;
@@ -47,5 +47,5 @@ export function printDemo(out: Terminal, result: DemoResult, figures: Figures): 
     ["signed", `by ${signers}; every file is checked`],
     ["files", result.outputPath],
   ]);
-  printFigures(out, figures);
+  printMetrics(out, figures);
 }

@@ -10,7 +10,7 @@ import {
 } from "@dekuper/client/internal";
 import { DekuperError, METRICS_FILE, type Order, resultTypedData, worth } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { readJson } from "../../../../cli/src/node/own-node.ts";
+import { tryFetchJson } from "../../../../cli/src/node/own-node.ts";
 import type { LocalProvider, StartedNetwork } from "../state.ts";
 import type { ClusterPod } from "./pod.ts";
 
@@ -154,7 +154,7 @@ async function heartbeatsOf(
   { providers }: StartedNetwork,
 ): Promise<{ peers: number; received: number }> {
   for (const deadline = Date.now() + HEARTBEAT_MS; ; await sleep(500)) {
-    const { heartbeats } = (await readJson(`${statusUrl}/status`)) ?? {};
+    const { heartbeats } = (await tryFetchJson(`${statusUrl}/status`)) ?? {};
     const { peers = 0, received = 0 } = (heartbeats ?? {}) as { peers?: number; received?: number };
     if (peers > 0 || providers.length < 2 || Date.now() > deadline) return { peers, received };
   }
