@@ -1,7 +1,7 @@
 import Link from "next/link";
 import Router from "next/router";
 import { useEffect, useState } from "react";
-import { sitePage } from "../features/shell/site-page.ts";
+import { definePage } from "../features/shell/site-page.ts";
 import { Empty, PageHeader } from "../ui/page.tsx";
 
 const ROUTE = /^\/(submit|account|provide|docs|runs(\/[\w-]+)?)(?=\/?$)/;
@@ -28,4 +28,4 @@ function NotFound() {
   );
 }
 
-export default sitePage({ Static: NotFound });
+export default definePage({ Static: NotFound });

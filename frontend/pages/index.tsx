@@ -1,8 +1,8 @@
 import dynamic from "next/dynamic";
 import { Headline } from "../features/gpus/headline.tsx";
-import { sitePage } from "../features/shell/site-page.ts";
+import { definePage } from "../features/shell/site-page.ts";
 
-export default sitePage({
+export default definePage({
   title: "GPUs",
   Static: Headline,
   Live: dynamic(async () => (await import("../features/gpus/gpu-list.tsx")).GpuList, { ssr: false }),

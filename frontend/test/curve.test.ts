@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { thinned } from "@dekuper/protocol/internal";
-import { formatFigure, smoothed } from "../features/charts/curve.ts";
+import { formatMetricValue, smoothPoints } from "../features/charts/curve.ts";
 
 const curve = (values: readonly number[]) => values.map((value, at) => ({ step: 10 * at, value }));
 
@@ -15,11 +15,11 @@ describe("a curve of a training", () => {
   });
 
   it("is smoothed without a bias towards 0", () => {
-    assert.deepEqual(smoothed(curve([4, 1]), 0.5), curve([4, 2]));
+    assert.deepEqual(smoothPoints(curve([4, 1]), 0.5), curve([4, 2]));
   });
 
   it("is smoothed and thinned around values that are no number, and keeps such an end", () => {
-    assert.deepEqual(smoothed(curve([4, Number.NaN, 1]), 0.5), curve([4, Number.NaN, 2]));
+    assert.deepEqual(smoothPoints(curve([4, Number.NaN, 1]), 0.5), curve([4, Number.NaN, 2]));
     const values = [1, Number.NaN, 9, 2, ...Array<number>(4).fill(Number.NaN)];
     assert.deepEqual(
       thinned(curve(values), 4).map(({ value }) => value),
@@ -28,6 +28,6 @@ describe("a curve of a training", () => {
   });
 
   it("shows four digits of a value", () => {
-    assert.deepEqual([0.123456, 1234.56, 0.00002].map(formatFigure), ["0.1235", "1,235", "2e-5"]);
+    assert.deepEqual([0.123456, 1234.56, 0.00002].map(formatMetricValue), ["0.1235", "1,235", "2e-5"]);
   });
 });

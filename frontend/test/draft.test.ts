@@ -9,9 +9,9 @@ import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { type Draft, newDraft, taskFileOf } from "../features/draft/draft.ts";
 import { fieldOf, withFields, withGpu } from "../features/draft/edit.ts";
 import { EXAMPLES } from "../features/draft/examples.ts";
-import { ALL_FIELDS, problemsOf } from "../features/draft/fields.ts";
+import { ALL_FIELDS, fieldErrorsOf } from "../features/draft/fields.ts";
 import { draftOfSpec } from "../features/draft/from-spec.ts";
-import { draftInLink, linkTo } from "../features/draft/link.ts";
+import { parseDraftLink, shareLinkOf } from "../features/draft/link.ts";
 import { withoutSecrets } from "../features/draft/secrets.ts";
 import { remedyFor } from "../features/run/remedies.ts";
 import { digest, filesIn, inApp, key, network, picked, salt, token, withFiles } from "./drafts.ts";
@@ -129,7 +129,7 @@ timeout: 2h
 
   it("puts each mistake at its field", async () => {
     const problems = (fields: object, answer?: object) =>
-      inApp(withFields(EXAMPLES.Script, { ...fields }), answer).then(() => ({}), problemsOf);
+      inApp(withFields(EXAMPLES.Script, { ...fields }), answer).then(() => ({}), fieldErrorsOf);
     assert.deepEqual(Object.keys(await problems({ "resources.memory": "lots", workers: "x" })), [
       "resources.memory",
       "workers",
@@ -183,11 +183,13 @@ describe("a link", () => {
       withFields(Script, { notify: `https://example.org/hook/${secret}` }),
       { ...Script, texts: { "train.py": `login("${hub}")\nwandb.login(key="${secret}")` } },
     ]) {
-      const link = linkTo(draft);
+      const link = shareLinkOf(draft);
       assert.doesNotMatch(link, /0123456789/);
-      await assert.rejects(inApp(draftInLink(link.replace("/submit", "")) as Draft), { code: "ENV_MISSING" });
+      await assert.rejects(inApp(parseDraftLink(link.replace("/submit", "")) as Draft), {
+        code: "ENV_MISSING",
+      });
     }
-    assert.doesNotMatch(linkTo(newDraft({ yaml: `env: {API_KEY: ${secret}, [` })), /0123456789/);
+    assert.doesNotMatch(shareLinkOf(newDraft({ yaml: `env: {API_KEY: ${secret}, [` })), /0123456789/);
   });
 
   it("leaves ordinary code as it is", () => {

@@ -2,11 +2,11 @@ import { globSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { newSpendingKey, type PickedFile, type PreparedTask } from "@dekuper/client";
 import { aNetwork } from "../../packages/client/test/builders.ts";
-import { withPicked } from "../features/draft/add-files.ts";
+import { withPickedFiles } from "../features/draft/add-files.ts";
 import type { Draft } from "../features/draft/draft.ts";
-import { withInferred } from "../features/draft/inferred.ts";
+import { withInferredSettings } from "../features/draft/inferred.ts";
 import { loadDraft } from "../features/draft/load.ts";
-import { pickedOfFiles } from "../features/draft/picked.ts";
+import { pickedItemsFromFiles } from "../features/draft/picked.ts";
 
 export const digest = `sha256:${"7".repeat(64)}`;
 export const network = {
@@ -39,4 +39,4 @@ export const filesIn = (folder: string): PickedFile[] =>
     .map((path) => ({ path: `project/${relative(folder, path)}`, blob: new Blob([readFileSync(path)]) }));
 
 export const withFiles = async (draft: Draft, files: readonly PickedFile[]): Promise<Draft> =>
-  withInferred(await withPicked(draft, pickedOfFiles(files)));
+  withInferredSettings(await withPickedFiles(draft, pickedItemsFromFiles(files)));

@@ -6,8 +6,8 @@ import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { WebSocketServer } from "ws";
-import type { Dialed } from "../features/notebook/connection.ts";
-import { PortHttp } from "../features/notebook/port-http.ts";
+import type { PortStream } from "../features/notebook/connection.ts";
+import { PortHttpClient } from "../features/notebook/port-http.ts";
 import { openSocket } from "../features/notebook/port-socket.ts";
 
 describe("a page's requests to a worker's port", () => {
@@ -28,7 +28,7 @@ describe("a page's requests to a worker's port", () => {
       socket.once("pong", () => socket.send(data.subarray(1), { binary }));
     }),
   );
-  const dial = async (): Promise<Dialed> => {
+  const dial = async (): Promise<PortStream> => {
     const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
     await once(socket, "connect");
     return {
@@ -39,7 +39,7 @@ describe("a page's requests to a worker's port", () => {
       },
     };
   };
-  let http: PortHttp;
+  let http: PortHttpClient;
   const text = async (path: string, method = "GET", body?: string): Promise<string> => {
     const answer = await http.fetch({
       method,
@@ -53,7 +53,7 @@ describe("a page's requests to a worker's port", () => {
   before(() => once(server.listen(0, "127.0.0.1"), "listening"));
   beforeEach(() => {
     connections = 0;
-    http = new PortHttp(dial, [
+    http = new PortHttpClient(dial, [
       ["host", "localhost"],
       ["authorization", "ours"],
     ]);

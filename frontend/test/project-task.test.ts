@@ -5,17 +5,17 @@ import type { PreparedTask } from "@dekuper/client";
 import { loadTask } from "@dekuper/client/node";
 import { findTask } from "../../cli/src/running/find-task.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { startsOf, withStart } from "../features/draft/add-files.ts";
+import { entryPointsOf, withEntryPoint } from "../features/draft/add-files.ts";
 import { type Draft, taskFileOf } from "../features/draft/draft.ts";
 import { commandOf, fieldOf, withFields, withGpu } from "../features/draft/edit.ts";
 import { EXAMPLES } from "../features/draft/examples.ts";
-import { withInferred } from "../features/draft/inferred.ts";
-import { neededSets } from "../features/draft/stored-copies.ts";
+import { withInferredSettings } from "../features/draft/inferred.ts";
+import { fileSetsToRetain } from "../features/draft/stored-copies.ts";
 import { filesIn, inApp, key, network, picked, salt, token, withFiles } from "./drafts.ts";
 
 const DDP = 'import torch\ntorch.distributed.init_process_group("nccl")\n';
 const choose = async (draft: Draft, start: string): Promise<Draft> =>
-  withInferred(await withStart(draft, start));
+  withInferredSettings(await withEntryPoint(draft, start));
 const inFolder = (files: Record<string, string>, name = "project") =>
   picked(Object.fromEntries(Object.entries(files).map(([path, text]) => [`${name}/${path}`, text])));
 
@@ -93,7 +93,7 @@ describe("the script", () => {
       EXAMPLES.Script,
       inFolder({ "train.py": "", "a.task.yaml": task, "b.task.yaml": task }),
     );
-    assert.deepEqual(startsOf(draft), ["a.task.yaml", "b.task.yaml", "train.py"]);
+    assert.deepEqual(entryPointsOf(draft), ["a.task.yaml", "b.task.yaml", "train.py"]);
     await assert.rejects(inApp(draft), { message: "The run has no script yet." });
     const first = await choose(draft, "a.task.yaml");
     assert.equal(first.yaml, task);
@@ -102,7 +102,7 @@ describe("the script", () => {
       command: "python3 train.py",
       inputs: [{ from: "." }],
     });
-    assert.deepEqual(startsOf(second), startsOf(draft));
+    assert.deepEqual(entryPointsOf(second), entryPointsOf(draft));
   });
 
   it("stays when a module, a package or data is added, and goes with its project", async () => {
@@ -133,10 +133,10 @@ describe("the task follows its files and GPUs", () => {
       EXAMPLES.Script,
       inFolder({ "train.py": "import accelerate\nAccelerator()", "requirements.txt": "timm" }),
     );
-    assert.equal(await withInferred(added), added);
+    assert.equal(await withInferredSettings(added), added);
     const own = { network: ["example.org"], setup: "make", "resources.memory": "7Gi" };
     const edited = withFields(added, { command: "python3 train.py --lr 1", ...own });
-    const draft = await withInferred(withGpu(edited, { count: 8, model: "" }));
+    const draft = await withInferredSettings(withGpu(edited, { count: 8, model: "" }));
     assert.equal(commandOf(draft), "torchrun train.py --lr 1");
     for (const [path, value] of Object.entries(own)) assert.deepEqual(fieldOf(draft, path), value);
   });
@@ -152,7 +152,7 @@ describe("the task follows its files and GPUs", () => {
   it("also for a shell and a notebook, which keep their command", async () => {
     for (const name of ["Shell", "Notebook"] as const) {
       const draft = await withFiles(
-        await withInferred(EXAMPLES[name]),
+        await withInferredSettings(EXAMPLES[name]),
         inFolder({ "a.py": "", "requirements.txt": "timm" }),
       );
       assert.equal(commandOf(draft), commandOf(EXAMPLES[name]));
@@ -173,7 +173,7 @@ it("a run's copy of its files stays while it is active, and then while the newer
     { files: "0x4", use: "none", bytes: 1, sealedAt: 4 },
     { files: "0x5", use: "ended" },
   ] as const;
-  assert.deepEqual([...neededSets(drafts, 100)].sort(), ["0x1", "0x3", "0x5"]);
-  assert.deepEqual([...neededSets(drafts, 10)].sort(), ["0x1", "0x3", "0x5"]);
-  assert.deepEqual([...neededSets(drafts, 120)].sort(), ["0x1", "0x2", "0x3", "0x5"]);
+  assert.deepEqual([...fileSetsToRetain(drafts, 100)].sort(), ["0x1", "0x3", "0x5"]);
+  assert.deepEqual([...fileSetsToRetain(drafts, 10)].sort(), ["0x1", "0x3", "0x5"]);
+  assert.deepEqual([...fileSetsToRetain(drafts, 120)].sort(), ["0x1", "0x2", "0x3", "0x5"]);
 });

@@ -2,8 +2,8 @@ import { newRecord } from "@dekuper/client";
 import { createRoot } from "react-dom/client";
 import { aNetwork, aRun } from "../../packages/client/test/builders.ts";
 import "../ui/globals.css";
-import { keepKey, readKey } from "../features/key/kept-key.ts";
-import { browserRecords } from "../features/storage/browser-records.ts";
+import { readKey, storeCurrentKey } from "../features/key/kept-key.ts";
+import { browserRunRecordStore } from "../features/storage/browser-records.ts";
 import { browserStore } from "../features/storage/browser-store.ts";
 import { openDatabase } from "../features/storage/open-database.ts";
 import { StorageNotice } from "../features/storage/storage-notice.tsx";
@@ -28,12 +28,12 @@ const run = aRun();
 const app = {
   browserStore,
   openDatabase,
-  keepKey,
+  keepKey: storeCurrentKey,
   readKey,
   dump,
   deployment: aNetwork().deployment,
   record: newRecord({ id: run.taskId, consumer: run.consumer, name: "train", createdAt: 1, run }),
-  records: browserRecords(aNetwork().deployment.taskRegistry),
+  records: browserRunRecordStore(aNetwork().deployment.taskRegistry),
 };
 export type StoragePage = typeof app;
 Object.assign(globalThis, { app });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { listingSink } from "@dekuper/client/internal";
 import type { UsageSample } from "@dekuper/protocol/internal";
-import { allFiles, oneFile, type Source } from "../features/files/transfer.ts";
+import { type FileSource, streamFile, streamZip } from "../features/files/transfer.ts";
 import { describeDeletion, mayBeDeleted } from "../features/watch/deletion.ts";
 import { collectMetrics, joinMetrics } from "../features/watch/figures.ts";
 import { updateHistory } from "../features/watch/history.ts";
@@ -150,7 +150,7 @@ it("the date of deletion is the first provider's, and only an upper bound at one
 });
 
 it("a download never completes if its check fails after the last byte", async () => {
-  const source: Source = async (sink) => {
+  const source: FileSource = async (sink) => {
     const to = await sink.file({ path: "output/model", mode: 0o644, mtime: 0, content: "0x" });
     await to.write(bytes("weights"));
     await to.close();
@@ -159,7 +159,7 @@ it("a download never completes if its check fails after the last byte", async ()
   const reads: Promise<string>[] = [];
   const read = (stream: ReadableStream) =>
     reads[reads.push(new Response(stream).text()) - 1] as Promise<string>;
-  await assert.rejects(oneFile(source, "model", read), /not signed/);
-  await assert.rejects(allFiles(source, read), /not signed/);
+  await assert.rejects(streamFile(source, "model", read), /not signed/);
+  await assert.rejects(streamZip(source, read), /not signed/);
   for (const text of reads) await assert.rejects(text);
 });

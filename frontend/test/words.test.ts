@@ -3,12 +3,12 @@ import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
 import { describePace } from "../features/charts/pace.ts";
-import { gpuGigabytes } from "../features/gpus/models.ts";
-import { linksOf } from "../features/run/site-links.ts";
-import { labelsOf } from "../features/runs/labels.ts";
+import { advertisedGpuGb } from "../features/gpus/models.ts";
+import { providerConnectionsOf } from "../features/run/site-links.ts";
+import { uniqueLabelsOf } from "../features/runs/labels.ts";
 import { runHeadline } from "../features/watch/run-headline.ts";
 import { endOf } from "../features/watch/run-view.ts";
-import { describeCount } from "../features/workers/worker-words.ts";
+import { describeWorkerCounts } from "../features/workers/worker-words.ts";
 
 const token = { symbol: "USDC", decimals: 6 };
 const running = { state: "running", phase: "running" } as const;
@@ -64,7 +64,7 @@ describe("words that people read", () => {
       "The run ended with the outcome Preempted, exit code 0.",
     );
     assert.equal(wordsOf({ phase: "unknown", attempt: 1 }).isLive, true);
-    assert.equal(describeCount(["unknown"]), "1 unknown");
+    assert.equal(describeWorkerCounts(["unknown"]), "1 unknown");
   });
 
   it("says that a run starts again, and which attempt runs", () => {
@@ -105,11 +105,11 @@ describe("words that people read", () => {
           ],
         },
       }) as never;
-    assert.deepEqual(labelsOf([run("0xa", "train --depth 4"), run("0xb", "train --depth 8", "2")]), [
+    assert.deepEqual(uniqueLabelsOf([run("0xa", "train --depth 4"), run("0xb", "train --depth 8", "2")]), [
       "gpt, LR=1 --depth 4",
       "gpt, LR=2 --depth 8",
     ]);
-    const [one, other, later] = labelsOf([
+    const [one, other, later] = uniqueLabelsOf([
       run("0xa", "train"),
       run("0xb", "train"),
       run("0xc", "train", "1", 86_400),
@@ -119,13 +119,13 @@ describe("words that people read", () => {
 
   it("gives GPUs the memory of their names", () => {
     assert.deepEqual(
-      [81_559, 46_068, 23_034, 15_360, 143_771, 12_288].map((mib) => gpuGigabytes(mib)),
+      [81_559, 46_068, 23_034, 15_360, 143_771, 12_288].map((mib) => advertisedGpuGb(mib)),
       [80, 48, 24, 16, 141, 12],
     );
   });
 
   it("counts the workers in each state", () => {
-    assert.equal(describeCount(["running", "lost", "running"]), "2 running, 1 lost");
+    assert.equal(describeWorkerCounts(["running", "lost", "running"]), "2 running, 1 lost");
   });
 
   it("says how two providers of a run are connected, as both see it", () => {
@@ -133,11 +133,14 @@ describe("words that people read", () => {
     const sees = (site: number, more: object) =>
       ({ links: [{ ...link, site, ...more }] }) as unknown as RunStatus;
     const first = sees(1, { bytesPerSecond: 3 * 2 ** 20, movedAt: 60 });
-    assert.deepEqual(linksOf([first, sees(0, { roundTripMs: 51.7, movedAt: 58 })], 100), [
+    assert.deepEqual(providerConnectionsOf([first, sees(0, { roundTripMs: 51.7, movedAt: 58 })], 100), [
       { ends: [0, 1], isUp: true, text: "3.0 MiB/s, 52 ms round trip", last: "Last exchange 40s ago" },
     ]);
-    const [broken] = linksOf([first, sees(0, { isUp: false, since: 40, problem: "no route" })], 100);
+    const [broken] = providerConnectionsOf(
+      [first, sees(0, { isUp: false, since: 40, problem: "no route" })],
+      100,
+    );
     assert.deepEqual([broken?.isUp, broken?.text, broken?.last], [false, "no route", "For 1m"]);
-    assert.deepEqual(linksOf([undefined, undefined], 100), []);
+    assert.deepEqual(providerConnectionsOf([undefined, undefined], 100), []);
   });
 });

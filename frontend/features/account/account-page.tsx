@@ -6,12 +6,12 @@ import { Card, Empty, PageHeader } from "../../ui/page.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
-import { useFunds, useToken } from "../market/market-queries.ts";
-import { Wallets } from "../wallet/wallets.tsx";
+import { useFunds, usePaymentToken } from "../market/market-queries.ts";
+import { WalletProvider } from "../wallet/wallets.tsx";
 import styles from "./account.module.css";
 import { AddMoney } from "./add-money.tsx";
 import { Allowances } from "./allowances.tsx";
-import { BalanceFigures } from "./balance-figures.tsx";
+import { BalanceSummary } from "./balance-figures.tsx";
 import { KeyCard, SignedOutCard } from "./key-card.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
 import { Spending } from "./spending.tsx";
@@ -23,7 +23,7 @@ export function AccountPage() {
   const { key } = useKey();
   const [open, setOpen] = useState(false);
   return (
-    <Wallets>
+    <WalletProvider>
       <PageHeader title="Balance" lead="It pays for your runs: by the second, at least 1 minute." />
       {key === undefined ? (
         <div className="stack">
@@ -43,12 +43,12 @@ export function AccountPage() {
         <Account spendingKey={key} />
       )}
       <SignInDialog open={open} onAdded={() => setOpen(false)} onClose={() => setOpen(false)} />
-    </Wallets>
+    </WalletProvider>
   );
 }
 
 function Account({ spendingKey }: { spendingKey: SpendingKey }) {
-  const token = useToken();
+  const token = usePaymentToken();
   const { data: account, error, refetch } = useFunds();
   const { former } = useKey();
   const step = useRotationStep();
@@ -58,7 +58,7 @@ function Account({ spendingKey }: { spendingKey: SpendingKey }) {
     <>
       {error !== null && <ErrorNotice error={error} onRetry={() => void refetch()} />}
       <Card className={styles.balances}>
-        <BalanceFigures />
+        <BalanceSummary />
       </Card>
       <div className={styles.forms}>
         {token !== undefined && account !== undefined && (

@@ -14,19 +14,19 @@ import { useNetwork } from "../network/network-provider.tsx";
 import { useWallet } from "../wallet/use-wallet.ts";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
-import { amountOf, formatExactly, problemOf } from "./amount.ts";
+import { describeAmountProblem, formatExactAmount, tryParseAmount } from "./amount.ts";
 import { Arrival } from "./arrival.tsx";
-import { useCoinToAdd } from "./balance-figures.tsx";
-import { KeyReminder } from "./key-file.tsx";
+import { useGasTopUp } from "./balance-figures.tsx";
+import { KeyBackupReminder } from "./key-file.tsx";
 import { KeyRotation } from "./key-rotation.tsx";
-import { Transfer } from "./transfer.tsx";
-import { useOriginCheck } from "./use-origin-check.ts";
+import { TransferInstructions } from "./transfer.tsx";
+import { useKeyExposureCheck } from "./use-origin-check.ts";
 
 /** Suggested first deposit, in tokens. */
-const FIRST_AMOUNT = "20";
+const DEFAULT_DEPOSIT = "20";
 
 /** Describes the deposit that a page asks the user to make. */
-export interface Need {
+export interface DepositRequest {
   /** How much more the balance needs to pay for a run, in token base units. */
   readonly missing?: bigint | undefined;
   /** True to suggest `missing` without rounding it to whole tokens, because a button has already shown that amount. */
@@ -37,7 +37,7 @@ export interface Need {
   readonly onAdded?: (() => void) | undefined;
 }
 
-type Props = Need & { spendingKey: SpendingKey; token: Token };
+type Props = DepositRequest & { spendingKey: SpendingKey; token: Token };
 
 /**
  * The deposit form, which takes money from the connected wallet or by a transfer from any address. It first makes the user
@@ -46,12 +46,12 @@ type Props = Need & { spendingKey: SpendingKey; token: Token };
 export function AddMoney(props: Props) {
   const { isSafe } = useKey();
   const step = useRotationStep();
-  useOriginCheck(useWallet().address);
+  useKeyExposureCheck(useWallet().address);
   if (step !== undefined) return <KeyRotation step={step} current={props.spendingKey} />;
-  return isSafe ? <Payment {...props} /> : <KeyReminder />;
+  return isSafe ? <DepositForm {...props} /> : <KeyBackupReminder />;
 }
 
-function Payment({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded }: Props) {
+function DepositForm({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded }: Props) {
   const to = spendingKey.account.address;
   const network = useNetwork();
   const wallet = useWallet();
@@ -59,15 +59,15 @@ function Payment({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded
   const [text, setText] = useState(() =>
     isExact
       ? (formatCost(missing, token).split(" ")[0] ?? "").replaceAll(",", "")
-      : suggested(missing, token),
+      : suggestedDeposit(missing, token),
   );
-  const amount = isGasOnly ? 0n : amountOf(text, token);
-  const coin = useCoinToAdd();
+  const amount = isGasOnly ? 0n : tryParseAmount(text, token);
+  const coin = useGasTopUp();
   const adding = useAction(async (paid: { amount: bigint; coin: bigint }) => {
     await (await wallet.market()).deposit(paid.amount, { to, coin: paid.coin, mints: network.local });
   }, onAdded);
   const isConnected = wallet.address !== undefined;
-  const mistake = isGasOnly ? undefined : problemOf(amount, undefined, token);
+  const mistake = isGasOnly ? undefined : describeAmountProblem(amount, undefined, token);
   // On a local network, the app mints missing tokens.
   const limit = isConnected && !network.local ? inWallet?.tokens : undefined;
   const canPay =
@@ -80,11 +80,11 @@ function Payment({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded
     event.preventDefault();
     if (isConnected && canPay) adding.mutate({ amount, coin });
   };
-  const sums = [amount && formatExactly(amount, token), coin && formatCoinNeeded(coin, network)].filter(
+  const sums = [amount && formatExactAmount(amount, token), coin && formatCoinNeeded(coin, network)].filter(
     Boolean,
   );
   const transfer = coin !== undefined && (
-    <Transfer to={to} amount={mistake ? undefined : amount} coin={coin} token={token} />
+    <TransferInstructions to={to} amount={mistake ? undefined : amount} coin={coin} token={token} />
   );
   return (
     <form className={styles.form} onSubmit={submit} noValidate>
@@ -147,7 +147,7 @@ function Payment({ spendingKey, token, missing = 0n, isExact, isGasOnly, onAdded
 }
 
 /** Returns the deposit to suggest: the missing amount rounded up to whole tokens, but at least the default deposit. */
-function suggested(missing: bigint, token: Token): string {
+function suggestedDeposit(missing: bigint, token: Token): string {
   const whole = Math.ceil(Number(formatUnits(missing, token.decimals)));
-  return whole > Number(FIRST_AMOUNT) ? `${whole}` : FIRST_AMOUNT;
+  return whole > Number(DEFAULT_DEPOSIT) ? `${whole}` : DEFAULT_DEPOSIT;
 }

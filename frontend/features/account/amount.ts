@@ -1,7 +1,7 @@
 import { formatAmount, formatMoney, parseAmount, type Token } from "@dekuper/protocol";
 
 /** Parses an amount that the user typed into token base units. Returns undefined if the text is invalid. */
-export function amountOf(text: string, token: Token): bigint | undefined {
+export function tryParseAmount(text: string, token: Token): bigint | undefined {
   try {
     return parseAmount(text, token);
   } catch {
@@ -10,13 +10,13 @@ export function amountOf(text: string, token: Token): bigint | undefined {
 }
 
 /** Formats the amount of a transfer without rounding. An amount in whole cents uses the usual money format. */
-export function formatExactly(amount: bigint, token: Token): string {
+export function formatExactAmount(amount: bigint, token: Token): string {
   const isInCents = amount % 10n ** BigInt(token.decimals - 2) === 0n;
   return isInCents ? formatMoney(amount, token) : formatAmount(amount, token);
 }
 
 /** Returns a validation message if the amount cannot be transferred. `limit` is what is available, in token base units. */
-export function problemOf(
+export function describeAmountProblem(
   amount: bigint | undefined,
   limit: bigint | undefined,
   token: Token,

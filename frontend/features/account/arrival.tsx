@@ -7,11 +7,11 @@ import { Button, LinkButton } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { useFunds, useToken } from "../market/market-queries.ts";
-import { readAgain, useAction } from "../market/use-action.ts";
+import { useFunds, usePaymentToken } from "../market/market-queries.ts";
+import { refreshAccountQueries, useAction } from "../market/use-action.ts";
 import styles from "./account.module.css";
-import { formatExactly } from "./amount.ts";
-import { depositArrived } from "./deposit-arrived.ts";
+import { formatExactAmount } from "./amount.ts";
+import { depositIncomingTokens } from "./deposit-arrived.ts";
 
 /** Delay before retrying a failed deposit, in milliseconds. */
 const RETRY_DELAY_MS = 15_000;
@@ -25,8 +25,8 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
   const queries = useQueryClient();
   const { address, tokens = 0n, coin = 0n } = useFunds().data ?? {};
   const deposit = async (to: Address): Promise<boolean> => {
-    const isDeposited = await depositArrived(market, to);
-    if (isDeposited) await readAgain(queries);
+    const isDeposited = await depositIncomingTokens(market, to);
+    if (isDeposited) await refreshAccountQueries(queries);
     return isDeposited;
   };
   const { isFetching, error } = useQuery({
@@ -38,7 +38,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
   });
   const adding = useAction((amount: bigint) => market.deposit(amount));
   if (tokens === 0n) return null;
-  const sum = formatExactly(tokens, token);
+  const sum = formatExactAmount(tokens, token);
   if (coin === 0n || isDekuperError(error, "INSUFFICIENT_GAS"))
     return (
       <Notice tone="warning">
@@ -67,7 +67,7 @@ export function Arrival({ token, linksToGas = false }: { token: Token; linksToGa
 
 /** Shows the notice about incoming tokens above every page except Balance, whose deposit form already includes it. */
 export function ArrivalAbovePage() {
-  const token = useToken();
+  const token = usePaymentToken();
   if (useRouter().pathname === "/account" || token === undefined) return null;
   return (
     <div className={styles.abovePage}>

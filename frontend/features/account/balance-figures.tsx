@@ -5,26 +5,30 @@ import { counted } from "../../ui/count.ts";
 import { Figures } from "../../ui/facts.tsx";
 import { Skeleton } from "../../ui/page.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { useAccountInfo, useCommitments, useFunds, useToken } from "../market/market-queries.ts";
+import { useAccountInfo, useCommitments, useFunds, usePaymentToken } from "../market/market-queries.ts";
 
 /** A deposit includes enough gas for this many orders. */
-const ORDERS = 20;
+const ORDERS_PER_GAS_TOP_UP = 20;
 
 /** Returns the estimated gas cost of `ORDERS_PER_GAS_TOP_UP` orders, in wei. */
-function useGasOfOrders(): bigint | undefined {
+function useTargetGasBalance(): bigint | undefined {
   const market = useMarket();
-  return useQuery({ queryKey: ["gas"], queryFn: () => market.coinFor(ORDERS), staleTime: 60_000 }).data;
+  return useQuery({
+    queryKey: ["gas"],
+    queryFn: () => market.coinFor(ORDERS_PER_GAS_TOP_UP),
+    staleTime: 60_000,
+  }).data;
 }
 
 /** Returns how much gas to send with a deposit, in wei. It is zero while the key has over half of a full top-up. */
-export function useCoinToAdd(): bigint | undefined {
-  const [gas, coin] = [useGasOfOrders(), useFunds().data?.coin];
+export function useGasTopUp(): bigint | undefined {
+  const [gas, coin] = [useTargetGasBalance(), useFunds().data?.coin];
   if (gas === undefined || coin === undefined) return undefined;
   return coin * 2n > gas ? 0n : roundCoinUp(gas - coin);
 }
 
 /** Returns how many seconds the balance will last at the rate of the active runs, or undefined if nothing is running. */
-export function useLasts(): number | undefined {
+export function useBalanceRunwaySeconds(): number | undefined {
   const { free = 0n, leases = [] } = useCommitments().data ?? {};
   const rate = leases.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n);
   const ahead = leases.reduce(
@@ -34,12 +38,12 @@ export function useLasts(): number | undefined {
   return rate === 0n ? undefined : Number((free * 3600n + ahead) / rate);
 }
 
-export function BalanceFigures() {
-  const token = useToken();
+export function BalanceSummary() {
+  const token = usePaymentToken();
   const { data: account } = useAccountInfo();
-  const lasts = useLasts();
-  const gas = useGasOfOrders();
-  const orders = account && gas ? Number((account.coin * BigInt(ORDERS)) / gas) : undefined;
+  const lasts = useBalanceRunwaySeconds();
+  const gas = useTargetGasBalance();
+  const orders = account && gas ? Number((account.coin * BigInt(ORDERS_PER_GAS_TOP_UP)) / gas) : undefined;
   return (
     <Figures
       long

@@ -1,6 +1,6 @@
 import type { Market } from "@dekuper/client/internal";
 import { type Address, erc20Abi } from "viem";
-import { keepText, readText } from "../storage/kept-text.ts";
+import { readText, storeText } from "../storage/kept-text.ts";
 
 /**
  * Deposits the tokens that others have sent to the key's address. Returns true if there were any.
@@ -9,7 +9,7 @@ import { keepText, readText } from "../storage/kept-text.ts";
  * funding an allowance or a new key. Those tokens must not be deposited again, so this deposits only what arrived while
  * the key's nonce was unchanged.
  */
-export function depositArrived(market: Market, address: Address): Promise<boolean> {
+export function depositIncomingTokens(market: Market, address: Address): Promise<boolean> {
   const { publicClient: client, network } = market;
   const { chainId, token } = network.deployment;
   const slot = `dekuper.undeposited.${chainId}.${token}.${address}`;
@@ -30,7 +30,7 @@ export function depositArrived(market: Market, address: Address): Promise<boolea
     const left = BigInt(seenTokens);
     const isNew = nonce === Number(seenNonce) && tokens > left;
     const sent = isNew && (await market.deposit(tokens - left));
-    keepText(slot, sent ? `${await nonceAt(sent.block)} ${left}` : `${nonce} ${tokens}`);
+    storeText(slot, sent ? `${await nonceAt(sent.block)} ${left}` : `${nonce} ${tokens}`);
     return isNew;
   });
 }

@@ -14,16 +14,16 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useMarket } from "../market/market-provider.tsx";
-import { useFunds, useNodes, useToken } from "../market/market-queries.ts";
+import { useFunds, useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
-import { saveKey, useRandomKey } from "./key-file.tsx";
+import { downloadKeyFile, useSignInWithRandomKey } from "./key-file.tsx";
 
 /** Returns a function that transfers the balance and the allowances from an old key to its replacement. */
-export function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance> {
+export function useMoveBalance(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance> {
   const { network, publicClient } = useMarket();
   const allowances = useSupervision()?.dekuper.allowances;
   return async (from, to) => {
@@ -37,17 +37,17 @@ export function useMove(): (from: SpendingKey, to: SpendingKey) => Promise<Moved
 /** Creates a replacement key, derived from a wallet or at random. The balance moves only once the new key can be restored. */
 export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: () => void }) {
   const market = useMarket();
-  const move = useMove();
+  const move = useMoveBalance();
   const { former, setKey, setSecrecy } = useKey();
   const { light } = useNetwork();
-  const switchToRandomKey = useRandomKey();
+  const switchToRandomKey = useSignInWithRandomKey();
   const replacing = useAction(async () => switchToRandomKey(), onDone);
   const replace = async (wallet: MarketWallet): Promise<void> => {
     const { key, isRecoverable } = await rotateKey({ market, wallet, origin: location.origin }, current);
     setKey(key, isRecoverable, [...former, current]);
     setSecrecy([key], "secret");
     if (isRecoverable) await move(current, key);
-    else saveKey(key);
+    else downloadKeyFile(key);
     onDone();
   };
   return (
@@ -65,8 +65,8 @@ export function ReplaceKey({ current, onDone }: { current: SpendingKey; onDone: 
 
 /** Shows a key that the user has replaced, and offers to move its remaining money. */
 export function FormerKey({ former }: { former: SpendingKey }) {
-  const move = useMove();
-  const token = useToken();
+  const move = useMoveBalance();
+  const token = usePaymentToken();
   const { key, isSafe } = useKey();
   // During a key rotation, the wizard has its own button for moving the balance.
   const offersMove = useRotationStep() === undefined;

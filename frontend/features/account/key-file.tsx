@@ -14,28 +14,28 @@ import { parseSecrecy, readSecrecy, type Secrecy } from "../key/secrecy.ts";
 import { useAction } from "../market/use-action.ts";
 
 /** Maximum number of bytes to read from a key file, since the user could pick a file of any size. */
-const MAX_BYTES = 65_536;
+const MAX_KEY_FILE_BYTES = 65_536;
 
 const fileNameOf = (key: SpendingKey): string => `dekuper-key-${key.account.address.slice(0, 10)}.txt`;
 
 /** Downloads the key as a file, which the CLI also accepts. The page cannot tell whether the browser actually saved it. */
-export function saveKey(key: SpendingKey): void {
+export function downloadKeyFile(key: SpendingKey): void {
   saveAs(fileNameOf(key), stringToBytes(`${writeKeyFile(key)}secrecy: ${readSecrecy(key)}\n`));
 }
 
 /** Returns a function that signs in with a new random key and downloads its file. The current key joins the former keys. */
-export function useRandomKey(): () => void {
+export function useSignInWithRandomKey(): () => void {
   const { key: current, former, setKey, setSecrecy } = useKey();
   return () => {
     const key = newSpendingKey();
     setKey(key, false, current && [...former, current]);
     setSecrecy([key], "secret");
-    saveKey(key);
+    downloadKeyFile(key);
   };
 }
 
 /** Creates the error for a backup that contains the key `found` instead of `wanted`. */
-export function anotherKey(found: SpendingKey, wanted: SpendingKey): DekuperError {
+export function wrongKeyError(found: SpendingKey, wanted: SpendingKey): DekuperError {
   const [is, isNot] = [found, wanted].map(({ account }) => shortHex(account.address));
   return new DekuperError("KEYSTORE_INVALID", `That gives the key of ${is}, not of ${isNot}.`, {
     hint: `The app saves this key as ${fileNameOf(wanted)}.`,
@@ -52,7 +52,7 @@ export function KeyFilePicker({
 }) {
   const id = useId();
   const open = useAction(async (file: File) => {
-    const text = await decodeBlob(file.slice(0, MAX_BYTES));
+    const text = await decodeBlob(file.slice(0, MAX_KEY_FILE_BYTES));
     onKey(readKeyFile(text), parseSecrecy(/^secrecy:\s*(\w+)/m.exec(text)?.[1]));
   });
   const choose = (event: ChangeEvent<HTMLInputElement>) => {
@@ -70,15 +70,15 @@ export function KeyFilePicker({
 }
 
 export function SaveKeyButton({ spendingKey }: { spendingKey: SpendingKey }) {
-  return <Button onClick={() => saveKey(spendingKey)}>Save key as a file</Button>;
+  return <Button onClick={() => downloadKeyFile(spendingKey)}>Save key as a file</Button>;
 }
 
 /** Asks the user to open the key's file to prove that they have a backup. The app offers no deposits until they do. */
-export function KeyReminder() {
+export function KeyBackupReminder() {
   const { key: spendingKey, isSafe, setKey } = useKey();
   if (spendingKey === undefined || isSafe) return null;
   const confirm = (found: SpendingKey): void => {
-    if (found.account.address !== spendingKey.account.address) throw anotherKey(found, spendingKey);
+    if (found.account.address !== spendingKey.account.address) throw wrongKeyError(found, spendingKey);
     setKey(spendingKey, true);
   };
   return (

@@ -13,10 +13,10 @@ import type { RotationStep } from "../key/use-rotation-step.ts";
 import { useAction } from "../market/use-action.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import styles from "./account.module.css";
-import { useMove } from "./former-keys.tsx";
-import { KeyReminder, useRandomKey } from "./key-file.tsx";
+import { useMoveBalance } from "./former-keys.tsx";
+import { KeyBackupReminder, useSignInWithRandomKey } from "./key-file.tsx";
 
-const TITLES: Readonly<Record<RotationStep, string>> = {
+const STEP_TITLES: Readonly<Record<RotationStep, string>> = {
   replace: "Step 1 of 3: make a new key",
   backup: "Step 2 of 3: confirm its backup",
   move: "Step 3 of 3: move your balance",
@@ -27,23 +27,23 @@ export function KeyRotation({ step, current }: { step: RotationStep; current: Sp
   return (
     <div className={styles.form}>
       <p role="status">
-        <strong>{TITLES[step]}</strong>
+        <strong>{STEP_TITLES[step]}</strong>
       </p>
       {step === "replace" && <ReplaceStep current={current} />}
       {step === "backup" && (
         <>
           <p>Your balance stays with the old key until the next step.</p>
-          <KeyReminder />
+          <KeyBackupReminder />
         </>
       )}
-      {step === "move" && <MoveStep current={current} />}
+      {step === "move" && <MoveBalanceStep current={current} />}
     </div>
   );
 }
 
 function ReplaceStep({ current }: { current: SpendingKey }) {
   const { secrecy, former, setSecrecy } = useKey();
-  const switchToRandomKey = useRandomKey();
+  const switchToRandomKey = useSignInWithRandomKey();
   const replacing = useAction(async () => {
     setSecrecy([...former, current], "exposed");
     switchToRandomKey();
@@ -76,9 +76,9 @@ function ReplaceStep({ current }: { current: SpendingKey }) {
   );
 }
 
-function MoveStep({ current }: { current: SpendingKey }) {
+function MoveBalanceStep({ current }: { current: SpendingKey }) {
   const { exposedFormer, setSecrecy } = useKey();
-  const move = useMove();
+  const move = useMoveBalance();
   // Wait for the supervisor, which is needed to transfer the allowances.
   const isReady = useSupervision() !== undefined;
   const finish = (): void => setSecrecy(exposedFormer, "retired");

@@ -1,13 +1,13 @@
 import type { SignInResult } from "@dekuper/client/internal";
 import { useState } from "react";
 import type { Secrecy } from "../key/secrecy.ts";
-import { keyOfWallet } from "../key/wallet-key.ts";
+import { deriveKeyFromWallet } from "../key/wallet-key.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { KeyFilePicker } from "./key-file.tsx";
 
 /** Lets the user restore a spending key from a wallet or a key file. It displays any error that `onKey` throws. */
-export function OpenKey({ onKey }: { onKey: (opened: SignInResult, secrecy: Secrecy) => void }) {
+export function RestoreKey({ onKey }: { onKey: (opened: SignInResult, secrecy: Secrecy) => void }) {
   const market = useMarket();
   const [isReleased, setIsReleased] = useState(false);
   return (
@@ -19,7 +19,7 @@ export function OpenKey({ onKey }: { onKey: (opened: SignInResult, secrecy: Secr
             : "A wallet gives you the same key in any browser. It signs messages for that, which moves no money. A contract wallet, such as Safe, needs a key file instead."
         }
         onWallet={async (wallet) => {
-          const opened = await keyOfWallet(market, wallet, isReleased);
+          const opened = await deriveKeyFromWallet(market, wallet, isReleased);
           onKey(opened, opened.isExposed ? "exposed" : "secret");
         }}
       />

@@ -7,7 +7,7 @@ import { useRotationStep } from "../key/use-rotation-step.ts";
 import { SignInDialog } from "./sign-in-dialog.tsx";
 
 /** Warns that the balance will run out before the run's time limit, and offers to deposit the difference. */
-export function ShortBalance({ shortfall, token }: { shortfall: Shortfall; token: Token }) {
+export function LowBalanceNotice({ shortfall, token }: { shortfall: Shortfall; token: Token }) {
   const [open, setOpen] = useState(false);
   const step = useRotationStep();
   const { lastsSeconds, missing, othersPerHour } = shortfall;

@@ -23,7 +23,7 @@ export function useHasGas(): boolean | undefined {
 }
 
 /** Warns if the key has too little gas for an order, and offers to add some. */
-export function ShortGas() {
+export function LowGasNotice() {
   const step = useRotationStep();
   return useHasGas() === false && step === undefined && <AddGas />;
 }

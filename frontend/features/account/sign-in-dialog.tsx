@@ -6,14 +6,18 @@ import { Empty, Skeleton } from "../../ui/page.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useCommitments } from "../market/market-queries.ts";
-import type { Need } from "./add-money.tsx";
+import type { DepositRequest } from "./add-money.tsx";
 
 const SignInSteps = dynamic(async () => (await import("./sign-in-steps.tsx")).SignInSteps, {
   loading: () => <Skeleton height="10rem" />,
 });
 
 /** A dialog that signs the user in if needed, then asks for a deposit. Signing in with a funded key also calls `onAdded`. */
-export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean; onClose: () => void }) {
+export function SignInDialog({
+  open,
+  onClose,
+  ...steps
+}: DepositRequest & { open: boolean; onClose: () => void }) {
   const { key } = useKey();
   const step = useRotationStep();
   const hasMoney = Boolean(useCommitments().data?.free);
@@ -36,7 +40,7 @@ export function SignInDialog({ open, onClose, ...steps }: Need & { open: boolean
 }
 
 /** A sign-in prompt, shown in place of content that only the key's owner can see. */
-export function SignInFirst({ title }: { title: string }) {
+export function SignInPrompt({ title }: { title: string }) {
   const [open, setOpen] = useState(false);
   return (
     <>

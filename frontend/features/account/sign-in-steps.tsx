@@ -5,21 +5,21 @@ import { Notice } from "../../ui/notice.tsx";
 import { Skeleton } from "../../ui/page.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import type { Secrecy } from "../key/secrecy.ts";
-import { useToken } from "../market/market-queries.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
-import { Wallets } from "../wallet/wallets.tsx";
-import { AddMoney, type Need } from "./add-money.tsx";
-import { saveKey, useRandomKey } from "./key-file.tsx";
-import { OpenKey } from "./open-key.tsx";
+import { WalletProvider } from "../wallet/wallets.tsx";
+import { AddMoney, type DepositRequest } from "./add-money.tsx";
+import { downloadKeyFile, useSignInWithRandomKey } from "./key-file.tsx";
+import { RestoreKey } from "./open-key.tsx";
 import { SignedOutKeys } from "./signed-out-keys.tsx";
 
 /** The steps before the first run: sign in, then add money. */
-export function SignInSteps(need: Need) {
+export function SignInSteps(need: DepositRequest) {
   const { key, isSafe } = useKey();
   const [isNewAccount, setNewAccount] = useState(false);
-  const token = useToken();
+  const token = usePaymentToken();
   return (
-    <Wallets>
+    <WalletProvider>
       {key === undefined ? (
         <SignIn onUnrecoverable={() => setNewAccount(true)} />
       ) : token === undefined ? (
@@ -35,20 +35,20 @@ export function SignInSteps(need: Need) {
           <AddMoney key={key.account.address} spendingKey={key} token={token} {...need} />
         </div>
       )}
-    </Wallets>
+    </WalletProvider>
   );
 }
 
 function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
   const { setKey, setSecrecy, signedOut } = useKey();
   const { light } = useNetwork();
-  const start = useRandomKey();
+  const start = useSignInWithRandomKey();
   const [choice, setChoice] = useState<{ opened: SignInResult; secrecy: Secrecy }>();
   const open = ({ key, isRecoverable, former }: SignInResult, secrecy: Secrecy): void => {
     setSecrecy([...former, key], secrecy);
     setKey(key, isRecoverable, former);
     if (isRecoverable) return;
-    saveKey(key);
+    downloadKeyFile(key);
     onUnrecoverable();
   };
   const sharedKey = choice?.opened.sharedKey;
@@ -87,7 +87,7 @@ function SignIn({ onUnrecoverable }: { onUnrecoverable: () => void }) {
           <p className="muted">This makes a new key, and saves it as a file.</p>
         </>
       )}
-      <OpenKey
+      <RestoreKey
         onKey={(opened, secrecy) =>
           opened.sharedKey ? setChoice({ opened, secrecy }) : open(opened, secrecy)
         }

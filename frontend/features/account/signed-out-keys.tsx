@@ -11,10 +11,10 @@ import { shortHex } from "../../ui/short-hex.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { isExposed, readSecrecy } from "../key/secrecy.ts";
 import { useMarket } from "../market/market-provider.tsx";
-import { useCommitments, useFunds, useToken } from "../market/market-queries.ts";
+import { useCommitments, useFunds, usePaymentToken } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
-import { anotherKey, SaveKeyButton } from "./key-file.tsx";
-import { OpenKey } from "./open-key.tsx";
+import { SaveKeyButton, wrongKeyError } from "./key-file.tsx";
+import { RestoreKey } from "./open-key.tsx";
 
 /** Lists the keys that remain in this browser after a sign-out, with their balances. */
 export function SignedOutKeys({ canErase = false }: { canErase?: boolean }) {
@@ -32,7 +32,7 @@ export function SignedOutKeys({ canErase = false }: { canErase?: boolean }) {
 function SignedOutKey({ spendingKey, canErase }: { spendingKey: SpendingKey; canErase: boolean }) {
   const { address } = spendingKey.account;
   const { setKey } = useKey();
-  const token = useToken();
+  const token = usePaymentToken();
   const { data: funds } = useFunds(address);
   const running = new Set(useCommitments(address).data?.leases.map(({ taskId }) => taskId)).size;
   const switching = useAction(async () => setKey(spendingKey));
@@ -69,7 +69,7 @@ function EraseKey({ spendingKey }: { spendingKey: SpendingKey }) {
   const eraseRestored = ({ key, former, sharedKey }: SignInResult): void => {
     const restored = sharedKey?.account.address === address ? [sharedKey] : [...former, key];
     const at = restored.findIndex(({ account }) => account.address === address);
-    if (at < 0) throw anotherKey(key, spendingKey);
+    if (at < 0) throw wrongKeyError(key, spendingKey);
     erase(restored.slice(0, at + 1));
   };
   return (
@@ -87,7 +87,7 @@ function EraseKey({ spendingKey }: { spendingKey: SpendingKey }) {
             Its money and its runs are lost without it. So show that you can restore it, with its wallet or
             its file. This browser then erases its copy.
           </p>
-          <OpenKey onKey={eraseRestored} />
+          <RestoreKey onKey={eraseRestored} />
           <SaveKeyButton spendingKey={spendingKey} />
         </div>
       </Dialog>

@@ -6,7 +6,7 @@ import { TextField } from "../../ui/field.tsx";
 import { Section } from "../../ui/page.tsx";
 import { useStatement } from "../market/market-queries.ts";
 import styles from "./account.module.css";
-import { Downloads, StatementLines } from "./statement.tsx";
+import { StatementDownloads, StatementLines } from "./statement.tsx";
 
 /** Shows the account's latest payments, with a date picker to load older ones. */
 export function StatementSection({
@@ -33,7 +33,7 @@ export function StatementSection({
   return (
     <Section
       title={title}
-      aside={data && token && data.lines.length > 0 && <Downloads statement={data} token={token} />}
+      aside={data && token && data.lines.length > 0 && <StatementDownloads statement={data} token={token} />}
     >
       {(data === null || since !== undefined || from !== undefined) && (
         <form className={styles.period} onSubmit={submit}>

@@ -16,10 +16,10 @@ import { useNodeNames } from "../market/use-provider-names.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./account.module.css";
 
-const SHOWN = 100;
+const MAX_SHOWN_LINES = 100;
 
 /** Returns display names for a statement: run names by task id, and provider names by node address. */
-function useNames(statement: Statement | null | undefined): ReadonlyMap<Hex, string> {
+function useRunAndProviderNames(statement: Statement | null | undefined): ReadonlyMap<Hex, string> {
   const nodes = useNodeNames([
     ...new Set(statement?.lines.flatMap((line) => ("node" in line ? line.node : []))),
   ]);
@@ -33,7 +33,7 @@ function useNames(statement: Statement | null | undefined): ReadonlyMap<Hex, str
 export function StatementLines(props: { query: ReturnType<typeof useStatement>; token: Token | undefined }) {
   const { data, error, refetch } = props.query;
   const token = props.token;
-  const names = useNames(data);
+  const names = useRunAndProviderNames(data);
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
   if (data === null) return null;
   if (data === undefined || token === undefined) return <Skeleton height="6rem" />;
@@ -41,22 +41,24 @@ export function StatementLines(props: { query: ReturnType<typeof useStatement>; 
   return (
     <ul className={styles.statement}>
       {data.lines
-        .slice(-SHOWN)
+        .slice(-MAX_SHOWN_LINES)
         .toReversed()
         .map((line) => (
-          <Line
+          <StatementRow
             key={`${line.transaction}:${line.kind}:${line.balance}`}
             line={line}
             names={names}
             token={token}
           />
         ))}
-      {data.lines.length > SHOWN && <li>The downloads have {data.lines.length - SHOWN} earlier ones.</li>}
+      {data.lines.length > MAX_SHOWN_LINES && (
+        <li>The downloads have {data.lines.length - MAX_SHOWN_LINES} earlier ones.</li>
+      )}
     </ul>
   );
 }
 
-function Line({
+function StatementRow({
   line,
   names,
   token,
@@ -87,8 +89,8 @@ function Line({
 }
 
 /** Buttons that download the statement as CSV or JSON. */
-export function Downloads({ statement, token }: { statement: Statement; token: Token }) {
-  const names = useNames(statement);
+export function StatementDownloads({ statement, token }: { statement: Statement; token: Token }) {
+  const names = useRunAndProviderNames(statement);
   const save = (ending: string, text: string) =>
     saveAs(`dekuper-statement-${statement.account.slice(0, 10)}.${ending}`, stringToBytes(text));
   return (

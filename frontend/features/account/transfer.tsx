@@ -8,9 +8,9 @@ import { Snippet } from "../../ui/copy.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { useFunds } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
-import { ContractLink, describeMissingNetwork } from "../network/network-words.tsx";
+import { ContractLink, describeMarketChain } from "../network/network-words.tsx";
 import styles from "./account.module.css";
-import { formatExactly } from "./amount.ts";
+import { formatExactAmount } from "./amount.ts";
 
 const QrCode = dynamic(async () => (await import("../../ui/qr-code.tsx")).QrCode);
 
@@ -24,7 +24,7 @@ interface Props {
 }
 
 /** Shows how to send money to the key's address, both as text and as a QR code with an ERC-681 payment request. */
-export function Transfer({ to, amount, coin, token }: Props) {
+export function TransferInstructions({ to, amount, coin, token }: Props) {
   const network = useNetwork();
   const { chainId, token: contract } = network.deployment;
   const { data: funds } = useFunds();
@@ -36,7 +36,7 @@ export function Transfer({ to, amount, coin, token }: Props) {
   const isGas =
     amount === 0n || (coin > 0n && (choice?.hasArrived === hasArrived ? choice.isGas : hasArrived));
   if (isGas && coin === 0n) return null;
-  const tokens = amount === undefined ? token.symbol : formatExactly(amount, token);
+  const tokens = amount === undefined ? token.symbol : formatExactAmount(amount, token);
   const gas = formatCoinNeeded(coin, network);
   const request = isGas
     ? `ethereum:${to}@${chainId}?value=${coin}`
@@ -57,7 +57,7 @@ export function Transfer({ to, amount, coin, token }: Props) {
       <Facts
         facts={[
           ["Send", <strong key="sum">{isGas ? gas : tokens}</strong>],
-          ["Only on", describeMissingNetwork(network)],
+          ["Only on", describeMarketChain(network)],
           isGas
             ? ["Coin", `${coinSymbol(network)}, which pays for transactions there`]
             : ["Token contract", <ContractLink key="token" address={contract} />],

@@ -2,7 +2,7 @@ import { type Deployment, tryParseJson } from "@dekuper/protocol";
 import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { type Address, type Hex, isAddress } from "viem";
-import { readReleasedWallets } from "../key/kept-key.ts";
+import { readLegacyWallets } from "../key/kept-key.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { readText } from "../storage/kept-text.ts";
@@ -23,11 +23,11 @@ interface WagmiStore {
 function rememberedWallets(deployment: Deployment): Address[] {
   const store = tryParseJson<WagmiStore>(readText(`dekuper.${deployment.chainId}.store`) ?? "");
   const connected = store?.state?.connections?.value?.flatMap(([, { accounts }]) => accounts) ?? [];
-  return [...connected.filter((account) => isAddress(account)), ...readReleasedWallets(deployment)];
+  return [...connected.filter((account) => isAddress(account)), ...readLegacyWallets(deployment)];
 }
 
 /** Marks a key of unknown origin as suspect if `connected`, or any wallet used in this browser, is a contract wallet. */
-export function useOriginCheck(connected?: Address): void {
+export function useKeyExposureCheck(connected?: Address): void {
   const { publicClient, network } = useMarket();
   const { key, secrecy, setSecrecy } = useKey();
   // Read the list once at mount, because wagmi forgets any wallet that it cannot reconnect.

@@ -10,7 +10,7 @@ import { useCommitments } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { useWallet } from "../wallet/use-wallet.ts";
 import styles from "./account.module.css";
-import { amountOf, problemOf } from "./amount.ts";
+import { describeAmountProblem, tryParseAmount } from "./amount.ts";
 import { type Withdrawal, WithdrawalReview } from "./withdrawal-review.tsx";
 
 /** The withdrawal form, with a review step. The recipient defaults to the connected wallet, but can be any address. */
@@ -26,8 +26,8 @@ export function Withdraw({ funds, token }: { funds: Funds; token: Token }) {
   const [isDone, setDone] = useState(false);
   const to = (typed ?? address ?? "").trim();
   const withGas = isTicked && isIdle && coin > 0n;
-  const amount = withGas && text === "" ? 0n : amountOf(text, token);
-  const wrongAmount = withGas && amount === 0n ? undefined : problemOf(amount, free, token);
+  const amount = withGas && text === "" ? 0n : tryParseAmount(text, token);
+  const wrongAmount = withGas && amount === 0n ? undefined : describeAmountProblem(amount, free, token);
   const wrongReceiver = addressProblem(to) ?? receiverProblem(network, to);
   const isReady = amount !== undefined && to !== "" && (wrongAmount ?? wrongReceiver) === undefined;
   const review = (event: FormEvent) => {

@@ -11,10 +11,10 @@ import { Notice } from "../../ui/notice.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
-import { describeMissingNetwork } from "../network/network-words.tsx";
+import { describeMarketChain } from "../network/network-words.tsx";
 import { useWallet } from "../wallet/use-wallet.ts";
 import styles from "./account.module.css";
-import { formatExactly } from "./amount.ts";
+import { formatExactAmount } from "./amount.ts";
 
 export interface Withdrawal {
   /** The amount to withdraw, in token base units. */
@@ -56,7 +56,7 @@ export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: 
   const error = sending.error !== null && <ErrorNotice error={sending.error} />;
   const { amount = 0n, withGas = false } = withdrawal ?? {};
   const rest = funds.free - amount;
-  const sum = amount > 0n ? formatExactly(amount, token) : "the gas";
+  const sum = amount > 0n ? formatExactAmount(amount, token) : "the gas";
   const facts: (Fact | false)[] = [
     amount > 0n && ["Amount", sum],
     withGas && ["Unused gas", `${formatCoin(funds.coin, network)}, less the fees`],
@@ -66,7 +66,7 @@ export function WithdrawalReview({ withdrawal, funds, token, onSent, onClose }: 
         {address}
       </code>,
     ],
-    ["On", describeMissingNetwork(network)],
+    ["On", describeMarketChain(network)],
   ];
   const warnings = [
     address === funds.address &&

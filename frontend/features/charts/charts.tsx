@@ -13,19 +13,19 @@ import { type ChartProps, LineChart } from "./line-chart.tsx";
 import { describePace } from "./pace.ts";
 
 /** Number of charts shown at first, and added by each click on "More charts". */
-const PAGE = 12;
+const CHARTS_PER_PAGE = 12;
 /** The resource usage charts: each has a title, an index into a `UsageSample`, and a divisor that gives the chart's unit. */
-const USAGE = [
+const USAGE_CHARTS = [
   ["GPU load, %", 2, 1],
   ["GPU memory, GB", 3, 1024],
   ["Memory, GB", 4, 1024],
 ] as const;
-const MISSING = "Earlier steps are missing: a former provider does not give its log.";
+const MISSING_STEPS_MESSAGE = "Earlier steps are missing: a former provider does not give its log.";
 
 type Props = RunSectionProps & { token: Token };
 
 /** Returns the training steps at which the run restarted, or resumed from an earlier run. */
-function marksOf({ figures: own, moments }: RunSectionProps["view"], whole: MetricCurves): number[] {
+function restartStepsOf({ figures: own, moments }: RunSectionProps["view"], whole: MetricCurves): number[] {
   const name = mainMetricName(own) ?? "";
   const [start = 0, first = 0] = [own, whole].map((figures) => figures.get(name)?.[0]?.step);
   return [...(start > first ? [start] : []), ...moments.flatMap(({ step }) => step ?? [])];
@@ -42,9 +42,9 @@ export function MainChart({ run, view, token }: Props) {
   const steps = isRunning ? view.sites?.[0]?.attempts?.at(-1)?.steps : undefined;
   const pace = describePace({ ...run, steps, total: view.log.curves.progress?.total }, token);
   return (
-    <LineChart name={name} series={series} marks={marksOf(view, figures)}>
+    <LineChart name={name} series={series} marks={restartStepsOf(view, figures)}>
       {pace && <p>{pace}</p>}
-      {earlier?.isWhole === false && <p>{MISSING}</p>}
+      {earlier?.isWhole === false && <p>{MISSING_STEPS_MESSAGE}</p>}
     </LineChart>
   );
 }
@@ -56,7 +56,7 @@ function usageCharts(samples: readonly UsageSample[], startedAt: number): ChartP
   const inOrder = [
     ...new Map(samples.map((sample) => [Math.round((100 * (sample[0] - start)) / seconds) / 100, sample])),
   ].sort(([one], [other]) => one - other);
-  return USAGE.flatMap(([name, field, units]) => {
+  return USAGE_CHARTS.flatMap(([name, field, units]) => {
     const points = inOrder.flatMap(([step, { [field]: value }]) =>
       value === null ? [] : { step, value: value / units },
     );
@@ -78,7 +78,7 @@ export function RunCharts({ run, view, token }: Props) {
   ];
   const costEach = Number(formatUnits(run.cost, token.decimals)) / Math.max(1, last - first);
   const xOf = (step: number): number => (unit === "step" ? step : (step - first) * costEach);
-  const marks = marksOf(view, figures).map(xOf);
+  const marks = restartStepsOf(view, figures).map(xOf);
   const curves = [...figures].flatMap(([name, all]) => {
     const points =
       unit === "step"
@@ -98,9 +98,9 @@ export function RunCharts({ run, view, token }: Props) {
     <>
       <ChartGrid
         charts={[
-          ...curves.slice(0, PAGE - USAGE.length),
+          ...curves.slice(0, CHARTS_PER_PAGE - USAGE_CHARTS.length),
           ...usageCharts(samples, run.startedAt),
-          ...curves.slice(PAGE - USAGE.length),
+          ...curves.slice(CHARTS_PER_PAGE - USAGE_CHARTS.length),
         ]}
       >
         <Choices
@@ -113,7 +113,7 @@ export function RunCharts({ run, view, token }: Props) {
       {samples.length > 0 && (view.status?.workers.length ?? 1) > 1 && (
         <p className="muted">Load and memory are those of worker-0.</p>
       )}
-      {earlier?.isWhole === false && <p className="muted">{MISSING}</p>}
+      {earlier?.isWhole === false && <p className="muted">{MISSING_STEPS_MESSAGE}</p>}
     </>
   );
 }
@@ -122,7 +122,7 @@ export function RunCharts({ run, view, token }: Props) {
 export function ChartGrid({ charts, children }: { charts: readonly ChartProps[]; children?: ReactNode }) {
   const [smoothing, setSmoothing] = useState(0);
   const [isLog, setLog] = useState(false);
-  const [count, setCount] = useState(PAGE);
+  const [count, setCount] = useState(CHARTS_PER_PAGE);
   return (
     <>
       <div className={`muted ${styles.controls}`}>
@@ -150,7 +150,9 @@ export function ChartGrid({ charts, children }: { charts: readonly ChartProps[];
         ))}
       </div>
       {charts.length > count && (
-        <Button onClick={() => setCount(count + PAGE)}>More charts ({charts.length - count})</Button>
+        <Button onClick={() => setCount(count + CHARTS_PER_PAGE)}>
+          More charts ({charts.length - count})
+        </Button>
       )}
     </>
   );

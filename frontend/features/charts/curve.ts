@@ -12,7 +12,7 @@ const COLOURS = ["accent", "info", "warning", "violet", "bad", "text"];
 export const colourOf = (line: number): string => `var(--${COLOURS[line % COLOURS.length]})`;
 
 /** Smooths points with a bias-corrected exponential moving average. `weight` is the decay factor, and must be below 1. */
-export function smoothed(points: readonly MetricPoint[], weight: number): readonly MetricPoint[] {
+export function smoothPoints(points: readonly MetricPoint[], weight: number): readonly MetricPoint[] {
   if (weight === 0) return points;
   let [mean, count] = [0, 0];
   return points.map(({ step, value }) => {
@@ -22,14 +22,18 @@ export function smoothed(points: readonly MetricPoint[], weight: number): readon
   });
 }
 
-const formatOf = (notation: Intl.NumberFormatOptions["notation"]) =>
+const numberFormatFor = (notation: Intl.NumberFormatOptions["notation"]) =>
   new Intl.NumberFormat("en", { maximumSignificantDigits: 4, notation });
-const FORMATS = { large: formatOf("compact"), small: formatOf("scientific"), usual: formatOf("standard") };
+const NUMBER_FORMATS = {
+  large: numberFormatFor("compact"),
+  small: numberFormatFor("scientific"),
+  usual: numberFormatFor("standard"),
+};
 
 /** Formats a number with four significant digits. */
-export function formatFigure(value: number): string {
+export function formatMetricValue(value: number): string {
   const size = Math.abs(value);
-  return FORMATS[size >= 1e5 ? "large" : size > 0 && size < 1e-3 ? "small" : "usual"]
+  return NUMBER_FORMATS[size >= 1e5 ? "large" : size > 0 && size < 1e-3 ? "small" : "usual"]
     .format(value)
     .replace("E", "e");
 }

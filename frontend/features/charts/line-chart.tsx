@@ -1,7 +1,7 @@
 import dynamic from "next/dynamic";
 import { type ReactNode, useMemo, useState } from "react";
 import styles from "./charts.module.css";
-import { colourOf, formatFigure, type Series, smoothed } from "./curve.ts";
+import { colourOf, formatMetricValue, type Series, smoothPoints } from "./curve.ts";
 
 const Plot = dynamic(async () => (await import("./plot.tsx")).Plot);
 
@@ -29,7 +29,7 @@ export function LineChart({
   children,
 }: ChartProps) {
   const drawn = useMemo(
-    () => series.map((one) => ({ ...one, points: smoothed(one.points, smoothing) })),
+    () => series.map((one) => ({ ...one, points: smoothPoints(one.points, smoothing) })),
     [series, smoothing],
   );
   const [chosen, choose] = useState<number>();
@@ -40,9 +40,9 @@ export function LineChart({
   const cursor = points[chosen ?? -1]?.step;
   const x = cursor ?? pointed ?? points.at(-1)?.step ?? 0;
   const values = series.map((one) =>
-    formatFigure((one.points.findLast(({ step }) => step <= x) ?? one.points[0])?.value ?? 0),
+    formatMetricValue((one.points.findLast(({ step }) => step <= x) ?? one.points[0])?.value ?? 0),
   );
-  const place = `at ${unit} ${Number.isInteger(x) ? x.toLocaleString("en") : formatFigure(x)}`;
+  const place = `at ${unit} ${Number.isInteger(x) ? x.toLocaleString("en") : formatMetricValue(x)}`;
   const hasLabels = series.some(({ label }) => label !== undefined);
   return (
     <figure className={styles.chart}>

@@ -1,9 +1,9 @@
 import { type AttemptSteps, costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 
 /** Minimum time over which steps must be measured before their speed is estimated. */
-const MIN_SECONDS = 60;
+const MIN_MEASURED_SECONDS = 60;
 
-interface Pace {
+interface PaceInputs {
   /** The step timings of the current attempt, as measured by its provider. */
   readonly steps: AttemptSteps | undefined;
   /** The total number of training steps, if the log states it. */
@@ -15,11 +15,11 @@ interface Pace {
 
 /** Describes what further steps will cost at the current speed. It estimates the finish only if the log states a total. */
 export function describePace(
-  { steps, total = 0, ratePerHour, timeLimitAt }: Pace,
+  { steps, total = 0, ratePerHour, timeLimitAt }: PaceInputs,
   token: Token,
 ): string | undefined {
   const { first = 0, last = 0, firstAt = 0, lastAt = 0 } = steps ?? {};
-  if (last <= first || lastAt - firstAt < MIN_SECONDS || last === total) return undefined;
+  if (last <= first || lastAt - firstAt < MIN_MEASURED_SECONDS || last === total) return undefined;
   const secondsEach = (lastAt - firstAt) / (last - first);
   const cost = (count: number): string =>
     formatCost(costOf(ratePerHour, Math.ceil(count * secondsEach)), token);

@@ -2,7 +2,7 @@ import "uplot/dist/uPlot.min.css";
 import { useEffect, useEffectEvent, useRef, useSyncExternalStore } from "react";
 import uPlot from "uplot";
 import styles from "./charts.module.css";
-import { colourOf, formatFigure, type Series } from "./curve.ts";
+import { colourOf, formatMetricValue, type Series } from "./curve.ts";
 
 export interface PlotProps {
   readonly series: readonly Series[];
@@ -14,7 +14,7 @@ export interface PlotProps {
   readonly onPoint: (x: number | undefined) => void;
 }
 
-function onTheme(listener: () => void): () => void {
+function subscribeToTheme(listener: () => void): () => void {
   const [system, chosen] = [matchMedia("(prefers-color-scheme: dark)"), new MutationObserver(listener)];
   system.addEventListener("change", listener);
   chosen.observe(document.documentElement, { attributeFilter: ["data-theme"] });
@@ -28,7 +28,7 @@ function onTheme(listener: () => void): () => void {
 export function Plot({ series, isLog, marks, cursor, onPoint }: PlotProps) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(null);
-  const theme = useSyncExternalStore(onTheme, () => getComputedStyle(document.body).color);
+  const theme = useSyncExternalStore(subscribeToTheme, () => getComputedStyle(document.body).color);
   const pointed = useEffectEvent(onPoint);
   const marked = useEffectEvent(() => marks);
   const count = series.length;
@@ -49,7 +49,7 @@ export function Plot({ series, isLog, marks, cursor, onPoint }: PlotProps) {
       font: `11px ${getComputedStyle(parent).fontFamily}`,
       ticks: { show: false },
       grid: { stroke: grid, width: 1 },
-      values: (_, ticks) => ticks.map((tick) => (tick === null ? "" : formatFigure(tick))),
+      values: (_, ticks) => ticks.map((tick) => (tick === null ? "" : formatMetricValue(tick))),
     };
     const drawMarks = (chart: uPlot) => {
       const { ctx, bbox } = chart;

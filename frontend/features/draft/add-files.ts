@@ -4,23 +4,34 @@
  */
 
 import { isKeyPath, type PickedEntry, SCRIPT_EXTENSION } from "@dekuper/client/internal";
-import { type Draft, isTaskFile, sourceOf, TASK_FILE, topOf } from "./draft.ts";
-import { commandOf, fieldOf, interactiveKindOfDraft, listOf, withFields, withItems } from "./edit.ts";
+import { type Draft, firstPathSegment, isTaskFile, sourceOf, TASK_FILE } from "./draft.ts";
+import {
+  commandOf,
+  fieldOf,
+  interactiveKindOfDraft,
+  listFieldOf,
+  withFields,
+  withListItems,
+} from "./edit.ts";
 import { EXAMPLES, isExampleText } from "./examples.ts";
-import type { Picked } from "./picked.ts";
-import { selectionOf, topLevelOf } from "./picked.ts";
-import { withOpened, withoutSource, withoutStart, withSource } from "./sources.ts";
+import type { PickedItem } from "./picked.ts";
+import { selectUploadFiles, topLevelEntriesOf } from "./picked.ts";
+import { withFileInEditor, withoutEntryPoint, withoutSource, withSource } from "./sources.ts";
 
-const ENV_FILE = /^[^/]*\.env(\.\w+)?$/;
+const ENV_FILE_PATTERN = /^[^/]*\.env(\.\w+)?$/;
 /** A folder that contains one of these entries is always treated as the project root. */
-const PROJECT =
+const PROJECT_MARKER_PATTERN =
   /^(task\.yaml|train\.py|requirements\.txt|pyproject\.toml|setup\.py|environment\.ya?ml|\.git)$/;
 /** Matches scripts that are never an entry point, such as tests, `setup.py` and files in hidden folders. */
-const NO_START = /(^|\/)(\.[^/]*\/|tests?\/|(__init__|setup|conftest|test_[^/]*)\.py$)/;
-const USUAL_START = /^((scripts|src|tools)\/)?(train|main|run)\.\w+$/;
+const NON_ENTRY_POINT_PATTERN = /(^|\/)(\.[^/]*\/|tests?\/|(__init__|setup|conftest|test_[^/]*)\.py$)/;
+const COMMON_ENTRY_POINT_PATTERN = /^((scripts|src|tools)\/)?(train|main|run)\.\w+$/;
 
 /** Adds files and folders to a draft, and picks the entry point if there is an obvious one. Call `withInferred` afterwards. */
-export async function withPicked(before: Draft, picked: readonly Picked[], now = Date.now()): Promise<Draft> {
+export async function withPickedFiles(
+  before: Draft,
+  picked: readonly PickedItem[],
+  now = Date.now(),
+): Promise<Draft> {
   let draft = before;
   let isNewProject = false;
   for (const one of picked) {
@@ -28,50 +39,51 @@ export async function withPicked(before: Draft, picked: readonly Picked[], now =
     const known = draft.sources?.find((source) => source.name === name);
     const isProject =
       typeof content === "object" &&
-      (known?.isProject ?? (picked.length === 1 && (await isProjectFor(draft, one))));
+      (known?.isProject ?? (picked.length === 1 && (await isProjectRoot(draft, one))));
     if (isProject && known === undefined) {
       isNewProject = true;
-      draft = withRoomFor(draft, await topLevelOf(one));
+      draft = clearForNewProject(draft, await topLevelEntriesOf(one));
     }
-    const own = await selectionOf(one, isProject);
+    const own = await selectUploadFiles(one, isProject);
     const paths = new Set([...own.kept.map(({ path }) => path), ...own.leftOut]);
     const editedHere = draft.editedHere?.filter((path) => !paths.has(path));
     draft = await withSource({ ...draft, editedHere }, { name, isProject, handle, addedAt: now }, own);
   }
   const names = picked.map(({ name }) => name);
   const isAdded = (path: string): boolean => names.includes(sourceOf(draft, path)?.name ?? "");
-  const starts = startsOf(draft).filter(isAdded);
+  const starts = entryPointsOf(draft).filter(isAdded);
   if (draft.start && isAdded(draft.start) && isTaskFile(draft.start)) return draft;
   const tasks = draft.start && isAdded(draft.start) ? [] : starts.filter(isTaskFile);
-  const task = tasks.includes(TASK_FILE) ? TASK_FILE : onlyOne(tasks);
-  if (task !== undefined) return withStart(draft, task);
-  if (starts.length === 0 || !wantsScript(before, isNewProject)) return withInputs(draft, names);
+  const task = tasks.includes(TASK_FILE) ? TASK_FILE : solePathOf(tasks);
+  if (task !== undefined) return withEntryPoint(draft, task);
+  if (starts.length === 0 || !shouldReplaceCommand(before, isNewProject)) return withInputs(draft, names);
   const script =
     tasks.length > 0
       ? undefined
-      : (onlyOne(starts) ?? onlyOne(starts.filter((path) => USUAL_START.test(path))));
+      : (solePathOf(starts) ?? solePathOf(starts.filter((path) => COMMON_ENTRY_POINT_PATTERN.test(path))));
   return script === undefined
-    ? withInputs(withoutStart(withoutExample(draft)), names)
-    : withStart(draft, script);
+    ? withInputs(withoutEntryPoint(withoutExample(draft)), names)
+    : withEntryPoint(draft, script);
 }
 
-const onlyOne = (paths: readonly string[]): string | undefined => (paths.length === 1 ? paths[0] : undefined);
+const solePathOf = (paths: readonly string[]): string | undefined =>
+  paths.length === 1 ? paths[0] : undefined;
 
 /**
  * Decides whether a folder is the project root. If the draft already has one of the user's scripts, a folder of code
  * without project files is treated as a package that the script imports.
  */
-async function isProjectFor(draft: Draft, folder: Picked): Promise<boolean> {
-  if ((await topLevelOf(folder)).some(([name]) => PROJECT.test(name))) return true;
+async function isProjectRoot(draft: Draft, folder: PickedItem): Promise<boolean> {
+  if ((await topLevelEntriesOf(folder)).some(([name]) => PROJECT_MARKER_PATTERN.test(name))) return true;
   const hasOwnScript = Object.entries(draft.texts).some(
     ([path, text]) => SCRIPT_EXTENSION.test(path) && !isExampleText(text),
   );
-  if (hasOwnScript || startsOf(draft).length > 0) return false;
-  return (await selectionOf(folder, true)).kept.some(({ path }) => SCRIPT_EXTENSION.test(path));
+  if (hasOwnScript || entryPointsOf(draft).length > 0) return false;
+  return (await selectUploadFiles(folder, true)).kept.some(({ path }) => SCRIPT_EXTENSION.test(path));
 }
 
 /** Removes what a new project folder replaces: the previous project, example files, and added files with the same names. */
-function withRoomFor(draft: Draft, topLevel: readonly PickedEntry[]): Draft {
+function clearForNewProject(draft: Draft, topLevel: readonly PickedEntry[]): Draft {
   const names = new Set(topLevel.flatMap(([name, content]) => (typeof content === "function" ? name : [])));
   const replaced = (draft.sources ?? []).filter(
     ({ name, isProject }) => isProject || (names.has(name) && !isKeyPath(name, false)),
@@ -85,7 +97,7 @@ function withRoomFor(draft: Draft, topLevel: readonly PickedEntry[]): Draft {
 }
 
 /** Tells whether added scripts should replace the draft's command. */
-function wantsScript(draft: Draft, isNewProject: boolean): boolean {
+function shouldReplaceCommand(draft: Draft, isNewProject: boolean): boolean {
   if (interactiveKindOfDraft(draft) !== undefined) return false;
   const isExample = Object.values(EXAMPLES).some((example) => commandOf(example) === commandOf(draft));
   if (isNewProject) return isExample || draft.start !== undefined || commandOf(draft) === "";
@@ -97,23 +109,25 @@ function wantsScript(draft: Draft, isNewProject: boolean): boolean {
 }
 
 /** Returns the added task files and scripts that could be the run's entry point, most likely first. */
-export function startsOf(draft: Draft): string[] {
+export function entryPointsOf(draft: Draft): string[] {
   const { start, texts, files } = draft;
   const paths = new Set([...(start ? [start] : []), ...Object.keys(texts), ...files.map(({ path }) => path)]);
   const rankOf = (path: string): number =>
-    isTaskFile(path) ? 0 : USUAL_START.test(path) ? 1 : 1 + path.split("/").length;
+    isTaskFile(path) ? 0 : COMMON_ENTRY_POINT_PATTERN.test(path) ? 1 : 1 + path.split("/").length;
   return [...paths]
-    .filter((path) => isTaskFile(path) || (SCRIPT_EXTENSION.test(path) && !NO_START.test(path)))
+    .filter(
+      (path) => isTaskFile(path) || (SCRIPT_EXTENSION.test(path) && !NON_ENTRY_POINT_PATTERN.test(path)),
+    )
     .filter((path) => sourceOf(draft, path) !== undefined)
     .sort((one, other) => rankOf(one) - rankOf(other) || one.localeCompare(other));
 }
 
 /** Sets the draft's entry point to a path from `entryPointsOf`. Call `withInferred` afterwards. */
-export async function withStart(before: Draft, start: string): Promise<Draft> {
-  const draft = withoutExample(withClosedStart(before));
-  if (isTaskFile(start)) return withOpened({ ...draft, start, taskDigest: undefined }, start);
-  const asked = withFields(withoutStart(draft), { command: undefined });
-  return withOpened(
+export async function withEntryPoint(before: Draft, start: string): Promise<Draft> {
+  const draft = withoutExample(withEntryPointClosed(before));
+  if (isTaskFile(start)) return withFileInEditor({ ...draft, start, taskDigest: undefined }, start);
+  const asked = withFields(withoutEntryPoint(draft), { command: undefined });
+  return withFileInEditor(
     {
       ...withInputs(
         asked,
@@ -126,7 +140,7 @@ export async function withStart(before: Draft, start: string): Promise<Draft> {
 }
 
 /** Closes the current entry point in the editor, unless the user has edited it. Closing a task file resets the settings. */
-function withClosedStart(draft: Draft): Draft {
+function withEntryPointClosed(draft: Draft): Draft {
   const { start = "", editedHere = [] } = draft;
   const { [start]: text = isTaskFile(start) ? draft.yaml : undefined, ...texts } = draft.texts;
   if (text === undefined || editedHere.includes(start)) return draft;
@@ -142,16 +156,16 @@ function withClosedStart(draft: Draft): Draft {
 function withInputs(draft: Draft, names: readonly string[]): Draft {
   const added = (draft.sources ?? []).filter(({ name }) => names.includes(name));
   const loose = added.flatMap(({ name, isProject }) => (isProject ? [] : name));
-  const envFiles = loose.filter((name) => ENV_FILE.test(name));
+  const envFiles = loose.filter((name) => ENV_FILE_PATTERN.test(name));
   const project = added.length > loose.length ? ["."] : [];
   const named = [
     ...project,
-    ...listOf(draft, "inputs").map((input) => topOf(String(Object(input).from ?? input))),
+    ...listFieldOf(draft, "inputs").map((input) => firstPathSegment(String(Object(input).from ?? input))),
   ];
   const inputs = loose.filter(
     (name) => ![...envFiles, ...named].includes(name) && (!named.includes(".") || isKeyPath(name, false)),
   );
-  return withItems(withItems(draft, "envFile", envFiles), "inputs", [...project, ...inputs]);
+  return withListItems(withListItems(draft, "envFile", envFiles), "inputs", [...project, ...inputs]);
 }
 
 function withoutExampleFiles(draft: Draft): Draft {
@@ -159,11 +173,11 @@ function withoutExampleFiles(draft: Draft): Draft {
     isExampleText(draft.texts[path] ?? "") && !sourceOf(draft, path);
   const next = Object.keys(draft.texts).filter(isExamples).reduce(withoutFile, draft);
   const ofExamples = Object.values(EXAMPLES).flatMap((example) =>
-    listOf(example, "inputs").map((one) => JSON.stringify(one)),
+    listFieldOf(example, "inputs").map((one) => JSON.stringify(one)),
   );
   const isOwn = (input: unknown): boolean =>
     !ofExamples.includes(JSON.stringify(input)) || Object.hasOwn(next.texts, String(input));
-  return withFields(next, { inputs: listOf(next, "inputs").filter(isOwn) });
+  return withFields(next, { inputs: listFieldOf(next, "inputs").filter(isOwn) });
 }
 
 /** Removes the example's files, and marks its unchanged fields as inferred, so that the user's files determine them. */
@@ -182,8 +196,8 @@ function withoutExample(draft: Draft): Draft {
 }
 
 /** Appends an install command to `setup`. It also allows all hosts, since package indexes redirect to unpredictable ones. */
-export function withSetup(draft: Draft, line: string): Draft {
-  const setup = listOf(draft, "setup").join("\n").trimEnd();
+export function withSetupLine(draft: Draft, line: string): Draft {
+  const setup = listFieldOf(draft, "setup").join("\n").trimEnd();
   return setup.includes(line)
     ? draft
     : withFields(draft, { setup: `${setup}\n${line}`.trimStart(), network: "*" });
@@ -191,10 +205,10 @@ export function withSetup(draft: Draft, line: string): Draft {
 
 /** Removes a file or folder that belongs to no `DraftSource` from the draft and from its task file. */
 export function withoutFile(draft: Draft, name: string): Draft {
-  const without = (path: string) => listOf(draft, path).filter((item) => item !== name);
+  const without = (path: string) => listFieldOf(draft, path).filter((item) => item !== name);
   return {
     ...withFields(draft, { inputs: without("inputs"), envFile: without("envFile") }),
     texts: Object.fromEntries(Object.entries(draft.texts).filter(([path]) => path !== name)),
-    files: draft.files.filter(({ path }) => topOf(path) !== name),
+    files: draft.files.filter(({ path }) => firstPathSegment(path) !== name),
   };
 }

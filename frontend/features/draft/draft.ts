@@ -10,20 +10,20 @@ import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 
 /** A subset of `FileSystemHandle`, declared here because this file is also compiled without the DOM types. */
-export interface Handle {
+export interface DiskHandle {
   readonly kind: "file" | "directory";
   readonly name: string;
 }
 
 /** A file or a folder that the user has added. */
-export interface Source {
+export interface DraftSource {
   readonly name: string;
   /** True if this folder is the task's working directory. The paths of its files are not prefixed with `name`. */
   readonly isProject: boolean;
   /** When the user added the source, in Unix milliseconds. */
   readonly addedAt: number;
   /** Lets the page reread the source from disk for each run. Without a handle, the draft uses a copy made at `addedAt`. */
-  readonly handle?: Handle | undefined;
+  readonly handle?: DiskHandle | undefined;
   /** A hash of the source's paths, sizes and modification times when it was last read. */
   readonly fingerprint?: string | undefined;
   /** The paths in this source that are excluded from the upload. */
@@ -33,7 +33,7 @@ export interface Source {
 }
 
 /** The settings that `inferTask` derived from a draft's files. */
-export interface Inferred {
+export interface InferredSettings {
   /** Inferred values by field path, such as `resources.cuda`. Each is kept up to date until the user overrides it. */
   readonly fields: Readonly<Record<string, unknown>>;
   readonly warnings: readonly TaskWarning[];
@@ -46,12 +46,12 @@ export interface Draft {
   readonly texts: Readonly<Record<string, string>>;
   /** The files that are not open in the editor. */
   readonly files: readonly PickedFile[];
-  readonly sources?: readonly Source[] | undefined;
+  readonly sources?: readonly DraftSource[] | undefined;
   /** The entry point: the added script to run, or the added task file that `yaml` came from. Empty until one is chosen. */
   readonly start?: string | undefined;
   /** A hash of the task file named by `start`, as it was last read from disk. */
   readonly taskDigest?: string | undefined;
-  readonly inferred?: Inferred | undefined;
+  readonly inferred?: InferredSettings | undefined;
   /** The paths in `texts` that the user has edited on the page. Changes on disk do not overwrite them. */
   readonly editedHere?: readonly string[] | undefined;
   /** Values for the variables that the task file lists by name only. The CLI would read these from its environment. */
@@ -74,14 +74,14 @@ export const TASK_FILE = "task.yaml";
 
 export const isTaskFile = (path: string): boolean => /^([^/]*\.)?(task|dstack|sky)\.ya?ml$/.test(path);
 
-export const topOf = (path: string): string => path.replace(/\/.*/s, "");
+export const firstPathSegment = (path: string): string => path.replace(/\/.*/s, "");
 
 /**
  * Returns the added file or folder that a path belongs to. Files from examples, shared links and Dekuper versions up to
  * 0.2.0 have no source.
  */
-export const sourceOf = ({ sources = [] }: Draft, path: string): Source | undefined =>
-  sources.find(({ name, isProject }) => !isProject && name === topOf(path)) ??
+export const sourceOf = ({ sources = [] }: Draft, path: string): DraftSource | undefined =>
+  sources.find(({ name, isProject }) => !isProject && name === firstPathSegment(path)) ??
   sources.find(({ isProject }) => isProject);
 
 export const newDraft = (parts: Partial<Draft> & Pick<Draft, "yaml">): Draft => ({

@@ -11,15 +11,16 @@ import type { Draft } from "./draft.ts";
 type TaskDocument = ReturnType<typeof taskDocumentOf>;
 
 /** Caches the last parsed task file, because the form reads it once for every field. */
-let last: { readonly yaml: string; readonly document: TaskDocument } | undefined;
+let cachedDocument: { readonly yaml: string; readonly document: TaskDocument } | undefined;
 
 function documentOf({ yaml }: Draft): TaskDocument {
-  if (last?.yaml !== yaml) last = { yaml, document: unlessWrong(() => taskDocumentOf(yaml)) };
-  return last.document;
+  if (cachedDocument?.yaml !== yaml)
+    cachedDocument = { yaml, document: undefinedIfInvalid(() => taskDocumentOf(yaml)) };
+  return cachedDocument.document;
 }
 
 /** Calls `read`, and returns undefined if it throws a `DekuperError`. The plan panel reports such input errors. */
-export function unlessWrong<Value>(read: () => Value): Value | undefined {
+export function undefinedIfInvalid<Value>(read: () => Value): Value | undefined {
   try {
     return read();
   } catch (error) {
@@ -29,7 +30,7 @@ export function unlessWrong<Value>(read: () => Value): Value | undefined {
 }
 
 /** Returns whether the form can edit the task file. It cannot if the file is invalid YAML or in another tool's format. */
-export const hasForm = (draft: Draft): boolean => documentOf(draft) !== undefined;
+export const isFormEditable = (draft: Draft): boolean => documentOf(draft) !== undefined;
 
 /** Returns the raw value of a task file field. `path` is dotted, such as `resources.gpu`. */
 export function fieldOf(draft: Draft, path: string): unknown {
@@ -37,13 +38,13 @@ export function fieldOf(draft: Draft, path: string): unknown {
   return (isNode(value) ? value.toJSON() : value) ?? undefined;
 }
 
-export const listOf = (draft: Draft, path: string): unknown[] => [fieldOf(draft, path) ?? []].flat();
+export const listFieldOf = (draft: Draft, path: string): unknown[] => [fieldOf(draft, path) ?? []].flat();
 
-export const commandOf = (draft: Draft): string => listOf(draft, "command").join(" ").trim();
+export const commandOf = (draft: Draft): string => listFieldOf(draft, "command").join(" ").trim();
 
 /** True if the user still has to choose which script to run. */
 export const lacksScript = (draft: Draft): boolean =>
-  draft.start === "" && hasForm(draft) && commandOf(draft) === "";
+  draft.start === "" && isFormEditable(draft) && commandOf(draft) === "";
 
 export const interactiveKindOfDraft = (draft: Draft): ReturnType<typeof interactiveKindOf> =>
   interactiveKindOf(commandOf(draft));
@@ -75,20 +76,23 @@ export function withFields(draft: Draft, fields: Readonly<Record<string, unknown
 }
 
 /** Appends items to a list field of the task file, skipping duplicates. */
-export const withItems = (draft: Draft, path: string, items: readonly string[]): Draft =>
-  withFields(draft, { [path]: [...new Set([...listOf(draft, path), ...items])] });
+export const withListItems = (draft: Draft, path: string, items: readonly string[]): Draft =>
+  withFields(draft, { [path]: [...new Set([...listFieldOf(draft, path), ...items])] });
 
 export function gpuOf(draft: Draft): GpuWish {
   return (
-    unlessWrong(() => parseGpu(listOf(draft, "resources.gpu").join(" or ") || 0)) ?? { count: 0, model: "" }
+    undefinedIfInvalid(() => parseGpu(listFieldOf(draft, "resources.gpu").join(" or ") || 0)) ?? {
+      count: 0,
+      model: "",
+    }
   );
 }
 
-export const gpuText = ({ count, model }: GpuWish): string | number | undefined =>
+export const formatGpuField = ({ count, model }: GpuWish): string | number | undefined =>
   count === 0 ? undefined : model === "" ? count : `${count}x ${model}`;
 
 /** The resources that the examples need without a GPU. A GPU would come with a share of the machine's memory. */
-const WITHOUT_GPU = { memory: "2Gi" };
+const CPU_ONLY_RESOURCES = { memory: "2Gi" };
 
 /** Sets the requested GPUs. vCPUs, memory and disk scale with the GPUs, so it resets any that the user did not set. */
 export function withGpu(draft: Draft, wish: GpuWish): Draft {
@@ -96,17 +100,17 @@ export function withGpu(draft: Draft, wish: GpuWish): Draft {
     const written = fieldOf(draft, `resources.${name}`);
     return written === undefined || written === draft.fitted?.[name];
   });
-  const fitted: Draft["fitted"] = wish.count === 0 && own.includes("memory") ? WITHOUT_GPU : {};
+  const fitted: Draft["fitted"] = wish.count === 0 && own.includes("memory") ? CPU_ONLY_RESOURCES : {};
   const fields = Object.fromEntries(own.map((name) => [`resources.${name}`, fitted[name]]));
-  return { ...withFields(draft, { "resources.gpu": gpuText(wish), ...fields }), fitted };
+  return { ...withFields(draft, { "resources.gpu": formatGpuField(wish), ...fields }), fitted };
 }
 
 /** Parses the `env` field, which may be a map or a list of `NAME=value`. The value of a secret is null. */
-export function variablesIn(env: unknown): [name: string, value: string | null][] {
+export function parseEnvField(env: unknown): [name: string, value: string | null][] {
   if (typeof env === "object" && env !== null && !Array.isArray(env))
     return Object.entries(env).map(([name, value]) => [name, value === null ? null : String(value)]);
-  return [env ?? []].flat().flatMap((item): ReturnType<typeof variablesIn> => {
-    if (typeof item === "object") return variablesIn(item);
+  return [env ?? []].flat().flatMap((item): ReturnType<typeof parseEnvField> => {
+    if (typeof item === "object") return parseEnvField(item);
     const [name = "", ...value] = String(item).split("=");
     return [[name.trim(), value.length === 0 ? null : value.join("=")]];
   });

@@ -1,7 +1,7 @@
 import { NOTEBOOK_TASK, SHELL_TASK } from "@dekuper/client/internal";
 import { type Draft, newDraft } from "./draft.ts";
 
-const TRAIN = `import os
+const TRAIN_SCRIPT = `import os
 import torch
 from torch import nn
 
@@ -22,7 +22,7 @@ for step in range(1, 1001):
 torch.save(model.state_dict(), "model.pt")
 `;
 
-const TUNE = `import torch
+const FINE_TUNE_SCRIPT = `import torch
 from peft import LoraConfig, get_peft_model
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
@@ -45,12 +45,12 @@ for step in range(1, 61):
 model.save_pretrained("adapter")
 `;
 
-const LINES = `A consumer orders a task, and pays for it by the second.
+const FINE_TUNE_DATA = `A consumer orders a task, and pays for it by the second.
 A provider runs the task on its own cluster.
 A contract holds the money, and nobody stands in between.
 `;
 
-const ACROSS = `import dekuper.torch  # the first of two lines that join the providers
+const TWO_PROVIDER_SCRIPT = `import dekuper.torch  # the first of two lines that join the providers
 import torch
 from torch import nn
 from torch.utils.data import DataLoader, TensorDataset
@@ -74,11 +74,11 @@ for x, y in loop:
 torch.save(model.state_dict(), "model.pt")  # the same weights at both
 `;
 
-const NOTEBOOK = {
+const EXAMPLE_NOTEBOOK = {
   cells: [
     {
       cell_type: "code",
-      source: TRAIN.split(/(?<=\n)/),
+      source: TRAIN_SCRIPT.split(/(?<=\n)/),
       id: "train",
       metadata: {},
       outputs: [],
@@ -90,7 +90,7 @@ const NOTEBOOK = {
   nbformat_minor: 5,
 };
 
-function example(
+function exampleDraft(
   fields: string,
   texts: Draft["texts"] = {},
   { duration = "30m", ...fitted }: NonNullable<Draft["fitted"]> = {},
@@ -102,13 +102,13 @@ function example(
 }
 
 /** Makes an example infer its packages from its files, as `dekuper shell` and `dekuper notebook` do. */
-const interactive = (draft: Draft): Draft => ({ ...draft, inferred: { fields: {}, warnings: [] } });
+const withPackageInference = (draft: Draft): Draft => ({ ...draft, inferred: { fields: {}, warnings: [] } });
 
 export const EXAMPLES = {
-  Script: example("name: train\ntemplate: pytorch\ncommand: python3 train.py\ninputs: [train.py]", {
-    "train.py": TRAIN,
+  Script: exampleDraft("name: train\ntemplate: pytorch\ncommand: python3 train.py\ninputs: [train.py]", {
+    "train.py": TRAIN_SCRIPT,
   }),
-  "Fine-tune": example(
+  "Fine-tune": exampleDraft(
     `name: fine-tune
 template: pytorch
 setup: pip install --quiet transformers==4.57.1 peft==0.17.1
@@ -118,14 +118,14 @@ inputs:
   - lines.txt
   - {from: "hf://distilbert/distilgpt2", include: ["*.json", "*.txt", model.safetensors], exclude: coreml}
 network: "*" # for the packages`,
-    { "tune.py": TUNE, "lines.txt": LINES },
+    { "tune.py": FINE_TUNE_SCRIPT, "lines.txt": FINE_TUNE_DATA },
     { memory: "2Gi" }, // a simulated GPU may come with less memory
   ),
-  "Two providers": example(
+  "Two providers": exampleDraft(
     "name: two-providers\ntemplate: pytorch\ncommand: python3 train.py\ninputs: [train.py]\nproviders: 2",
-    { "train.py": ACROSS },
+    { "train.py": TWO_PROVIDER_SCRIPT },
   ),
-  Git: example(`name: nanogpt
+  Git: exampleDraft(`name: nanogpt
 template: pytorch
 setup: |-
   git clone --depth 1 https://github.com/karpathy/nanoGPT /tmp/code
@@ -133,21 +133,21 @@ setup: |-
   python3 /tmp/code/data/shakespeare_char/prepare.py
 command: cd /tmp/code && python3 train.py config/train_shakespeare_char.py --out_dir=/output --compile=False
 network: "*" # for the code, its data and the packages`),
-  Image: example(
+  Image: exampleDraft(
     "name: my-image\nimage: pytorch/pytorch:2.6.0-cuda12.4-cudnn9-runtime\ncommand: python3 train.py\ninputs: [train.py]",
-    { "train.py": TRAIN },
+    { "train.py": TRAIN_SCRIPT },
   ),
-  Shell: interactive(
-    example(
+  Shell: withPackageInference(
+    exampleDraft(
       `name: shell\ntemplate: pytorch\ncommand: ${SHELL_TASK.command}`,
       {},
       { duration: SHELL_TASK.duration },
     ),
   ),
-  Notebook: interactive(
-    example(
+  Notebook: withPackageInference(
+    exampleDraft(
       `name: notebook\ntemplate: pytorch\ncommand: ${NOTEBOOK_TASK.command}\ninputs: [train.ipynb]`,
-      { "train.ipynb": JSON.stringify(NOTEBOOK, null, 1) },
+      { "train.ipynb": JSON.stringify(EXAMPLE_NOTEBOOK, null, 1) },
       { duration: NOTEBOOK_TASK.duration },
     ),
   ),

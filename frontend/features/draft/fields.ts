@@ -5,169 +5,184 @@
 
 import { isDekuperError, isolationClasses, templateNames, tryParseJson } from "@dekuper/protocol";
 import { taskFileProblemsOf, withoutSubject } from "@dekuper/protocol/internal";
-import { variablesIn } from "./edit.ts";
+import { parseEnvField } from "./edit.ts";
 
 /** Converts between a field's value and the text in its control. Validation is left to the task file parser. */
-interface Codec {
+interface FieldCodec {
   readonly hasLines?: true;
   show(value: unknown): string;
   read(text: string): unknown;
 }
 
-const shown = (value: unknown): string => (typeof value === "object" ? JSON.stringify(value) : String(value));
+const formatFieldValue = (value: unknown): string =>
+  typeof value === "object" ? JSON.stringify(value) : String(value);
 const linesOf = (text: string): string[] =>
   text
     .split("\n")
     .map((line) => line.trim())
     .filter(Boolean);
-const orJson = (text: string, begins: string): unknown =>
+const parseJsonOrKeepText = (text: string, begins: string): unknown =>
   (text.startsWith(begins) && tryParseJson(text)) || text;
 
-const word: Codec = {
-  show: shown,
+const scalarCodec: FieldCodec = {
+  show: formatFieldValue,
   read: (text) => (/^[1-9]\d{0,8}$/.test(text) ? Number(text) : text.trim()),
 };
-const flag: Codec = { show: shown, read: (text) => text === "true" };
-const list: Codec = {
-  show: (value) => [value].flat().map(shown).join(", "),
+const booleanCodec: FieldCodec = { show: formatFieldValue, read: (text) => text === "true" };
+const commaListCodec: FieldCodec = {
+  show: (value) => [value].flat().map(formatFieldValue).join(", "),
   read: (text) => linesOf(text.replaceAll(",", "\n")),
 };
-const script: Codec = { hasLines: true, show: shown, read: (text) => orJson(text, '["') };
-const lines: Codec = {
+const commandCodec: FieldCodec = {
   hasLines: true,
-  show: (value) => [value].flat().map(shown).join("\n"),
-  read: (text) => linesOf(text).map((line) => orJson(line, "{")),
+  show: formatFieldValue,
+  read: (text) => parseJsonOrKeepText(text, '["'),
 };
-const pairs: Codec = {
+const lineListCodec: FieldCodec = {
+  hasLines: true,
+  show: (value) => [value].flat().map(formatFieldValue).join("\n"),
+  read: (text) => linesOf(text).map((line) => parseJsonOrKeepText(line, "{")),
+};
+const keyValueCodec: FieldCodec = {
   hasLines: true,
   show: (value) =>
-    variablesIn(value)
+    parseEnvField(value)
       .map(([name, text]) =>
         text === null ? name : `${name}=${/\n|^["\s]|\s$/.test(text) ? JSON.stringify(text) : text}`,
       )
       .join("\n"),
   read: (text) =>
     Object.fromEntries(
-      variablesIn(linesOf(text)).map(([name, value]) => [name, value && orJson(value, '"')]),
+      parseEnvField(linesOf(text)).map(([name, value]) => [name, value && parseJsonOrKeepText(value, '"')]),
     ),
 };
 
 export interface Field {
   readonly label: string;
-  readonly codec: Codec;
+  readonly codec: FieldCodec;
   readonly placeholder?: string;
   readonly hint?: string;
   /** The choices of a drop-down, as a map from value to label. */
   readonly options?: Readonly<Record<string, string>>;
 }
 
-const field = (label: string, placeholder = "", codec = word, hint?: string): Field => ({
+const textField = (label: string, placeholder = "", codec = scalarCodec, hint?: string): Field => ({
   label,
   placeholder,
   codec,
   ...(hint && { hint }),
 });
-const oneOf = (label: string, none: string, values: readonly string[]): Field => ({
-  ...field(label),
+const selectField = (label: string, none: string, values: readonly string[]): Field => ({
+  ...textField(label),
   options: { "": none, ...Object.fromEntries(values.map((value) => [value, value])) },
 });
-const yesOrNo = (label: string, usual: "Yes" | "No"): Field => ({
+const booleanField = (label: string, usual: "Yes" | "No"): Field => ({
   label,
-  codec: flag,
+  codec: booleanCodec,
   options: { "": `Default: ${usual.toLowerCase()}`, true: "Yes", false: "No" },
 });
 
 /** The form fields that are always visible. */
-export const FIELDS = {
-  work: { command: field("Command", "python3 train.py", script), name: field("Name") },
+export const MAIN_FIELDS = {
+  work: { command: textField("Command", "python3 train.py", commandCodec), name: textField("Name") },
   machine: {
-    workers: field("Workers", "1"),
-    providers: field("Providers", "1"),
-    "resources.duration": field("Stop after"),
-    budget: field("Never more than", "No limit"),
+    workers: textField("Workers", "1"),
+    providers: textField("Providers", "1"),
+    "resources.duration": textField("Stop after"),
+    budget: textField("Never more than", "No limit"),
   },
 } as const satisfies Record<string, Record<string, Field>>;
 
 /** The remaining task file fields, grouped by the title of their collapsible section. */
-export const GROUPS = {
+export const FIELD_GROUPS = {
   "Packages and image": {
-    setup: field(
+    setup: textField(
       "Install",
       "Nothing",
-      { ...lines, read: (text) => text },
+      { ...lineListCodec, read: (text) => text },
       "Such as pip install transformers",
     ),
-    image: field("Image", "That of the template"),
-    template: oneOf("Template", "None", templateNames),
-    login: yesOrNo("Private image", "No"),
+    image: textField("Image", "That of the template"),
+    template: selectField("Template", "None", templateNames),
+    login: booleanField("Private image", "No"),
   },
   "Data and Internet": {
-    inputs: field(
+    inputs: textField(
       "Data",
       "",
-      lines,
+      lineListCodec,
       "One on each line: your files, hf://org/model, run://name, s3://, git+https://",
     ),
-    network: field("Internet", "Nothing", list, "Hosts, sets such as huggingface, or * for all"),
-    volumes: field("Volumes", "", pairs, "Such as data=/data"),
-    project: field("Project", "The name", word, "Its runs share volumes and caches"),
-    cache: yesOrNo("Keep caches at the provider", "Yes"),
+    network: textField(
+      "Internet",
+      "Nothing",
+      commaListCodec,
+      "Hosts, sets such as huggingface, or * for all",
+    ),
+    volumes: textField("Volumes", "", keyValueCodec, "Such as data=/data"),
+    project: textField("Project", "The name", scalarCodec, "Its runs share volumes and caches"),
+    cache: booleanField("Keep caches at the provider", "Yes"),
   },
   "Variables, secrets and sweep": {
-    env: field("Variables", "", pairs, "NAME=value on each line. A name alone is a secret"),
-    envFile: field("Files with variables", "None", list),
+    env: textField("Variables", "", keyValueCodec, "NAME=value on each line. A name alone is a secret"),
+    envFile: textField("Files with variables", "None", commaListCodec),
   },
   Hardware: {
-    "resources.gpu": field(
+    "resources.gpu": textField(
       "GPUs, in words",
       "None",
-      { ...word, show: list.show },
+      { ...scalarCodec, show: commaListCodec.show },
       "Such as 24GB+, or 2x H100 or A100",
     ),
-    "resources.cpu": field("vCPUs", "1, more with GPUs"),
-    "resources.memory": field("Memory", "1Gi, more with GPUs"),
-    "resources.storage": field("Storage", "2Gi, more with GPUs"),
-    "resources.shm": field("Shared memory", "Half of the memory"),
-    "resources.cuda": field("CUDA, at least", "Any"),
-    "resources.interconnect": oneOf("Interconnect", "TCP", ["rdma"]),
-    "resources.isolation": oneOf("Isolation, at least", "Any", isolationClasses),
+    "resources.cpu": textField("vCPUs", "1, more with GPUs"),
+    "resources.memory": textField("Memory", "1Gi, more with GPUs"),
+    "resources.storage": textField("Storage", "2Gi, more with GPUs"),
+    "resources.shm": textField("Shared memory", "Half of the memory"),
+    "resources.cuda": textField("CUDA, at least", "Any"),
+    "resources.interconnect": selectField("Interconnect", "TCP", ["rdma"]),
+    "resources.isolation": selectField("Isolation, at least", "Any", isolationClasses),
   },
   "Providers and payment": {
-    only: field("Only these providers", "All", list, "Their addresses"),
-    never: field("Never these providers", "None", list, "Their addresses"),
-    region: field("Regions", "All", list),
-    rate: field("Most for an hour", "No limit", word, "With it, you can wait for a machine"),
-    prepaid: field("Paid ahead", "1h", word, "You get the unused part back"),
-    keep: field("Keep the machine for", "Not at all", word, "For the next run. You pay meanwhile"),
+    only: textField("Only these providers", "All", commaListCodec, "Their addresses"),
+    never: textField("Never these providers", "None", commaListCodec, "Their addresses"),
+    region: textField("Regions", "All", commaListCodec),
+    rate: textField("Most for an hour", "No limit", scalarCodec, "With it, you can wait for a machine"),
+    prepaid: textField("Paid ahead", "1h", scalarCodec, "You get the unused part back"),
+    keep: textField("Keep the machine for", "Not at all", scalarCodec, "For the next run. You pay meanwhile"),
   },
   "Stops and restarts": {
-    idle: field("Stop when silent for", "Never", word, "Needs an open page"),
-    grace: field("Time to save at a stop", "30s"),
-    onRestart: field("Arguments at a restart", "None", script, "Such as --resume last.pt"),
-    shards: oneOf("Shards at a restart", "Default: all", ["all", "own"]),
-    checkpoints: field("Bucket for checkpoints", "None", word, "s3://bucket/folder. Only with dekuper run"),
+    idle: textField("Stop when silent for", "Never", scalarCodec, "Needs an open page"),
+    grace: textField("Time to save at a stop", "30s"),
+    onRestart: textField("Arguments at a restart", "None", commandCodec, "Such as --resume last.pt"),
+    shards: selectField("Shards at a restart", "Default: all", ["all", "own"]),
+    checkpoints: textField(
+      "Bucket for checkpoints",
+      "None",
+      scalarCodec,
+      "s3://bucket/folder. Only with dekuper run",
+    ),
   },
   Results: {
-    "output.to": field(
+    "output.to": textField(
       "Copy to",
       "Nowhere",
-      word,
+      scalarCodec,
       "s3://bucket/results or hf://org/name. Only with dekuper run",
     ),
-    "output.maxSize": field("Largest output", "The storage"),
-    "output.publicLog": yesOrNo("Copy the log to a public place", "No"),
-    notify: field("Webhook", "None", word, "Needs an open page"),
+    "output.maxSize": textField("Largest output", "The storage"),
+    "output.publicLog": booleanField("Copy the log to a public place", "No"),
+    notify: textField("Webhook", "None", scalarCodec, "Needs an open page"),
   },
 } as const satisfies Record<string, Record<string, Field>>;
 
 export const ALL_FIELDS: Readonly<Record<string, Field>> = Object.assign(
   {},
-  ...Object.values(FIELDS),
-  ...Object.values(GROUPS),
+  ...Object.values(MAIN_FIELDS),
+  ...Object.values(FIELD_GROUPS),
 );
 
 /** Splits an error into validation messages, keyed by field path. */
-export function problemsOf(error: Error | null | undefined): Readonly<Record<string, string>> {
+export function fieldErrorsOf(error: Error | null | undefined): Readonly<Record<string, string>> {
   if (!isDekuperError(error)) return {};
   const { field, expected } = error.details;
   const problems = taskFileProblemsOf(error) ?? [

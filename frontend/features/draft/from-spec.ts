@@ -1,10 +1,10 @@
 import { formatMiB, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
 import { stringify } from "yaml";
 import { type Draft, newDraft } from "./draft.ts";
-import { gpuText } from "./edit.ts";
-import { withSecretsApart } from "./secrets.ts";
+import { formatGpuField } from "./edit.ts";
+import { withSecretsExtracted } from "./secrets.ts";
 
-const time = (seconds = 0): string | undefined =>
+const formatDurationField = (seconds = 0): string | undefined =>
   seconds === 0
     ? undefined
     : seconds % 3600 === 0
@@ -12,7 +12,8 @@ const time = (seconds = 0): string | undefined =>
       : seconds % 60 === 0
         ? `${seconds / 60}m`
         : `${seconds}s`;
-const range = (most: number, fewest = most): string | number => (fewest < most ? `${fewest}-${most}` : most);
+const formatRangeField = (most: number, fewest = most): string | number =>
+  fewest < most ? `${fewest}-${most}` : most;
 
 /** Rebuilds a draft from the spec of a run ordered outside this browser. A spec has no files or client-side settings. */
 export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">): Draft {
@@ -36,10 +37,10 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     volumes:
       spec.volumes && Object.fromEntries(spec.volumes.map((volume, at) => [volume, spec.mounts?.[at]])),
     network,
-    workers: range(spec.workers, spec.minWorkers),
-    providers: spec.providers && range(spec.providers, spec.minProviders),
+    workers: formatRangeField(spec.workers, spec.minWorkers),
+    providers: spec.providers && formatRangeField(spec.providers, spec.minProviders),
     resources: {
-      gpu: gpuText({ count: gpus, model: gpuModel }),
+      gpu: formatGpuField({ count: gpus, model: gpuModel }),
       cpu: vCpus,
       memory: formatMiB(memoryMiB),
       storage: formatMiB(storageMiB),
@@ -47,12 +48,12 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
       isolation,
       cuda,
       interconnect,
-      duration: time(spec.duration),
+      duration: formatDurationField(spec.duration),
     },
-    grace: time(spec.longGrace ?? spec.grace),
+    grace: formatDurationField(spec.longGrace ?? spec.grace),
     shards: spec.ownShards && "own",
-    idle: time(spec.idle),
-    keep: time(spec.keep),
+    idle: formatDurationField(spec.idle),
+    keep: formatDurationField(spec.keep),
     output:
       spec.output.maxBytes === storageMiB * 2 ** 20
         ? undefined
@@ -61,5 +62,5 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
   const files = spec.inputBytes > 0 || remoteInputs?.some(needsLinks) ? "Add its files again. " : "";
   const restart = spec.restartCommand ? "Give it its arguments for a restart again. " : "";
   const note = `This run was ordered elsewhere. ${files}${restart}Its budget, project and choice of providers are not known here.`;
-  return withSecretsApart(newDraft({ yaml: stringify(file, { lineWidth: 0 }), note }));
+  return withSecretsExtracted(newDraft({ yaml: stringify(file, { lineWidth: 0 }), note }));
 }

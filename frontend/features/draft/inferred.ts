@@ -9,25 +9,25 @@ import { allFilesOf, type Draft, isTaskFile } from "./draft.ts";
 import {
   commandOf,
   fieldOf,
+  formatGpuField,
   gpuOf,
-  gpuText,
-  hasForm,
   interactiveKindOfDraft,
-  listOf,
+  isFormEditable,
+  listFieldOf,
   withFields,
 } from "./edit.ts";
 
 type Fields = Record<string, unknown>;
 
-const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
+const isJsonEqual = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
 
 /**
  * Infers the command, packages, allowed hosts and resources from a draft's files, preserving the user's changes. Returns
  * the same object if nothing changes. `images` lists the names of the market's images.
  */
-export async function withInferred(draft: Draft, images?: readonly string[]): Promise<Draft> {
+export async function withInferredSettings(draft: Draft, images?: readonly string[]): Promise<Draft> {
   const { start = "", sources = [], inferred } = draft;
-  if (!hasForm(draft) || isTaskFile(start) || sources.some(({ isUnread }) => isUnread)) return draft;
+  if (!isFormEditable(draft) || isTaskFile(start) || sources.some(({ isUnread }) => isUnread)) return draft;
   const before = inferred?.fields ?? {};
   const typed = commandOf(draft);
   const known = String(before.command ?? "");
@@ -40,8 +40,8 @@ export async function withInferred(draft: Draft, images?: readonly string[]): Pr
 
   const file = await inferTask({
     files: pickedProject(allFilesOf(draft)),
-    ...(followsScript ? { command: [start] } : requestOf(draft)),
-    gpu: gpuText(gpuOf(draft))?.toString(),
+    ...(followsScript ? { command: [start] } : inferenceRequestOf(draft)),
+    gpu: formatGpuField(gpuOf(draft))?.toString(),
     workers: fieldOf(draft, "workers")?.toString(),
     images,
   }).then(
@@ -52,10 +52,10 @@ export async function withInferred(draft: Draft, images?: readonly string[]): Pr
   );
   if (file === undefined) return draft; // a field is half typed, which the plan panel reports
 
-  const followsSetup = isSame(fieldOf(draft, "setup"), before.setup);
+  const followsSetup = isJsonEqual(fieldOf(draft, "setup"), before.setup);
   const fields: Fields = {
     ...before,
-    ...(followsSetup && packagesOf(file)),
+    ...(followsSetup && dependencyFieldsOf(file)),
     ...(followsScript && {
       name: file.name,
       template: file.template,
@@ -63,18 +63,21 @@ export async function withInferred(draft: Draft, images?: readonly string[]): Pr
       "resources.duration": file.resources.duration,
     }),
   };
-  const changes = changesOf(draft, before, fields);
+  const changes = fieldUpdatesOf(draft, before, fields);
   if (followsScript && fields.command !== known)
     changes.command = `${fields.command}${typed.slice(known.length)}`;
-  const sized = SCRIPT_EXTENSION.test(start) || interactiveKindOfDraft(draft) ? withSize(draft, file) : draft;
+  const sized =
+    SCRIPT_EXTENSION.test(start) || interactiveKindOfDraft(draft)
+      ? withInferredResources(draft, file)
+      : draft;
   const next = {
     ...(Object.keys(changes).length > 0 ? withFields(sized, changes) : sized),
     inferred: { fields, warnings: followsSetup ? (file.inferred?.warnings ?? []) : [] },
   };
-  return next.yaml === draft.yaml && isSame(next.inferred, inferred) ? draft : next;
+  return next.yaml === draft.yaml && isJsonEqual(next.inferred, inferred) ? draft : next;
 }
 
-function requestOf(draft: Draft): Pick<TaskRequest, "command" | "extra"> {
+function inferenceRequestOf(draft: Draft): Pick<TaskRequest, "command" | "extra"> {
   const kind = interactiveKindOfDraft(draft);
   if (kind === "notebook")
     return { command: NOTEBOOK_TASK.command.split(" "), extra: NOTEBOOK_TASK.packages };
@@ -82,7 +85,7 @@ function requestOf(draft: Draft): Pick<TaskRequest, "command" | "extra"> {
 }
 
 /** Picks the inferred dependency fields. It omits the `.` input, which the draft manages, leaving the git-ignored inputs. */
-const packagesOf = ({ setup, network, inputs = [], resources }: TaskFile): Fields => ({
+const dependencyFieldsOf = ({ setup, network, inputs = [], resources }: TaskFile): Fields => ({
   setup,
   network,
   inputs: inputs.flatMap(({ from, to }) => (from === "." ? [] : to === undefined ? from : { from, to })),
@@ -90,21 +93,24 @@ const packagesOf = ({ setup, network, inputs = [], resources }: TaskFile): Field
 });
 
 /** Returns the updates for fields that the user has not changed. In lists, only inferred items are added or removed. */
-function changesOf(draft: Draft, before: Fields, now: Fields): Fields {
+function fieldUpdatesOf(draft: Draft, before: Fields, now: Fields): Fields {
   const changes: Fields = {};
-  for (const path of Object.keys(now).filter((path) => !isSame(now[path], before[path]))) {
+  for (const path of Object.keys(now).filter((path) => !isJsonEqual(now[path], before[path]))) {
     if (path === "network" || path === "inputs") {
-      const isIn = (list: unknown) => (item: unknown) => [list].flat().some((other) => isSame(other, item));
-      const kept = listOf(draft, path).filter((item) => isIn(now[path])(item) || !isIn(before[path])(item));
+      const isIn = (list: unknown) => (item: unknown) =>
+        [list].flat().some((other) => isJsonEqual(other, item));
+      const kept = listFieldOf(draft, path).filter(
+        (item) => isIn(now[path])(item) || !isIn(before[path])(item),
+      );
       const added = [now[path] ?? []].flat().filter((item) => !isIn(kept)(item) && !isIn(before[path])(item));
       changes[path] = [...kept, ...added];
-    } else if (isSame(fieldOf(draft, path), before[path])) changes[path] = now[path];
+    } else if (isJsonEqual(fieldOf(draft, path), before[path])) changes[path] = now[path];
   }
   return changes;
 }
 
 /** Applies the inferred vCPUs, memory and disk. They are explicit without GPUs, and otherwise depend on the machine. */
-function withSize(draft: Draft, { resources }: TaskFile): Draft {
+function withInferredResources(draft: Draft, { resources }: TaskFile): Draft {
   const own = (["cpu", "memory", "storage"] as const).filter((name) =>
     [undefined, draft.fitted?.[name]].includes(fieldOf(draft, `resources.${name}`) as string | undefined),
   );

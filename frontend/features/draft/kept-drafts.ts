@@ -6,12 +6,12 @@
 import { type RecordFormat, type SpendingKey, taskKeyOf } from "@dekuper/client/internal";
 import { bytesToHex, bytesToString, type Hex, hexToBytes, sha256, stringToBytes } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
-import { forgetRecord, keepRecord, readKeptRecord } from "../storage/kept-record.ts";
-import { keepText, readText, slotsStartingWith } from "../storage/kept-text.ts";
-import { type Draft, newDraft, type Source, sourceOf } from "./draft.ts";
+import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";
+import { readText, storageKeysStartingWith, storeText } from "../storage/kept-text.ts";
+import { type Draft, type DraftSource, newDraft, sourceOf } from "./draft.ts";
 import { EXAMPLES, type ExampleName } from "./examples.ts";
-import { releasedDrafts } from "./released-drafts.ts";
-import { withoutSecrets, withSecretsApart } from "./secrets.ts";
+import { readLegacyDrafts } from "./released-drafts.ts";
+import { withoutSecrets, withSecretsExtracted } from "./secrets.ts";
 
 /**
  * The name under which a draft is saved. Each example has its own draft. Shared links and earlier runs open as `Opened`,
@@ -21,10 +21,10 @@ export type DraftName = string;
 
 export const isExample = (name: DraftName): name is ExampleName => Object.hasOwn(EXAMPLES, name);
 
-const CURRENT = "dekuper.draft.3";
-const slotOf = (name: DraftName): string => `${CURRENT}.${name}`;
+const CURRENT_DRAFT_KEY = "dekuper.draft.3";
+const storageKeyOf = (name: DraftName): string => `${CURRENT_DRAFT_KEY}.${name}`;
 /** The stored format of a draft's text. It lives in localStorage, because a reload cancels pending IndexedDB writes. */
-const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
+const DRAFT_TEXT_FORMAT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
   name: "draft",
   version: 1,
   fields: {
@@ -43,12 +43,12 @@ const TEXT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
     isEdited: "boolean?",
   },
 };
-const keptFiles = browserStore<Draft["files"]>("drafts");
+const draftFileStore = browserStore<Draft["files"]>("drafts");
 /** The sources of each draft. They are written after the files, so the copy of any source found here is complete. */
-const keptSources = browserStore<Pick<Source, "name" | "addedAt" | "handle">[]>("drafts");
+const draftSourceStore = browserStore<Pick<DraftSource, "name" | "addedAt" | "handle">[]>("drafts");
 
 /** This tab's view of a stored draft, used to detect changes made by other tabs. */
-interface Known {
+interface CachedDraft {
   /** The serialized draft, as this tab last read or wrote it. */
   readonly text: string | undefined;
   /** True if another tab was editing the draft when this tab opened it. */
@@ -58,68 +58,74 @@ interface Known {
   /** The files and sources that are already in IndexedDB, used to skip unnecessary writes. */
   readonly stored?: readonly unknown[];
 }
-const known = new Map<DraftName, Known>();
+const draftCache = new Map<DraftName, CachedDraft>();
 /** The drafts that this tab has written. It holds a Web Lock on each until the tab is closed. */
-const claimed = new Set<DraftName>();
+const lockedDrafts = new Set<DraftName>();
 
-function claim(name: DraftName): void {
-  if (claimed.has(name)) return;
-  claimed.add(name);
-  void navigator.locks.request(slotOf(name), { mode: "shared" }, () => new Promise(() => undefined));
+function lockDraft(name: DraftName): void {
+  if (lockedDrafts.has(name)) return;
+  lockedDrafts.add(name);
+  void navigator.locks.request(storageKeyOf(name), { mode: "shared" }, () => new Promise(() => undefined));
 }
 
 /** Tells whether a change in this tab would overwrite another tab's work. */
-function isShared(name: DraftName): boolean {
-  const { text, isTaken = false } = known.get(name) ?? {};
-  return isTaken || text !== readText(slotOf(name));
+function isUsedByAnotherTab(name: DraftName): boolean {
+  const { text, isTaken = false } = draftCache.get(name) ?? {};
+  return isTaken || text !== readText(storageKeyOf(name));
 }
 
 /** Returns the name of the draft that is open in this tab, after setting it if `name` is given. It survives a reload. */
-function ofThisTab(name?: DraftName): DraftName | undefined {
+function tabDraftName(name?: DraftName): DraftName | undefined {
   try {
-    if (name !== undefined) sessionStorage.setItem(CURRENT, name);
-    return sessionStorage.getItem(CURRENT) ?? undefined;
+    if (name !== undefined) sessionStorage.setItem(CURRENT_DRAFT_KEY, name);
+    return sessionStorage.getItem(CURRENT_DRAFT_KEY) ?? undefined;
   } catch {
     return undefined; // storage is blocked
   }
 }
 
 function markOpen(name: DraftName): void {
-  keepText(CURRENT, name);
-  ofThisTab(name);
+  storeText(CURRENT_DRAFT_KEY, name);
+  tabDraftName(name);
 }
 
 export function draftNames(): DraftName[] {
-  const stored = slotsStartingWith(slotOf("")).map((slot) => slot.slice(slotOf("").length));
-  const others = [...stored, ...known.keys()].filter((name) => !name.includes(".") && readText(slotOf(name)));
+  const stored = storageKeysStartingWith(storageKeyOf("")).map((slot) => slot.slice(storageKeyOf("").length));
+  const others = [...stored, ...draftCache.keys()].filter(
+    (name) => !name.includes(".") && readText(storageKeyOf(name)),
+  );
   return [...new Set([...Object.keys(EXAMPLES), ...others.sort()])];
 }
 
 /** Loads a draft and decrypts its secrets with `key`. Without a name, it opens the most recently used draft. */
 export async function openDraft(wanted?: DraftName, key?: SpendingKey): Promise<readonly [DraftName, Draft]> {
-  const released = await releasedDrafts();
-  const last = [ofThisTab(), readText(CURRENT)].find(
+  const released = await readLegacyDrafts();
+  const last = [tabDraftName(), readText(CURRENT_DRAFT_KEY)].find(
     (one) => one !== undefined && draftNames().includes(one),
   );
   const name = wanted ?? last ?? released.current ?? "Script";
   const example = isExample(name) ? name : "Script";
-  const draft = (await read(name, key)) ?? released.drafts[example] ?? EXAMPLES[example];
-  if (draft.isEdited && name === ofThisTab() && !isShared(name)) claim(name);
+  const draft = (await readStoredDraft(name, key)) ?? released.drafts[example] ?? EXAMPLES[example];
+  if (draft.isEdited && name === tabDraftName() && !isUsedByAnotherTab(name)) lockDraft(name);
   if (wanted !== undefined) markOpen(name);
   return [name, draft];
 }
 
-async function read(name: DraftName, key?: SpendingKey): Promise<Draft | undefined> {
-  const own = known.get(name)?.draft;
-  if (own !== undefined && !isShared(name)) return own;
+async function readStoredDraft(name: DraftName, key?: SpendingKey): Promise<Draft | undefined> {
+  const own = draftCache.get(name)?.draft;
+  if (own !== undefined && !isUsedByAnotherTab(name)) return own;
   const { held = [] } = await navigator.locks.query();
-  const isTaken = held.filter((lock) => lock.name === slotOf(name)).length > Number(claimed.has(name));
-  const [text, record] = [readText(slotOf(name)), readKeptRecord(TEXT, slotOf(name))];
-  known.set(name, { text, isTaken });
+  const isTaken =
+    held.filter((lock) => lock.name === storageKeyOf(name)).length > Number(lockedDrafts.has(name));
+  const [text, record] = [
+    readText(storageKeyOf(name)),
+    readStoredRecord(DRAFT_TEXT_FORMAT, storageKeyOf(name)),
+  ];
+  draftCache.set(name, { text, isTaken });
   if (record === undefined) return undefined;
   const [files = [], stored = [], hidden] = await Promise.all([
-    keptFiles.get(`files of ${name}`),
-    keptSources.get(`sources of ${name}`),
+    draftFileStore.get(`files of ${name}`),
+    draftSourceStore.get(`sources of ${name}`),
     key && readSecrets(name, key),
   ]);
   const sources = record.sources?.map((source) => {
@@ -137,93 +143,96 @@ async function read(name: DraftName, key?: SpendingKey): Promise<Draft | undefin
     secrets: hidden?.secrets ?? {},
     texts: { ...record.texts, ...hidden?.texts },
   });
-  known.set(name, { text, isTaken, stored: storedPartsOf(draft) });
+  draftCache.set(name, { text, isTaken, stored: indexedDbItemsOf(draft) });
   return draft;
 }
 
 /** Returns the files to copy into IndexedDB. Files whose source has a handle can be reread from disk instead. */
-const copiesIn = (draft: Draft): Draft["files"] =>
+const filesToCopy = (draft: Draft): Draft["files"] =>
   draft.files.filter(({ path }) => !sourceOf(draft, path)?.handle);
 
-const storedPartsOf = (draft: Draft): unknown[] => [
-  ...copiesIn(draft),
+const indexedDbItemsOf = (draft: Draft): unknown[] => [
+  ...filesToCopy(draft),
   ...(draft.sources ?? []).map(({ name, addedAt }) => `${name} ${addedAt}`),
 ];
 
 /** Saves a draft without its secrets, and marks it as open. Returns its name, which is new if another tab uses `wanted`. */
-export function keepDraft(wanted: DraftName, draft: Draft): DraftName {
-  const name = isShared(wanted) ? freeNameLike(wanted) : wanted;
+export function saveDraft(wanted: DraftName, draft: Draft): DraftName {
+  const name = isUsedByAnotherTab(wanted) ? nextUnusedName(wanted) : wanted;
   const open = withoutSecrets(draft);
   const { files: _, secrets: __, sources, ...text } = open;
-  const [before, stored] = [known.get(name)?.stored, storedPartsOf(open)];
-  keepRecord(TEXT, slotOf(name), {
+  const [before, stored] = [draftCache.get(name)?.stored, indexedDbItemsOf(open)];
+  storeRecord(DRAFT_TEXT_FORMAT, storageKeyOf(name), {
     ...text,
     sources: sources?.map((source) => ({ ...source, handle: undefined })),
   });
-  known.set(name, { text: readText(slotOf(name)), isTaken: false, draft, stored });
+  draftCache.set(name, { text: readText(storageKeyOf(name)), isTaken: false, draft, stored });
   if (before?.length !== stored.length || stored.some((part, at) => part !== before[at])) {
-    void keptFiles.put(`files of ${name}`, copiesIn(open));
-    void keptSources.put(
+    void draftFileStore.put(`files of ${name}`, filesToCopy(open));
+    void draftSourceStore.put(
       `sources of ${name}`,
       (sources ?? []).map(({ name, addedAt, handle }) => ({ name, addedAt, handle })),
     );
   }
   markOpen(name);
-  claim(name);
+  lockDraft(name);
   return name;
 }
 
-function freeNameLike(name: DraftName): DraftName {
+function nextUnusedName(name: DraftName): DraftName {
   for (let number = 2; ; number++) {
     const next = `${name.replace(/ \d+$/, "")} ${number}`;
-    if (readText(slotOf(next)) === undefined) return next;
+    if (readText(storageKeyOf(next)) === undefined) return next;
   }
 }
 
 /** Deletes a draft with its secrets and file copies, unless another tab is editing it. */
-export async function forgetDraft(name: DraftName): Promise<void> {
-  if (isShared(name)) return;
-  forgetRecord(TEXT, slotOf(name));
-  keepText(secretsSlotOf(name), undefined);
-  known.delete(name);
-  await Promise.all([keptFiles.delete(`files of ${name}`), keptSources.delete(`sources of ${name}`)]);
+export async function deleteDraft(name: DraftName): Promise<void> {
+  if (isUsedByAnotherTab(name)) return;
+  deleteStoredRecord(DRAFT_TEXT_FORMAT, storageKeyOf(name));
+  storeText(secretsStorageKeyOf(name), undefined);
+  draftCache.delete(name);
+  await Promise.all([
+    draftFileStore.delete(`files of ${name}`),
+    draftSourceStore.delete(`sources of ${name}`),
+  ]);
 }
 
 /** Saves and opens a draft that came from a shared link or an earlier run. Returns its name. */
-export async function keepOpened(draft: Draft): Promise<DraftName> {
-  const before = await read("Opened");
-  if (!isShared("Opened")) {
-    await read("Previous");
-    const previous = before?.isEdited && keepDraft("Previous", before);
-    if (previous) keepText(secretsSlotOf(previous), readText(secretsSlotOf("Opened")));
-    keepText(secretsSlotOf("Opened"), undefined); // a stranger's link must not inherit the secrets
+export async function saveImportedDraft(draft: Draft): Promise<DraftName> {
+  const before = await readStoredDraft("Opened");
+  if (!isUsedByAnotherTab("Opened")) {
+    await readStoredDraft("Previous");
+    const previous = before?.isEdited && saveDraft("Previous", before);
+    if (previous) storeText(secretsStorageKeyOf(previous), readText(secretsStorageKeyOf("Opened")));
+    storeText(secretsStorageKeyOf("Opened"), undefined); // a stranger's link must not inherit the secrets
   }
-  return keepDraft("Opened", draft);
+  return saveDraft("Opened", draft);
 }
 
-type Hidden = Pick<Draft, "secrets" | "texts">;
-const secretsSlotOf = (name: DraftName): string => `${slotOf(name)}.secrets`;
-const SALT = sha256(stringToBytes("secrets of drafts"));
+type DraftSecrets = Pick<Draft, "secrets" | "texts">;
+const secretsStorageKeyOf = (name: DraftName): string => `${storageKeyOf(name)}.secrets`;
+const SECRETS_SALT = sha256(stringToBytes("secrets of drafts"));
 
 /** Saves the secrets and credential files of this tab's draft, encrypted with the spending key. */
-export async function keepSecrets(name: DraftName, key: SpendingKey): Promise<void> {
-  const { draft } = known.get(name) ?? {};
+export async function saveSecrets(name: DraftName, key: SpendingKey): Promise<void> {
+  const { draft } = draftCache.get(name) ?? {};
   if (draft === undefined) return;
   const open = withoutSecrets(draft);
   const texts = Object.entries(draft.texts).filter(([path]) => !Object.hasOwn(open.texts, path));
-  const secrets = Object.entries(withSecretsApart(draft).secrets).filter(([name]) =>
+  const secrets = Object.entries(withSecretsExtracted(draft).secrets).filter(([name]) =>
     open.yaml.includes(name),
   );
-  const hidden: Hidden = { secrets: Object.fromEntries(secrets), texts: Object.fromEntries(texts) };
-  const { bytes } = await taskKeyOf(key, SALT).seal(stringToBytes(JSON.stringify(hidden)));
-  if (known.get(name)?.draft !== draft || isShared(name)) return;
-  keepText(secretsSlotOf(name), secrets.length + texts.length > 0 ? bytesToHex(bytes) : undefined);
+  const hidden: DraftSecrets = { secrets: Object.fromEntries(secrets), texts: Object.fromEntries(texts) };
+  const { bytes } = await taskKeyOf(key, SECRETS_SALT).seal(stringToBytes(JSON.stringify(hidden)));
+  if (draftCache.get(name)?.draft !== draft || isUsedByAnotherTab(name)) return;
+  storeText(secretsStorageKeyOf(name), secrets.length + texts.length > 0 ? bytesToHex(bytes) : undefined);
 }
 
 /** Decrypts a draft's stored secrets. Returns undefined if there are none, or if they were encrypted with another key. */
-async function readSecrets(name: DraftName, key: SpendingKey): Promise<Hidden | undefined> {
-  const text = readText(secretsSlotOf(name));
+async function readSecrets(name: DraftName, key: SpendingKey): Promise<DraftSecrets | undefined> {
+  const text = readText(secretsStorageKeyOf(name));
   const open = async () =>
-    JSON.parse(bytesToString(await taskKeyOf(key, SALT).open(hexToBytes(text as Hex))));
+    JSON.parse(bytesToString(await taskKeyOf(key, SECRETS_SALT).open(hexToBytes(text as Hex))));
   return text === undefined ? undefined : open().catch(() => undefined);
 }

@@ -2,9 +2,9 @@ import type { AccountSigner } from "@dekuper/client/internal";
 import { loadPickedTask, notebookTokenOf, type PreparedTask } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
-import { allFilesOf, type Draft, sourceOf, TASK_FILE, taskFileOf, topOf } from "./draft.ts";
-import { fieldOf, interactiveKindOfDraft, lacksScript, variablesIn, withFields } from "./edit.ts";
-import { LEFT_OUT, MIN_SECRET, secretNamesOf, withSecretsApart } from "./secrets.ts";
+import { allFilesOf, type Draft, firstPathSegment, sourceOf, TASK_FILE, taskFileOf } from "./draft.ts";
+import { fieldOf, interactiveKindOfDraft, lacksScript, parseEnvField, withFields } from "./edit.ts";
+import { MIN_SECRET_LENGTH, SECRET_PLACEHOLDER, secretNamesOf, withSecretsExtracted } from "./secrets.ts";
 
 /** Turns a draft into a prepared task, without sending any of it to a provider. */
 export async function loadDraft(
@@ -17,7 +17,7 @@ export async function loadDraft(
   }: { trial?: number | undefined; salt?: Hex | undefined; signal?: AbortSignal | undefined },
 ): Promise<PreparedTask> {
   requireFiles(written);
-  const draft = withNotebookToken(withSecretsApart(written), access);
+  const draft = withNotebookToken(withSecretsExtracted(written), access);
   const file = taskFileOf(draft, trial);
   const env = Object.fromEntries(Object.entries(draft.secrets).filter(([, value]) => value !== ""));
   const names = secretNamesOf(file);
@@ -28,32 +28,32 @@ export async function loadDraft(
     });
   const [cut] =
     Object.entries({ ...draft.texts, [TASK_FILE]: draft.yaml + draft.sweep }).find(([, text]) =>
-      text.includes(LEFT_OUT),
+      text.includes(SECRET_PLACEHOLDER),
     ) ?? [];
   if (cut !== undefined)
-    throw new DekuperError("ENV_MISSING", `${cut} had a secret where it says ${LEFT_OUT}.`, {
+    throw new DekuperError("ENV_MISSING", `${cut} had a secret where it says ${SECRET_PLACEHOLDER}.`, {
       hint: "Add it under Secrets, and read it from that variable.",
     });
 
   const from = {
     file,
     files: allFilesOf(draft),
-    leftOut: leftOutOf(draft),
+    leftOut: excludedPathsOf(draft),
     env,
     project: taskFileOf(draft).name,
   };
   const loaded = await loadPickedTask({ ...access, ...from, salt, signal }).catch((cause: unknown) => {
-    if (!isStaleFile(cause)) throw cause;
+    if (!isStaleFileError(cause)) throw cause;
     throw new DekuperError("INPUT_MISSING", "A file has changed on your disk since the page has read it.", {
       hint: "Add it again under Files.",
       cause,
     });
   });
-  const typed = names.filter((name) => (loaded.spec.env[name]?.length ?? 0) >= MIN_SECRET);
+  const typed = names.filter((name) => (loaded.spec.env[name]?.length ?? 0) >= MIN_SECRET_LENGTH);
   return { ...loaded, secrets: [...new Set([...(loaded.secrets ?? []), ...typed])] };
 }
 
-export const isStaleFile = (error: unknown): boolean =>
+export const isStaleFileError = (error: unknown): boolean =>
   error instanceof DOMException && ["NotReadableError", "NotFoundError"].includes(error.name);
 
 /** Throws `INPUT_MISSING` if an added file or folder cannot be read, or if no script has been chosen. */
@@ -70,13 +70,13 @@ function requireFiles(draft: Draft): void {
 }
 
 /** Returns the paths that are excluded from the upload, except those that the user has also added individually. */
-export const leftOutOf = (draft: Draft): string[] =>
+export const excludedPathsOf = (draft: Draft): string[] =>
   (draft.sources ?? []).flatMap((source) =>
-    source.leftOut.filter((path) => sourceOf(draft, topOf(path)) === source),
+    source.leftOut.filter((path) => sourceOf(draft, firstPathSegment(path)) === source),
   );
 
 function withNotebookToken(draft: Draft, { key }: AccountSigner): Draft {
-  const env = Object.fromEntries(variablesIn(fieldOf(draft, "env")));
+  const env = Object.fromEntries(parseEnvField(fieldOf(draft, "env")));
   if (interactiveKindOfDraft(draft) !== "notebook" || "JUPYTER_TOKEN" in env) return draft;
   return {
     ...withFields(draft, { env: { ...env, JUPYTER_TOKEN: null } }),

@@ -2,27 +2,27 @@
 
 import type { PickedFile } from "@dekuper/client";
 import { folderOfFiles, type PickedEntry, type PickedSelection, selectFiles } from "@dekuper/client/internal";
-import type { Handle } from "./draft.ts";
+import type { DiskHandle } from "./draft.ts";
 
 /** A file or folder that the user has picked or dropped. */
-export interface Picked {
+export interface PickedItem {
   readonly name: string;
   readonly content: PickedEntry[1];
   /** A handle for rereading the item from disk. Only browsers with the File System Access API provide it. */
-  readonly handle?: Handle | undefined;
+  readonly handle?: DiskHandle | undefined;
 }
 
 /** Groups a flat file list, from an `<input>` or a drop without handles, into top-level files and folders. */
-export const pickedOfFiles = (files: readonly PickedFile[]): Picked[] =>
+export const pickedItemsFromFiles = (files: readonly PickedFile[]): PickedItem[] =>
   [...folderOfFiles(files).entries()].map(([name, content]) => ({ name, content }));
 
-export const pickedOfHandle = (handle: Handle): Picked => ({
+export const pickedItemFromHandle = (handle: DiskHandle): PickedItem => ({
   name: handle.name,
   content: contentOf(handle),
   handle,
 });
 
-function contentOf(handle: Handle): Picked["content"] {
+function contentOf(handle: DiskHandle): PickedItem["content"] {
   if (handle.kind === "file") return () => (handle as FileSystemFileHandle).getFile();
   return {
     async *entries() {
@@ -33,28 +33,31 @@ function contentOf(handle: Handle): Picked["content"] {
 }
 
 /** Returns the entries at the top of a folder, including the excluded ones. */
-export async function topLevelOf({ content }: Picked): Promise<PickedEntry[]> {
+export async function topLevelEntriesOf({ content }: PickedItem): Promise<PickedEntry[]> {
   const entries: PickedEntry[] = [];
   if (typeof content === "object") for await (const entry of content.entries()) entries.push(entry);
   return entries;
 }
 
 /** Selects the files to upload. Paths in a project are relative to its root; other paths start with the picked item's name. */
-export async function selectionOf({ name, content }: Picked, isProject: boolean): Promise<PickedSelection> {
+export async function selectUploadFiles(
+  { name, content }: PickedItem,
+  isProject: boolean,
+): Promise<PickedSelection> {
   // A file that the user adds individually is never excluded.
   if (typeof content === "function")
     return { kept: [{ path: name, blob: await content() }], leftOut: [], folders: [], locks: [] };
   return selectFiles(isProject ? content : { entries: () => [[name, content]] }, isProject);
 }
 
-type WithPermission = Handle &
+type HandleWithPermissions = DiskHandle &
   Partial<Record<"queryPermission" | "requestPermission", () => Promise<PermissionState>>>;
 
 /**
  * Returns whether the page has permission to read a handle, which the browser may revoke on a reload. If `asks` is true,
  * it prompts the user, and must be called from a click.
  */
-export async function mayRead(handle: WithPermission, asks: boolean): Promise<boolean> {
+export async function hasReadPermission(handle: HandleWithPermissions, asks: boolean): Promise<boolean> {
   const state = await (asks ? handle.requestPermission?.() : handle.queryPermission?.());
   return state === undefined || state === "granted";
 }

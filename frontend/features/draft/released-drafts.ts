@@ -1,55 +1,55 @@
 import type { RecordFormat } from "@dekuper/client/internal";
 import { stringify } from "yaml";
 import { browserStore } from "../storage/browser-store.ts";
-import { readKeptRecord } from "../storage/kept-record.ts";
+import { readStoredRecord } from "../storage/kept-record.ts";
 import { type Draft, newDraft } from "./draft.ts";
-import { gpuText } from "./edit.ts";
+import { formatGpuField } from "./edit.ts";
 import type { ExampleName } from "./examples.ts";
-import { withSecretsApart } from "./secrets.ts";
+import { withSecretsExtracted } from "./secrets.ts";
 
 /** A draft saved by Dekuper 0.1.0, with the raw form values for each template. It is never modified, so it needs no backup. */
-interface ReleasedDraft {
+interface LegacyDraft {
   readonly template: string;
   readonly forms: Readonly<Record<string, Readonly<Record<string, string>>>>;
   readonly files?: readonly File[];
 }
 
-const TYPED: RecordFormat<Omit<ReleasedDraft, "files">> = {
+const LEGACY_DRAFT_FORMAT: RecordFormat<Omit<LegacyDraft, "files">> = {
   name: "draft",
   version: 1,
   fields: { template: "string", forms: "object" },
 };
-const PLACES: Readonly<Record<string, ExampleName>> = {
+const EXAMPLE_BY_TEMPLATE: Readonly<Record<string, ExampleName>> = {
   batch: "Shell",
   pytorch: "Script",
   container: "Image",
 };
-const stored = browserStore<ReleasedDraft>("drafts");
+const legacyDraftStore = browserStore<LegacyDraft>("drafts");
 
 /** Converts the unsubmitted drafts that Dekuper 0.1.0 saved, and returns them with the name of the draft that was open. */
-export async function releasedDrafts(): Promise<{
+export async function readLegacyDrafts(): Promise<{
   current?: ExampleName | undefined;
   drafts: Partial<Record<ExampleName, Draft>>;
 }> {
   const old = {
     template: "",
     forms: {},
-    ...(await stored.get("next")),
-    ...readKeptRecord(TYPED, "dekuper.draft.2"),
+    ...(await legacyDraftStore.get("next")),
+    ...readStoredRecord(LEGACY_DRAFT_FORMAT, "dekuper.draft.2"),
   };
-  const drafts = Object.entries(PLACES).flatMap(([template, name]) =>
-    template in old.forms ? [[name, converted({ ...old, template })]] : [],
+  const drafts = Object.entries(EXAMPLE_BY_TEMPLATE).flatMap(([template, name]) =>
+    template in old.forms ? [[name, convertLegacyDraft({ ...old, template })]] : [],
   );
-  return { current: PLACES[old.template], drafts: Object.fromEntries(drafts) };
+  return { current: EXAMPLE_BY_TEMPLATE[old.template], drafts: Object.fromEntries(drafts) };
 }
 
 /** Returns the draft from which Dekuper 0.1.0 ordered a run. */
-export async function releasedDraftOf(taskId: string): Promise<Draft | undefined> {
-  const old = await stored.get(taskId);
-  return old && converted(old);
+export async function legacyDraftOf(taskId: string): Promise<Draft | undefined> {
+  const old = await legacyDraftStore.get(taskId);
+  return old && convertLegacyDraft(old);
 }
 
-function converted({ template, forms, files = [] }: ReleasedDraft): Draft {
+function convertLegacyDraft({ template, forms, files = [] }: LegacyDraft): Draft {
   const form: Record<string, string> = Object.fromEntries(
     Object.entries(forms[template] ?? {}).filter(([, text]) => text.trim() !== ""),
   );
@@ -59,7 +59,7 @@ function converted({ template, forms, files = [] }: ReleasedDraft): Draft {
   );
   const texts: Draft["texts"] = template === "pytorch" ? { "train.py": script } : {};
   const inputs = [...new Set([...Object.keys(texts), ...files.map((file) => file.name)])];
-  const gpu = gpuText({ count: Number(form.gpus) || 0, model: form.gpuModel ?? "" });
+  const gpu = formatGpuField({ count: Number(form.gpus) || 0, model: form.gpuModel ?? "" });
   const file = {
     name,
     template,
@@ -75,7 +75,7 @@ function converted({ template, forms, files = [] }: ReleasedDraft): Draft {
     idle,
     output: form.maxOutput && { maxSize: form.maxOutput },
   };
-  return withSecretsApart(
+  return withSecretsExtracted(
     newDraft({
       yaml: stringify(file, { lineWidth: 0 }),
       texts,

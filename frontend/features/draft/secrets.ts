@@ -7,14 +7,14 @@
 import { hasSecretName, isKeyPath, isSecret, tokensIn } from "@dekuper/client/internal";
 import type { TaskFile } from "@dekuper/protocol";
 import type { Draft } from "./draft.ts";
-import { fieldOf, hasForm, listOf, variablesIn, withFields } from "./edit.ts";
+import { fieldOf, isFormEditable, listFieldOf, parseEnvField, withFields } from "./edit.ts";
 
 /** The placeholder for a secret that was removed from a text. A draft that contains it cannot be run. */
-export const LEFT_OUT = "SECRET_LEFT_OUT";
+export const SECRET_PLACEHOLDER = "SECRET_LEFT_OUT";
 /** Minimum length of a secret to mask. Shorter values occur too often in ordinary text. */
-export const MIN_SECRET = 6;
+export const MIN_SECRET_LENGTH = 6;
 /** Matches assignments that may hold a secret, such as `export API_KEY=1a2b…` or `environ["API_KEY"] = "1a2b…"`. */
-const ASSIGNMENT = /\b(\w{3,64})["'\]]{0,2} ?[:=] {0,4}(["']?)([\w+/=-]{8,})(?![\w+/=.([-])/g;
+const SECRET_ASSIGNMENT_PATTERN = /\b(\w{3,64})["'\]]{0,2} ?[:=] {0,4}(["']?)([\w+/=-]{8,})(?![\w+/=.([-])/g;
 
 /** Returns the names of the variables whose values a task file takes from `Draft.secrets`. */
 export function secretNamesOf({
@@ -24,19 +24,19 @@ export function secretNamesOf({
   readonly env?: unknown;
   readonly notify?: unknown;
 }): string[] {
-  const names = variablesIn(env).flatMap(([name, value]) => (value === null ? name : []));
+  const names = parseEnvField(env).flatMap(([name, value]) => (value === null ? name : []));
   return [...new Set([...names, ...(String(notify).match(/(?<=^\$)\w+$/) ?? [])])];
 }
 
 /** Returns the names of a draft's secrets, even if the draft is invalid. `file` is the translation of another tool's file. */
-export const secretNamesIn = (draft: Draft, file: TaskFile | undefined): string[] =>
+export const secretNamesOfDraft = (draft: Draft, file: TaskFile | undefined): string[] =>
   secretNamesOf(
-    hasForm(draft) ? { env: fieldOf(draft, "env"), notify: fieldOf(draft, "notify") } : (file ?? {}),
+    isFormEditable(draft) ? { env: fieldOf(draft, "env"), notify: fieldOf(draft, "notify") } : (file ?? {}),
   );
 
 /** Moves secrets written inline under `env` and `notify` into `secrets`. The resulting task is unchanged. */
-export function withSecretsApart(draft: Draft): Draft {
-  const variables = variablesIn(fieldOf(draft, "env"));
+export function withSecretsExtracted(draft: Draft): Draft {
+  const variables = parseEnvField(fieldOf(draft, "env"));
   const found = variables.flatMap(([name, value]) =>
     value !== null && isSecret(name, value) ? [[name, value]] : [],
   );
@@ -52,21 +52,23 @@ export function withSecretsApart(draft: Draft): Draft {
 
 /** Returns a copy of the draft with its secrets removed, for storing or sharing. */
 export function withoutSecrets(whole: Draft): Draft {
-  const draft = withSecretsApart(whole);
+  const draft = withSecretsExtracted(whole);
   const known = Object.entries(draft.secrets).flatMap(([name, value]) =>
     isSecret(name, value) ? value : [],
   );
   const clean = (text: string): string => {
-    const assigned = [...text.matchAll(ASSIGNMENT)].flatMap(([, name = "", quote, value = ""]) => {
-      const isLiteral = name === name.toUpperCase() || (quote !== "" && value.length >= 20);
-      return isLiteral && hasSecretName(name) && /\d/.test(value) && /[a-z]/i.test(value) ? value : [];
-    });
+    const assigned = [...text.matchAll(SECRET_ASSIGNMENT_PATTERN)].flatMap(
+      ([, name = "", quote, value = ""]) => {
+        const isLiteral = name === name.toUpperCase() || (quote !== "" && value.length >= 20);
+        return isLiteral && hasSecretName(name) && /\d/.test(value) && /[a-z]/i.test(value) ? value : [];
+      },
+    );
     return [...known, ...tokensIn(text), ...assigned].reduce(
-      (rest, value) => rest.replaceAll(value, LEFT_OUT),
+      (rest, value) => rest.replaceAll(value, SECRET_PLACEHOLDER),
       text,
     );
   };
-  const envFiles = listOf(draft, "envFile").map((path) => String(path).replace(/^\.\//, ""));
+  const envFiles = listFieldOf(draft, "envFile").map((path) => String(path).replace(/^\.\//, ""));
   const isOpen = (path: string): boolean => !isKeyPath(path, false) && !envFiles.includes(path);
   const texts = Object.entries(draft.texts).filter(([path]) => isOpen(path));
   return {

@@ -8,32 +8,32 @@ import { isKeyPath, type PickedSelection, SCRIPT_EXTENSION } from "@dekuper/clie
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "@dekuper/protocol";
 import { decodeBlob } from "@dekuper/protocol/internal";
 import { sha256, stringToBytes } from "viem";
-import { type Draft, isTaskFile, type Source, sourceOf } from "./draft.ts";
-import { fieldOf, listOf, withFields } from "./edit.ts";
-import { mayRead, pickedOfHandle, selectionOf } from "./picked.ts";
+import { type Draft, type DraftSource, isTaskFile, sourceOf } from "./draft.ts";
+import { fieldOf, listFieldOf, withFields } from "./edit.ts";
+import { hasReadPermission, pickedItemFromHandle, selectUploadFiles } from "./picked.ts";
 
-const MAX_EDITED_BYTES = 128 * 1024;
+const MAX_EDITABLE_FILE_BYTES = 128 * 1024;
 /** How much of a source to copy into memory, per file and in total. Browsers refuse to read a file that changed on disk. */
-const COPIED = { fileBytes: 2 ** 20, bytes: 64 * 2 ** 20 };
-const MAX_LEFT_OUT = 200;
+const MEMORY_COPY_LIMITS = { fileBytes: 2 ** 20, bytes: 64 * 2 ** 20 };
+const MAX_EXCLUDED_PATHS = 200;
 /** The files that exceeded the copy limits, and are still read from disk. */
-const onDisk = new WeakSet<Blob>();
+const uncopiedFiles = new WeakSet<Blob>();
 
 /** Adds or updates a source, replacing its files with those in `selection`. */
 export async function withSource(
   before: Draft,
-  added: Omit<Source, "leftOut">,
+  added: Omit<DraftSource, "leftOut">,
   selection: PickedSelection,
 ): Promise<Draft> {
   const { handle } = added;
   const { kept, leftOut, folders, locks } = selection;
-  const source: Source = {
+  const source: DraftSource = {
     ...added,
     isUnread: false,
     fingerprint: handle && fingerprintOf(selection),
-    leftOut: leftOut.filter((path) => !locks.some((lock) => lock.path === path)).slice(0, MAX_LEFT_OUT),
+    leftOut: leftOut.filter((path) => !locks.some((lock) => lock.path === path)).slice(0, MAX_EXCLUDED_PATHS),
   };
-  const others = (before.sources ?? []).filter((other) => !isSame(other, source));
+  const others = (before.sources ?? []).filter((other) => !isSameSource(other, source));
   const draft = { ...before, sources: [...others, source] };
   const isOwn = (path: string): boolean => sourceOf(draft, path) === source;
   const edited = handle ? editedPathsOf(draft) : (draft.editedHere ?? []);
@@ -42,16 +42,16 @@ export async function withSource(
   let next: Draft = {
     ...draft,
     texts: Object.fromEntries(Object.entries(draft.texts).filter(([path]) => isKept(path))),
-    files: [...draft.files.filter(({ path }) => !isOwn(path)), ...(await copiesOf(own))],
+    files: [...draft.files.filter(({ path }) => !isOwn(path)), ...(await copyIntoMemory(own))],
   };
   for (const { path } of own)
     if (path === draft.start || Object.hasOwn(draft.texts, path) || isKeyPath(path, false))
-      next = await withOpened(next, path);
+      next = await withFileInEditor(next, path);
   const isGone = draft.start && !isKept(draft.start) && !own.some(({ path }) => path === draft.start);
-  return isGone ? withoutStart(next) : next;
+  return isGone ? withoutEntryPoint(next) : next;
 }
 
-const isSame = (one: Source, other: Source): boolean =>
+const isSameSource = (one: DraftSource, other: DraftSource): boolean =>
   one.isProject === other.isProject && (one.isProject || one.name === other.name);
 
 const digestOf = (text: string): string => sha256(stringToBytes(text));
@@ -63,13 +63,13 @@ function fingerprintOf({ kept, folders, locks, leftOut }: PickedSelection): stri
   return digestOf([...lines, ...leftOut].sort().join("\n"));
 }
 
-async function copiesOf(files: readonly PickedFile[]): Promise<PickedFile[]> {
-  let room = COPIED.bytes;
+async function copyIntoMemory(files: readonly PickedFile[]): Promise<PickedFile[]> {
+  let room = MEMORY_COPY_LIMITS.bytes;
   const copies = files.map(async (file) => {
     const { size, lastModified } = file.blob as File;
     // Scripts are the files most likely to be edited, so they are copied even after data has used up the total limit.
-    if (size > COPIED.fileBytes || (size > room && !SCRIPT_EXTENSION.test(file.path))) {
-      onDisk.add(file.blob);
+    if (size > MEMORY_COPY_LIMITS.fileBytes || (size > room && !SCRIPT_EXTENSION.test(file.path))) {
+      uncopiedFiles.add(file.blob);
       return file;
     }
     room -= size;
@@ -79,7 +79,7 @@ async function copiesOf(files: readonly PickedFile[]): Promise<PickedFile[]> {
 }
 
 /** Opens a file in the editor, unless it is large or binary. A task file that is the entry point becomes the draft's `yaml`. */
-export async function withOpened(draft: Draft, path: string): Promise<Draft> {
+export async function withFileInEditor(draft: Draft, path: string): Promise<Draft> {
   const { blob } = draft.files.find((file) => file.path === path) ?? {};
   if (blob === undefined) return draft;
   const files = draft.files.filter((file) => file.path !== path);
@@ -91,12 +91,12 @@ export async function withOpened(draft: Draft, path: string): Promise<Draft> {
     if (taskDigest === draft.taskDigest) return { ...draft, files };
     return { ...draft, files, yaml, taskDigest, fitted: undefined, inferred: undefined };
   }
-  const text = blob.size <= MAX_EDITED_BYTES ? await decodeBlob(blob) : "\0";
+  const text = blob.size <= MAX_EDITABLE_FILE_BYTES ? await decodeBlob(blob) : "\0";
   return /[\0\ufffd]/.test(text) ? draft : { ...draft, files, texts: { [path]: text, ...draft.texts } };
 }
 
 /** Clears the entry point, so that the page asks for a script again. A command that the user wrote is kept. */
-export function withoutStart(draft: Draft): Draft {
+export function withoutEntryPoint(draft: Draft): Draft {
   const { command, ...fields } = draft.inferred?.fields ?? {};
   const isOurs = command !== undefined && String(fieldOf(draft, "command")).startsWith(String(command));
   return {
@@ -107,10 +107,10 @@ export function withoutStart(draft: Draft): Draft {
 }
 
 /** Removes a source and its files from the draft and from its task file. */
-export function withoutSource(draft: Draft, source: Source): Draft {
+export function withoutSource(draft: Draft, source: DraftSource): Draft {
   const isOther = (path: string): boolean => sourceOf(draft, path) !== source;
   const without = (field: string) =>
-    listOf(draft, field).filter((item) => item !== (source.isProject ? "." : source.name));
+    listFieldOf(draft, field).filter((item) => item !== (source.isProject ? "." : source.name));
   const next: Draft = {
     ...withFields(draft, { inputs: without("inputs"), envFile: without("envFile") }),
     sources: draft.sources?.filter((other) => other !== source),
@@ -118,47 +118,48 @@ export function withoutSource(draft: Draft, source: Source): Draft {
     files: draft.files.filter(({ path }) => isOther(path)),
     editedHere: draft.editedHere?.filter(isOther),
   };
-  return draft.start && !isOther(draft.start) ? withoutStart(next) : next;
+  return draft.start && !isOther(draft.start) ? withoutEntryPoint(next) : next;
 }
 
 /**
  * Rereads the draft's sources from disk, and returns the same object if none has changed. An unreadable source is marked
  * `isUnread`. If `asks` is true, the browser may prompt for permission, so the call must come from a click.
  */
-export async function reread(draft: Draft, asks = false): Promise<Draft> {
+export async function rereadSources(draft: Draft, asks = false): Promise<Draft> {
   let next = draft;
   for (const source of draft.sources ?? []) {
     const before = next;
-    next = await rereadOne(before, source, asks).catch((error: unknown) => {
+    next = await rereadSource(before, source, asks).catch((error: unknown) => {
       // Check the cause too, because the project reader wraps the browser's error.
       if (![error, Object(error).cause].some((one) => one instanceof DOMException)) throw error;
-      return source.isUnread ? before : withUnread(before, (other) => other === source);
+      return source.isUnread ? before : markSourcesUnread(before, (other) => other === source);
     });
   }
   return next;
 }
 
-async function rereadOne(draft: Draft, source: Source, asks: boolean): Promise<Draft> {
+async function rereadSource(draft: Draft, source: DraftSource, asks: boolean): Promise<Draft> {
   const { handle, isProject, fingerprint, isUnread } = source;
   if (handle === undefined) {
     const large = draft.files.filter(
-      ({ path, blob }) => onDisk.has(blob) && sourceOf(draft, path) === source,
+      ({ path, blob }) => uncopiedFiles.has(blob) && sourceOf(draft, path) === source,
     );
     await Promise.all(large.map(({ blob }) => blob.slice(0, 1).arrayBuffer()));
     return draft;
   }
-  if (!(await mayRead(handle, asks))) throw new DOMException("The page may not read it.", "NotAllowedError");
-  const selection = await selectionOf(pickedOfHandle(handle), isProject);
+  if (!(await hasReadPermission(handle, asks)))
+    throw new DOMException("The page may not read it.", "NotAllowedError");
+  const selection = await selectUploadFiles(pickedItemFromHandle(handle), isProject);
   return !isUnread && fingerprintOf(selection) === fingerprint ? draft : withSource(draft, source, selection);
 }
 
-export const withUnread = (draft: Draft, isUnread: (source: Source) => boolean): Draft => ({
+export const markSourcesUnread = (draft: Draft, isUnread: (source: DraftSource) => boolean): Draft => ({
   ...draft,
   sources: draft.sources?.map((source) => (isUnread(source) ? { ...source, isUnread: true } : source)),
 });
 
 /** Marks the draft as edited, and records in `editedHere` which files the user's change modified. */
-export function withEditsNoted(before: Draft, next: Draft): Draft {
+export function withEditsTracked(before: Draft, next: Draft): Draft {
   const { texts, editedHere = [] } = next;
   const paths = Object.keys(texts).filter((path) => texts[path] !== before.texts[path]);
   return { ...next, isEdited: true, editedHere: [...new Set([...editedHere, ...paths])] };
@@ -174,7 +175,7 @@ export function editedPathsOf({ editedHere = [], start = "", taskDigest, yaml }:
 export function withoutEdit(draft: Draft, path: string): Draft {
   const own = sourceOf(draft, path);
   return {
-    ...withUnread(draft, (source) => source === own),
+    ...markSourcesUnread(draft, (source) => source === own),
     editedHere: draft.editedHere?.filter((one) => one !== path),
     ...(path === draft.start && { taskDigest: undefined }),
   };

@@ -8,7 +8,7 @@ import type { Hex } from "viem";
 import { browserStore } from "../storage/browser-store.ts";
 import type { Draft } from "./draft.ts";
 
-export interface SealedDraft {
+export interface EncryptedDraft {
   readonly text: Uint8Array;
   /** The hash that identifies the draft's stored set of files. */
   readonly files: Hex;
@@ -19,23 +19,23 @@ export interface SealedDraft {
   readonly bytes?: number;
 }
 
-export const sealedDrafts = browserStore<SealedDraft>("drafts");
-export const fileSets = browserStore<Draft["files"]>("drafts");
+export const encryptedDraftStore = browserStore<EncryptedDraft>("drafts");
+export const fileSetStore = browserStore<Draft["files"]>("drafts");
 /** The name of the Web Lock that must be held to add or delete a stored copy. */
 export const COPIES_LOCK = "dekuper.copies";
 
 /** Maximum total size of the copies retained for finished runs. The newest copy is retained whatever its size. */
-const KEPT_BYTES = 2 ** 30;
+const MAX_RETAINED_BYTES = 2 ** 30;
 /** How long a stored draft is retained without a run, since the user may still be confirming the order. */
-const ORDERING_MS = 24 * 3_600_000;
+const UNORDERED_DRAFT_TTL_MS = 24 * 3_600_000;
 
 /** The state of the runs that use a stored draft, or `none` if no run was created from it. */
-export type Use = "active" | "ended" | "none";
+export type DraftUsage = "active" | "ended" | "none";
 
 /** Returns the file sets to retain: all those of active runs, and the newest of finished runs that fit in `keptBytes`. */
-export function neededSets(
-  drafts: readonly (Pick<SealedDraft, "files" | "sealedAt" | "bytes"> & { readonly use: Use })[],
-  keptBytes = KEPT_BYTES,
+export function fileSetsToRetain(
+  drafts: readonly (Pick<EncryptedDraft, "files" | "sealedAt" | "bytes"> & { readonly use: DraftUsage })[],
+  keptBytes = MAX_RETAINED_BYTES,
 ): Set<Hex> {
   const needed = new Set(drafts.flatMap(({ files, use }) => (use === "active" ? files : [])));
   const ended = drafts.filter(({ use }) => use === "ended");
@@ -53,26 +53,26 @@ export function neededSets(
 /** Deletes the drafts of cancelled orders, and the file copies that no draft needs. */
 export const deleteUnneededCopies = (now = Date.now()): Promise<void> =>
   navigator.locks.request(COPIES_LOCK, async () => {
-    const uses = await usesOfDrafts();
+    const uses = await readDraftUsage();
     if (uses === undefined) return;
     const drafts = [];
-    for (const key of await sealedDrafts.keysStartingWith("sealed ")) {
-      const draft = await sealedDrafts.get(key);
+    for (const key of await encryptedDraftStore.keysStartingWith("sealed ")) {
+      const draft = await encryptedDraftStore.get(key);
       if (draft === undefined) return; // the read failed, so it is unsafe to delete more
-      const isYoung = now - (draft.sealedAt ?? 0) < ORDERING_MS;
+      const isYoung = now - (draft.sealedAt ?? 0) < UNORDERED_DRAFT_TTL_MS;
       const use = uses.get(key.slice("sealed ".length)) ?? (isYoung ? "active" : "none");
-      if (use === "none") await sealedDrafts.delete(key);
+      if (use === "none") await encryptedDraftStore.delete(key);
       drafts.push({ ...draft, use });
     }
-    const needed = neededSets(drafts);
-    for (const key of await fileSets.keysStartingWith("files 0x"))
-      if (!needed.has(key.slice("files ".length) as Hex)) await fileSets.delete(key);
+    const needed = fileSetsToRetain(drafts);
+    for (const key of await fileSetStore.keysStartingWith("files 0x"))
+      if (!needed.has(key.slice("files ".length) as Hex)) await fileSetStore.delete(key);
   });
 
 /** Finds which drafts are in use, from the run records of all markets. Returns undefined if any record is unreadable. */
-async function usesOfDrafts(): Promise<Map<string, Use> | undefined> {
+async function readDraftUsage(): Promise<Map<string, DraftUsage> | undefined> {
   const released = await browserStore<{ readonly draft: Hex }>("drafts").startingWith("order-");
-  const uses = new Map<string, Use>(released.map(({ draft }) => [draft, "ended"]));
+  const uses = new Map<string, DraftUsage>(released.map(({ draft }) => [draft, "ended"]));
   try {
     for (const text of await browserStore<string>("records").all()) {
       const { origin, phase } = recordText.decode(text);

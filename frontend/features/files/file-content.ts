@@ -4,17 +4,17 @@ import type { Fact } from "../../ui/facts.tsx";
 export const MAX_SHOWN_BYTES = 256 * 1024;
 
 /** Decodes a file for preview, and pretty-prints JSON. Returns undefined if the file is large or binary. */
-export function textOf(bytes: Uint8Array): string | undefined {
+export function previewTextOf(bytes: Uint8Array): string | undefined {
   if (bytes.length > MAX_SHOWN_BYTES || bytes.includes(0)) return undefined;
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-    return indented(text);
+    return prettyPrintIfJson(text);
   } catch {
     return undefined;
   }
 }
 
-function indented(text: string): string {
+function prettyPrintIfJson(text: string): string {
   try {
     return JSON.stringify(JSON.parse(text), null, 2);
   } catch {
@@ -23,7 +23,7 @@ function indented(text: string): string {
 }
 
 /** Parses a `metrics.json` into name-value pairs, provided that it is a small, flat object of numbers and strings. */
-export function figuresIn(path: string, text: string | undefined): readonly Fact[] | undefined {
+export function parseMetricsJson(path: string, text: string | undefined): readonly Fact[] | undefined {
   if (text === undefined || !/(^|\/)metrics\.json$/.test(path)) return undefined;
   try {
     const value: unknown = JSON.parse(text);

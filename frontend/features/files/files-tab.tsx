@@ -21,11 +21,11 @@ import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./files.module.css";
 import { Preview } from "./preview.tsx";
-import { allFiles, oneFile, outputOf, type Source } from "./transfer.ts";
-import { rowsOf } from "./tree.ts";
-import { asZip, useDownload } from "./use-download.ts";
+import { type FileSource, outputSourceOf, streamFile, streamZip } from "./transfer.ts";
+import { treeRowsOf } from "./tree.ts";
+import { saveAsZip, useDownload } from "./use-download.ts";
 
-const listed = (skipped: readonly SkippedEntry[]): string =>
+const describeSkippedFiles = (skipped: readonly SkippedEntry[]): string =>
   formatPathList(skipped.map((one) => `${one.path} (${describeSkippedFile(one)})`));
 
 /** Shows a run's output files as a tree, both during the run and after it. */
@@ -36,7 +36,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
   const [open, setOpen] = useState<ReadonlySet<string>>(new Set());
   const [chosen, choose] = useState("metrics.json");
   const [heldBack, setHeldBack] = useState<readonly SkippedEntry[]>([]);
-  const rows = useMemo(() => rowsOf(files, open), [files, open]);
+  const rows = useMemo(() => treeRowsOf(files, open), [files, open]);
   const saving = useDownload({ run, view });
   const { data: isPersistent } = useQuery({
     queryKey: ["persistent storage", result !== undefined],
@@ -45,12 +45,12 @@ export function FilesTab({ run, view }: RunSectionProps) {
   if (access === undefined || watch === undefined) return null;
 
   const { onProgress, bytes } = saving;
-  const output = outputOf(watch, onProgress);
-  const checkpoint: Source = async (sink) =>
+  const output = outputSourceOf(watch, onProgress);
+  const checkpoint: FileSource = async (sink) =>
     setHeldBack(
       (await fetchCheckpoint({ ...access, run: await watch.reader.current(), sink, onProgress })).skipped,
     );
-  const earlier: Source = async (sink) => {
+  const earlier: FileSource = async (sink) => {
     const saved = await fetchEarlier({ ...access, run: await watch.reader.current(), sink, onProgress });
     setHeldBack(saved.checkpoint?.skipped ?? []);
   };
@@ -78,7 +78,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
             <Button
               disabled={saving.isPending}
               onClick={() =>
-                saving.start(() => allFiles(earlier, asZip(`${run.name}-earlier`, earlierBytes)))
+                saving.start(() => streamZip(earlier, saveAsZip(`${run.name}-earlier`, earlierBytes)))
               }
             >
               Download the earlier save
@@ -88,7 +88,9 @@ export function FilesTab({ run, view }: RunSectionProps) {
             <Button
               disabled={saving.isPending}
               onClick={() =>
-                saving.start(() => allFiles(checkpoint, asZip(`${run.name}-checkpoint`, checkpointBytes)))
+                saving.start(() =>
+                  streamZip(checkpoint, saveAsZip(`${run.name}-checkpoint`, checkpointBytes)),
+                )
               }
             >
               Download the checkpoint
@@ -105,10 +107,12 @@ export function FilesTab({ run, view }: RunSectionProps) {
       {leftOut && leftOut.skipped.length > 0 && (
         <Notice tone="warning">
           The provider has left out {counted(leftOut.skipped.length + leftOut.unnamed, "file")}:{" "}
-          {listed(leftOut.skipped)}.
+          {describeSkippedFiles(leftOut.skipped)}.
         </Notice>
       )}
-      {heldBack.length > 0 && <Notice tone="warning">The checkpoint lacks {listed(heldBack)}.</Notice>}
+      {heldBack.length > 0 && (
+        <Notice tone="warning">The checkpoint lacks {describeSkippedFiles(heldBack)}.</Notice>
+      )}
       {files.length === 0 ? (
         <Empty title={isSettled ? "No files" : "No files yet"}>
           {isDeleted
@@ -137,7 +141,9 @@ export function FilesTab({ run, view }: RunSectionProps) {
                       variant="ghost"
                       aria-label={`Download ${path}`}
                       onClick={() =>
-                        saving.start(() => oneFile(output, path, (stream) => saveStream(path, stream, size)))
+                        saving.start(() =>
+                          streamFile(output, path, (stream) => saveStream(path, stream, size)),
+                        )
                       }
                     >
                       Download
@@ -153,7 +159,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
             // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region has to be reachable by keyboard
             <section className={`stack ${styles.preview}`} aria-label="Preview" tabIndex={0}>
               <h3>{shown.path}</h3>
-              <Preview {...shown} source={outputOf(watch)} />
+              <Preview {...shown} source={outputSourceOf(watch)} />
             </section>
           )}
         </div>

@@ -3,9 +3,9 @@ import { useQuery } from "@tanstack/react-query";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { Skeleton } from "../../ui/page.tsx";
-import { figuresIn, MAX_SHOWN_BYTES, textOf } from "./file-content.ts";
+import { MAX_SHOWN_BYTES, parseMetricsJson, previewTextOf } from "./file-content.ts";
 import styles from "./files.module.css";
-import { oneFile, type Source } from "./transfer.ts";
+import { type FileSource, streamFile } from "./transfer.ts";
 
 const MAX_PICTURE_BYTES = 16 * 2 ** 20;
 
@@ -17,16 +17,16 @@ function dataUrlOf(blob: Blob, type: string): Promise<string> {
 }
 
 /** Previews an image or a small text file. */
-export function Preview({ path, size, source }: ListedFile & { source: Source }) {
+export function Preview({ path, size, source }: ListedFile & { source: FileSource }) {
   const kind = /\.(png|jpe?g|gif|webp|svg)$/.exec(path.toLowerCase())?.[1]?.replace("svg", "svg+xml");
   const { data, error } = useQuery({
     queryKey: ["preview", path, size],
     queryFn: async () => {
       if (size > (kind ? MAX_PICTURE_BYTES : MAX_SHOWN_BYTES)) return {};
-      const blob = await oneFile(source, path, (bytes) => new Response(bytes).blob());
+      const blob = await streamFile(source, path, (bytes) => new Response(bytes).blob());
       return kind
         ? { picture: await dataUrlOf(blob, `image/${kind}`) }
-        : { text: textOf(new Uint8Array(await blob.arrayBuffer())) };
+        : { text: previewTextOf(new Uint8Array(await blob.arrayBuffer())) };
     },
     gcTime: 0,
   });
@@ -35,6 +35,6 @@ export function Preview({ path, size, source }: ListedFile & { source: Source })
   if (data.picture) return <img className={styles.picture} src={data.picture} alt={`Content of ${path}`} />;
   if (data.text === undefined)
     return <p className="muted">It is large, or no text. Download it to look inside.</p>;
-  const figures = figuresIn(path, data.text);
+  const figures = parseMetricsJson(path, data.text);
   return figures ? <Facts facts={figures} /> : <pre className={styles.text}>{data.text}</pre>;
 }

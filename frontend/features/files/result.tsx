@@ -11,7 +11,11 @@ import { fetchSiteStatuses } from "../watch/summaries.ts";
 import { useDownload } from "./use-download.ts";
 
 /** Offers the download of a finished run's files, and says how long they remain available. */
-export function Result({ isMain, now, ...shown }: RunSectionProps & { isMain: boolean; now: number }) {
+export function ResultDownload({
+  isMain,
+  now,
+  ...shown
+}: RunSectionProps & { isMain: boolean; now: number }) {
   const { run, view } = shown;
   const access = useAccess(run);
   const download = useDownload(shown);

@@ -17,20 +17,23 @@ import { zeroHash } from "viem";
 import type { RunViewStore } from "../watch/view-store.ts";
 
 /** Writes a run's files into a sink. */
-export type Source = (sink: ResultSink) => Promise<unknown>;
-type Bytes = ReadableStream<Uint8Array>;
+export type FileSource = (sink: ResultSink) => Promise<unknown>;
+type ByteStream = ReadableStream<Uint8Array>;
 /** Reads the bytes of a download at its own pace. */
-type Consumer<Result> = (bytes: Bytes) => Promise<Result>;
+type StreamConsumer<Result> = (bytes: ByteStream) => Promise<Result>;
 
 /** The Unix file mode of a symbolic link. */
-const LINK_MODE = 0o120777;
+const SYMLINK_MODE = 0o120777;
 
 /**
  * Returns a reader for a run's output. It uses this browser's copy, the signed result, or else the providers' latest
  * snapshot. It does not acknowledge the download, because a committed sink does not prove that the browser saved anything:
  * see `downloadAll`.
  */
-export function outputOf(watch: RunViewStore, onProgress?: (done: number, total: number) => void): Source {
+export function outputSourceOf(
+  watch: RunViewStore,
+  onProgress?: (done: number, total: number) => void,
+): FileSource {
   return async (sink) => {
     const { result, status, sites = [status] } = watch.view;
     // This browser's copy does not include the last good snapshot, which the provider retains for at least a day.
@@ -38,7 +41,9 @@ export function outputOf(watch: RunViewStore, onProgress?: (done: number, total:
       (site) => site?.newer?.isAtEnd && Date.now() / 1000 < site.newer.takenAt + 86_400,
     );
     if (result === undefined || lacksSnapshot)
-      return (await watch.reader.preview(status, sink, onProgress)) ?? Promise.reject(gone());
+      return (
+        (await watch.reader.preview(status, sink, onProgress)) ?? Promise.reject(filesUnavailableError())
+      );
     const files = [...result.files].map(([path, bytes]) => [OUTPUT_PREFIX + path, bytes] as const);
     for (const [path, bytes] of [
       ...files,
@@ -56,23 +61,23 @@ export function outputOf(watch: RunViewStore, onProgress?: (done: number, total:
 /** Saves all files as a ZIP archive, then acknowledges the download. Providers then retain the result for only one more day. */
 export async function downloadAll(
   watch: Pick<RunViewStore, "view" | "reader">,
-  source: Source,
-  save: Consumer<void>,
+  source: FileSource,
+  save: StreamConsumer<void>,
 ): Promise<void> {
   const { status, sites = [status] } = watch.view;
-  await allFiles(source, save);
+  await streamZip(source, save);
   if (status?.result !== undefined) await watch.reader.confirmDownload(sites);
 }
 
-const gone = (): DekuperError =>
+const filesUnavailableError = (): DekuperError =>
   new DekuperError("BLOB_NOT_FOUND", "The provider does not give these files.", {
     hint: "Try again when it answers.",
   });
-const nothing = async (): Promise<void> => undefined;
-const SINK = { begin: nothing, link: nothing, makeFolder: nothing, commit: nothing, abort: nothing };
+const noop = async (): Promise<void> => undefined;
+const NOOP_SINK = { begin: noop, link: noop, makeFolder: noop, commit: noop, abort: noop };
 
 /** Creates a connected writer and readable stream, which fail as soon as the `failed` signal aborts. */
-function pipe<Item>(failed: AbortSignal): {
+function abortablePipe<Item>(failed: AbortSignal): {
   readable: ReadableStream<Item>;
   writer: WritableStreamDefaultWriter<Item>;
 } {
@@ -91,7 +96,7 @@ function pipe<Item>(failed: AbortSignal): {
  * Awaits a transfer's writer and reader. A failure of either aborts both, so a partial or unverified download never
  * completes.
  */
-async function both<Result>(
+async function awaitTransfer<Result>(
   failed: AbortController,
   writing: Promise<void>,
   reading: Promise<Result>,
@@ -105,44 +110,48 @@ async function both<Result>(
 }
 
 /** Streams a single file. `path` is relative to `output/`. */
-export function oneFile<Result>(source: Source, path: string, consume: Consumer<Result>): Promise<Result> {
+export function streamFile<Result>(
+  source: FileSource,
+  path: string,
+  consume: StreamConsumer<Result>,
+): Promise<Result> {
   const failed = new AbortController();
-  const { readable, writer } = pipe<Uint8Array>(failed.signal);
+  const { readable, writer } = abortablePipe<Uint8Array>(failed.signal);
   let isFound = false;
   const file = async (): Promise<ByteSink> => {
     isFound = true;
-    return { write: (bytes) => writer.write(bytes.slice()), close: nothing, abort: nothing };
+    return { write: (bytes) => writer.write(bytes.slice()), close: noop, abort: noop };
   };
-  const writing = source({ ...SINK, has: async (other) => other.path !== OUTPUT_PREFIX + path, file });
-  return both(
+  const writing = source({ ...NOOP_SINK, has: async (other) => other.path !== OUTPUT_PREFIX + path, file });
+  return awaitTransfer(
     failed,
-    writing.then(() => (isFound ? writer.close() : Promise.reject(gone()))),
+    writing.then(() => (isFound ? writer.close() : Promise.reject(filesUnavailableError()))),
     consume(readable),
   );
 }
 
 /** Streams all files as a ZIP archive, including folders and symlinks. */
-export function allFiles<Result>(source: Source, consume: Consumer<Result>): Promise<Result> {
-  type Entry = { name: string; input?: Bytes | string; mode?: number; lastModified?: Date };
+export function streamZip<Result>(source: FileSource, consume: StreamConsumer<Result>): Promise<Result> {
+  type Entry = { name: string; input?: ByteStream | string; mode?: number; lastModified?: Date };
   const failed = new AbortController();
-  const entries = pipe<Entry>(failed.signal);
+  const entries = abortablePipe<Entry>(failed.signal);
   const rest: Entry[] = [];
   const file = async ({ path, mode, mtime }: ResultFile): Promise<ByteSink> => {
-    const { readable, writer } = pipe<Uint8Array>(failed.signal);
+    const { readable, writer } = abortablePipe<Uint8Array>(failed.signal);
     await entries.writer.write({
       name: path,
       input: readable,
       mode,
       lastModified: new Date(mtime || Date.now()),
     });
-    return { write: (bytes) => writer.write(bytes.slice()), close: () => writer.close(), abort: nothing };
+    return { write: (bytes) => writer.write(bytes.slice()), close: () => writer.close(), abort: noop };
   };
   const write = async (): Promise<void> => {
     await source({
-      ...SINK,
+      ...NOOP_SINK,
       has: async () => false,
       file,
-      link: (name, input) => rest.push({ name, input, mode: LINK_MODE }),
+      link: (name, input) => rest.push({ name, input, mode: SYMLINK_MODE }),
       makeFolder: (name, mode) => rest.push({ name, mode }),
     });
     for (const entry of rest) await entries.writer.write(entry);
@@ -153,5 +162,5 @@ export function allFiles<Result>(source: Source, consume: Consumer<Result>): Pro
     const reader = entries.readable.getReader();
     for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
   }
-  return both(failed, write(), consume(makeZip(each())));
+  return awaitTransfer(failed, write(), consume(makeZip(each())));
 }

@@ -10,7 +10,7 @@ export interface TreeRow extends ListedFile {
 const byName = new Intl.Collator("en", { numeric: true }).compare;
 
 /** Returns the visible rows of the file tree, given the set of expanded folders. Folders sort before files. */
-export function rowsOf(
+export function treeRowsOf(
   files: readonly ListedFile[],
   open: ReadonlySet<string>,
   folder = "",
@@ -24,7 +24,7 @@ export function rowsOf(
     if (!isFolder(name)) return row;
     return [
       { ...row, files: inside.length },
-      ...(open.has(row.path) ? rowsOf(inside, open, row.path, depth + 1) : []),
+      ...(open.has(row.path) ? treeRowsOf(inside, open, row.path, depth + 1) : []),
     ];
   });
 }

@@ -3,9 +3,9 @@ import { useState } from "react";
 import { saveStream } from "../../ui/save-stream.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
-import { downloadAll, outputOf } from "./transfer.ts";
+import { downloadAll, outputSourceOf } from "./transfer.ts";
 
-export const asZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
+export const saveAsZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
   saveStream(`${name}.zip`, stream, size);
 
 /** Runs one download of a run's files at a time, and reports its progress. */
@@ -22,7 +22,7 @@ export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">
   const bytes = view.files.reduce((sum, { size }) => sum + size, 0);
   const all = async (): Promise<void> => {
     if (watch === undefined) return;
-    await downloadAll(watch, outputOf(watch, onProgress), asZip(run.name, bytes));
+    await downloadAll(watch, outputSourceOf(watch, onProgress), saveAsZip(run.name, bytes));
     void queries.invalidateQueries({ queryKey: ["deletion"] });
   };
   return {

@@ -8,25 +8,25 @@ import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { SearchField } from "../../ui/field.tsx";
 import { Card, Cards, Empty, Skeleton } from "../../ui/page.tsx";
-import { useNodes, useToken } from "../market/market-queries.ts";
-import { isForBrowsers } from "../peers/dialable.ts";
-import { type PeerView, usePresence } from "../peers/presence.ts";
+import { useNodes, usePaymentToken } from "../market/market-queries.ts";
+import { isReachableFromBrowser } from "../peers/dialable.ts";
+import { type PresenceState, usePresence } from "../peers/presence.ts";
 import styles from "./gpu-list.module.css";
-import { type GpuModel, gpuGigabytes, modelsOf } from "./models.ts";
+import { advertisedGpuGb, type GpuModel, gpuModelsOf } from "./models.ts";
 import { NodeCard } from "./node-card.tsx";
 import { Topology } from "./topology.tsx";
 
 const FILTERS: Readonly<Record<string, (machine: Machine) => boolean>> = {
   Any: () => true,
-  "24 GB+": ({ gpuMemoryMiB }) => gpuGigabytes(gpuMemoryMiB) >= 24,
-  "80 GB+": ({ gpuMemoryMiB }) => gpuGigabytes(gpuMemoryMiB) >= 80,
+  "24 GB+": ({ gpuMemoryMiB }) => advertisedGpuGb(gpuMemoryMiB) >= 24,
+  "80 GB+": ({ gpuMemoryMiB }) => advertisedGpuGb(gpuMemoryMiB) >= 80,
   "8 in one machine": ({ gpus }) => gpus >= 8,
 };
-const LABELS = Object.fromEntries(Object.keys(FILTERS).map((name) => [name, name]));
+const FILTER_LABELS = Object.fromEntries(Object.keys(FILTERS).map((name) => [name, name]));
 
 /** Lists the GPU models on the market, with availability and prices. It works without signing in. */
 export function GpuList() {
-  const token = useToken();
+  const token = usePaymentToken();
   const peers = usePresence();
   const { data: nodes, error, refetch } = useNodes();
   const [filter, setFilter] = useState("Any");
@@ -34,14 +34,14 @@ export function GpuList() {
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
   if (nodes === undefined || token === undefined) return <Skeleton height="14rem" />;
   const words = search.toLowerCase().split(/\s+/);
-  const models = modelsOf(nodes, peers.presence, (machine, { name, region = "" }) => {
+  const models = gpuModelsOf(nodes, peers.presence, (machine, { name, region = "" }) => {
     const text = `${machine.gpuModel} ${name} ${region}`.toLowerCase();
     return FILTERS[filter]?.(machine) === true && words.every((word) => text.includes(word));
   });
   return (
     <div className="stack">
       <div className="row spread">
-        <Choices label="Which GPUs" options={LABELS} value={filter} onChange={setFilter} />
+        <Choices label="Which GPUs" options={FILTER_LABELS} value={filter} onChange={setFilter} />
         <SearchField
           label="Model, provider or place"
           value={search}
@@ -72,7 +72,7 @@ export function GpuList() {
   );
 }
 
-function ModelRow(props: GpuModel & { peers: PeerView; token: Token }) {
+function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
   const { model, memoryGb, wish, nodes, inOneMachine, runFrom, peers, token } = props;
   const [isOpen, setOpen] = useState(false);
   const name = model || "No GPU";
@@ -121,9 +121,17 @@ function ModelRow(props: GpuModel & { peers: PeerView; token: Token }) {
   );
 }
 
-function Availability({ model, nodes, online, free, isFreeExact, peers }: GpuModel & { peers: PeerView }) {
+function Availability({
+  model,
+  nodes,
+  online,
+  free,
+  isFreeExact,
+  peers,
+}: GpuModel & { peers: PresenceState }) {
   const providers = counted(online, "provider");
-  if (!nodes.some(({ offer }) => offer && isForBrowsers(offer))) return <Badge>Only with the command</Badge>;
+  if (!nodes.some(({ offer }) => offer && isReachableFromBrowser(offer)))
+    return <Badge>Only with the command</Badge>;
   if (online === 0) return <Badge>{peers.hasListened ? "Offline" : "Looking"}</Badge>;
   if (model === "") return <Badge tone="good">At {providers}</Badge>;
   if (free === 0) return <Badge tone="warning">All busy at {providers}</Badge>;

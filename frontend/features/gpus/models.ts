@@ -27,17 +27,17 @@ export interface GpuModel {
   readonly runFrom: bigint;
 }
 
-export const gigabytes = (mib: number): string =>
+export const formatMbOrGb = (mib: number): string =>
   mib < 1024 ? `${Math.round(mib)} MB` : `${Math.round(mib / 1024)} GB`;
 
 /** Converts reported GPU memory to its advertised size in GB. Drivers report up to 1/16 less, because ECC reserves it. */
-export function gpuGigabytes(mib = 0): number {
+export function advertisedGpuGb(mib = 0): number {
   const named = Math.ceil(mib / 1024 / 8) * 8;
   return named * 1e9 <= mib * 2 ** 20 && named <= 80 ? named : Math.ceil(mib / 1024);
 }
 
 /** Groups the machines that pass `accepts` by GPU model, sorted by GPU memory, largest first. */
-export function modelsOf(
+export function gpuModelsOf(
   nodes: readonly MarketNode[],
   presence: ReadonlyMap<Address, Presence>,
   accepts: (machine: OfferedMachine, offer: NodeOffer) => boolean = () => true,
@@ -47,7 +47,7 @@ export function modelsOf(
       node: { ...node, offer },
       offer: offer as NodeOffer,
       machine,
-      memoryGb: gpuGigabytes(machine.gpuMemoryMiB),
+      memoryGb: advertisedGpuGb(machine.gpuMemoryMiB),
     })),
   );
   const kinds = Map.groupBy(
@@ -63,7 +63,7 @@ export function modelsOf(
     const byNode = [...Map.groupBy(heard, ({ node }) => node.address)];
     const hasSmaller = all.some((other) => other.machine.gpuModel === model && other.memoryGb < memoryGb);
     const freeAt = ([node, own]: (typeof byNode)[number]) =>
-      Math.min(presence.get(node)?.heartbeat.freeGpus ?? 0, gpusOf(own.map(({ machine }) => machine)));
+      Math.min(presence.get(node)?.heartbeat.freeGpus ?? 0, countGpus(own.map(({ machine }) => machine)));
     const lowest = (vCpus: bigint): bigint =>
       (heard.length > 0 ? heard : same)
         .map(
@@ -89,5 +89,5 @@ export function modelsOf(
   return models.sort((one, other) => other.memoryGb - one.memoryGb || other.model.localeCompare(one.model));
 }
 
-export const gpusOf = (machines: readonly OfferedMachine[] = []): number =>
+export const countGpus = (machines: readonly OfferedMachine[] = []): number =>
   machines.reduce((sum, { gpus, count }) => sum + gpus * count, 0);

@@ -3,9 +3,9 @@ import { formatCost, formatMoney, type Machine, type Presence, type Token } from
 import type { ReactNode } from "react";
 import { HexText } from "../../ui/address.tsx";
 import { Badge } from "../../ui/badge.tsx";
-import { isForBrowsers } from "../peers/dialable.ts";
+import { isReachableFromBrowser } from "../peers/dialable.ts";
 import { isolationNames } from "./isolation-names.ts";
-import { gigabytes } from "./models.ts";
+import { formatMbOrGb } from "./models.ts";
 import styles from "./node-card.module.css";
 
 /** One provider's node with its machines, price and status. */
@@ -31,7 +31,7 @@ export function NodeCard(props: {
             <HexText value={node.address} label="provider's address" />
           </p>
         </div>
-        {offer && !isForBrowsers(offer) ? (
+        {offer && !isReachableFromBrowser(offer) ? (
           <Badge>Only with the command</Badge>
         ) : (
           <PresenceBadge presence={presence} hasListened={props.hasListened} />
@@ -45,7 +45,7 @@ export function NodeCard(props: {
                 <strong>{machineTitle(machine)}</strong>
                 <span>
                   {machine.gpus > 0 && `${machine.vCpus} vCPUs, `}
-                  {gigabytes(machine.memoryMiB)} memory
+                  {formatMbOrGb(machine.memoryMiB)} memory
                   {machine.gpuHour !== undefined &&
                     machine.gpuHour > offer.rates.gpuHour &&
                     `, ${money(machine.gpuHour)} a GPU hour`}
@@ -54,9 +54,13 @@ export function NodeCard(props: {
             ))}
           </ul>
           <dl className={styles.facts}>
-            {hasGpus && <Fact name="GPU hour">{money(offer.rates.gpuHour)}</Fact>}
-            <Fact name="vCPU hour">{money(offer.rates.vCpuHour)}</Fact>
-            {hasGpus && <Fact name="GPUs free now">{presence?.heartbeat.freeGpus ?? "Not known"}</Fact>}
+            {hasGpus && <LabelledValue name="GPU hour">{money(offer.rates.gpuHour)}</LabelledValue>}
+            <LabelledValue name="vCPU hour">{money(offer.rates.vCpuHour)}</LabelledValue>
+            {hasGpus && (
+              <LabelledValue name="GPUs free now">
+                {presence?.heartbeat.freeGpus ?? "Not known"}
+              </LabelledValue>
+            )}
           </dl>
           <div className={styles.foot}>
             <details className="muted">
@@ -72,7 +76,7 @@ export function NodeCard(props: {
   );
 }
 
-function Fact({ name, children }: { name: string; children: ReactNode }) {
+function LabelledValue({ name, children }: { name: string; children: ReactNode }) {
   return (
     <div>
       <dt>{name}</dt>

@@ -1,15 +1,15 @@
 import type { MarketNode } from "@dekuper/client/internal";
-import type { PeerView } from "../peers/presence.ts";
+import type { PresenceState } from "../peers/presence.ts";
 import styles from "./topology.module.css";
 
 const WIDTH = 420;
 const HEIGHT = 260;
 const CENTRE = { x: WIDTH / 2, y: HEIGHT / 2 };
-const SHOWN = 24;
-const NAME_LENGTH = 16;
+const MAX_SHOWN_NODES = 24;
+const MAX_NAME_LENGTH = 16;
 
-const shortened = ([...letters]: string): string =>
-  letters.length > NAME_LENGTH ? `${letters.slice(0, NAME_LENGTH - 1).join("")}…` : letters.join("");
+const truncateName = ([...letters]: string): string =>
+  letters.length > MAX_NAME_LENGTH ? `${letters.slice(0, MAX_NAME_LENGTH - 1).join("")}…` : letters.join("");
 
 /** A diagram with this browser at the centre and the providers around it. Solid lines mark the providers that are online. */
 export function Topology({
@@ -17,9 +17,9 @@ export function Topology({
   peers,
 }: {
   nodes: readonly MarketNode[] | undefined;
-  peers: PeerView;
+  peers: PresenceState;
 }) {
-  const shown = nodes.slice(0, SHOWN);
+  const shown = nodes.slice(0, MAX_SHOWN_NODES);
   const online = nodes.filter(({ address }) => peers.presence.has(address)).length;
   return (
     <figure className={styles.figure}>
@@ -31,7 +31,7 @@ export function Topology({
       >
         <ellipse className={styles.orbit} cx={CENTRE.x} cy={CENTRE.y} rx="150" ry="92" />
         {shown.map(({ address }, index) => {
-          const at = position(index, shown.length);
+          const at = positionOnEllipse(index, shown.length);
           return (
             <line
               key={address}
@@ -47,8 +47,8 @@ export function Topology({
         {shown.map(({ address, offer }, index) => (
           <Peer
             key={address}
-            at={position(index, shown.length)}
-            name={shown.length <= 8 ? shortened(offer?.name ?? address) : undefined}
+            at={positionOnEllipse(index, shown.length)}
+            name={shown.length <= 8 ? truncateName(offer?.name ?? address) : undefined}
             alive={peers.presence.has(address)}
             beat={peers.presence.get(address)?.heartbeat.seq}
           />
@@ -58,7 +58,9 @@ export function Topology({
           This browser
         </text>
       </svg>
-      <figcaption className={styles.caption}>{caption(online, nodes.length, peers.hasListened)}</figcaption>
+      <figcaption className={styles.caption}>
+        {describeOnlineCount(online, nodes.length, peers.hasListened)}
+      </figcaption>
     </figure>
   );
 }
@@ -84,7 +86,7 @@ function Peer(props: {
   );
 }
 
-function position(index: number, count: number): { x: number; y: number } {
+function positionOnEllipse(index: number, count: number): { x: number; y: number } {
   const angle = (2 * Math.PI * index) / Math.max(count, 1) - Math.PI / (count <= 2 ? 1.2 : 2);
   return {
     x: Math.round(CENTRE.x + 150 * Math.cos(angle)),
@@ -92,7 +94,7 @@ function position(index: number, count: number): { x: number; y: number } {
   };
 }
 
-function caption(online: number, all: number, hasListened: boolean): string {
+function describeOnlineCount(online: number, all: number, hasListened: boolean): string {
   if (online === 0) return hasListened ? "No provider answers" : "Looking for providers";
   return `${online} of ${all} online`;
 }

@@ -6,11 +6,11 @@
 import { type RecordFormat, spendingKeyOf } from "@dekuper/client/internal";
 import { DekuperError, type Deployment, tryParseJson } from "@dekuper/protocol";
 import { type Address, type Hex, isAddress, isHex, size } from "viem";
-import { forgetRecord, keepRecord, readKeptRecord } from "../storage/kept-record.ts";
-import { readText, slotsStartingWith } from "../storage/kept-text.ts";
+import { deleteStoredRecord, readStoredRecord, storeRecord } from "../storage/kept-record.ts";
+import { readText, storageKeysStartingWith } from "../storage/kept-text.ts";
 
 /** A spending key in the form in which this browser stores it. */
-export interface KeptKey {
+export interface StoredKey {
   /** The key's 32 secret bytes. A thief can take only the money that was deposited for this key. */
   readonly secret: Hex;
   /** True if the key is known to be restorable: a wallet derived the same key twice, or the user opened its key file. */
@@ -19,29 +19,32 @@ export interface KeptKey {
   readonly former?: readonly Hex[];
 }
 
-const KEY: RecordFormat<KeptKey> = {
+const KEY_RECORD_FORMAT: RecordFormat<StoredKey> = {
   name: "record of your key",
   version: 1,
   fields: { secret: "string", isSafe: "boolean?", former: "array?" },
 };
 
-const slotOf = ({ chainId, taskRegistry }: Deployment) => `dekuper.key.${chainId}.${taskRegistry}`;
-const keyringOf = ({ chainId, taskRegistry }: Deployment) => `dekuper.keyring.${chainId}.${taskRegistry}.`;
-const ownSlotOf = (deployment: Deployment, secret: Hex) =>
-  keyringOf(deployment) + spendingKeyOf(secret).account.address;
+const currentKeyEntryName = ({ chainId, taskRegistry }: Deployment) =>
+  `dekuper.key.${chainId}.${taskRegistry}`;
+const keyringPrefixOf = ({ chainId, taskRegistry }: Deployment) =>
+  `dekuper.keyring.${chainId}.${taskRegistry}.`;
+const keyringEntryName = (deployment: Deployment, secret: Hex) =>
+  keyringPrefixOf(deployment) + spendingKeyOf(secret).account.address;
 
 /** Returns whether a localStorage entry holds spending keys. Null means all entries, as in a `storage` event. */
-export const isKeySlot = (slot: string | null): boolean => slot === null || slot.startsWith("dekuper.key");
+export const isKeyStorageEntry = (slot: string | null): boolean =>
+  slot === null || slot.startsWith("dekuper.key");
 
 /** Returns this browser's spending key, or undefined if the user has not signed in. */
-export function readKey(deployment: Deployment): KeptKey | undefined {
-  return readSlot(slotOf(deployment));
+export function readKey(deployment: Deployment): StoredKey | undefined {
+  return readStoredKey(currentKeyEntryName(deployment));
 }
 
 /** Reads a stored key. It also tries the record of a newer app version, so that the user can still save the key and stop runs. */
-function readSlot(slot: string): KeptKey | undefined {
+function readStoredKey(slot: string): StoredKey | undefined {
   const { secret, isSafe, former } =
-    readKeptRecord(KEY, slot) ?? tryParseJson<Partial<KeptKey>>(readText(slot) ?? "") ?? {};
+    readStoredRecord(KEY_RECORD_FORMAT, slot) ?? tryParseJson<Partial<StoredKey>>(readText(slot) ?? "") ?? {};
   if (!isSecret(secret)) return undefined;
   return {
     secret,
@@ -53,13 +56,13 @@ function readSlot(slot: string): KeptKey | undefined {
 const isSecret = (value: unknown): value is Hex => isHex(value) && size(value) === 32;
 
 /** Returns the stored keys other than the current key. Replaced keys are omitted, since they belong to their successor. */
-export function readSignedOutKeys(deployment: Deployment, current: KeptKey | undefined): KeptKey[] {
-  const prefix = keyringOf(deployment);
-  const all = slotsStartingWith(prefix)
+export function readSignedOutKeys(deployment: Deployment, current: StoredKey | undefined): StoredKey[] {
+  const prefix = keyringPrefixOf(deployment);
+  const all = storageKeysStartingWith(prefix)
     .filter((slot) => isAddress(slot.slice(prefix.length)))
     .sort()
-    .flatMap((slot) => readSlot(slot) ?? []);
-  const hasReplaced = (one: KeptKey | undefined, other: KeptKey) => one?.former?.includes(other.secret);
+    .flatMap((slot) => readStoredKey(slot) ?? []);
+  const hasReplaced = (one: StoredKey | undefined, other: StoredKey) => one?.former?.includes(other.secret);
   return all
     .filter((key) => key.secret !== current?.secret && !hasReplaced(current, key))
     .filter((key) => !all.some((other) => hasReplaced(other, key) && !hasReplaced(key, other)));
@@ -70,13 +73,17 @@ export function readSignedOutKeys(deployment: Deployment, current: KeptKey | und
  * record that this app version cannot read is preserved.
  * @throws `DISK_FULL` if the key that is signed in would be lost
  */
-export function keepKey(deployment: Deployment, key: KeptKey | undefined): KeptKey | undefined {
-  const slot = slotOf(deployment);
+export function storeCurrentKey(deployment: Deployment, key: StoredKey | undefined): StoredKey | undefined {
+  const slot = currentKeyEntryName(deployment);
   const before = readKey(deployment);
   if (before !== undefined) {
     addToKeyring(deployment, before);
-    const isStored = (name: string) => slotsStartingWith(name).includes(name);
-    if (before.secret !== key?.secret && isStored(slot) && !isStored(ownSlotOf(deployment, before.secret)))
+    const isStored = (name: string) => storageKeysStartingWith(name).includes(name);
+    if (
+      before.secret !== key?.secret &&
+      isStored(slot) &&
+      !isStored(keyringEntryName(deployment, before.secret))
+    )
       throw new DekuperError(
         "DISK_FULL",
         "This browser has no room to keep your key, so you stay signed in.",
@@ -86,17 +93,17 @@ export function keepKey(deployment: Deployment, key: KeptKey | undefined): KeptK
       );
   }
   const next = key && addToKeyring(deployment, key);
-  if (next !== undefined) keepRecord(KEY, slot, next);
-  else if (before !== undefined) forgetRecord(KEY, slot);
+  if (next !== undefined) storeRecord(KEY_RECORD_FORMAT, slot, next);
+  else if (before !== undefined) deleteStoredRecord(KEY_RECORD_FORMAT, slot);
   return next;
 }
 
-function addToKeyring(deployment: Deployment, { secret, isSafe, former = [] }: KeptKey): KeptKey {
-  const slot = ownSlotOf(deployment, secret);
-  const known = readSlot(slot);
+function addToKeyring(deployment: Deployment, { secret, isSafe, former = [] }: StoredKey): StoredKey {
+  const slot = keyringEntryName(deployment, secret);
+  const known = readStoredKey(slot);
   const all = [...new Set([...(known?.former ?? []), ...former])].filter((one) => one !== secret);
   const key = { secret, isSafe: isSafe || known?.isSafe === true, ...(all.length > 0 && { former: all }) };
-  keepRecord(KEY, slot, key);
+  storeRecord(KEY_RECORD_FORMAT, slot, key);
   // Former keys get their own entries, so that they survive if their successor is erased.
   for (const one of former) addToKeyring(deployment, { secret: one, isSafe: false });
   return key;
@@ -104,19 +111,19 @@ function addToKeyring(deployment: Deployment, { secret, isSafe, former = [] }: K
 
 /** Deletes a signed-out key. The caller must first check that it is unused, or that the user can restore it. */
 export function eraseKey(deployment: Deployment, secret: Hex): void {
-  forgetRecord(KEY, ownSlotOf(deployment, secret));
+  deleteStoredRecord(KEY_RECORD_FORMAT, keyringEntryName(deployment, secret));
 }
 
 /** Returns the account that a wallet signed in to in this browser with Dekuper 0.1.0. */
-export function readReleasedAccount(deployment: Deployment, wallet: Address): Address | undefined {
-  const account = readText(`${slotOf(deployment)}.${wallet}`) ?? "";
+export function readLegacyAccount(deployment: Deployment, wallet: Address): Address | undefined {
+  const account = readText(`${currentKeyEntryName(deployment)}.${wallet}`) ?? "";
   return isAddress(account) ? account : undefined;
 }
 
 /** Returns the wallets that signed in from this browser with Dekuper 0.1.0. */
-export function readReleasedWallets(deployment: Deployment): Address[] {
-  const prefix = `${slotOf(deployment)}.`;
-  return slotsStartingWith(prefix)
+export function readLegacyWallets(deployment: Deployment): Address[] {
+  const prefix = `${currentKeyEntryName(deployment)}.`;
+  return storageKeysStartingWith(prefix)
     .map((slot) => slot.slice(prefix.length))
     .filter((name) => isAddress(name));
 }

@@ -3,10 +3,17 @@ import type { Deployment } from "@dekuper/protocol";
 import { createContext, type ReactNode, use, useEffect, useMemo, useState } from "react";
 import { bytesToHex } from "viem";
 import { useNetwork } from "../network/network-provider.tsx";
-import { eraseKey, isKeySlot, type KeptKey, keepKey, readKey, readSignedOutKeys } from "./kept-key.ts";
+import {
+  eraseKey,
+  isKeyStorageEntry,
+  readKey,
+  readSignedOutKeys,
+  type StoredKey,
+  storeCurrentKey,
+} from "./kept-key.ts";
 import { forgetSecrecy, readSecrecy, type Secrecy, storeSecrecy } from "./secrecy.ts";
 
-interface KeyOfPage {
+interface KeyContextValue {
   /** The spending key, which orders, reads and stops runs without wallet prompts. Undefined before sign-in. */
   readonly key: SpendingKey | undefined;
   /** The keys that the current key replaced, oldest first. */
@@ -26,9 +33,9 @@ interface KeyOfPage {
   erase(keys: readonly SpendingKey[]): void;
 }
 
-const KeyContext = createContext<KeyOfPage | undefined>(undefined);
+const KeyContext = createContext<KeyContextValue | undefined>(undefined);
 
-export function useKey(): KeyOfPage {
+export function useKey(): KeyContextValue {
   const key = use(KeyContext);
   if (key === undefined) throw new Error("useKey needs KeyProvider.");
   return key;
@@ -36,7 +43,7 @@ export function useKey(): KeyOfPage {
 
 const secretOf = (key: SpendingKey) => bytesToHex(key.reveal());
 
-const withOthers = (deployment: Deployment, current: KeptKey | undefined) => ({
+const withSignedOutKeys = (deployment: Deployment, current: StoredKey | undefined) => ({
   current,
   others: readSignedOutKeys(deployment, current),
 });
@@ -44,12 +51,12 @@ const withOthers = (deployment: Deployment, current: KeptKey | undefined) => ({
 /** Provides this browser's spending key, which survives a reload and stays in sync across tabs. */
 export function KeyProvider({ children }: { children: ReactNode }) {
   const { deployment } = useNetwork();
-  const [{ current, others }, setKept] = useState(() => withOthers(deployment, readKey(deployment)));
+  const [{ current, others }, setKept] = useState(() => withSignedOutKeys(deployment, readKey(deployment)));
   useEffect(() => {
-    const follow = (): void => setKept(withOthers(deployment, readKey(deployment)));
+    const follow = (): void => setKept(withSignedOutKeys(deployment, readKey(deployment)));
     const gone = new AbortController();
     const { signal } = gone;
-    addEventListener("storage", ({ key }) => isKeySlot(key) && follow(), { signal });
+    addEventListener("storage", ({ key }) => isKeyStorageEntry(key) && follow(), { signal });
     // A page receives no storage events while it is in the back/forward cache.
     addEventListener("pageshow", ({ persisted }) => persisted && follow(), { signal });
     return () => gone.abort();
@@ -58,7 +65,7 @@ export function KeyProvider({ children }: { children: ReactNode }) {
   const key = useMemo(() => (secret === undefined ? undefined : spendingKeyOf(secret)), [secret]);
   const former = useMemo(() => (current?.former ?? []).map(spendingKeyOf), [current]);
   const value = useMemo(
-    (): KeyOfPage => ({
+    (): KeyContextValue => ({
       key,
       former,
       secrecy: key === undefined ? "unknown" : readSecrecy(key),
@@ -67,18 +74,18 @@ export function KeyProvider({ children }: { children: ReactNode }) {
       signedOut: others.map((other) => spendingKeyOf(other.secret)),
       setKey: (next, isSafe = false, former = []) => {
         const record = next && { secret: secretOf(next), isSafe, former: former.map(secretOf) };
-        setKept(withOthers(deployment, keepKey(deployment, record)));
+        setKept(withSignedOutKeys(deployment, storeCurrentKey(deployment, record)));
       },
       setSecrecy: (keys, secrecy) => {
         for (const one of keys) storeSecrecy(one, secrecy);
-        setKept((now) => withOthers(deployment, now.current));
+        setKept((now) => withSignedOutKeys(deployment, now.current));
       },
       erase: (keys) => {
         for (const one of keys) {
           eraseKey(deployment, secretOf(one));
           forgetSecrecy(one);
         }
-        setKept((now) => withOthers(deployment, now.current));
+        setKept((now) => withSignedOutKeys(deployment, now.current));
       },
     }),
     [key, former, current, others, deployment],

@@ -3,9 +3,9 @@
  * because an older app version would copy an unknown field of that record over to the next key.
  */
 import { isKeyOfEmptySignature, type SpendingKey } from "@dekuper/client/internal";
-import { keepText, readText } from "../storage/kept-text.ts";
+import { readText, storeText } from "../storage/kept-text.ts";
 
-const STATES = [
+const SECRECY_STATES = [
   // The key comes from an app version that did not record how keys were created.
   "unknown",
   // The key is random, or derived from a signature made with the wallet's own private key.
@@ -18,26 +18,26 @@ const STATES = [
   "retired",
 ] as const;
 
-export type Secrecy = (typeof STATES)[number];
+export type Secrecy = (typeof SECRECY_STATES)[number];
 
-const slotOf = ({ account }: SpendingKey): string => `dekuper.key-secrecy.${account.address}`;
+const storageKeyOf = ({ account }: SpendingKey): string => `dekuper.key-secrecy.${account.address}`;
 
 export const parseSecrecy = (text: string | undefined): Secrecy =>
-  STATES.find((state) => state === text) ?? "unknown";
+  SECRECY_STATES.find((state) => state === text) ?? "unknown";
 
 export const isExposed = (secrecy: Secrecy): boolean => secrecy === "exposed" || secrecy === "retired";
 
 export function readSecrecy(key: SpendingKey): Secrecy {
-  const stored = parseSecrecy(readText(slotOf(key)));
+  const stored = parseSecrecy(readText(storageKeyOf(key)));
   return !isExposed(stored) && isKeyOfEmptySignature(key) ? "exposed" : stored;
 }
 
 /** Records a key's secrecy. An exposed key stays exposed, even if an older key file says otherwise. */
 export function storeSecrecy(key: SpendingKey, secrecy: Secrecy): void {
   if (isExposed(secrecy) || (secrecy !== "unknown" && !isExposed(readSecrecy(key))))
-    keepText(slotOf(key), secrecy);
+    storeText(storageKeyOf(key), secrecy);
 }
 
 export function forgetSecrecy(key: SpendingKey): void {
-  keepText(slotOf(key), undefined);
+  storeText(storageKeyOf(key), undefined);
 }

@@ -2,7 +2,7 @@ import { createMarket, type Market, publicClientOf, walletClientOf } from "@deku
 import { createContext, type ReactNode, use, useMemo } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
-import { browserLogs } from "../storage/browser-logs.ts";
+import { browserChainLogStore } from "../storage/browser-logs.ts";
 
 const MarketContext = createContext<Market | undefined>(undefined);
 
@@ -19,7 +19,12 @@ export function MarketProvider({ children }: { children: ReactNode }) {
   const publicClient = useMemo(() => publicClientOf(network), [network]);
   const market = useMemo(() => {
     const wallet = key === undefined ? undefined : walletClientOf(network, key.account);
-    return createMarket({ network, publicClient, wallet, logStore: browserLogs(network.deployment) });
+    return createMarket({
+      network,
+      publicClient,
+      wallet,
+      logStore: browserChainLogStore(network.deployment),
+    });
   }, [network, publicClient, key]);
   return <MarketContext value={market}>{children}</MarketContext>;
 }

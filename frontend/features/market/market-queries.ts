@@ -15,7 +15,7 @@ import { useMarket } from "./market-provider.tsx";
  * Polls the chain every `localMs` on a local network, and every `elsewhereMs` on other networks. An error is retained
  * until a read succeeds, so that the page does not flicker.
  */
-export function usePolled<T>(
+export function usePolledQuery<T>(
   queryKey: unknown[],
   queryFn: ((context: { readonly signal: AbortSignal }) => Promise<T>) | SkipToken,
   localMs: number,
@@ -30,7 +30,7 @@ export function usePolled<T>(
 }
 
 /** Returns the payment token, or undefined while loading. It never changes, so it is read only once. */
-export function useToken(): Token | undefined {
+export function usePaymentToken(): Token | undefined {
   const market = useMarket();
   return useQuery({
     queryKey: ["token", market.network.deployment.token],
@@ -39,15 +39,15 @@ export function useToken(): Token | undefined {
   }).data;
 }
 
-export function useHead() {
+export function useChainHead() {
   const market = useMarket();
-  return usePolled(["head"], () => market.head(), 3_000, 15_000);
+  return usePolledQuery(["head"], () => market.head(), 3_000, 15_000);
 }
 
 /** Polls the nodes that can take orders, highest earners first. */
 export function useNodes() {
   const market = useMarket();
-  return usePolled(["nodes"], () => market.nodes(), 3_000, 15_000);
+  return usePolledQuery(["nodes"], () => market.nodes(), 3_000, 15_000);
 }
 
 /** Polls an account's free balance, undeposited tokens and gas. Defaults to the spending key's account. */
@@ -56,7 +56,7 @@ export function useFunds(of?: Address) {
   const { key } = useKey();
   const address = of ?? key?.account.address;
   const read = address ? () => market.funds(address) : skipToken;
-  return usePolled(["account", address, "funds"], read, 2_000, 8_000);
+  return usePolledQuery(["account", address, "funds"], read, 2_000, 8_000);
 }
 
 /** Like `useFunds`, but also includes the money that is locked for runs. */
@@ -64,7 +64,12 @@ export function useAccountInfo(of?: Address) {
   const market = useMarket();
   const { key } = useKey();
   const address = of ?? key?.account.address;
-  return usePolled(["account", address], address ? () => market.account(address) : skipToken, 2_000, 8_000);
+  return usePolledQuery(
+    ["account", address],
+    address ? () => market.account(address) : skipToken,
+    2_000,
+    8_000,
+  );
 }
 
 /** Polls an account's free balance and running leases. Defaults to the spending key's account. */
@@ -73,7 +78,7 @@ export function useCommitments(of?: Address) {
   const { key } = useKey();
   const address = of ?? key?.account.address;
   const read = address ? () => readCommitments(market, address) : skipToken;
-  return usePolled(["commitments", address], read, 2_000, 12_000);
+  return usePolledQuery(["commitments", address], read, 2_000, 12_000);
 }
 
 /**
@@ -90,5 +95,5 @@ export function useStatement(
     from === undefined
       ? ((await market.recentStatement(account)) ?? null)
       : market.statement(account, { from }, { onProgress, signal });
-  return usePolled(["statement", account, from], read, 3_000, 60_000);
+  return usePolledQuery(["statement", account, from], read, 3_000, 60_000);
 }

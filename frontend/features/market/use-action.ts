@@ -1,11 +1,11 @@
 import { type QueryClient, useMutation, useQueryClient } from "@tanstack/react-query";
 import { useRef } from "react";
 
-const CHANGING = ["account", "commitments", "runs", "run"];
+const QUERY_KEYS_TO_REFRESH = ["account", "commitments", "runs", "run"];
 
 /** Invalidates the queries for balances and runs, so that they are fetched again. */
-export async function readAgain(queries: QueryClient): Promise<void> {
-  await Promise.all(CHANGING.map((name) => queries.invalidateQueries({ queryKey: [name] })));
+export async function refreshAccountQueries(queries: QueryClient): Promise<void> {
+  await Promise.all(QUERY_KEYS_TO_REFRESH.map((name) => queries.invalidateQueries({ queryKey: [name] })));
   void queries.invalidateQueries({ queryKey: ["statement"] });
 }
 
@@ -23,7 +23,7 @@ export function useAction<input = void, output = unknown>(
       isRunning.current = false;
     },
     onSuccess: async (output) => {
-      await readAgain(queries);
+      await refreshAccountQueries(queries);
       await onDone?.(output);
     },
   });

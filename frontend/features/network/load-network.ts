@@ -1,16 +1,20 @@
 import { parseNetwork } from "@dekuper/client/internal";
 import { DekuperError, LOCAL_CHAIN_IDS, type Network } from "@dekuper/protocol";
 import { type Hex, isHex, size } from "viem";
-import { siteCredentials } from "./site-token.ts";
+import { localMarketAuthHeaders } from "./site-token.ts";
 
 /** The network file that the website serves. On a local network, it may include a throwaway key with worthless test funds. */
-export interface SiteNetwork extends Network {
+export interface AppNetwork extends Network {
   readonly burnerKey?: Hex | undefined;
 }
 
 /** Fetches `/network.json`. Ignores a burner key unless the network is local and on a development chain. */
-export async function loadNetwork(signal: AbortSignal): Promise<SiteNetwork> {
-  const response = await fetch("/network.json", { signal, cache: "no-store", headers: siteCredentials() });
+export async function loadNetwork(signal: AbortSignal): Promise<AppNetwork> {
+  const response = await fetch("/network.json", {
+    signal,
+    cache: "no-store",
+    headers: localMarketAuthHeaders(),
+  });
   if (response.status === 401) {
     throw new DekuperError("NETWORK_UNKNOWN", "This local market opens only with its own link.", {
       hint: "Open the whole address that `npm start` printed, with its #token. `dekuper up` shows it again.",

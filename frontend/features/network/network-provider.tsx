@@ -1,12 +1,12 @@
 import { QueryClient, QueryClientProvider, useQuery } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { loadNetwork, type SiteNetwork } from "./load-network.ts";
+import { type AppNetwork, loadNetwork } from "./load-network.ts";
 
-const NetworkContext = createContext<SiteNetwork | undefined>(undefined);
+const NetworkContext = createContext<AppNetwork | undefined>(undefined);
 
 /** Returns the app's network configuration. It must be called inside `NetworkProvider`. */
-export function useNetwork(): SiteNetwork {
+export function useNetwork(): AppNetwork {
   const network = use(NetworkContext);
   if (network === undefined) throw new Error("useNetwork needs NetworkProvider.");
   return network;
@@ -19,12 +19,12 @@ export function NetworkProvider({ children }: { children: ReactNode }) {
   );
   return (
     <QueryClientProvider client={queries}>
-      <WithNetwork>{children}</WithNetwork>
+      <NetworkLoader>{children}</NetworkLoader>
     </QueryClientProvider>
   );
 }
 
-function WithNetwork({ children }: { children: ReactNode }) {
+function NetworkLoader({ children }: { children: ReactNode }) {
   const { data, error, refetch } = useQuery({
     queryKey: ["network"],
     queryFn: ({ signal }) => loadNetwork(signal),

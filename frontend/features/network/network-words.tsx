@@ -5,7 +5,7 @@ import { shortHex } from "../../ui/short-hex.ts";
 import { useNetwork } from "./network-provider.tsx";
 
 /** Returns the display name of the chain that the market runs on. */
-export function describeMissingNetwork(network: Network): string {
+export function describeMarketChain(network: Network): string {
   const name = chainNameAndId(network);
   return network.local && network.chain === undefined ? `The local test network (${name})` : name;
 }

@@ -4,7 +4,7 @@ const STORAGE_KEY = "dekuper.site-token";
  * Returns the authorization header that a light local market requires for its network file. The token arrives once in the
  * URL fragment, and is saved in localStorage. A cookie would be sent to every port of this machine.
  */
-export function siteCredentials(): Record<string, string> {
+export function localMarketAuthHeaders(): Record<string, string> {
   if (globalThis.location?.hostname !== "127.0.0.1") return {};
   let token = /^#token=([0-9a-f]+)$/.exec(location.hash)?.[1] ?? null;
   try {

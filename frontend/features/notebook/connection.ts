@@ -2,25 +2,25 @@ import { DekuperError, type WorkerSession } from "@dekuper/protocol";
 import { concatBytes } from "viem";
 
 /** A TCP connection to a worker's port, as returned by `links.dial`. */
-export type Dialed = Pick<WorkerSession, "write" | "pieces" | "close">;
+export type PortStream = Pick<WorkerSession, "write" | "pieces" | "close">;
 
 /** Maximum size of one HTTP response or WebSocket message that the page buffers. */
 export const MAX_MESSAGE_BYTES = 256 * 2 ** 20;
 const MAX_LINE_BYTES = 64 * 1024;
 const NEWLINE = 10;
 
-export const malformed = (what: string): DekuperError =>
+export const malformedResponseError = (what: string): DekuperError =>
   new DekuperError("MESSAGE_INVALID", `The worker's port has sent ${what}.`);
 
 /** A buffered connection that reads lines or fixed lengths. Such reads throw `PEER_UNREACHABLE` if it closes early. */
 export class Connection {
-  readonly #session: Dialed;
-  readonly #pieces: ReturnType<Dialed["pieces"]>;
+  readonly #session: PortStream;
+  readonly #pieces: ReturnType<PortStream["pieces"]>;
   #unread: Uint8Array = new Uint8Array();
   /** The number of bytes received so far. */
   received = 0;
 
-  constructor(session: Dialed) {
+  constructor(session: PortStream) {
     this.#session = session;
     this.#pieces = session.pieces();
   }
@@ -43,12 +43,12 @@ export class Connection {
       if (end >= 0) return new TextDecoder("latin1").decode(concatBytes(parts)).trimEnd();
       size += parts.at(-1)?.length ?? 0;
     }
-    throw malformed("too long a line");
+    throw malformedResponseError("too long a line");
   }
 
   async bytes(length: number): Promise<Uint8Array<ArrayBuffer>> {
     if (!Number.isInteger(length) || length < 0 || length > MAX_MESSAGE_BYTES)
-      throw malformed("too large a message");
+      throw malformedResponseError("too large a message");
     const whole = new Uint8Array(length);
     for (let at = 0; at < length; ) {
       await this.#need();

@@ -9,10 +9,10 @@ import { Empty } from "../../ui/page.tsx";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./notebook.module.css";
-import { PortHttp } from "./port-http.ts";
-import { SANDBOX, serveFrame } from "./serve-frame.ts";
+import { PortHttpClient } from "./port-http.ts";
+import { IFRAME_SANDBOX, relayFrameRequests } from "./serve-frame.ts";
 
-const ASK_MS = 1_000;
+const PORT_POLL_INTERVAL_MS = 1_000;
 
 /** Embeds the JupyterLab that runs on the run's first worker. */
 export function NotebookTab(shown: RunSectionProps) {
@@ -51,18 +51,18 @@ function Notebook({
         },
         (error: unknown) => (isDekuperError(error) && error.retryable ? false : Promise.reject(error)),
       );
-    await poll(listens, { everyMs: ASK_MS, signal });
+    await poll(listens, { everyMs: PORT_POLL_INTERVAL_MS, signal });
     // Get the token from the node's spec, since the local run record has no secrets. Nodes on Dekuper 0.1.0 return no spec, so
     // fall back to deriving it.
     const spec = await fetchSpec({ ...access, lease: { node, taskId, index }, order: run.order, signal });
     const token = spec?.env.JUPYTER_TOKEN ?? notebookTokenOf(access.key, run.name);
     signal.throwIfAborted();
-    const http = new PortHttp(dial, [
+    const http = new PortHttpClient(dial, [
       ["host", `localhost:${port}`],
       ["authorization", `token ${token}`],
     ]);
     signal.addEventListener("abort", () => http.close());
-    serveFrame(frame.current as HTMLIFrameElement, http, signal);
+    relayFrameRequests(frame.current as HTMLIFrameElement, http, signal);
     setState("open");
   });
   useEffect(() => {
@@ -85,7 +85,7 @@ function Notebook({
         ref={frame}
         className={styles.frame}
         title="JupyterLab"
-        sandbox={SANDBOX}
+        sandbox={IFRAME_SANDBOX}
         allow="clipboard-write *"
         hidden={state !== "open"}
         src={state === "open" ? "/port.html#/lab" : undefined}

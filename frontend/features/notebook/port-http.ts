@@ -5,7 +5,7 @@
  */
 import { DekuperError } from "@dekuper/protocol";
 import { concatBytes, stringToBytes } from "viem";
-import { Connection, type Dialed, MAX_MESSAGE_BYTES, malformed } from "./connection.ts";
+import { Connection, MAX_MESSAGE_BYTES, malformedResponseError, type PortStream } from "./connection.ts";
 
 export type HeaderList = readonly (readonly [name: string, value: string])[];
 
@@ -17,7 +17,7 @@ export interface PortRequest {
   readonly body?: Uint8Array | undefined;
 }
 
-export interface PortAnswer {
+export interface PortResponse {
   readonly status: number;
   /** The response headers, with lower-case names. */
   readonly headers: HeaderList;
@@ -25,12 +25,12 @@ export interface PortAnswer {
 }
 
 /** Maximum number of concurrent requests, which matches a browser's limit per host. */
-const MAX_OPEN = 6;
-const MAX_WAITING = 2_000;
+const MAX_CONCURRENT_REQUESTS = 6;
+const MAX_QUEUED_REQUESTS = 2_000;
 const MAX_HEADERS = 256;
 
-export class PortHttp {
-  readonly #dial: () => Promise<Dialed>;
+export class PortHttpClient {
+  readonly #dial: () => Promise<PortStream>;
   readonly #headers: HeaderList;
   readonly #all = new Set<Connection>();
   readonly #idle: Connection[] = [];
@@ -39,15 +39,15 @@ export class PortHttp {
   #isClosed = false;
 
   /** `headers` are sent with every request, and override request headers of the same name. */
-  constructor(dial: () => Promise<Dialed>, headers: HeaderList) {
+  constructor(dial: () => Promise<PortStream>, headers: HeaderList) {
     this.#dial = dial;
     this.#headers = headers;
   }
 
-  async fetch(request: PortRequest): Promise<PortAnswer> {
-    if (this.#waiting.length === MAX_WAITING)
+  async fetch(request: PortRequest): Promise<PortResponse> {
+    if (this.#waiting.length === MAX_QUEUED_REQUESTS)
       throw new DekuperError("PEER_UNREACHABLE", "Too many requests wait for the worker's port.");
-    if (this.#busy < MAX_OPEN) this.#busy++;
+    if (this.#busy < MAX_CONCURRENT_REQUESTS) this.#busy++;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
       for (;;) {
@@ -74,7 +74,7 @@ export class PortHttp {
     const connection = await this.#open();
     try {
       const answer = await this.#ask(connection, { method: "GET", path, headers });
-      if (answer.status !== 101) throw malformed(`the status ${answer.status} for a WebSocket`);
+      if (answer.status !== 101) throw malformedResponseError(`the status ${answer.status} for a WebSocket`);
       return { connection, headers: answer.headers };
     } catch (error) {
       this.drop(connection);
@@ -102,7 +102,7 @@ export class PortHttp {
     return connection;
   }
 
-  async #exchange(connection: Connection, request: PortRequest): Promise<PortAnswer> {
+  async #exchange(connection: Connection, request: PortRequest): Promise<PortResponse> {
     const { status, headers } = await this.#ask(connection, request);
     const isEmpty = request.method === "HEAD" || status === 204 || status === 304;
     const length = isEmpty ? "0" : headerOf(headers, "content-length");
@@ -110,7 +110,7 @@ export class PortHttp {
     const body =
       length !== undefined && !isChunked
         ? await connection.bytes(Number(length))
-        : await joined(isChunked ? () => chunkOf(connection) : () => connection.some());
+        : await readToEnd(isChunked ? () => readChunk(connection) : () => connection.some());
     const lasts = (length !== undefined || isChunked) && headerOf(headers, "connection") !== "close";
     if (lasts) this.#idle.push(connection);
     else this.drop(connection);
@@ -127,37 +127,37 @@ export class PortHttp {
       throw new DekuperError("USAGE", "A request has a line break in its head.");
     await connection.write(stringToBytes(`${lines.join("\r\n")}\r\n\r\n`), body);
     const status = Number(/^HTTP\/1\.[01] (\d{3})/.exec(await connection.line())?.[1]);
-    if (Number.isNaN(status)) throw malformed("something other than HTTP");
-    return { status, headers: await headersOf(connection) };
+    if (Number.isNaN(status)) throw malformedResponseError("something other than HTTP");
+    return { status, headers: await readHeaders(connection) };
   }
 }
 
 export const headerOf = (headers: HeaderList, name: string): string | undefined =>
   headers.find(([other]) => other === name)?.[1];
 
-async function headersOf(connection: Connection): Promise<HeaderList> {
+async function readHeaders(connection: Connection): Promise<HeaderList> {
   const headers: [string, string][] = [];
   for (let line = await connection.line(); line !== ""; line = await connection.line()) {
     const [, name, value = ""] = /^([\w-]+):\s*(.*)$/.exec(line) ?? [];
-    if (name === undefined || headers.length === MAX_HEADERS) throw malformed("a wrong header");
+    if (name === undefined || headers.length === MAX_HEADERS) throw malformedResponseError("a wrong header");
     headers.push([name.toLowerCase(), value]);
   }
   return headers;
 }
 
 /** Reads one chunk of a chunked response body. The final chunk is empty. */
-async function chunkOf(connection: Connection): Promise<Uint8Array> {
+async function readChunk(connection: Connection): Promise<Uint8Array> {
   const chunk = await connection.bytes(Number.parseInt(await connection.line(), 16));
-  await headersOf(connection); // skips the chunk's line ending, or the trailers
+  await readHeaders(connection); // skips the chunk's line ending, or the trailers
   return chunk;
 }
 
-async function joined(next: () => Promise<Uint8Array>): Promise<Uint8Array> {
+async function readToEnd(next: () => Promise<Uint8Array>): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let size = 0;
   for (let part = await next(); part.length > 0; part = await next()) {
     size += part.length;
-    if (size > MAX_MESSAGE_BYTES) throw malformed("too large a message");
+    if (size > MAX_MESSAGE_BYTES) throw malformedResponseError("too large a message");
     parts.push(part);
   }
   return concatBytes(parts);

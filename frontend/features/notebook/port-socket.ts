@@ -1,7 +1,7 @@
 /** A minimal WebSocket client (RFC 6455) for a worker's port. */
 import { bytesToString, concatBytes, stringToBytes } from "viem";
-import { type Connection, MAX_MESSAGE_BYTES, malformed } from "./connection.ts";
-import { headerOf, type PortHttp } from "./port-http.ts";
+import { type Connection, MAX_MESSAGE_BYTES, malformedResponseError } from "./connection.ts";
+import { headerOf, type PortHttpClient } from "./port-http.ts";
 
 export type SocketMessage = string | Uint8Array;
 
@@ -20,7 +20,7 @@ const [FINAL, MASKED] = [0x80, 0x80];
 const [SHORT, LONG] = [126, 127];
 
 export async function openSocket(
-  http: PortHttp,
+  http: PortHttpClient,
   path: string,
   protocols: readonly string[],
 ): Promise<PortSocket> {
@@ -35,15 +35,17 @@ export async function openSocket(
     protocol: headerOf(headers, "sec-websocket-protocol") ?? "",
     send: (message) =>
       connection.write(
-        typeof message === "string" ? frameOf(TEXT, stringToBytes(message)) : frameOf(BINARY, message),
+        typeof message === "string"
+          ? encodeFrame(TEXT, stringToBytes(message))
+          : encodeFrame(BINARY, message),
       ),
-    messages: () => messagesOf(connection),
+    messages: () => readMessages(connection),
     close: () => http.drop(connection),
   };
 }
 
 /** Encodes a WebSocket frame with an all-zero mask. Masking exists to protect proxies, and this route has none. */
-function frameOf(kind: number, payload: Uint8Array): Uint8Array {
+function encodeFrame(kind: number, payload: Uint8Array): Uint8Array {
   const { length } = payload;
   const [mark, lengthBytes] = length < SHORT ? [length, 0] : length < 2 ** 16 ? [SHORT, 2] : [LONG, 8];
   const head = new Uint8Array(2 + lengthBytes + 4);
@@ -53,7 +55,7 @@ function frameOf(kind: number, payload: Uint8Array): Uint8Array {
   return concatBytes([head, payload]);
 }
 
-async function* messagesOf(connection: Connection): AsyncGenerator<SocketMessage, void> {
+async function* readMessages(connection: Connection): AsyncGenerator<SocketMessage, void> {
   let [parts, size, isText] = [[] as Uint8Array[], 0, false];
   for (;;) {
     const [first = 0, mark = 0] = await connection.bytes(2);
@@ -62,14 +64,14 @@ async function* messagesOf(connection: Connection): AsyncGenerator<SocketMessage
       mark < SHORT ? mark : lengthBytes.reduce((sum, byte) => sum * 256 + byte, 0),
     );
     const kind = first & 0x0f;
-    if (mark >= MASKED) throw malformed("a masked frame");
+    if (mark >= MASKED) throw malformedResponseError("a masked frame");
     if (kind === CLOSE) return;
-    if (kind === PING) await connection.write(frameOf(PONG, payload));
+    if (kind === PING) await connection.write(encodeFrame(PONG, payload));
     if (kind > CLOSE) continue;
     if (parts.length === 0) isText = kind === TEXT;
     parts.push(payload);
     size += payload.length;
-    if (size > MAX_MESSAGE_BYTES) throw malformed("too large a message");
+    if (size > MAX_MESSAGE_BYTES) throw malformedResponseError("too large a message");
     if ((first & FINAL) === 0) continue;
     yield isText ? bytesToString(concatBytes(parts)) : concatBytes(parts);
     [parts, size] = [[], 0];

@@ -3,16 +3,20 @@
  * origin, so it cannot read the spending key. It can only ask the app to relay HTTP requests and WebSockets to its own
  * port.
  */
-import type { PortHttp } from "./port-http.ts";
+import type { PortHttpClient } from "./port-http.ts";
 import { openSocket } from "./port-socket.ts";
 
 /** The iframe's sandbox flags. They omit `allow-same-origin`, which would let the frame read the spending key. */
-export const SANDBOX = "allow-scripts allow-forms allow-modals allow-downloads";
+export const IFRAME_SANDBOX = "allow-scripts allow-forms allow-modals allow-downloads";
 /** Maximum number of open WebSockets. A node allows each consumer a few dozen streams, and logs and shells need some too. */
 const MAX_SOCKETS = 24;
 
 /** Relays an iframe's requests to the worker until `signal` aborts. Each request carries a `MessagePort` for the replies. */
-export function serveFrame(frame: HTMLIFrameElement, http: PortHttp, signal: AbortSignal): void {
+export function relayFrameRequests(
+  frame: HTMLIFrameElement,
+  http: PortHttpClient,
+  signal: AbortSignal,
+): void {
   let sockets = 0;
   const answer = async (asked: Record<string, unknown>, channel: MessagePort): Promise<void> => {
     const path = String(asked.path);
@@ -35,7 +39,7 @@ export function serveFrame(frame: HTMLIFrameElement, http: PortHttp, signal: Abo
 }
 
 async function relaySocket(
-  http: PortHttp,
+  http: PortHttpClient,
   path: string,
   protocols: readonly string[],
   channel: MessagePort,

@@ -10,7 +10,7 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { Title } from "../../ui/title.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { useToken } from "../market/market-queries.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import { recordIdOfOrder } from "../storage/released-records.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
@@ -18,16 +18,16 @@ import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { describeOrder } from "../watch/order-progress.ts";
 import { idOf, isAbandonedOrder } from "../watch/run-states.ts";
 import styles from "./order.module.css";
-import { ORDER_PREFIX } from "./place-order.ts";
+import { ORDER_ID_PREFIX } from "./place-order.ts";
 
-const STEPS = { waiting: "Waiting", hiring: "Launching", running: "Running" } as const;
+const ORDER_STEP_LABELS = { waiting: "Waiting", hiring: "Launching", running: "Running" } as const;
 
 /** The page of a run whose order is not on the chain yet. `id` is a prefixed record id, or an order id from Dekuper 0.2.0. */
 export function OrderPage({ id }: { id: string }) {
   const { key } = useKey();
   const { data: runs, error, refetch } = useRuns();
-  const token = useToken();
-  const own = id.slice(ORDER_PREFIX.length);
+  const token = usePaymentToken();
+  const own = id.slice(ORDER_ID_PREFIX.length);
   const { data: recordId } = useQuery({
     queryKey: ["order", id],
     queryFn: async () => (isHash(own) ? own : ((await recordIdOfOrder(id)) ?? null)),
@@ -50,13 +50,13 @@ export function OrderPage({ id }: { id: string }) {
       <Title text={run.name} />
       <PageHeader title={run.name} lead={price && `At most ${price}`} />
       <Card className="stack">
-        {run.end && !ordered ? <NotOrdered {...run.end} /> : <Progress run={run} price={price} />}
+        {run.end && !ordered ? <NotOrderedNotice {...run.end} /> : <Progress run={run} price={price} />}
       </Card>
     </>
   );
 }
 
-function NotOrdered({ error }: NonNullable<RunOverview["end"]>) {
+function NotOrderedNotice({ error }: NonNullable<RunOverview["end"]>) {
   return (
     <>
       <h2>Nothing was ordered</h2>
@@ -76,7 +76,7 @@ function Progress({ run, price }: { run: RunOverview; price: string | undefined 
   return (
     <>
       <ol className={styles.steps}>
-        {Object.entries(STEPS).map(([name, label]) => (
+        {Object.entries(ORDER_STEP_LABELS).map(([name, label]) => (
           <li key={name} aria-current={name === step ? "step" : undefined}>
             {label}
           </li>

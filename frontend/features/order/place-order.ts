@@ -3,16 +3,16 @@ import { type IfRunningChoice, trialsOf } from "@dekuper/client/internal";
 import type { Hex } from "viem";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
-import { sealDraft, unsealDraft } from "../draft/sealed-drafts.ts";
+import { readEncryptedDraft, storeEncryptedDraft } from "../draft/sealed-drafts.ts";
 
 type Submission = Parameters<Dekuper["propose"]>[0];
 
-export interface Questions extends Required<Pick<RunOptions, "confirm" | "signal">> {
+export interface OrderPrompts extends Required<Pick<RunOptions, "confirm" | "signal">> {
   /** Asks the user what to do when a different run with the same name is active. */
   choose(): Promise<IfRunningChoice>;
 }
 
-export const ORDER_PREFIX = "order-";
+export const ORDER_ID_PREFIX = "order-";
 
 /** Creates one submission for a draft, or one for each trial of its sweep. `sealed` identifies the draft's stored copy. */
 export function submissionsOf(
@@ -35,12 +35,12 @@ export function submissionsOf(
  * Records a draft's runs, which any open tab of the app then orders. Returns the path of the page that shows them, or that
  * shows an identical run if one is already active.
  */
-export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Questions): Promise<string> {
+export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: OrderPrompts): Promise<string> {
   const { confirm, choose, signal } = questions;
   const { key } = dekuper.account.access();
-  const sealed = await sealDraft(key, draft);
+  const sealed = await storeEncryptedDraft(key, draft);
   // Submit from the stored copy, so that every provider gets the same files even if they change on disk.
-  const submissions = submissionsOf((await unsealDraft([key], sealed)) ?? draft, sealed, signal);
+  const submissions = submissionsOf((await readEncryptedDraft([key], sealed)) ?? draft, sealed, signal);
   const handles = await dekuper.submit(submissions, {
     resume: draft.resume,
     wait: true,
@@ -51,5 +51,5 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Ques
     signal,
   });
   await Promise.all(handles.map((handle) => handle.release()));
-  return submissions[0].trial ? "/runs" : `/runs/${ORDER_PREFIX}${handles[0]?.id}`;
+  return submissions[0].trial ? "/runs" : `/runs/${ORDER_ID_PREFIX}${handles[0]?.id}`;
 }

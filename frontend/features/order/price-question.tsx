@@ -4,7 +4,7 @@ import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { ShortGas, useHasGas } from "../account/short-gas.tsx";
+import { LowGasNotice, useHasGas } from "../account/short-gas.tsx";
 
 /** The price that the user is asked to confirm. Amounts are in token base units. */
 export interface Price {
@@ -14,7 +14,7 @@ export interface Price {
   readonly atMost: bigint;
 }
 
-const endsEarly = (shortfall: ExtensionProposal["shortfall"]): string | undefined =>
+const describeBalanceShortfall = (shortfall: ExtensionProposal["shortfall"]): string | undefined =>
   shortfall && `Your balance lasts for only ${formatSeconds(shortfall.lastsSeconds)} of it.`;
 
 export function priceOfOrder(
@@ -36,7 +36,7 @@ export function priceOfOrder(
       warm &&
         `The price counts all runs of the machine. Its provider deletes the result of ${warm.run.name}.`,
       stopped.length > 0 && `This stops ${stopped.map(({ name }) => name).join(", ")} first.`,
-      endsEarly(shortfallOf(account, { ...task.order, ratePerHour: ratePerHour * runs })),
+      describeBalanceShortfall(shortfallOf(account, { ...task.order, ratePerHour: ratePerHour * runs })),
     ],
     atMost: atMost * runs,
   };
@@ -53,14 +53,14 @@ export function priceOfExtension(proposal: ExtensionProposal, seconds: number, t
       typeof budget === "bigint" &&
         atMost > budget &&
         `That is above its budget of ${formatCost(budget, token)}.`,
-      endsEarly(shortfall),
+      describeBalanceShortfall(shortfall),
     ],
     atMost: more,
   };
 }
 
 /** Asks the user to confirm the price of an order or an extension. */
-export function PriceQuestion({
+export function PriceConfirmation({
   price,
   token,
   waitsForGas = false,
@@ -81,7 +81,7 @@ export function PriceQuestion({
           {words}
         </Notice>
       ))}
-      <ShortGas />
+      <LowGasNotice />
       <Button variant="primary" disabled={waitsForGas && !hasGas} onClick={onAgree}>
         Pay at most {formatCost(price.atMost, token)}
       </Button>

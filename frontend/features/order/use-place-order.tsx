@@ -12,9 +12,9 @@ import { useAction } from "../market/use-action.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { placeOrder } from "./place-order.ts";
-import { PriceQuestion, priceOfOrder } from "./price-question.tsx";
+import { PriceConfirmation, priceOfOrder } from "./price-question.tsx";
 
-export interface Clicked {
+export interface OrderIntent {
   readonly draft: Draft;
   /** The total hourly price that the page showed along with the maximum cost. If set, the click counts as agreeing to it. */
   readonly shownRate?: bigint | undefined;
@@ -27,7 +27,7 @@ export function usePlaceOrder() {
   const namesake = useQuestion<undefined, IfRunningChoice>();
   const price = useQuestion<Proposal>();
   const { mutate, error, isPending, reset } = useAction(
-    ({ draft, shownRate }: Clicked) => {
+    ({ draft, shownRate }: OrderIntent) => {
       if (step === "replace")
         throw new DekuperError(
           "NOT_ALLOWED",
@@ -63,7 +63,7 @@ export function usePlaceOrder() {
       </Dialog>
       <Dialog open={proposal !== undefined} title="Order at this price?" onClose={price.dismiss}>
         {proposal?.price && (
-          <PriceQuestion
+          <PriceConfirmation
             price={priceOfOrder(proposal, proposal.price)}
             token={proposal.token}
             waitsForGas

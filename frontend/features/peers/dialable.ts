@@ -14,5 +14,5 @@ export function isDialable(multiaddrs: readonly string[], isSecurePage: boolean)
 }
 
 /** Returns whether this page can dial a node, either directly or through its relays. */
-export const isForBrowsers = ({ relays, addresses }: NodeOffer): boolean =>
+export const isReachableFromBrowser = ({ relays, addresses }: NodeOffer): boolean =>
   relays !== undefined || isDialable(addresses, location.protocol === "https:");

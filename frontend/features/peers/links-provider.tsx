@@ -3,35 +3,35 @@ import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 
-interface LinksOfPage {
+interface ConnectionsContextValue {
   readonly links: PeerConnections;
   /** The spending key with which the connections authenticate. */
   readonly key: SpendingKey | undefined;
 }
 
-const LinksContext = createContext<LinksOfPage | undefined>(undefined);
+const ConnectionsContext = createContext<ConnectionsContextValue | undefined>(undefined);
 
-export function useLinksOfPage(): LinksOfPage {
-  const links = use(LinksContext);
+export function useConnectionsContext(): ConnectionsContextValue {
+  const links = use(ConnectionsContext);
   if (links === undefined) throw new Error("useLinks needs LinksProvider.");
   return links;
 }
 
 /** This browser's connections to nodes. */
-export function useLinks(): PeerConnections {
-  return useLinksOfPage().links;
+export function usePeerConnections(): PeerConnections {
+  return useConnectionsContext().links;
 }
 
 /** Provides one libp2p peer that all pages share. libp2p is loaded lazily, so that it does not delay rendering. */
-export function LinksProvider({ children }: { children: ReactNode }) {
+export function ConnectionsProvider({ children }: { children: ReactNode }) {
   const market = useMarket();
   const { key } = useKey();
-  const [value, setValue] = useState<LinksOfPage>();
+  const [value, setValue] = useState<ConnectionsContextValue>();
   useEffect(() => {
     const webRtc = () => import("@libp2p/webrtc");
     const links = createConnections({ network: market.network, key, directory: market.directory, webRtc });
     setValue({ links, key });
     return () => void links.stop();
   }, [market, key]);
-  return value === undefined ? null : <LinksContext value={value}>{children}</LinksContext>;
+  return value === undefined ? null : <ConnectionsContext value={value}>{children}</ConnectionsContext>;
 }

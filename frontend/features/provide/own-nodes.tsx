@@ -13,30 +13,30 @@ import { Figures } from "../../ui/facts.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { Card, Skeleton } from "../../ui/page.tsx";
 import { Money } from "../account/balance-figures.tsx";
-import { type GpuModel, gpusOf, modelsOf } from "../gpus/models.ts";
+import { countGpus, type GpuModel, gpuModelsOf } from "../gpus/models.ts";
 import { PresenceBadge } from "../gpus/node-card.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { useAccountInfo, usePolled, useStatement } from "../market/market-queries.ts";
+import { useAccountInfo, usePolledQuery, useStatement } from "../market/market-queries.ts";
 import { useAction } from "../market/use-action.ts";
-import { useLinks } from "../peers/links-provider.tsx";
-import type { PeerView } from "../peers/presence.ts";
+import { usePeerConnections } from "../peers/links-provider.tsx";
+import type { PresenceState } from "../peers/presence.ts";
 import { useWallet } from "../wallet/use-wallet.ts";
 
 const DAY_SECONDS = 86_400;
 
-interface MarketView {
+interface MarketDataProps {
   readonly models: readonly GpuModel[];
-  readonly peers: PeerView;
+  readonly peers: PresenceState;
   readonly token: Token;
 }
 
 /** Shows the earnings and the nodes that belong to an owner's address. */
-export function OwnNodes({ owner, ...view }: MarketView & { owner: Address }) {
+export function OwnNodes({ owner, ...view }: MarketDataProps & { owner: Address }) {
   const { peers, token } = view;
   const market = useMarket();
   const wallet = useWallet();
   const isOwner = wallet.address === owner;
-  const { data, error } = usePolled(["all nodes"], () => market.allNodes(), 5_000, 60_000);
+  const { data, error } = usePolledQuery(["all nodes"], () => market.allNodes(), 5_000, 60_000);
   const free = useAccountInfo(owner).data?.free;
   const withdrawing = useAction(async (amount: bigint) => (await wallet.market()).withdraw(amount));
   if (data === undefined) return error ? <ErrorNotice error={error} /> : <Skeleton height="8rem" />;
@@ -45,10 +45,10 @@ export function OwnNodes({ owner, ...view }: MarketView & { owner: Address }) {
     <Notice>No node of this owner has announced itself in the last two days.</Notice>
   );
   if (none && !free) return none;
-  const all = nodes.reduce((sum, { offer }) => sum + gpusOf(offer?.machines), 0);
+  const all = nodes.reduce((sum, { offer }) => sum + countGpus(offer?.machines), 0);
   const busy = nodes.reduce((sum, { offer, address }) => {
     const beat = peers.presence.get(address)?.heartbeat;
-    return sum + (beat?.leases ? Math.max(0, gpusOf(offer?.machines) - beat.freeGpus) : 0);
+    return sum + (beat?.leases ? Math.max(0, countGpus(offer?.machines) - beat.freeGpus) : 0);
   }, 0);
   return (
     <>
@@ -103,9 +103,9 @@ function EarnedToday({ owner, token }: { owner: Address; token: Token }) {
   return <Money amount={earned?.reduce((sum, { change }) => sum + change, 0n)} token={token} />;
 }
 
-function OwnNode({ node, models, peers, token }: MarketView & { node: MarketNode }) {
+function OwnNode({ node, models, peers, token }: MarketDataProps & { node: MarketNode }) {
   const { publicClient, network } = useMarket();
-  const links = useLinks();
+  const links = usePeerConnections();
   const { address } = node;
   const presence = peers.presence.get(address);
   const reach = useQuery({
@@ -121,13 +121,13 @@ function OwnNode({ node, models, peers, token }: MarketView & { node: MarketNode
     ]);
     return Number(coin / (claimsIn(DAY_SECONDS) * coinSpentOn(gasOf("claim", prices), prices) || 1n));
   };
-  const { data: ofOne } = usePolled(["gas of node", address], readDays, 10_000, 60_000);
+  const { data: ofOne } = usePolledQuery(["gas of node", address], readDays, 10_000, 60_000);
   const days = ofOne === undefined ? undefined : Math.floor(ofOne / (presence?.heartbeat.leases || 1));
   return (
     <Card className="row spread">
       <div>
         <h2>{node.offer?.name ?? "No offer"}</h2>
-        {modelsOf([node], peers.presence).map(({ model, memoryGb, from }) => {
+        {gpuModelsOf([node], peers.presence).map(({ model, memoryGb, from }) => {
           const lowest = models.find((other) => other.model === model && other.memoryGb === memoryGb)?.from;
           return (
             <p key={`${model} ${memoryGb}`} className="muted">

@@ -7,32 +7,32 @@ import { Snippet } from "../../ui/copy.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { Card, Cards, PageHeader } from "../../ui/page.tsx";
-import { modelsOf } from "../gpus/models.ts";
-import { useNodes, useToken } from "../market/market-queries.ts";
+import { gpuModelsOf } from "../gpus/models.ts";
+import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { usePresence } from "../peers/presence.ts";
 import { useWallet } from "../wallet/use-wallet.ts";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
-import { Wallets } from "../wallet/wallets.tsx";
+import { WalletProvider } from "../wallet/wallets.tsx";
 import { OwnNodes } from "./own-nodes.tsx";
 
 /** The page for providers: how to start a node, the current prices, and the status of an owner's nodes. */
 export function ProvidePage() {
   return (
-    <Wallets>
+    <WalletProvider>
       <PageHeader title="Provide" lead="Rent out the GPUs of your Kubernetes cluster, at your own prices." />
-      <Provide />
-    </Wallets>
+      <ProvidePageContent />
+    </WalletProvider>
   );
 }
 
-function Provide() {
+function ProvidePageContent() {
   const { query } = useRouter();
   const { address } = useWallet();
-  const token = useToken();
+  const token = usePaymentToken();
   const { chart, light } = useNetwork();
   const peers = usePresence();
-  const models = modelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
+  const models = gpuModelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
   const [typed, setTyped] = useState<string>();
   const text = (typed ?? query.owner ?? address ?? "").toString().trim();
   const owner = text !== "" && !addressProblem(text) ? getAddress(text) : undefined;

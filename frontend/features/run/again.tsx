@@ -9,25 +9,25 @@ import type { RunSectionProps } from "../watch/run-view.ts";
 import { failedRank } from "../watch/run-view.ts";
 import { remedyFor } from "./remedies.ts";
 import styles from "./run.module.css";
-import { useAgain, withCause } from "./use-again.ts";
+import { useRerun, withFailureNote } from "./use-again.ts";
 
 /** How many final log lines of a failed run to show. More are searched for the cause, as torchrun appends its own report. */
-const LAST_LINES = 8;
-const SEARCHED_LINES = 100;
+const SHOWN_LOG_LINES = 8;
+const SEARCHED_LOG_LINES = 100;
 
 /** Buttons to rerun, edit or resume a finished run. For a failed run, it first shows the end of the log. */
-export function Again({ run, view, spec, words }: RunSectionProps & { words: RunHeadline }) {
-  const { again, isBusy, error, dialogs } = useAgain(run, spec);
+export function RerunActions({ run, view, spec, words }: RunSectionProps & { words: RunHeadline }) {
+  const { again, isBusy, error, dialogs } = useRerun(run, spec);
   const machines = useMachines() ?? [];
   const watch = useRunViewStore(run);
   const { log, status, sites, files } = view;
   const { hasFailed, title, text = title } = words;
   const failed = failedRank(status);
   useEffect(() => void (hasFailed && watch?.readLog(failed)), [watch, hasFailed, failed]);
-  const lines = hasFailed ? log.tail(failed, LAST_LINES) : "";
+  const lines = hasFailed ? log.tail(failed, SHOWN_LOG_LINES) : "";
   const remedy =
     hasFailed && status && spec
-      ? remedyFor(log.tail(failed, SEARCHED_LINES), status, spec, machines)
+      ? remedyFor(log.tail(failed, SEARCHED_LOG_LINES), status, spec, machines)
       : undefined;
   const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || text;
   const hasSaved = files.length > 0 || [status, ...(sites ?? [])].some((site) => site?.checkpoint);
@@ -45,8 +45,8 @@ export function Again({ run, view, spec, words }: RunSectionProps & { words: Run
         </pre>
       )}
       <div className="row">
-        {remedy && button(remedy.label, (draft) => withCause(remedy.apply(draft), cause), true)}
-        {hasFailed && button("Fix and run again", (draft) => withCause(draft, cause), !remedy)}
+        {remedy && button(remedy.label, (draft) => withFailureNote(remedy.apply(draft), cause), true)}
+        {hasFailed && button("Fix and run again", (draft) => withFailureNote(draft, cause), !remedy)}
         {button("Run again", undefined)}
         {!hasFailed && button("Change and run", (draft) => draft)}
         {hasSaved && !run.allowance && button("Resume", (draft) => ({ ...draft, resume: run.id as Hex }))}

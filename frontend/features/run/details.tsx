@@ -6,14 +6,14 @@ import { counted } from "../../ui/count.ts";
 import { Facts } from "../../ui/facts.tsx";
 import { Card, Cards } from "../../ui/page.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
-import { gigabytes } from "../gpus/models.ts";
+import { formatMbOrGb } from "../gpus/models.ts";
 import { useRunNote } from "../supervisor/use-lineage.ts";
 import type { RunSectionProps, RunView } from "../watch/run-view.ts";
 import styles from "./run.module.css";
 import { describeMachine } from "./use-spec.ts";
 
 /** Maximum number of recent events to show. */
-const MOMENTS = 5;
+const MAX_SHOWN_EVENTS = 5;
 
 /** The Details tab: the run's task settings and its order on the chain. */
 export function Details({ run, view }: RunSectionProps) {
@@ -45,7 +45,7 @@ export function Details({ run, view }: RunSectionProps) {
               ],
               [
                 "Each worker",
-                `${counted(note.resources.vCpus, "vCPU")}, ${gigabytes(note.resources.memoryMiB)} of memory, ${gigabytes(note.resources.storageMiB)} of disk`,
+                `${counted(note.resources.vCpus, "vCPU")}, ${formatMbOrGb(note.resources.memoryMiB)} of memory, ${formatMbOrGb(note.resources.storageMiB)} of disk`,
               ],
               ["Image", note.image],
               ["Install", note.setup ?? "Nothing"],
@@ -56,7 +56,7 @@ export function Details({ run, view }: RunSectionProps) {
               ["Isolation, at least", isolationNames[note.resources.isolation]],
             ]}
           />
-          {note.env.length > 0 && <Variables {...note} />}
+          {note.env.length > 0 && <EnvVariables {...note} />}
         </Card>
       )}
       <Card className="stack">
@@ -87,7 +87,7 @@ export function Details({ run, view }: RunSectionProps) {
   );
 }
 
-function Variables({ env, moreEnv = 0 }: RunNote) {
+function EnvVariables({ env, moreEnv = 0 }: RunNote) {
   const shown = (value: string | null) =>
     value === null ? <span className="muted">hidden</span> : <code className={styles.value}>{value}</code>;
   return (
@@ -100,11 +100,11 @@ function Variables({ env, moreEnv = 0 }: RunNote) {
 }
 
 /** Lists the run's latest events, such as lost workers and restarts. */
-export function Moments({ moments }: Pick<RunView, "moments">) {
+export function RunEventList({ moments }: Pick<RunView, "moments">) {
   if (moments.length === 0) return null;
   return (
     <ol className={styles.moments} aria-label="What happened">
-      {moments.slice(-MOMENTS).map(({ time, words }) => {
+      {moments.slice(-MAX_SHOWN_EVENTS).map(({ time, words }) => {
         const date = new Date(time * 1000);
         return (
           <li key={`${time} ${words}`}>

@@ -7,14 +7,14 @@ import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { useQuestion } from "../../ui/use-question.ts";
-import { unlessWrong } from "../draft/edit.ts";
+import { undefinedIfInvalid } from "../draft/edit.ts";
 import { useAction } from "../market/use-action.ts";
-import { PriceQuestion, priceOfExtension } from "../order/price-question.tsx";
+import { PriceConfirmation, priceOfExtension } from "../order/price-question.tsx";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /** How long the dialog waits for an extension before it says that the supervisor will keep trying, in milliseconds. */
-const PATIENCE_MS = 60_000;
+const EXTENSION_TIMEOUT_MS = 60_000;
 
 /** A button and dialog that extend a run's time limit at the same hourly price. */
 export function ExtendButton({ run, token }: { run: RunOverview; token: Token }) {
@@ -22,21 +22,24 @@ export function ExtendButton({ run, token }: { run: RunOverview; token: Token })
   const [isOpen, setOpen] = useState(false);
   const [text, setText] = useState("1h");
   const { asked, ask, dismiss } = useQuestion<ExtensionProposal>();
-  const seconds = unlessWrong(() => parseSeconds(text));
+  const seconds = undefinedIfInvalid(() => parseSeconds(text));
   const close = (): void => {
     setOpen(false);
     dismiss();
   };
   const { mutate, isPending, error } = useAction(async (seconds: number) => {
     const { dekuper, signal } = supervision as Supervision;
-    await (await dekuper.attach(run, { signal })).extend(seconds, { confirm: ask, patienceMs: PATIENCE_MS });
+    await (await dekuper.attach(run, { signal })).extend(seconds, {
+      confirm: ask,
+      patienceMs: EXTENSION_TIMEOUT_MS,
+    });
   }, close);
   return (
     <>
       <Button onClick={() => setOpen(true)}>Extend</Button>
       <Dialog open={isOpen} title={asked ? "Extend at this price?" : "More time"} onClose={close}>
         {asked ? (
-          <PriceQuestion
+          <PriceConfirmation
             price={priceOfExtension(asked.question, seconds ?? 0, token)}
             token={token}
             onAgree={() => asked.answer()}

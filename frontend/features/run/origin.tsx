@@ -14,7 +14,7 @@ const RunLink = ({ run }: { run: RunOverview }) => (
 );
 
 /** Where a run comes from: its allowance, its sweep, and the run that it resumes. */
-export function Origin({ run, note }: { run: RunOverview; note: RunNote | undefined }) {
+export function RunOrigin({ run, note }: { run: RunOverview; note: RunNote | undefined }) {
   const { data: runs = [] } = useListedRuns();
   const { trial, first } = note ?? {};
   const parent = parentOf(runs, run, note);

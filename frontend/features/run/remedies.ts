@@ -1,9 +1,9 @@
 import { diagnose, endKindOf } from "@dekuper/client/internal";
 import { formatMiB, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
-import { withSetup } from "../draft/add-files.ts";
+import { withSetupLine } from "../draft/add-files.ts";
 import type { Draft } from "../draft/draft.ts";
-import { withFields, withGpu, withItems } from "../draft/edit.ts";
-import { gigabytes, gpuGigabytes } from "../gpus/models.ts";
+import { withFields, withGpu, withListItems } from "../draft/edit.ts";
+import { advertisedGpuGb, formatMbOrGb } from "../gpus/models.ts";
 
 /** A change to the draft that may fix a failed run. */
 export interface Remedy {
@@ -29,14 +29,14 @@ export function remedyFor(
   });
   if (advice?.kind === "memory" || advice?.kind === "storage")
     return {
-      label: `Use ${gigabytes(advice.suggested)} of ${advice.kind}`,
+      label: `Use ${formatMbOrGb(advice.suggested)} of ${advice.kind}`,
       apply: (draft) => withFields(draft, { [`resources.${advice.kind}`]: formatMiB(advice.suggested) }),
     };
   if (advice?.kind === "gpu-memory") {
     const said = Number(/total capaci?ty of ([\d.]+) GiB/.exec(log)?.[1]) * 1024;
     const had = said || (machines.find((machine) => machine.gpuModel === gpuModel)?.gpuMemoryMiB ?? 0);
     const sizes = machines.flatMap(({ gpuMemoryMiB = 0 }) =>
-      gpuMemoryMiB > 1.1 * had ? gpuGigabytes(gpuMemoryMiB) : [],
+      gpuMemoryMiB > 1.1 * had ? advertisedGpuGb(gpuMemoryMiB) : [],
     );
     const size = Math.min(...sizes);
     if (sizes.length > 0)
@@ -48,11 +48,11 @@ export function remedyFor(
   if (advice?.kind === "module")
     return {
       label: `Install ${advice.package}`,
-      apply: (draft) => withSetup(draft, `pip install ${advice.package}`),
+      apply: (draft) => withSetupLine(draft, `pip install ${advice.package}`),
     };
   if (advice?.kind !== "host") return undefined;
   return {
     label: `Allow ${advice.host === "*" ? "the Internet" : advice.host}`,
-    apply: (draft) => withItems(draft, "network", [advice.host]),
+    apply: (draft) => withListItems(draft, "network", [advice.host]),
   };
 }

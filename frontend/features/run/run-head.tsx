@@ -9,9 +9,9 @@ import { Notice } from "../../ui/notice.tsx";
 import { Card } from "../../ui/page.tsx";
 import { Title } from "../../ui/title.tsx";
 import { useNow } from "../../ui/use-now.ts";
-import { ShortBalance } from "../account/short-balance.tsx";
-import { Result } from "../files/result.tsx";
-import { gigabytes } from "../gpus/models.ts";
+import { LowBalanceNotice } from "../account/short-balance.tsx";
+import { ResultDownload } from "../files/result.tsx";
+import { formatMbOrGb } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
 import { useRunNote } from "../supervisor/use-lineage.ts";
@@ -19,15 +19,15 @@ import { useRunViewStore } from "../supervisor/use-watch.ts";
 import { runHeadline } from "../watch/run-headline.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";
-import { Again } from "./again.tsx";
+import { RerunActions } from "./again.tsx";
 import { ExtendButton } from "./extend-button.tsx";
-import { Origin } from "./origin.tsx";
+import { RunOrigin } from "./origin.tsx";
 import styles from "./run.module.css";
 import { StopButton } from "./stop-button.tsx";
 import { describeMachine } from "./use-spec.ts";
 
 /** The header of a run's page, with its state, hardware, cost and action buttons. */
-export function RunHead({ token, ...shown }: RunSectionProps & { token: Token }) {
+export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token }) {
   const { run, view } = shown;
   const note = useRunNote(run);
   const watch = useRunViewStore(run);
@@ -53,7 +53,7 @@ export function RunHead({ token, ...shown }: RunSectionProps & { token: Token })
           </div>
         )}
       </div>
-      {isMine && <Origin run={run} note={note} />}
+      {isMine && <RunOrigin run={run} note={note} />}
       <Card className={styles.state} padded={false}>
         <div className={styles.facts}>
           <div>
@@ -76,14 +76,14 @@ export function RunHead({ token, ...shown }: RunSectionProps & { token: Token })
               percent !== null &&
               words.isLive &&
               now - sampledAt <= USAGE_GAP_SECONDS &&
-              `. GPU ${Math.round(percent)} %, ${gigabytes(usedMiB ?? 0)} of ${gigabytes(gpu.memoryMiB)}`}
+              `. GPU ${Math.round(percent)} %, ${formatMbOrGb(usedMiB ?? 0)} of ${formatMbOrGb(gpu.memoryMiB)}`}
           </p>
           <p className="muted">
             <strong>{formatCost(run.cost, token)}</strong> {run.isActive ? "so far" : "in all"}, at{" "}
             {formatCost(run.ratePerHour, token)} an hour{run.controller && " plus its controller"}
           </p>
         </div>
-        {isMine && words.isLive && isPaid && <Outlook {...shown} token={token} now={now} />}
+        {isMine && words.isLive && isPaid && <ActiveRunNotices {...shown} token={token} now={now} />}
         {keptUntil && (
           <Notice tone="warning">
             The machine is kept for {formatSeconds(keptUntil - now)}. You still pay.
@@ -91,15 +91,15 @@ export function RunHead({ token, ...shown }: RunSectionProps & { token: Token })
         )}
         {view.notice !== undefined && <Notice tone="warning">{view.notice}</Notice>}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
-        {isMine && !words.isLive && <Result {...shown} isMain={!words.hasFailed} now={now} />}
-        {isMine && !words.isLive && <Again {...shown} words={words} />}
+        {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
+        {isMine && !words.isLive && <RerunActions {...shown} words={words} />}
       </Card>
     </>
   );
 }
 
 /** Shows when an active run will end, and warns about a low balance, an overdue snapshot or idle GPUs. */
-function Outlook({ run, view, token, now }: RunSectionProps & { token: Token; now: number }) {
+function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: Token; now: number }) {
   const { data: commitments } = useCommitments(run.consumer);
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
@@ -125,7 +125,7 @@ function Outlook({ run, view, token, now }: RunSectionProps & { token: Token; no
   ];
   return (
     <>
-      {shortfall && <ShortBalance shortfall={shortfall} token={token} />}
+      {shortfall && <LowBalanceNotice shortfall={shortfall} token={token} />}
       {overdue && (
         <Notice tone="warning">
           <InlineCode text={overdue} />

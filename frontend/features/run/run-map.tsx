@@ -2,9 +2,9 @@ import type { NodeLeaseRef } from "@dekuper/client/internal";
 import type { RunStatus } from "@dekuper/protocol";
 import { useNow } from "../../ui/use-now.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
-import { describeCount } from "../workers/worker-words.ts";
+import { describeWorkerCounts } from "../workers/worker-words.ts";
 import styles from "./run-map.module.css";
-import { linksOf, type RunLink } from "./site-links.ts";
+import { type ProviderConnection, providerConnectionsOf } from "./site-links.ts";
 
 interface RunMapProps {
   /** The run's leases, one per provider. */
@@ -16,29 +16,29 @@ interface RunMapProps {
 /** Shows the providers of a run and the network connections between them. */
 export function RunMap({ leases, sites }: RunMapProps) {
   const now = useNow();
-  const links = linksOf(sites, now);
+  const links = providerConnectionsOf(sites, now);
   return (
     <ul aria-label="Providers" className={styles.map} data-pair={leases.length === 2 && links.length === 1}>
       {leases.map((lease, site) => (
-        <Provider key={lease.node} lease={lease} status={sites[site]} />
+        <ProviderItem key={lease.node} lease={lease} status={sites[site]} />
       ))}
       {links.map((link) => (
-        <Link key={link.ends.join()} link={link} leases={leases} />
+        <ConnectionItem key={link.ends.join()} link={link} leases={leases} />
       ))}
     </ul>
   );
 }
 
-function Provider({ lease, status }: { lease: NodeLeaseRef; status: RunStatus | undefined }) {
+function ProviderItem({ lease, status }: { lease: NodeLeaseRef; status: RunStatus | undefined }) {
   return (
     <li className={styles.provider}>
       <strong>{useProviderNames({ leases: [lease] })}</strong>
-      <span>{status === undefined ? "No answer yet" : describeCount(status.workers)}</span>
+      <span>{status === undefined ? "No answer yet" : describeWorkerCounts(status.workers)}</span>
     </li>
   );
 }
 
-function Link({ link, leases }: { link: RunLink; leases: readonly NodeLeaseRef[] }) {
+function ConnectionItem({ link, leases }: { link: ProviderConnection; leases: readonly NodeLeaseRef[] }) {
   const names = useProviderNames({ leases: leases.filter((_, site) => link.ends.includes(site)) });
   return (
     <li className={styles.link} data-up={link.isUp}>

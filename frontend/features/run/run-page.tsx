@@ -6,23 +6,23 @@ import { useRouter } from "next/router";
 import { useState } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
-import { SignInFirst } from "../account/sign-in-dialog.tsx";
+import { SignInPrompt } from "../account/sign-in-dialog.tsx";
 import { MainChart, RunCharts } from "../charts/charts.tsx";
 import { FilesTab } from "../files/files-tab.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { useToken } from "../market/market-queries.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import { OrderPage } from "../order/order-page.tsx";
-import { ORDER_PREFIX } from "../order/place-order.ts";
+import { ORDER_ID_PREFIX } from "../order/place-order.ts";
 import { useRun } from "../supervisor/run-queries.ts";
 import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
 import { Log, LogTab } from "../workers/log.tsx";
-import { describeCount } from "../workers/worker-words.ts";
+import { describeWorkerCounts } from "../workers/worker-words.ts";
 import { Workers } from "../workers/workers.tsx";
-import { Details, Moments } from "./details.tsx";
+import { Details, RunEventList } from "./details.tsx";
 import { Goodput } from "./goodput.tsx";
 import styles from "./run.module.css";
-import { RunHead } from "./run-head.tsx";
+import { RunHeader } from "./run-head.tsx";
 import { RunMap } from "./run-map.tsx";
 import { tabsOf } from "./run-tabs.ts";
 import { useSpec } from "./use-spec.ts";
@@ -37,16 +37,16 @@ const hasEnded = (site: RunStatus | undefined): boolean => site?.phase === "endi
 export function RunPage() {
   const { id } = useRouter().query;
   if (typeof id !== "string") return null;
-  if (id.startsWith(ORDER_PREFIX)) return <OrderPage key={id} id={id} />;
-  return <FoundRun key={id} id={id} />;
+  if (id.startsWith(ORDER_ID_PREFIX)) return <OrderPage key={id} id={id} />;
+  return <RunLoader key={id} id={id} />;
 }
 
 /** Looks up a run and shows it. `id` may be a prefix, because the CLI prints shortened ids. */
-function FoundRun({ id }: { id: string }) {
+function RunLoader({ id }: { id: string }) {
   const { data: run, error, refetch } = useRun(id);
-  const token = useToken();
-  if (run?.tasks.length === 0) return <OrderPage id={ORDER_PREFIX + idOf(run)} />;
-  if (run && token) return <ShownRun key={idOf(run)} run={run} token={token} />;
+  const token = usePaymentToken();
+  if (run?.tasks.length === 0) return <OrderPage id={ORDER_ID_PREFIX + idOf(run)} />;
+  if (run && token) return <RunPageContent key={idOf(run)} run={run} token={token} />;
   return (
     <>
       <PageHeader title="Run" />
@@ -63,7 +63,7 @@ function FoundRun({ id }: { id: string }) {
   );
 }
 
-function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
+function RunPageContent({ run, token }: { run: RunOverview; token: Token }) {
   const { key } = useKey();
   const { query } = useRouter();
   const view = useRunView(run);
@@ -83,18 +83,18 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
   if (watch === undefined)
     return (
       <div className="stack">
-        <RunHead {...shown} token={token} />
+        <RunHeader {...shown} token={token} />
         {key ? (
           <Empty title="Log and files are private">Another key has ordered this run.</Empty>
         ) : (
-          <SignInFirst title="Log and files are private" />
+          <SignInPrompt title="Log and files are private" />
         )}
         <Details {...shown} />
       </div>
     );
   return (
     <div className="stack">
-      <RunHead {...shown} token={token} />
+      <RunHeader {...shown} token={token} />
       <nav className={styles.tabs} aria-label="Run">
         {tabs.map((name) => (
           <Link
@@ -114,14 +114,14 @@ function ShownRun({ run, token }: { run: RunOverview; token: Token }) {
             <Log key={rank} view={view} rank={rank} />
           </div>
           <Goodput run={run} view={view} />
-          <Moments moments={view.moments} />
+          <RunEventList moments={view.moments} />
           {run.state === "running" && run.leases.length > 1 && !view.sites?.some(hasEnded) && (
             <RunMap leases={run.leases} sites={view.sites ?? []} />
           )}
           {workers.length > 1 && (
             <>
               <h2>
-                Workers <span className="muted">{describeCount(workers)}</span>
+                Workers <span className="muted">{describeWorkerCounts(workers)}</span>
               </h2>
               <Workers workers={workers} log={view.log} rank={rank} onChoose={onChoose} />
             </>

@@ -1,7 +1,7 @@
 import { formatBytes, formatSeconds, type RunStatus, type SiteLink } from "@dekuper/protocol";
 
 /** The connection between two providers of a run, combined from the reports of both ends. */
-export interface RunLink {
+export interface ProviderConnection {
   /** The indexes of the two providers in the run, lower first. */
   readonly ends: readonly [number, number];
   readonly isUp: boolean;
@@ -12,22 +12,25 @@ export interface RunLink {
 }
 
 /** Merges the nodes' reports into one connection per pair of providers. `now` is in Unix seconds. */
-export function linksOf(statuses: readonly (RunStatus | undefined)[], now: number): readonly RunLink[] {
-  const links: RunLink[] = [];
+export function providerConnectionsOf(
+  statuses: readonly (RunStatus | undefined)[],
+  now: number,
+): readonly ProviderConnection[] {
+  const links: ProviderConnection[] = [];
   for (const low of statuses.keys())
     for (let high = low + 1; high < statuses.length; high++) {
-      const views = [viewOf(statuses[low], high), viewOf(statuses[high], low)].filter(
+      const views = [connectionReportOf(statuses[low], high), connectionReportOf(statuses[high], low)].filter(
         (view) => view !== undefined,
       );
-      if (views.length > 0) links.push({ ends: [low, high], ...wordsOf(views, now) });
+      if (views.length > 0) links.push({ ends: [low, high], ...describeConnection(views, now) });
     }
   return links;
 }
 
-const viewOf = (status: RunStatus | undefined, site: number) =>
+const connectionReportOf = (status: RunStatus | undefined, site: number) =>
   status?.links?.find((link) => link.site === site);
 
-function wordsOf(views: readonly SiteLink[], now: number): Omit<RunLink, "ends"> {
+function describeConnection(views: readonly SiteLink[], now: number): Omit<ProviderConnection, "ends"> {
   const down = views.find(({ isUp }) => !isUp);
   if (down !== undefined) {
     const since = formatSeconds(Math.max(1, now - down.since));

@@ -8,8 +8,8 @@ import type { Hex } from "viem";
 import { type Draft, taskFileOf } from "../draft/draft.ts";
 import { withFields } from "../draft/edit.ts";
 import { draftOfSpec } from "../draft/from-spec.ts";
-import { keepOpened } from "../draft/kept-drafts.ts";
-import { draftOf } from "../draft/sealed-drafts.ts";
+import { saveImportedDraft } from "../draft/kept-drafts.ts";
+import { draftOfRun } from "../draft/sealed-drafts.ts";
 import { usePlaceOrder } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
@@ -17,11 +17,11 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
  * Returns the draft from which this browser ordered a run. A sweep's draft is narrowed to this run's trial. If the run
  * resumed an earlier run, the returned draft resumes this run in turn.
  */
-async function ownDraft(
+async function draftForRerun(
   access: AccountSigner,
   { id, taskId, record }: RunOverview,
 ): Promise<Draft | undefined> {
-  const draft = await draftOf(access, record ?? { id: taskId, origin: {} });
+  const draft = await draftOfRun(access, record ?? { id: taskId, origin: {} });
   if (draft === undefined) return undefined;
   const { name, env } = taskFileOf(draft, record?.trial?.number);
   return {
@@ -35,13 +35,13 @@ async function ownDraft(
  * Offers to order a run again. It opens the New run form instead if the caller passes a change, if the balance is too low,
  * or if the run has added files, was resumed, or was ordered outside this browser.
  */
-export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
+export function useRerun(run: RunOverview, spec: TaskSpec | undefined) {
   const access = useSupervision()?.dekuper.account.access();
   const { place, isPlacing, dialogs } = usePlaceOrder();
   const { mutate, isPending, error } = useMutation({
     mutationFn: async (change: ((draft: Draft) => Draft) | undefined) => {
       if (access === undefined) return;
-      const own = await ownDraft(access, run);
+      const own = await draftForRerun(access, run);
       const ratePerHour = totalRateOf(run.tasks.slice(0, 1));
       const isShort = async () =>
         shortfallOf(await readCommitments(access.market, access.key.account.address), {
@@ -63,7 +63,7 @@ export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
           "This browser did not order the run, and its provider does not give the task.",
           { hint: "Add its task.yaml under New run." },
         );
-      await keepOpened(change?.(draft) ?? draft);
+      await saveImportedDraft(change?.(draft) ?? draft);
       await Router.push("/submit");
     },
   });
@@ -71,7 +71,7 @@ export function useAgain(run: RunOverview, spec: TaskSpec | undefined) {
 }
 
 /** Adds the cause of the last run's failure to the notice shown above a draft. */
-export const withCause = (draft: Draft, cause: string): Draft => ({
+export const withFailureNote = (draft: Draft, cause: string): Draft => ({
   ...draft,
   note: [`The last run failed: ${cause}`, draft.note].filter(Boolean).join("\n"),
 });

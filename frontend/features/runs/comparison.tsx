@@ -10,7 +10,7 @@ import type { RunListEntries } from "../watch/entries.ts";
 import { joinMetrics, mainMetricName } from "../watch/figures.ts";
 import { summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
-import { labelsOf } from "./labels.ts";
+import { uniqueLabelsOf } from "./labels.ts";
 import styles from "./runs.module.css";
 
 interface ComparisonProps {
@@ -46,7 +46,7 @@ export function Comparison({ runs, entries, preferred, onClear }: ComparisonProp
   const metrics = new Map(all.flatMap((figures) => [...figures]));
   const name =
     [chosen, preferred].find((one) => one !== undefined && metrics.has(one)) ?? mainMetricName(metrics);
-  const labels = labelsOf(runs.map((run) => ({ ...run, note: entries.get(idOf(run))?.note })));
+  const labels = uniqueLabelsOf(runs.map((run) => ({ ...run, note: entries.get(idOf(run))?.note })));
   const series = all.flatMap((figures, at) => {
     const points = figures.get(name ?? "");
     return points === undefined ? [] : { label: labels[at] as string, points };

@@ -5,7 +5,7 @@
  */
 
 import type { Dekuper, RunOverview } from "@dekuper/client";
-import { releasedReasonOf } from "../storage/released-records.ts";
+import { legacyEndReasonOf } from "../storage/released-records.ts";
 import { entryOf, persistEntry, updateEntryInMemory } from "../watch/entries.ts";
 import { loadRunNote, summaryOf } from "../watch/lineage.ts";
 import { idOf } from "../watch/run-states.ts";
@@ -18,28 +18,28 @@ import { readUsage } from "../watch/usage.ts";
  * - `row`: everything that its row shows, except metrics from a long log
  * - `values`: the last value of each metric
  */
-export type Wanted = "note" | "row" | "values";
+export type DetailLevel = "note" | "row" | "values";
 
 /** Maximum size of a log that is downloaded just to fill in a visible row. */
-const GLANCE_BYTES = 4 * 2 ** 20;
-const AT_ONCE = 4;
+const MAX_ROW_LOG_BYTES = 4 * 2 ** 20;
+const MAX_CONCURRENT_READS = 4;
 /** Maximum number of attempts per read. The chain may show that a run has ended before its provider reports the result. */
-const TRIES = 4;
+const MAX_READ_ATTEMPTS = 4;
 const RETRY_DELAY_MS = 5_000;
 
-interface Job {
+interface ReadRequest {
   readonly run: RunOverview;
-  readonly wanted: Wanted;
+  readonly wanted: DetailLevel;
   readonly tries: number;
 }
 
 /** Loads the details of the listed runs, a few at a time. Repeated requests for the same details are ignored. */
-export class EntryReader {
+export class RunDetailsLoader {
   /** The number of runs whose last metric values have yet to be loaded. */
   valuesLeft = 0;
   readonly #dekuper: Dekuper;
   readonly #asked = new Set<string>();
-  readonly #jobs: Job[] = [];
+  readonly #jobs: ReadRequest[] = [];
   #lanes = 0;
 
   constructor(dekuper: Dekuper) {
@@ -47,7 +47,7 @@ export class EntryReader {
   }
 
   /** Queues runs for loading. `row` requests go to the front, because the user is looking at those rows. */
-  want(runs: readonly RunOverview[], wanted: Wanted): void {
+  want(runs: readonly RunOverview[], wanted: DetailLevel): void {
     for (const run of runs) {
       const name = `${wanted} ${idOf(run)} ${run.phase}`;
       if (this.#asked.has(name) || (wanted === "values" && run.isActive)) continue;
@@ -57,10 +57,10 @@ export class EntryReader {
     }
   }
 
-  #add(job: Job): void {
+  #add(job: ReadRequest): void {
     if (job.wanted === "row") this.#jobs.unshift(job);
     else this.#jobs.push(job);
-    if (this.#lanes < AT_ONCE) void this.#work();
+    if (this.#lanes < MAX_CONCURRENT_READS) void this.#work();
   }
 
   async #work(): Promise<void> {
@@ -68,7 +68,7 @@ export class EntryReader {
     for (let job = this.#jobs.shift(); job !== undefined; job = this.#jobs.shift()) {
       const isDone = await this.#read(job).catch(() => true); // the run's own page reports provider errors
       const next = { ...job, tries: job.tries + 1 };
-      if (!isDone && job.tries < TRIES) setTimeout(() => this.#add(next), RETRY_DELAY_MS);
+      if (!isDone && job.tries < MAX_READ_ATTEMPTS) setTimeout(() => this.#add(next), RETRY_DELAY_MS);
       else if (job.wanted === "values") {
         this.valuesLeft--;
         updateEntryInMemory(idOf(job.run), {});
@@ -78,7 +78,7 @@ export class EntryReader {
   }
 
   /** Loads the requested details of one run. Returns false if they are incomplete and worth retrying. */
-  async #read({ run, wanted }: Job): Promise<boolean> {
+  async #read({ run, wanted }: ReadRequest): Promise<boolean> {
     const [dekuper, id] = [this.#dekuper, idOf(run)];
     const { access } = dekuper.read(run);
     const entry = await entryOf(id);
@@ -95,7 +95,7 @@ export class EntryReader {
     if (run.phase !== "ended" && run.phase !== "warm") return true;
     const hasEnd = entry.end !== undefined || (await this.#readEnd(run, isSilent));
     if (entry.lastLine !== undefined || !mayAsk) return hasEnd;
-    const summary = await summaryOf(dekuper, run, wanted === "row" ? GLANCE_BYTES : undefined);
+    const summary = await summaryOf(dekuper, run, wanted === "row" ? MAX_ROW_LOG_BYTES : undefined);
     return hasEnd && (summary !== undefined || wanted === "row" || run.isSuperseded);
   }
 
@@ -106,7 +106,7 @@ export class EntryReader {
     const kept = await endStatementStore.get(id);
     if (kept === undefined && (isSilent || run.isSuperseded)) return true;
     const status = kept
-      ? { result: { statement: kept }, ended: kept.ended ?? releasedReasonOf(run.taskId) }
+      ? { result: { statement: kept }, ended: kept.ended ?? legacyEndReasonOf(run.taskId) }
       : await this.#dekuper.read(run).status();
     if (status?.result !== undefined) await persistEntry(id, { end: endOf(status) });
     return status?.result !== undefined;

@@ -8,15 +8,15 @@ import type { RunListEntries, RunListEntry } from "../watch/entries.ts";
 import { idOf } from "../watch/run-states.ts";
 
 /** The sort order of the run list. `by` is `start`, `cost` or `metric NAME`. */
-export interface Order {
+export interface SortOrder {
   readonly by: string;
   readonly isDescending: boolean;
 }
 
-export interface Choice {
+export interface RunListOptions {
   readonly search: string;
   readonly state: "all" | "running" | "ended";
-  readonly order: Order;
+  readonly order: SortOrder;
   /** The ids of the sweeps that are expanded to show their runs. */
   readonly opened: ReadonlySet<string>;
 }
@@ -33,28 +33,28 @@ export interface Sweep {
   readonly diverged: number;
 }
 
-export type Row = { readonly run: RunOverview; readonly isTrial?: true } | { readonly sweep: Sweep };
+export type RunListRow = { readonly run: RunOverview; readonly isTrial?: true } | { readonly sweep: Sweep };
 
-export const metricOf = ({ by }: Order): string | undefined => /^metric (.*)$/s.exec(by)?.[1];
+export const sortMetricOf = ({ by }: SortOrder): string | undefined => /^metric (.*)$/s.exec(by)?.[1];
 
-export const lastValue = (entry: RunListEntry | undefined, metric: string): number | undefined =>
+export const lastMetricValue = (entry: RunListEntry | undefined, metric: string): number | undefined =>
   entry?.last?.get(metric)?.at(-1)?.value;
 
 /** Returns the sorted names of all metrics that any of the runs has reported. */
-export const metricsOf = (runs: readonly RunOverview[], entries: RunListEntries): string[] =>
+export const metricNamesOf = (runs: readonly RunOverview[], entries: RunListEntries): string[] =>
   [...new Set(runs.flatMap((run) => [...(entries.get(idOf(run))?.last?.keys() ?? [])]))].sort();
 
 /** Returns the default sort order for a column. For a metric, its name decides whether low or high values come first. */
-export function orderBy(by: string): Order {
-  const metric = metricOf({ by, isDescending: true });
+export function defaultSortOrder(by: string): SortOrder {
+  const metric = sortMetricOf({ by, isDescending: true });
   return { by, isDescending: metric === undefined || rankTrials([], metric).direction !== "min" };
 }
 
 /** Sorts items by a numeric key. Items with a missing or non-finite key, such as diverged runs, come last. */
-function sorted<Item>(
+function sortByKey<Item>(
   items: readonly Item[],
   keyOf: (item: Item) => number | undefined,
-  { isDescending }: Order,
+  { isDescending }: SortOrder,
 ): Item[] {
   const ranks = items.map((item) => {
     const key = keyOf(item) ?? Number.NaN;
@@ -63,7 +63,12 @@ function sorted<Item>(
   return ranks.sort((one, other) => one.rank - other.rank).map(({ item }) => item);
 }
 
-function sweepOf(id: string, name: string, runs: readonly RunOverview[], entries: RunListEntries): Sweep {
+function summarizeSweep(
+  id: string,
+  name: string,
+  runs: readonly RunOverview[],
+  entries: RunListEntries,
+): Sweep {
   const trials = runs.map((run) => {
     const { note, last = new Map(), end } = entries.get(idOf(run)) ?? {};
     return { run, values: note?.trial?.values ?? {}, figures: last, endKind: (end ?? run.end)?.kind };
@@ -82,12 +87,12 @@ function sweepOf(id: string, name: string, runs: readonly RunOverview[], entries
 }
 
 /** Builds the list's rows from `runs`, which must be newest first. A sweep gets one row, in the position of its first run. */
-export function rowsOf(
+export function runListRowsOf(
   runs: readonly RunOverview[],
   entries: RunListEntries,
-  { search, state, order, opened }: Choice,
-): Row[] {
-  const [wanted, metric] = [search.trim().toLowerCase(), metricOf(order)];
+  { search, state, order, opened }: RunListOptions,
+): RunListRow[] {
+  const [wanted, metric] = [search.trim().toLowerCase(), sortMetricOf(order)];
   const trialOf = (run: RunOverview) => entries.get(idOf(run))?.note?.trial ?? run.record?.trial;
   const isShown = (run: RunOverview): boolean => {
     const { sweep = "", values = {} } = trialOf(run) ?? {};
@@ -99,30 +104,32 @@ export function rowsOf(
   const places = new Map(runs.map((run, at) => [run, -at]));
   const keyOf = (run: RunOverview): number | undefined =>
     metric !== undefined
-      ? lastValue(entries.get(idOf(run)), metric)
+      ? lastMetricValue(entries.get(idOf(run)), metric)
       : order.by === "cost"
         ? Number(run.cost)
         : places.get(run);
   const groups = [...Map.groupBy(runs, (run) => trialOf(run)?.sweepId ?? run.id)].flatMap(([id, all]) => {
-    const shown = sorted(all.filter(isShown), keyOf, order);
+    const shown = sortByKey(all.filter(isShown), keyOf, order);
     const key =
       order.by === "cost"
         ? all.reduce((sum, { cost }) => sum + Number(cost), 0)
         : shown[0] && keyOf(shown[0]);
     return shown[0] === undefined ? [] : { id, all, shown, first: shown[0], key };
   });
-  return sorted(groups, ({ key }) => key, order).flatMap(({ id, all, shown, first, key }): Row[] => {
-    if (all.length === 1) return [{ run: first }];
-    const sweep = sweepOf(id, trialOf(first)?.sweep ?? first.name, all, entries);
-    const trials = order.by === "start" ? sweep.runs.filter(isShown) : shown;
-    return [
-      {
-        sweep:
-          metric === undefined || metric === sweep.metric
-            ? sweep
-            : { ...sweep, metric, value: key, best: undefined },
-      },
-      ...(opened.has(id) ? trials.map((run) => ({ run, isTrial: true as const })) : []),
-    ];
-  });
+  return sortByKey(groups, ({ key }) => key, order).flatMap(
+    ({ id, all, shown, first, key }): RunListRow[] => {
+      if (all.length === 1) return [{ run: first }];
+      const sweep = summarizeSweep(id, trialOf(first)?.sweep ?? first.name, all, entries);
+      const trials = order.by === "start" ? sweep.runs.filter(isShown) : shown;
+      return [
+        {
+          sweep:
+            metric === undefined || metric === sweep.metric
+              ? sweep
+              : { ...sweep, metric, value: key, best: undefined },
+        },
+        ...(opened.has(id) ? trials.map((run) => ({ run, isTrial: true as const })) : []),
+      ];
+    },
+  );
 }

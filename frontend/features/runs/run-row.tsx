@@ -8,38 +8,38 @@ import { Badge } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { formatFigure } from "../charts/curve.ts";
+import { formatMetricValue } from "../charts/curve.ts";
 import { StopButton } from "../run/stop-button.tsx";
-import { useAgain, withCause } from "../run/use-again.ts";
+import { useRerun, withFailureNote } from "../run/use-again.ts";
 import { describeMachine, useSpec } from "../run/use-spec.ts";
 import { useRunView } from "../supervisor/use-watch.ts";
 import type { RunListEntry } from "../watch/entries.ts";
 import { mainMetricName } from "../watch/figures.ts";
 import { endHeadline, runHeadline } from "../watch/run-headline.ts";
 import { idOf } from "../watch/run-states.ts";
-import type { EntryReader } from "./entry-reader.ts";
-import { WHEN } from "./labels.ts";
-import { lastValue, type Sweep } from "./listing.ts";
+import type { RunDetailsLoader } from "./entry-reader.ts";
+import { START_TIME_FORMAT } from "./labels.ts";
+import { lastMetricValue, type Sweep } from "./listing.ts";
 import styles from "./runs.module.css";
 
 /** Props shared by all rows. Rows are mounted during scrolling, so they receive their data instead of starting queries. */
 interface RowProps {
   readonly token: Token;
-  readonly reader: EntryReader | undefined;
+  readonly reader: RunDetailsLoader | undefined;
   readonly entry: RunListEntry | undefined;
   readonly isTicked: boolean;
   readonly onTick: (runs: readonly Hex[], isTicked: boolean) => void;
 }
 
 /** How long a row must stay in view before its details are loaded, so that scrolling past sends no requests. */
-const LINGER_MS = 500;
+const ROW_LOAD_DELAY_MS = 500;
 
 /** Calls `onSeen` once a row has been mounted for a moment, and again after each change of `state`. */
-function useLinger(state: string, onSeen: () => void): void {
+function useOnRowSeen(state: string, onSeen: () => void): void {
   const seen = useEffectEvent(onSeen);
   // biome-ignore lint/correctness/useExhaustiveDependencies: the state is what starts it again
   useEffect(() => {
-    const timer = setTimeout(() => seen(), LINGER_MS);
+    const timer = setTimeout(() => seen(), ROW_LOAD_DELAY_MS);
     return () => clearTimeout(timer);
   }, [state]);
 }
@@ -55,7 +55,7 @@ interface RunRowProps extends RowProps {
 }
 
 export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...row }: RunRowProps) {
-  useLinger(`${run.phase} ${reader !== undefined}`, () => reader?.want([run], "row"));
+  useOnRowSeen(`${run.phase} ${reader !== undefined}`, () => reader?.want([run], "row"));
   const view = useRunView(run, false);
   const [clicks, setClicks] = useState(0);
   const { note, gpu, last = view.figures, lastLine = "", end } = entry ?? {};
@@ -67,10 +67,10 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
     hasFailed,
   } = end && !run.isActive ? endHeadline(end) : runHeadline(run, view, now);
   const metric = row.metric ?? mainMetricName(last);
-  const value = lastValue(entry, metric ?? "");
+  const value = lastMetricValue(entry, metric ?? "");
   const about = [
     run.allowance,
-    note?.trial ? describeTrial(note.trial.values) : WHEN.format(run.startedAt * 1000),
+    note?.trial ? describeTrial(note.trial.values) : START_TIME_FORMAT.format(run.startedAt * 1000),
     note?.resumes && "resumed",
   ];
   return (
@@ -100,7 +100,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
         <small>{row.providers}</small>
       </div>
       <div className={styles.figure}>
-        <span>{value !== undefined && formatFigure(value)}</span>
+        <span>{value !== undefined && formatMetricValue(value)}</span>
         <small>{value !== undefined && metric}</small>
       </div>
       <div className={styles.cost}>
@@ -124,12 +124,12 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
 /** Opens a run's task in the New run form, so that the user sees the price before ordering it again. */
 function OpenInForm({ run, cause }: { run: RunOverview; cause: string | undefined }) {
   const { spec, isPending } = useSpec(run);
-  const { again, isBusy, error, dialogs } = useAgain(run, spec);
+  const { again, isBusy, error, dialogs } = useRerun(run, spec);
   const hasBegun = useRef(false);
   useEffect(() => {
     if (isPending || isBusy || hasBegun.current) return;
     hasBegun.current = true;
-    again((draft) => (cause === undefined ? draft : withCause(draft, cause)));
+    again((draft) => (cause === undefined ? draft : withFailureNote(draft, cause)));
   });
   return (
     <div className={styles.wide}>
@@ -149,7 +149,7 @@ export function SweepRow({
   ...row
 }: RowProps & { sweep: Sweep; isOpen: boolean; onToggle: () => void }) {
   const running = runs.filter(({ isActive }) => isActive).length;
-  useLinger(`${runs.map(({ phase }) => phase).sort()} ${reader !== undefined}`, () =>
+  useOnRowSeen(`${runs.map(({ phase }) => phase).sort()} ${reader !== undefined}`, () =>
     reader?.want(runs, "values"),
   );
   const cost = runs.reduce((sum, run) => sum + run.cost, 0n);
@@ -176,7 +176,7 @@ export function SweepRow({
         <span>{entry?.note && `${describeMachine(entry.note)} each`}</span>
       </div>
       <div className={styles.figure}>
-        <span>{value !== undefined && formatFigure(value)}</span>
+        <span>{value !== undefined && formatMetricValue(value)}</span>
         <small>{value !== undefined && metric}</small>
       </div>
       <div className={styles.cost}>

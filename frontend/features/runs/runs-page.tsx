@@ -15,26 +15,33 @@ import { Notice } from "../../ui/notice.tsx";
 import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { toggled } from "../../ui/toggled.ts";
 import { useNow } from "../../ui/use-now.ts";
-import { KeyReminder } from "../account/key-file.tsx";
-import { SignInFirst } from "../account/sign-in-dialog.tsx";
+import { KeyBackupReminder } from "../account/key-file.tsx";
+import { SignInPrompt } from "../account/sign-in-dialog.tsx";
 import { useKey } from "../key/key-provider.tsx";
-import { useToken } from "../market/market-queries.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import { useNodeNames } from "../market/use-provider-names.ts";
-import { ORDER_PREFIX } from "../order/place-order.ts";
+import { ORDER_ID_PREFIX } from "../order/place-order.ts";
 import { useListedRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { useEntries } from "../watch/entries.ts";
 import { describeOrder } from "../watch/order-progress.ts";
 import { idOf } from "../watch/run-states.ts";
 import { Comparison } from "./comparison.tsx";
-import { EntryReader } from "./entry-reader.ts";
-import { metricOf, metricsOf, type Order, orderBy, type Row, rowsOf } from "./listing.ts";
+import { RunDetailsLoader } from "./entry-reader.ts";
+import {
+  defaultSortOrder,
+  metricNamesOf,
+  type RunListRow,
+  runListRowsOf,
+  type SortOrder,
+  sortMetricOf,
+} from "./listing.ts";
 import { RunRow, SweepRow } from "./run-row.tsx";
 import styles from "./runs.module.css";
 
-const STATES = { all: "All", running: "Running", ended: "Ended" } as const;
+const STATE_FILTER_LABELS = { all: "All", running: "Running", ended: "Ended" } as const;
 /** How long the list shows an order that has failed, in milliseconds. */
-const FAILED_MS = 86_400_000;
+const FAILED_ORDER_VISIBLE_MS = 86_400_000;
 
 /** All runs of the account's keys and allowances. */
 export function RunsPage() {
@@ -48,53 +55,53 @@ export function RunsPage() {
           </LinkButton>
         }
       />
-      {useKey().key ? <Runs /> : <SignInFirst title="Sign in to see your runs" />}
+      {useKey().key ? <Runs /> : <SignInPrompt title="Sign in to see your runs" />}
     </>
   );
 }
 
 /** Caches the loader outside React, so that returning to the run list does not fetch the same details again. */
-const readers = new WeakMap<Dekuper, EntryReader>();
+const detailsLoaders = new WeakMap<Dekuper, RunDetailsLoader>();
 
-function useReader(): EntryReader | undefined {
+function useDetailsLoader(): RunDetailsLoader | undefined {
   const dekuper = useSupervision()?.dekuper;
-  if (dekuper && !readers.has(dekuper)) readers.set(dekuper, new EntryReader(dekuper));
-  return dekuper && readers.get(dekuper);
+  if (dekuper && !detailsLoaders.has(dekuper)) detailsLoaders.set(dekuper, new RunDetailsLoader(dekuper));
+  return dekuper && detailsLoaders.get(dekuper);
 }
 
 function Runs() {
   const { data, error, refetch } = useListedRuns();
-  const token = useToken();
+  const token = usePaymentToken();
   const { isReady } = useRouter();
   if (data === undefined || token === undefined || !isReady)
     return error ? <ErrorNotice error={error} onRetry={() => void refetch()} /> : <Skeleton height="8rem" />;
   return (
     <div className="stack">
-      <KeyReminder />
-      <Unordered runs={data} />
-      <Ordered all={data} token={token} />
+      <KeyBackupReminder />
+      <PendingOrders runs={data} />
+      <RunList all={data} token={token} />
     </div>
   );
 }
 
-function Ordered({ all, token }: { all: readonly RunOverview[]; token: Token }) {
-  const [{ query }, now, entries, reader] = [useRouter(), useNow(), useEntries(), useReader()];
+function RunList({ all, token }: { all: readonly RunOverview[]; token: Token }) {
+  const [{ query }, now, entries, reader] = [useRouter(), useNow(), useEntries(), useDetailsLoader()];
   const [search, setSearch] = useState(`${query.search ?? ""}`);
-  const [state, setState] = useState<keyof typeof STATES>("all");
-  const [order, setOrder] = useState(() => orderBy("start"));
+  const [state, setState] = useState<keyof typeof STATE_FILTER_LABELS>("all");
+  const [order, setOrder] = useState(() => defaultSortOrder("start"));
   const [ticked, setTicked] = useState<ReadonlySet<Hex>>(new Set());
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set([query.sweep ?? []].flat()));
   const runs = useMemo(() => all.filter(({ tasks }) => tasks.length > 0), [all]);
   const rows = useMemo(
-    () => rowsOf(runs, entries, { search, state, order, opened }),
+    () => runListRowsOf(runs, entries, { search, state, order, opened }),
     [runs, entries, search, state, order, opened],
   );
-  const metrics = useMemo(() => metricsOf(runs, entries), [runs, entries]);
+  const metrics = useMemo(() => metricNamesOf(runs, entries), [runs, entries]);
   const compared = useMemo(() => runs.filter((run) => ticked.has(idOf(run))), [runs, ticked]);
   const names = useNodeNames(
     useMemo(() => [...new Set(runs.flatMap(({ leases }) => leases.map(({ node }) => node)))], [runs]),
   );
-  const metric = metricOf(order);
+  const metric = sortMetricOf(order);
   useEffect(() => reader?.want(runs, "note"), [reader, runs]);
   useEffect(() => reader?.want(metric === undefined ? [] : runs, "values"), [reader, runs, metric]);
   const onTick = useCallback(
@@ -104,7 +111,7 @@ function Ordered({ all, token }: { all: readonly RunOverview[]; token: Token }) 
       ),
     [],
   );
-  const rowOf = (row: Row) => {
+  const rowOf = (row: RunListRow) => {
     const shared = { token, reader, onTick };
     if ("sweep" in row) {
       const { id, runs: trials } = row.sweep;
@@ -138,9 +145,9 @@ function Ordered({ all, token }: { all: readonly RunOverview[]; token: Token }) 
   return (
     <>
       <div className="row spread">
-        <Choices label="Which runs" options={STATES} value={state} onChange={setState} />
+        <Choices label="Which runs" options={STATE_FILTER_LABELS} value={state} onChange={setState} />
         <div className="row">
-          <Sorting order={order} metrics={metrics} onChange={setOrder} />
+          <SortControls order={order} metrics={metrics} onChange={setOrder} />
           <SearchField
             label="Search by name"
             value={search}
@@ -181,14 +188,14 @@ function Ordered({ all, token }: { all: readonly RunOverview[]; token: Token }) 
   );
 }
 
-function Sorting({
+function SortControls({
   order,
   metrics,
   onChange,
 }: {
-  order: Order;
+  order: SortOrder;
   metrics: readonly string[];
-  onChange: (order: Order) => void;
+  onChange: (order: SortOrder) => void;
 }) {
   const [descending, ascending] = order.by === "start" ? ["Newest", "Oldest"] : ["Highest", "Lowest"];
   return (
@@ -198,7 +205,7 @@ function Sorting({
         <select
           className={styles.select}
           value={order.by}
-          onChange={({ target }) => onChange(orderBy(target.value))}
+          onChange={({ target }) => onChange(defaultSortOrder(target.value))}
         >
           <option value="start">Start</option>
           <option value="cost">Cost</option>
@@ -221,13 +228,13 @@ function Sorting({
 }
 
 /** Lists pending and recently failed orders. The orders of one sweep share a line. */
-function Unordered({ runs }: { runs: readonly RunOverview[] }) {
+function PendingOrders({ runs }: { runs: readonly RunOverview[] }) {
   const supervision = useSupervision();
   const newest = new Map(runs.toReversed().map((run) => [run.name, run]));
   const hasFailed = (run: RunOverview): boolean =>
     run.end?.error !== undefined &&
     newest.get(run.name) === run &&
-    Date.now() - run.end.at * 1000 < FAILED_MS;
+    Date.now() - run.end.at * 1000 < FAILED_ORDER_VISIBLE_MS;
   const shown = runs.filter((run) => run.tasks.length === 0 && (run.isActive || hasFailed(run)));
   return [
     ...Map.groupBy(shown, ({ id, record, isActive }) => `${record?.trial?.sweepId ?? id} ${isActive}`),
@@ -237,7 +244,7 @@ function Unordered({ runs }: { runs: readonly RunOverview[] }) {
       <Notice key={group} tone={first.end ? "warning" : "info"}>
         <div className="row spread">
           <p>
-            <Link href={`/runs/${ORDER_PREFIX}${idOf(first)}`}>{first.name}</Link>
+            <Link href={`/runs/${ORDER_ID_PREFIX}${idOf(first)}`}>{first.name}</Link>
             {some.length > 1 && ` and ${some.length - 1} more`}:{" "}
             {first.end ? `Not ordered. ${first.end.words}` : `${describeOrder(first)} Keep this site open.`}
           </p>

@@ -5,7 +5,7 @@ import { Logo } from "../../ui/logo.tsx";
 import styles from "./app-shell.module.css";
 import { ThemeToggle } from "./theme-toggle.tsx";
 
-const pages = [
+const NAV_LINKS = [
   ["/", "GPUs"],
   ["/submit", "New run"],
   ["/runs", "My runs"],
@@ -14,7 +14,7 @@ const pages = [
 ] as const;
 
 /** The id of the header element into which the controls that need market data are rendered. */
-export const TOOLS_ID = "tools";
+export const HEADER_TOOLS_ID = "tools";
 
 /** The header, navigation and footer around every page. It is prerendered into the static HTML. */
 export function AppShell({ children }: { children: ReactNode }) {
@@ -32,7 +32,7 @@ export function AppShell({ children }: { children: ReactNode }) {
             <span>Dekuper</span>
           </Link>
           <nav className={styles.nav} aria-label="Main">
-            {pages.map(([href, label]) => (
+            {NAV_LINKS.map(([href, label]) => (
               <Link
                 key={href}
                 href={href}
@@ -44,7 +44,7 @@ export function AppShell({ children }: { children: ReactNode }) {
             ))}
           </nav>
           <div className={styles.tools}>
-            <div id={TOOLS_ID} className={styles.tools} />
+            <div id={HEADER_TOOLS_ID} className={styles.tools} />
             <ThemeToggle />
           </div>
         </div>

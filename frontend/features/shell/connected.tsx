@@ -4,20 +4,20 @@ import type { ReactNode } from "react";
 import { createPortal } from "react-dom";
 import { ErrorBoundary } from "../../ui/error-boundary.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { useOriginCheck } from "../account/use-origin-check.ts";
+import { useKeyExposureCheck } from "../account/use-origin-check.ts";
 import { KeyProvider, useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { MarketProvider } from "../market/market-provider.tsx";
 import { NetworkCheck } from "../market/network-check.tsx";
 import { NetworkProvider } from "../network/network-provider.tsx";
-import { LinksProvider } from "../peers/links-provider.tsx";
+import { ConnectionsProvider } from "../peers/links-provider.tsx";
 import { StorageNotice } from "../storage/storage-notice.tsx";
 import { SupervisionProvider } from "../supervisor/supervision-provider.tsx";
-import { TOOLS_ID } from "./app-shell.tsx";
+import { HEADER_TOOLS_ID } from "./app-shell.tsx";
 import { HeaderTools } from "./header-tools.tsx";
 
-const Background = dynamic(async () => (await import("./background.tsx")).Background);
-const Arrival = dynamic(async () => (await import("../account/arrival.tsx")).ArrivalAbovePage);
+const BackgroundSupervisor = dynamic(async () => (await import("./background.tsx")).Background);
+const IncomingTokensBanner = dynamic(async () => (await import("../account/arrival.tsx")).ArrivalAbovePage);
 const RotationAlert = dynamic(async () => (await import("../account/rotation-alert.tsx")).RotationAlert);
 
 /** Provides the network, key, market, peer connections and supervisor to pages. It stays mounted during navigation. */
@@ -31,30 +31,30 @@ export function Connected({ children }: { children: ReactNode }) {
     <NetworkProvider>
       <KeyProvider>
         <MarketProvider>
-          <LinksProvider>
+          <ConnectionsProvider>
             <SupervisionProvider>
-              <Content>{children}</Content>
+              <PageWithNotices>{children}</PageWithNotices>
             </SupervisionProvider>
-          </LinksProvider>
+          </ConnectionsProvider>
         </MarketProvider>
       </KeyProvider>
     </NetworkProvider>
   );
 }
 
-function Content({ children }: { children: ReactNode }) {
-  const tools = document.getElementById(TOOLS_ID);
+function PageWithNotices({ children }: { children: ReactNode }) {
+  const tools = document.getElementById(HEADER_TOOLS_ID);
   const { key } = useKey();
   const step = useRotationStep();
-  useOriginCheck();
+  useKeyExposureCheck();
   return (
     <>
       {tools && createPortal(<HeaderTools />, tools)}
       <NetworkCheck />
       <StorageNotice />
-      {key && (step ? <RotationAlert step={step} /> : <Arrival />)}
+      {key && (step ? <RotationAlert step={step} /> : <IncomingTokensBanner />)}
       <ErrorBoundary key={useRouter().pathname}>{children}</ErrorBoundary>
-      {key && <Background />}
+      {key && <BackgroundSupervisor />}
     </>
   );
 }

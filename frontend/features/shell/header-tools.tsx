@@ -4,20 +4,20 @@ import { useState } from "react";
 import { Badge } from "../../ui/badge.tsx";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { BalanceFigures, useLasts } from "../account/balance-figures.tsx";
+import { BalanceSummary, useBalanceRunwaySeconds } from "../account/balance-figures.tsx";
 import { SignInDialog } from "../account/sign-in-dialog.tsx";
 import { useKey } from "../key/key-provider.tsx";
 import { ChainStatus } from "../market/chain-status.tsx";
-import { useCommitments, useToken } from "../market/market-queries.ts";
+import { useCommitments, usePaymentToken } from "../market/market-queries.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./app-shell.module.css";
 
 /** The header's controls: the number of active runs, and either the balance or a sign-in button. */
 export function HeaderTools() {
   const { key } = useKey();
-  const token = useToken();
+  const token = usePaymentToken();
   const free = useCommitments().data?.free;
-  const lasts = useLasts();
+  const lasts = useBalanceRunwaySeconds();
   const running = useRuns().data?.filter(({ isActive, tasks }) => isActive && tasks.length > 0).length ?? 0;
   const [isPanelOpen, setPanelOpen] = useState(false);
   const [isAdding, setAdding] = useState(false);
@@ -43,7 +43,7 @@ export function HeaderTools() {
       )}
       <Dialog open={isPanelOpen} title="Your balance" onClose={() => setPanelOpen(false)}>
         <div className="stack">
-          <BalanceFigures />
+          <BalanceSummary />
           <Button variant="primary" onClick={() => setAdding(true)}>
             Add money
           </Button>

@@ -1,9 +1,9 @@
 import { coinSymbol } from "@dekuper/protocol/internal";
 import { Facts } from "../../ui/facts.tsx";
 import { Card, Section } from "../../ui/page.tsx";
-import { useToken } from "../market/market-queries.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
-import { ContractLink, describeMissingNetwork } from "../network/network-words.tsx";
+import { ContractLink, describeMarketChain } from "../network/network-words.tsx";
 
 /** The section of the Docs page that shows this market's chain, token and contracts. */
 export function MarketFacts() {
@@ -14,11 +14,11 @@ export function MarketFacts() {
       <Card>
         <Facts
           facts={[
-            ["Network", describeMissingNetwork(network)],
+            ["Network", describeMarketChain(network)],
             [
               "Runs are paid in",
               <span key="token">
-                {useToken()?.symbol} <ContractLink address={token} />
+                {usePaymentToken()?.symbol} <ContractLink address={token} />
               </span>,
             ],
             ["Gas is paid in", coinSymbol(network)],

@@ -2,7 +2,7 @@ import type { LogStore } from "@dekuper/client/internal";
 import type { Deployment } from "@dekuper/protocol";
 
 /** Caches a market's chain logs in Cache Storage, which the browser may clear, and which is unavailable without https. */
-export function browserLogs({ chainId, taskRegistry, deploymentBlockHash }: Deployment): LogStore {
+export function browserChainLogStore({ chainId, taskRegistry, deploymentBlockHash }: Deployment): LogStore {
   const open = async () => caches.open("dekuper-chain-logs");
   const pathOf = (name: string) => `/chain-logs/${chainId}/${taskRegistry}/${deploymentBlockHash}/${name}`;
   return {

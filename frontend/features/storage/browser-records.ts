@@ -1,24 +1,24 @@
 import { type Host, isUnreadableRecord, type RunRecord, recordText } from "@dekuper/client/internal";
 import type { Address, Hex } from "viem";
 import { browserStore, databaseProblem } from "./browser-store.ts";
-import { releasedNotesOf, releasedRecords } from "./released-records.ts";
-import { reportProblem, withPageHint } from "./storage-problems.ts";
+import { legacyStopRequestOf, readLegacyRecords } from "./released-records.ts";
+import { reportProblem, withBrowserHint } from "./storage-problems.ts";
 
-const texts = browserStore<string>("records");
+const encodedRecordStore = browserStore<string>("records");
 
 /**
  * Returns the store for one market's run records. In strict mode, `all` throws if a newer app version has stored data
  * here, so that no order is sent. A record that this version cannot read is never overwritten: the page uses a substitute
  * in memory, which is enough to stop the run.
  */
-export function browserRecords(registry: Address): Host["store"] {
+export function browserRunRecordStore(registry: Address): Host["store"] {
   const prefix = `${registry} `;
   const inMemory = new Map<Hex, RunRecord>();
   /** Caches decoded records by their text, because the list is read every few seconds and few records change. */
   let decoded = new Map<string, RunRecord | Error>();
   let released: Promise<(RunRecord | Error)[]> | undefined;
   const readReleased = (): Promise<(RunRecord | Error)[]> => {
-    released ??= releasedRecords(registry);
+    released ??= readLegacyRecords(registry);
     return released;
   };
   const decode = (text: string): RunRecord | Error => {
@@ -32,29 +32,29 @@ export function browserRecords(registry: Address): Host["store"] {
   const readable = (all: readonly (RunRecord | Error)[], isStrict = false): RunRecord[] =>
     all.filter((one): one is RunRecord => {
       if (!isUnreadableRecord(one)) return true;
-      reportProblem(`run ${one.code}`, withPageHint(one));
-      if (isStrict && one.code === "VERSION_UNSUPPORTED") throw withPageHint(one);
+      reportProblem(`run ${one.code}`, withBrowserHint(one));
+      if (isStrict && one.code === "VERSION_UNSUPPORTED") throw withBrowserHint(one);
       return false;
     });
   return {
     load: async (id) => {
-      const text = await texts.get(prefix + id);
+      const text = await encodedRecordStore.get(prefix + id);
       const stored = readable(text === undefined ? await readReleased() : [decode(text)]);
       return inMemory.get(id) ?? stored.find((record) => record.id === id);
     },
     save: async (record) => {
-      const stored = await texts.get(prefix + record.id);
+      const stored = await encodedRecordStore.get(prefix + record.id);
       if (stored !== undefined && isUnreadableRecord(decode(stored))) inMemory.set(record.id, record);
-      else await texts.put(prefix + record.id, recordText.encode(record));
+      else await encodedRecordStore.put(prefix + record.id, recordText.encode(record));
     },
     all: async (isStrict) => {
       const problem = await databaseProblem();
       if (isStrict && problem !== undefined) throw problem;
-      decoded = new Map((await texts.startingWith(prefix)).map((text) => [text, decode(text)]));
+      decoded = new Map((await encodedRecordStore.startingWith(prefix)).map((text) => [text, decode(text)]));
       const own = [...decoded.values()];
       const all = readable([...(await readReleased()), ...own, ...inMemory.values()], isStrict);
       return [...new Map(all.map((record) => [record.id, record])).values()];
     },
-    notesOf: releasedNotesOf,
+    notesOf: legacyStopRequestOf,
   };
 }

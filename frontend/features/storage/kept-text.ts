@@ -1,29 +1,29 @@
 /** Holds values in memory, until the page is closed, when localStorage is blocked. */
-const held = new Map<string, string>();
+const memoryFallback = new Map<string, string>();
 
-/** Returns what `keepText` has stored, or undefined. */
+/** Returns what `storeText` has stored, or undefined. */
 export function readText(slot: string): string | undefined {
   try {
-    return held.get(slot) ?? localStorage.getItem(slot) ?? undefined;
+    return memoryFallback.get(slot) ?? localStorage.getItem(slot) ?? undefined;
   } catch {
     return undefined;
   }
 }
 
 /** Writes a short text to localStorage synchronously, so that a reload cannot lose it. Undefined deletes the entry. */
-export function keepText(slot: string, text: string | undefined): void {
-  if (text === undefined) held.delete(slot);
-  else held.set(slot, text);
+export function storeText(slot: string, text: string | undefined): void {
+  if (text === undefined) memoryFallback.delete(slot);
+  else memoryFallback.set(slot, text);
   try {
     if (text === undefined) localStorage.removeItem(slot);
     else localStorage.setItem(slot, text);
-    held.delete(slot); // read it from storage, where another tab may change it
+    memoryFallback.delete(slot); // read it from storage, where another tab may change it
   } catch {
     // Storage is blocked, so the value stays in memory until the page is closed.
   }
 }
 
-export function slotsStartingWith(prefix: string): string[] {
+export function storageKeysStartingWith(prefix: string): string[] {
   try {
     return Object.keys(localStorage).filter((slot) => slot.startsWith(prefix));
   } catch {

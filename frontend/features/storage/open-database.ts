@@ -10,7 +10,7 @@ import { DekuperError } from "@dekuper/protocol";
 export type Migration = Readonly<Record<string, (value: unknown) => unknown>>;
 
 /** The schema of an IndexedDB database. */
-export interface Layout {
+export interface DatabaseSchema {
   readonly name: string;
   readonly version: number;
   /** The names of the object stores. An upgrade creates missing stores, and never deletes any. */
@@ -20,7 +20,7 @@ export interface Layout {
 }
 
 /** The store that holds each value as it was before a migration, under the key `[version, store, key]`. */
-export const BACKUPS = "backups";
+export const BACKUP_STORE = "backups";
 
 /**
  * Opens a database, migrating it in a single transaction so that a failure leaves it unchanged. Waits while another tab
@@ -28,14 +28,14 @@ export const BACKUPS = "backups";
  * @param onProblem called with an error to show to the user, and with undefined once a blocked upgrade proceeds
  */
 export function openDatabase(
-  layout: Layout,
+  layout: DatabaseSchema,
   onProblem: (problem: DekuperError | undefined) => void,
 ): Promise<IDBDatabase> {
   return new Promise((resolve, reject) => {
     const request = indexedDB.open(layout.name, layout.version);
     let isUpgrading = false;
     let failure: unknown;
-    request.onblocked = () => onProblem(blocked());
+    request.onblocked = () => onProblem(upgradeBlockedError());
     request.onupgradeneeded = ({ oldVersion }) => {
       const transaction = request.transaction as IDBTransaction;
       isUpgrading = oldVersion > 0;
@@ -52,22 +52,22 @@ export function openDatabase(
       const database = request.result;
       database.onversionchange = ({ newVersion }) => {
         database.close();
-        if (newVersion !== null) onProblem(newer());
+        if (newVersion !== null) onProblem(newerAppError());
       };
       onProblem(undefined);
       resolve(database);
     };
     request.onerror = (event) => {
       event.preventDefault();
-      if (request.error?.name === "VersionError") onProblem(newer());
-      else if (isUpgrading) onProblem(notMigrated(failure ?? request.error));
+      if (request.error?.name === "VersionError") onProblem(newerAppError());
+      else if (isUpgrading) onProblem(migrationFailedError(failure ?? request.error));
       reject(request.error);
     };
   });
 }
 
 /** Runs the migrations. It must await only requests of `transaction`, since the browser commits once none is pending. */
-async function upgrade(transaction: IDBTransaction, layout: Layout, from: number): Promise<void> {
+async function upgrade(transaction: IDBTransaction, layout: DatabaseSchema, from: number): Promise<void> {
   const storeOf = (name: string) =>
     transaction.db.objectStoreNames.contains(name)
       ? transaction.objectStore(name)
@@ -76,30 +76,32 @@ async function upgrade(transaction: IDBTransaction, layout: Layout, from: number
   for (let version = from; from > 0 && version < layout.version; version++) {
     for (const [name, migrate] of Object.entries(layout.migrations[version + 1] ?? {})) {
       const store = storeOf(name);
-      for (const key of await answerOf(store.getAllKeys())) {
-        const value: unknown = await answerOf(store.get(key));
-        await answerOf(storeOf(BACKUPS).put(value, [version, name, key]));
+      for (const key of await awaitRequest(store.getAllKeys())) {
+        const value: unknown = await awaitRequest(store.get(key));
+        await awaitRequest(storeOf(BACKUP_STORE).put(value, [version, name, key]));
         const migrated = migrate(value);
-        await (migrated === undefined ? answerOf(store.delete(key)) : answerOf(store.put(migrated, key)));
+        await (migrated === undefined
+          ? awaitRequest(store.delete(key))
+          : awaitRequest(store.put(migrated, key)));
       }
     }
   }
 }
 
-function answerOf<Result>(request: IDBRequest<Result>): Promise<Result> {
+function awaitRequest<Result>(request: IDBRequest<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error);
   });
 }
 
-function newer(): DekuperError {
+function newerAppError(): DekuperError {
   return new DekuperError("VERSION_UNSUPPORTED", "A newer Dekuper app has stored its data in this browser.", {
     hint: "Reload the page to get that app. Until then the data stays as it is: you can save your key and stop runs, but start none.",
   });
 }
 
-function blocked(): DekuperError {
+function upgradeBlockedError(): DekuperError {
   return new DekuperError(
     "STATE_LOCKED",
     "Another tab with an older Dekuper app is using this browser's data.",
@@ -109,7 +111,7 @@ function blocked(): DekuperError {
   );
 }
 
-function notMigrated(cause: unknown): DekuperError {
+function migrationFailedError(cause: unknown): DekuperError {
   const isFull = cause instanceof DOMException && cause.name === "QuotaExceededError";
   const next = isFull ? "Free some disk space and reload the page." : "Please report this.";
   return new DekuperError(isFull ? "DISK_FULL" : "INTERNAL", "This browser's data could not be upgraded.", {

@@ -18,7 +18,7 @@ import { browserStore } from "./browser-store.ts";
 import { readText } from "./kept-text.ts";
 
 /** The order that Dekuper 0.2.0 stored when the user clicked Run. */
-interface ReleasedOrder {
+interface LegacyOrder {
   /** The order's id, such as `order-mjq3k1x2`. */
   readonly id: string;
   readonly consumer: Address;
@@ -36,24 +36,24 @@ interface ReleasedOrder {
   readonly touchedAt: number;
 }
 
-const runs = browserStore<string>("runs");
-const orders = browserStore<ReleasedOrder>("drafts");
-const endings = browserStore<ResultStatement>("endings");
-const histories = browserStore<unknown>("histories");
+const legacyRunStore = browserStore<string>("runs");
+const legacyOrderStore = browserStore<LegacyOrder>("drafts");
+const resultStatementStore = browserStore<ResultStatement>("endings");
+const historyStore = browserStore<unknown>("histories");
 
-const recordIdOf = ({ id, taskId }: ReleasedOrder): Hex => taskId ?? sha256(stringToBytes(id));
+const recordIdOf = ({ id, taskId }: LegacyOrder): Hex => taskId ?? sha256(stringToBytes(id));
 
 /** Returns the id of the run record that corresponds to an order from Dekuper 0.2.0. */
 export async function recordIdOfOrder(id: string): Promise<Hex | undefined> {
-  const order = await orders.get(id);
+  const order = await legacyOrderStore.get(id);
   return order && recordIdOf(order);
 }
 
 /** Converts all legacy runs and orders into run records. An unreadable run yields an error instead of a record. */
-export async function releasedRecords(registry: Address): Promise<(RunRecord | Error)[]> {
-  const all = await orders.startingWith("order-");
+export async function readLegacyRecords(registry: Address): Promise<(RunRecord | Error)[]> {
+  const all = await legacyOrderStore.startingWith("order-");
   const byTask = new Map(all.map((order) => [order.taskId, order]));
-  const ordered = (await runs.all()).map(async (text) => {
+  const ordered = (await legacyRunStore.all()).map(async (text) => {
     try {
       const run = decodeRun(text);
       if (run !== undefined) return await recordOfRun(run, byTask.get(run.taskId));
@@ -68,7 +68,7 @@ export async function releasedRecords(registry: Address): Promise<(RunRecord | E
 }
 
 /** Returns why a run was stopped, if an older Dekuper version recorded the reason in this browser. */
-export function releasedReasonOf(taskId: Hex): EndReason | undefined {
+export function legacyEndReasonOf(taskId: Hex): EndReason | undefined {
   const { reason, by } = tryParseJson<Partial<EndReason>>(readText(`dekuper.ended.${taskId}`) ?? "") ?? {};
   return typeof reason === "string" ? { reason, ...(typeof by === "string" && { by }) } : undefined;
 }
@@ -77,13 +77,13 @@ export function releasedReasonOf(taskId: Hex): EndReason | undefined {
  * Converts a stop recorded by an older Dekuper version into a pending stop request. Those versions recorded a stop before
  * sending it, and never retried it.
  */
-export function releasedNotesOf(taskId: Hex): Pick<RunRecord, "wishes"> | undefined {
-  const why = releasedReasonOf(taskId);
+export function legacyStopRequestOf(taskId: Hex): Pick<RunRecord, "wishes"> | undefined {
+  const why = legacyEndReasonOf(taskId);
   if (why?.reason !== "requested") return undefined;
   return { wishes: [{ id: `released ${taskId}`, kind: "stop", now: false, why }] };
 }
 
-function fieldsOf(order: ReleasedOrder): Partial<RunRecord> {
+function recordFieldsOf(order: LegacyOrder): Partial<RunRecord> {
   const { name, draft, trial, state, ratePerHour, touchedAt } = order;
   const project = trial ? name.replace(/-\d+$/, "") : name;
   return {
@@ -94,7 +94,7 @@ function fieldsOf(order: ReleasedOrder): Partial<RunRecord> {
   };
 }
 
-function recordOfOrder(order: ReleasedOrder): RunRecord {
+function recordOfOrder(order: LegacyOrder): RunRecord {
   const { consumer, name, state, error, touchedAt } = order;
   const at = Math.floor(touchedAt / 1000);
   const end: RunRecord["end"] = error
@@ -102,17 +102,17 @@ function recordOfOrder(order: ReleasedOrder): RunRecord {
     : { kind: "cancelled", words: "", at };
   const isClosed = state !== "open" || error !== undefined;
   const known = { id: recordIdOf(order), consumer, name, createdAt: touchedAt };
-  return newRecord({ ...known, ...fieldsOf(order), ...(isClosed && { end, isClosed }) });
+  return newRecord({ ...known, ...recordFieldsOf(order), ...(isClosed && { end, isClosed }) });
 }
 
-async function recordOfRun(run: Run, order: ReleasedOrder | undefined): Promise<RunRecord> {
+async function recordOfRun(run: Run, order: LegacyOrder | undefined): Promise<RunRecord> {
   const { taskId, consumer, spec, leases } = run;
   const lease = leases[0] as Run["leases"][0];
   const [statement, ...told] = await Promise.all([
-    endings.get(taskId),
-    ...["ended", "failed"].map((event) => histories.get(`told ${event} ${taskId}`)),
+    resultStatementStore.get(taskId),
+    ...["ended", "failed"].map((event) => historyStore.get(`told ${event} ${taskId}`)),
   ]);
-  const ended = releasedReasonOf(taskId);
+  const ended = legacyEndReasonOf(taskId);
   const status = { result: statement && { statement }, ended };
   const end: RunRecord["end"] = statement
     ? { kind: endKindOf(status), words: describeEnd(status), outcome: statement.outcome, ended, at: 0 }
@@ -123,8 +123,10 @@ async function recordOfRun(run: Run, order: ReleasedOrder | undefined): Promise<
     name: spec.name,
     createdAt: lease.orderBefore * 1000,
     run,
-    ...(order && fieldsOf(order)),
+    ...(order && recordFieldsOf(order)),
     ...(order?.state === "open" && { pending: { kind: "first", lease } }),
-    ...(statement !== undefined || told.some(Boolean) ? { end, isClosed: true } : releasedNotesOf(taskId)),
+    ...(statement !== undefined || told.some(Boolean)
+      ? { end, isClosed: true }
+      : legacyStopRequestOf(taskId)),
   });
 }

@@ -3,21 +3,21 @@ import { DekuperError } from "@dekuper/protocol";
 /** The storage errors to show to the user, at most one per storage location, such as `database`. */
 const problems = new Map<string, DekuperError>();
 const listeners = new Set<() => void>();
-let snapshot: readonly DekuperError[] = [];
+let currentProblems: readonly DekuperError[] = [];
 
 /** Sets the error for a storage location. Undefined clears it. */
 export function reportProblem(place: string, problem: DekuperError | undefined): void {
   if (problems.get(place)?.message === problem?.message) return;
   if (problem === undefined) problems.delete(place);
   else problems.set(place, problem);
-  snapshot = [...problems.values()];
+  currentProblems = [...problems.values()];
   // Notify asynchronously: a component may read storage while rendering, when React forbids updating other components.
   for (const listener of listeners) queueMicrotask(listener);
 }
 
 /** Returns the current storage errors. The array keeps its identity until an error changes. */
 export function storageProblems(): readonly DekuperError[] {
-  return snapshot;
+  return currentProblems;
 }
 
 /** Subscribes to changes in the storage errors, and returns a function that unsubscribes. */
@@ -27,7 +27,7 @@ export function onStorageProblem(listener: () => void): () => void {
 }
 
 /** Replaces the CLI hint of an unreadable-record error with a hint that suits the web app. */
-export function withPageHint(error: DekuperError): DekuperError {
+export function withBrowserHint(error: DekuperError): DekuperError {
   const hint =
     error.code === "STATE_DAMAGED"
       ? "The page works without it. Your balance and your runs are on the chain."

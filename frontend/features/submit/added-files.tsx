@@ -5,20 +5,20 @@ import type { ReactNode } from "react";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { withoutFile } from "../draft/add-files.ts";
-import { allFilesOf, type Draft, type Source, sourceOf, topOf } from "../draft/draft.ts";
-import { leftOutOf } from "../draft/load.ts";
-import type { Picked } from "../draft/picked.ts";
-import { editedPathsOf, reread, withoutEdit, withoutSource } from "../draft/sources.ts";
+import { allFilesOf, type Draft, type DraftSource, firstPathSegment, sourceOf } from "../draft/draft.ts";
+import { excludedPathsOf } from "../draft/load.ts";
+import type { PickedItem } from "../draft/picked.ts";
+import { editedPathsOf, rereadSources, withoutEdit, withoutSource } from "../draft/sources.ts";
 import styles from "./files-editor.module.css";
-import { Picker } from "./picker.tsx";
-import type { FilesChange } from "./use-draft.ts";
+import { FilePicker } from "./picker.tsx";
+import type { DraftUpdate } from "./use-draft.ts";
 
-const SHOWN = 100;
+const MAX_SHOWN_ROWS = 100;
 
 interface Props {
   readonly draft: Draft;
-  readonly change: (change: FilesChange) => void;
-  readonly onPick: (picked: Promise<Picked[]>) => void;
+  readonly change: (change: DraftUpdate) => void;
+  readonly onPick: (picked: Promise<PickedItem[]>) => void;
 }
 
 /** Lists the files and folders that the user has added, and whether each is read from disk or is a copy. */
@@ -27,10 +27,10 @@ export function AddedFiles({ draft, change, onPick }: Props) {
   const bySource = Map.groupBy(allFilesOf(draft), ({ path }) => sourceOf(draft, path));
   const older = Map.groupBy(
     draft.files.filter(({ path }) => sourceOf(draft, path) === undefined),
-    ({ path }) => topOf(path),
+    ({ path }) => firstPathSegment(path),
   );
   const again = (name: string, isFolder: boolean) => (
-    <Picker label="Add again" of={name} isFolder={isFolder} onPick={onPick} />
+    <FilePicker label="Add again" of={name} isFolder={isFolder} onPick={onPick} />
   );
   const rows = [
     ...sources.map((source) => {
@@ -44,10 +44,10 @@ export function AddedFiles({ draft, change, onPick }: Props) {
         <Row
           key={`${name} ${source.isProject}`}
           {...{ name, isFolder, files, remove }}
-          state={stateOf(source)}
+          state={describeSourceState(source)}
         >
           {handle && isUnread && (
-            <Button size="small" variant="primary" onClick={() => change((now) => reread(now, true))}>
+            <Button size="small" variant="primary" onClick={() => change((now) => rereadSources(now, true))}>
               Allow reading
             </Button>
           )}
@@ -65,18 +65,18 @@ export function AddedFiles({ draft, change, onPick }: Props) {
       );
     }),
   ];
-  const leftOut = leftOutOf(draft);
+  const leftOut = excludedPathsOf(draft);
   if (rows.length === 0) return null;
   return (
     <ul className={styles.others}>
-      {rows.slice(0, SHOWN)}
-      {rows.length > SHOWN && <li className="muted">{rows.length - SHOWN} more</li>}
+      {rows.slice(0, MAX_SHOWN_ROWS)}
+      {rows.length > MAX_SHOWN_ROWS && <li className="muted">{rows.length - MAX_SHOWN_ROWS} more</li>}
       {editedPathsOf(draft)
         .filter((path) => sourceOf(draft, path)?.handle)
         .map((path) => (
           <li key={`edited ${path}`}>
             <p className="muted">You have changed {path} here, so runs do not take it from your disk.</p>
-            <Button size="small" onClick={() => change((now) => reread(withoutEdit(now, path), true))}>
+            <Button size="small" onClick={() => change((now) => rereadSources(withoutEdit(now, path), true))}>
               Take it from the disk
             </Button>
           </li>
@@ -92,7 +92,7 @@ export function AddedFiles({ draft, change, onPick }: Props) {
   );
 }
 
-function stateOf({ handle, isUnread, addedAt }: Source): string {
+function describeSourceState({ handle, isUnread, addedAt }: DraftSource): string {
   if (handle) return isUnread ? "This page may not read it, or it has moved" : "Read anew for each run";
   if (isUnread) return "It has changed, or its copy is gone";
   const added = new Date(addedAt);

@@ -1,20 +1,22 @@
 import type { PickedFile } from "@dekuper/client";
-import { type Picked, pickedOfFiles, pickedOfHandle } from "../draft/picked.ts";
+import { type PickedItem, pickedItemFromHandle, pickedItemsFromFiles } from "../draft/picked.ts";
 
-type WithHandle = DataTransferItem & { getAsFileSystemHandle?(): Promise<FileSystemHandle | null> };
+type DropItemWithHandle = DataTransferItem & { getAsFileSystemHandle?(): Promise<FileSystemHandle | null> };
 
 /** Returns the dropped files and folders. It must be called synchronously from the drop event. */
-export async function dropped({ items }: DataTransfer): Promise<Picked[]> {
-  const found = [...items].map(async (item: WithHandle) => {
+export async function readDroppedItems({ items }: DataTransfer): Promise<PickedItem[]> {
+  const found = [...items].map(async (item: DropItemWithHandle) => {
     const [entry, blob] = [item.webkitGetAsEntry(), item.getAsFile()];
     const handle = await item.getAsFileSystemHandle?.().catch(() => undefined);
-    if (handle) return pickedOfHandle(handle);
-    return pickedOfFiles(entry ? await filesOf(entry) : blob ? [{ path: blob.name, blob }] : []);
+    if (handle) return pickedItemFromHandle(handle);
+    return pickedItemsFromFiles(
+      entry ? await listFilesRecursively(entry) : blob ? [{ path: blob.name, blob }] : [],
+    );
   });
   return (await Promise.all(found)).flat();
 }
 
-async function filesOf(entry: FileSystemEntry): Promise<PickedFile[]> {
+async function listFilesRecursively(entry: FileSystemEntry): Promise<PickedFile[]> {
   if (entry.isFile) {
     const blob = await new Promise<File>((resolve, reject) =>
       (entry as FileSystemFileEntry).file(resolve, reject),
@@ -28,6 +30,6 @@ async function filesOf(entry: FileSystemEntry): Promise<PickedFile[]> {
       reader.readEntries(resolve, reject),
     );
     if (some.length === 0) return found.flat();
-    found.push(...(await Promise.all(some.map(filesOf))));
+    found.push(...(await Promise.all(some.map(listFilesRecursively))));
   }
 }

@@ -5,26 +5,26 @@ import { Button } from "../../ui/button.tsx";
 import { Choices } from "../../ui/choices.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { SelectField } from "../../ui/field.tsx";
-import { startsOf, withoutFile, withPicked, withStart } from "../draft/add-files.ts";
+import { entryPointsOf, withEntryPoint, withoutFile, withPickedFiles } from "../draft/add-files.ts";
 import { sourceOf, TASK_FILE } from "../draft/draft.ts";
 import { interactiveKindOfDraft, lacksScript } from "../draft/edit.ts";
-import type { Picked } from "../draft/picked.ts";
+import type { PickedItem } from "../draft/picked.ts";
 import { AddedFiles } from "./added-files.tsx";
-import { dropped } from "./dropped.ts";
+import { readDroppedItems } from "./dropped.ts";
 import styles from "./files-editor.module.css";
-import { Picker } from "./picker.tsx";
-import type { Editing, FilesChange } from "./use-draft.ts";
+import { FilePicker } from "./picker.tsx";
+import type { DraftEditorProps, DraftUpdate } from "./use-draft.ts";
 
 const CodeEditor = dynamic(async () => (await import("../../ui/code-editor.tsx")).CodeEditor);
 /** Maximum number of scripts in the drop-down. The user can still run any other script by typing the command. */
-const MAX_STARTS = 500;
+const MAX_ENTRY_POINTS = 500;
 
 /** Lets the user add files and folders, choose the script to run, and edit that script and task.yaml. */
 export function FilesEditor({
   draft,
   onChange,
   changeFiles,
-}: Editing & { changeFiles(change: FilesChange): Promise<unknown> }) {
+}: DraftEditorProps & { changeFiles(change: DraftUpdate): Promise<unknown> }) {
   const texts: Record<string, string> = { ...draft.texts, [TASK_FILE]: draft.yaml };
   const paths = Object.keys(texts);
   const [chosen, choose] = useState("");
@@ -34,20 +34,21 @@ export function FilesEditor({
     isPending,
     error,
   } = useMutation({ mutationFn: changeFiles, networkMode: "always" });
-  const onPick = (picked: Promise<Picked[]>): void => change(async (now) => withPicked(now, await picked));
+  const onPick = (picked: Promise<PickedItem[]>): void =>
+    change(async (now) => withPickedFiles(now, await picked));
   const drop = (event: DragEvent) => {
     if (!event.dataTransfer.types.includes("Files")) return;
     event.preventDefault();
     event.stopPropagation();
-    if (event.type === "drop") onPick(dropped(event.dataTransfer));
+    if (event.type === "drop") onPick(readDroppedItems(event.dataTransfer));
   };
-  const starts = interactiveKindOfDraft(draft) ? [] : startsOf(draft).slice(0, MAX_STARTS);
+  const starts = interactiveKindOfDraft(draft) ? [] : entryPointsOf(draft).slice(0, MAX_ENTRY_POINTS);
   return (
     <>
       <section className={styles.files} aria-label="Files" onDragOverCapture={drop} onDropCapture={drop}>
         <div className={`row muted ${styles.bar}`}>
-          <Picker label="Add a folder" isFolder onPick={onPick} />
-          <Picker label="Add files" isFolder={false} onPick={onPick} />
+          <FilePicker label="Add a folder" isFolder onPick={onPick} />
+          <FilePicker label="Add files" isFolder={false} onPick={onPick} />
           <span role="status">{isPending ? "Reading" : "or drop them here"}</span>
         </div>
         <AddedFiles draft={draft} change={change} onPick={onPick} />
@@ -56,7 +57,7 @@ export function FilesEditor({
             <SelectField
               label="Which script?"
               value={draft.start ?? ""}
-              onChange={({ target: { value } }) => change((now) => withStart(now, value))}
+              onChange={({ target: { value } }) => change((now) => withEntryPoint(now, value))}
             >
               {!draft.start && (
                 <option value="">{lacksScript(draft) ? "Choose one" : "That of the command"}</option>

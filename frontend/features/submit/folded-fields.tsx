@@ -1,38 +1,38 @@
 import type { TaskFile } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { TextField } from "../../ui/field.tsx";
-import { fieldOf, hasForm } from "../draft/edit.ts";
-import { type Field, GROUPS } from "../draft/fields.ts";
-import { secretNamesIn } from "../draft/secrets.ts";
+import { fieldOf, isFormEditable } from "../draft/edit.ts";
+import { FIELD_GROUPS, type Field } from "../draft/fields.ts";
+import { secretNamesOfDraft } from "../draft/secrets.ts";
 import { Fields } from "./form-fields.tsx";
 import { SecretFields } from "./secret-fields.tsx";
 import styles from "./submit.module.css";
-import type { Editing } from "./use-draft.ts";
+import type { DraftEditorProps } from "./use-draft.ts";
 
-const WITH_SECRETS: keyof typeof GROUPS = "Variables, secrets and sweep";
+const SECRETS_GROUP_TITLE: keyof typeof FIELD_GROUPS = "Variables, secrets and sweep";
 
 /** The advanced fields, in collapsible groups. Each group's title lists the fields that are set, and errors expand it. */
-export function FoldedFields({ file, ...editing }: Editing & { file: TaskFile | undefined }) {
+export function AdvancedFields({ file, ...editing }: DraftEditorProps & { file: TaskFile | undefined }) {
   const { draft, onChange, problems } = editing;
-  const isForm = hasForm(draft);
-  const groups = Object.entries<Readonly<Record<string, Field>>>(GROUPS).map(([title, all]) => {
+  const isForm = isFormEditable(draft);
+  const groups = Object.entries<Readonly<Record<string, Field>>>(FIELD_GROUPS).map(([title, all]) => {
     const fields = isForm ? all : {};
     // Leave out the GPUs, which the panel next to the Run button already shows.
     const set = Object.entries(fields).flatMap(([path, { label }]) =>
       path === "resources.gpu" || fieldOf(draft, path) === undefined ? [] : label,
     );
     const hasProblem = Object.keys(problems).some((path) => path in fields);
-    if (title !== WITH_SECRETS)
+    if (title !== SECRETS_GROUP_TITLE)
       return (
         isForm && (
-          <Group key={title} title={title} set={set} mustOpen={hasProblem}>
+          <CollapsibleGroup key={title} title={title} set={set} mustOpen={hasProblem}>
             <Fields fields={fields} {...editing} />
-          </Group>
+          </CollapsibleGroup>
         )
       );
-    const lacksSecret = secretNamesIn(draft, file).some((name) => !draft.secrets[name]);
+    const lacksSecret = secretNamesOfDraft(draft, file).some((name) => !draft.secrets[name]);
     return (
-      <Group
+      <CollapsibleGroup
         key={title}
         title={title}
         set={draft.sweep ? [...set, "Sweep"] : set}
@@ -48,13 +48,18 @@ export function FoldedFields({ file, ...editing }: Editing & { file: TaskFile | 
           error={problems.sweep}
           onChange={({ target }) => onChange({ ...draft, sweep: target.value })}
         />
-      </Group>
+      </CollapsibleGroup>
     );
   });
   return <div className={styles.groups}>{groups}</div>;
 }
 
-function Group(props: { title: string; set: readonly string[]; mustOpen: boolean; children: ReactNode }) {
+function CollapsibleGroup(props: {
+  title: string;
+  set: readonly string[];
+  mustOpen: boolean;
+  children: ReactNode;
+}) {
   return (
     <details
       ref={(details) => {

@@ -2,19 +2,22 @@ import { useState } from "react";
 import { SelectField, TextArea, TextField } from "../../ui/field.tsx";
 import { fieldOf, gpuOf, withFields, withGpu } from "../draft/edit.ts";
 import type { Field } from "../draft/fields.ts";
-import { modelsOf } from "../gpus/models.ts";
-import { useNodes, useToken } from "../market/market-queries.ts";
-import type { Editing } from "./use-draft.ts";
+import { gpuModelsOf } from "../gpus/models.ts";
+import { useNodes, usePaymentToken } from "../market/market-queries.ts";
+import type { DraftEditorProps } from "./use-draft.ts";
 
 /** Renders a form control for each of the given task file fields. */
-export function Fields({ fields, ...editing }: Editing & { fields: Readonly<Record<string, Field>> }) {
+export function Fields({
+  fields,
+  ...editing
+}: DraftEditorProps & { fields: Readonly<Record<string, Field>> }) {
   return Object.entries(fields).map(([path, field]) => (
-    <Control key={path} path={path} {...field} {...editing} />
+    <FieldControl key={path} path={path} {...field} {...editing} />
   ));
 }
 
 /** Shows the raw typed text while a control has focus, since a round trip through the task file may reformat partial input. */
-function useTyping(shown: string, onText: (text: string) => void) {
+function useRawInputText(shown: string, onText: (text: string) => void) {
   const [typed, setTyped] = useState<string>();
   return {
     value: typed ?? shown,
@@ -26,7 +29,7 @@ function useTyping(shown: string, onText: (text: string) => void) {
   };
 }
 
-function Control({
+function FieldControl({
   path,
   codec,
   options,
@@ -36,10 +39,10 @@ function Control({
   draft,
   onChange,
   problems,
-}: Editing & Field & { path: string }) {
-  const token = useToken();
+}: DraftEditorProps & Field & { path: string }) {
+  const token = usePaymentToken();
   const value = fieldOf(draft, path);
-  const typing = useTyping(value === undefined ? "" : codec.show(value), (text) =>
+  const typing = useRawInputText(value === undefined ? "" : codec.show(value), (text) =>
     onChange(withFields(draft, { [path]: text.trim() === "" ? undefined : codec.read(text) })),
   );
   const shared = { label, hint, error: problems[path], ...typing };
@@ -63,26 +66,26 @@ function Control({
   );
 }
 
-const NONE = "none";
+const NO_GPU_OPTION = "none";
 
 /** Controls for the GPU model and the number of GPUs per worker. Choosing a model sets the count to at least one. */
-export function GpuFields({ draft, onChange }: Editing) {
+export function GpuFields({ draft, onChange }: DraftEditorProps) {
   const { count, model } = gpuOf(draft);
-  const offered = modelsOf(useNodes().data ?? [], new Map()).map(({ wish }) => wish);
+  const offered = gpuModelsOf(useNodes().data ?? [], new Map()).map(({ wish }) => wish);
   const set = (count: number, model: string) => onChange(withGpu(draft, { count, model }));
-  const typing = useTyping(`${count}`, (text) => /^\d{1,3}$/.test(text) && set(Number(text), model));
+  const typing = useRawInputText(`${count}`, (text) => /^\d{1,3}$/.test(text) && set(Number(text), model));
   return (
     <>
       <SelectField
         label="GPU"
-        value={count === 0 ? NONE : model}
-        onChange={({ target: { value } }) => (value === NONE ? set(0, "") : set(count || 1, value))}
+        value={count === 0 ? NO_GPU_OPTION : model}
+        onChange={({ target: { value } }) => (value === NO_GPU_OPTION ? set(0, "") : set(count || 1, value))}
       >
         <option value="">Any</option>
         {[...new Set([...offered, model])].filter(Boolean).map((name) => (
           <option key={name}>{name}</option>
         ))}
-        <option value={NONE}>None</option>
+        <option value={NO_GPU_OPTION}>None</option>
       </SelectField>
       <TextField label="GPUs per worker" type="number" min={0} {...typing} />
     </>

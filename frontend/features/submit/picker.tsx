@@ -1,5 +1,5 @@
 import type { MouseEvent } from "react";
-import { type Picked, pickedOfFiles, pickedOfHandle } from "../draft/picked.ts";
+import { type PickedItem, pickedItemFromHandle, pickedItemsFromFiles } from "../draft/picked.ts";
 import styles from "./files-editor.module.css";
 
 /** The file pickers of the File System Access API, which Firefox and Safari do not support. */
@@ -13,11 +13,11 @@ interface Props {
   /** The name of the item to add, which screen readers announce when the label alone is ambiguous. */
   readonly of?: string;
   readonly isFolder: boolean;
-  readonly onPick: (picked: Promise<Picked[]>) => void;
+  readonly onPick: (picked: Promise<PickedItem[]>) => void;
 }
 
 /** A button that picks files or a folder. It uses file system handles where supported, and a plain file input otherwise. */
-export function Picker({ label, of, isFolder, onPick }: Props) {
+export function FilePicker({ label, of, isFolder, onPick }: Props) {
   const pickHandles = (event: MouseEvent): void => {
     const pickers = window as HandlePickers;
     const asked = isFolder
@@ -26,7 +26,7 @@ export function Picker({ label, of, isFolder, onPick }: Props) {
     if (asked === undefined) return;
     event.preventDefault();
     asked.then(
-      (handles) => onPick(Promise.resolve([handles].flat().map(pickedOfHandle))),
+      (handles) => onPick(Promise.resolve([handles].flat().map(pickedItemFromHandle))),
       (error: Error) => error.name === "AbortError" || onPick(Promise.reject(error)),
     );
   };
@@ -45,7 +45,7 @@ export function Picker({ label, of, isFolder, onPick }: Props) {
             path: blob.webkitRelativePath || blob.name,
             blob,
           }));
-          onPick(Promise.resolve(pickedOfFiles(files)));
+          onPick(Promise.resolve(pickedItemsFromFiles(files)));
           target.value = "";
         }}
       />

@@ -5,18 +5,25 @@ import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { hasForm, lacksScript, listOf, withFields, withGpu, withItems } from "../draft/edit.ts";
-import { gigabytes } from "../gpus/models.ts";
-import { useToken } from "../market/market-queries.ts";
+import {
+  isFormEditable,
+  lacksScript,
+  listFieldOf,
+  withFields,
+  withGpu,
+  withListItems,
+} from "../draft/edit.ts";
+import { formatMbOrGb } from "../gpus/models.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import styles from "./submit.module.css";
-import type { Editing } from "./use-draft.ts";
+import type { DraftEditorProps } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
-import { WithCommand } from "./with-command.tsx";
+import { CliInstructions } from "./with-command.tsx";
 
 /** Number of alternative offers to show in addition to those that the run would use. */
-const OTHERS = 4;
+const MAX_ALTERNATIVE_OFFERS = 4;
 
-type Props = Editing & { plan: Plan };
+type Props = DraftEditorProps & { plan: Plan };
 
 /** Shows the warnings for a draft, and the providers that would run it. */
 export function PlanPanel(props: Props) {
@@ -44,7 +51,7 @@ export function PlanPanel(props: Props) {
         </Notice>
       )}
       <Offers {...props} />
-      {listOf(draft, "only").length > 0 && (
+      {listFieldOf(draft, "only").length > 0 && (
         <Button size="small" onClick={() => onChange(withFields(draft, { only: undefined }))}>
           Allow all providers
         </Button>
@@ -54,7 +61,7 @@ export function PlanPanel(props: Props) {
 }
 
 function Offers({ plan, draft, onChange }: Props) {
-  const token = useToken();
+  const token = usePaymentToken();
   const { task, found, ratePerHour, logins, error } = plan;
   if (lacksScript(draft)) return null;
   if (logins.length > 0)
@@ -63,7 +70,7 @@ function Offers({ plan, draft, onChange }: Props) {
         <Notice tone="info">
           This needs your login for {logins.join(" and ")}, which only the command has.
         </Notice>
-        <WithCommand draft={draft} />
+        <CliInstructions draft={draft} />
       </>
     );
   if (error !== null)
@@ -79,7 +86,7 @@ function Offers({ plan, draft, onChange }: Props) {
   const { output } = sizedSpec(task, offers.slice(0, hires));
   const { network } = task.spec;
   const { gpus, gpuModel } = task.spec.resources;
-  const canChoose = hires === 1 && offers.length > 1 && hasForm(draft);
+  const canChoose = hires === 1 && offers.length > 1 && isFormEditable(draft);
   return (
     <>
       {missingNetwork && (
@@ -87,7 +94,7 @@ function Offers({ plan, draft, onChange }: Props) {
           <p>
             <code>{missingNetwork.sign}</code> needs the Internet.
           </p>
-          <Button size="small" onClick={() => onChange(withItems(draft, "network", missingNetwork.add))}>
+          <Button size="small" onClick={() => onChange(withListItems(draft, "network", missingNetwork.add))}>
             Allow {missingNetwork.add.join(", ").replace(/^\*$/, "all hosts")}
           </Button>
         </Notice>
@@ -101,9 +108,9 @@ function Offers({ plan, draft, onChange }: Props) {
       ))}
       <div className="muted">
         <ul className={styles.offers}>
-          {offers.slice(0, hires + OTHERS).map((offer, at) => (
+          {offers.slice(0, hires + MAX_ALTERNATIVE_OFFERS).map((offer, at) => (
             <li key={offer.node}>
-              <OfferWords
+              <OfferSummary
                 {...offer}
                 token={token}
                 gets={at >= hires ? "" : ["your files", ...secrets].join(", ")}
@@ -131,17 +138,20 @@ function Offers({ plan, draft, onChange }: Props) {
           </details>
         )}
       </div>
-      {ratePerHour === undefined && plan.overBudget === undefined && gpuModel !== "" && hasForm(draft) && (
-        <Button size="small" onClick={() => onChange(withGpu(draft, { count: gpus, model: "" }))}>
-          Allow any GPU
-        </Button>
-      )}
+      {ratePerHour === undefined &&
+        plan.overBudget === undefined &&
+        gpuModel !== "" &&
+        isFormEditable(draft) && (
+          <Button size="small" onClick={() => onChange(withGpu(draft, { count: gpus, model: "" }))}>
+            Allow any GPU
+          </Button>
+        )}
       {hires > 1 && found.ways.length === 0 && (
         <p className="muted">The link between these providers is measured once you have a balance.</p>
       )}
       <p className="muted">
         {network && `It can reach ${network.includes("*") ? "all of the Internet" : network.join(", ")}. `}
-        Each worker returns up to {gigabytes(output.maxBytes / 2 ** 20)}.
+        Each worker returns up to {formatMbOrGb(output.maxBytes / 2 ** 20)}.
         {ratePerHour !== undefined &&
           ` The price includes up to ${Math.ceil(handOverSeconds(task.spec) / 60)} min to save that. You pay by the second, at least 1 minute, plus gas.`}
         {task.budget === undefined && " Without a limit, replacing a lost provider can cost more."}
@@ -150,7 +160,7 @@ function Offers({ plan, draft, onChange }: Props) {
   );
 }
 
-function OfferWords({
+function OfferSummary({
   node,
   provider,
   region,

@@ -3,16 +3,16 @@ import { costOf, formatCost } from "@dekuper/protocol";
 import { useEffect, useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { ShortBalance } from "../account/short-balance.tsx";
-import { ShortGas, useHasGas } from "../account/short-gas.tsx";
+import { LowBalanceNotice } from "../account/short-balance.tsx";
+import { LowGasNotice, useHasGas } from "../account/short-gas.tsx";
 import { SignInDialog } from "../account/sign-in-dialog.tsx";
 import type { Draft } from "../draft/draft.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { useRotationStep } from "../key/use-rotation-step.ts";
-import { useCommitments, useToken } from "../market/market-queries.ts";
-import type { Clicked } from "../order/use-place-order.tsx";
+import { useCommitments, usePaymentToken } from "../market/market-queries.ts";
+import type { OrderIntent } from "../order/use-place-order.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
-import { usePlaceFiles } from "./use-place-files.tsx";
+import { useOrderWithFreshFiles } from "./use-place-files.tsx";
 import type { Plan } from "./use-plan.ts";
 
 interface Props {
@@ -24,13 +24,13 @@ interface Props {
 /** The button that orders the run at the displayed price. It first asks the user to sign in and deposit, if needed. */
 export function RunButton({ draft, plan, readFiles }: Props) {
   const { task, found, ratePerHour, runs, isCurrent } = plan;
-  const token = useToken();
+  const token = usePaymentToken();
   const { key } = useKey();
   const supervision = useSupervision();
   const { data: commitments } = useCommitments();
-  const { place, isPlacing, dialogs } = usePlaceFiles(readFiles);
+  const { place, isPlacing, dialogs } = useOrderWithFreshFiles(readFiles);
   /** A click on Run that is waiting for sign-in and enough money. Changing the draft cancels it. */
-  const [clicked, setClicked] = useState<Clicked>();
+  const [clicked, setClicked] = useState<OrderIntent>();
   const demand =
     task && ratePerHour !== undefined
       ? { ...task.order, ratePerHour: ratePerHour * BigInt(runs) }
@@ -64,8 +64,8 @@ export function RunButton({ draft, plan, readFiles }: Props) {
           {shortfall && ` Add ${formatCost(shortfall.missing, token)} to reach its time limit.`}
         </Notice>
       )}
-      {token && isFunded && shortfall && <ShortBalance shortfall={shortfall} token={token} />}
-      {isFunded && <ShortGas />}
+      {token && isFunded && shortfall && <LowBalanceNotice shortfall={shortfall} token={token} />}
+      {isFunded && <LowGasNotice />}
       <Button
         variant="primary"
         size="large"

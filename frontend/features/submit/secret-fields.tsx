@@ -2,21 +2,21 @@ import { isVariableName, type TaskFile } from "@dekuper/protocol";
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { fieldOf, hasForm, variablesIn, withFields } from "../draft/edit.ts";
-import { secretNamesIn } from "../draft/secrets.ts";
+import { fieldOf, isFormEditable, parseEnvField, withFields } from "../draft/edit.ts";
+import { secretNamesOfDraft } from "../draft/secrets.ts";
 import { useKey } from "../key/key-provider.tsx";
 import styles from "./submit.module.css";
-import type { Editing } from "./use-draft.ts";
+import type { DraftEditorProps } from "./use-draft.ts";
 
 /** Inputs for secrets, which are the variables that the task file lists without a value. */
-export function SecretFields({ draft, onChange, file }: Editing & { file: TaskFile | undefined }) {
+export function SecretFields({ draft, onChange, file }: DraftEditorProps & { file: TaskFile | undefined }) {
   const { key } = useKey();
   const [name, setName] = useState("");
   const env = fieldOf(draft, "env");
-  const names = secretNamesIn(draft, file);
-  const canAdd = hasForm(draft) && isVariableName(name);
+  const names = secretNamesOfDraft(draft, file);
+  const canAdd = isFormEditable(draft) && isVariableName(name);
   const add = () => {
-    onChange(withFields(draft, { env: Object.fromEntries([...variablesIn(env), [name, null]]) }));
+    onChange(withFields(draft, { env: Object.fromEntries([...parseEnvField(env), [name, null]]) }));
     setName("");
   };
   return (

@@ -8,27 +8,27 @@ import { Dialog } from "../../ui/dialog.tsx";
 import { TextField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { PageHeader, Skeleton } from "../../ui/page.tsx";
-import { commandOf, hasForm } from "../draft/edit.ts";
-import { FIELDS, problemsOf } from "../draft/fields.ts";
+import { commandOf, isFormEditable } from "../draft/edit.ts";
+import { fieldErrorsOf, MAIN_FIELDS } from "../draft/fields.ts";
 import { draftNames, isExample } from "../draft/kept-drafts.ts";
-import { linkTo } from "../draft/link.ts";
-import { isStaleFile } from "../draft/load.ts";
+import { shareLinkOf } from "../draft/link.ts";
+import { isStaleFileError } from "../draft/load.ts";
 import { FilesEditor } from "./files-editor.tsx";
-import { FoldedFields } from "./folded-fields.tsx";
+import { AdvancedFields } from "./folded-fields.tsx";
 import { Fields, GpuFields } from "./form-fields.tsx";
 import { PlanPanel } from "./plan-panel.tsx";
 import { RunButton } from "./run-button.tsx";
 import styles from "./submit.module.css";
-import { countWarnings, Summary } from "./summary.tsx";
+import { countWarnings, OrderSummary } from "./summary.tsx";
 import { useDraft } from "./use-draft.ts";
 import { usePlan } from "./use-plan.ts";
-import { WithCommand } from "./with-command.tsx";
+import { CliInstructions } from "./with-command.tsx";
 
 type OpenDraft = NonNullable<ReturnType<typeof useDraft>>;
 
-const MACHINE_OF_SWEEP = {
-  ...FIELDS.machine,
-  budget: { ...FIELDS.machine.budget, label: "Most for each run" },
+const SWEEP_MACHINE_FIELDS = {
+  ...MAIN_FIELDS.machine,
+  budget: { ...MAIN_FIELDS.machine.budget, label: "Most for each run" },
 };
 
 /** The New run page. The fields and task.yaml are two views of one draft. It has no `<form>`, so Enter cannot place an order. */
@@ -51,10 +51,10 @@ export function SubmitPage() {
 function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: OpenDraft) {
   const plan = usePlan(draft);
   const onStale = useEffectEvent(() => void readFiles().catch(() => undefined)); // the plan panel shows the error
-  useEffect(() => void (isStaleFile(plan.error?.cause) && onStale()), [plan.error]);
-  const problems = problemsOf(plan.error);
+  useEffect(() => void (isStaleFileError(plan.error?.cause) && onStale()), [plan.error]);
+  const problems = fieldErrorsOf(plan.error);
   const editing = { draft, onChange, problems };
-  const isForm = hasForm(draft);
+  const isForm = isFormEditable(draft);
   const [dialog, setDialog] = useState<"command" | "discard">();
   const discarding = isExample(name) ? "Back to the example" : "Delete this draft";
   const warnings = countWarnings(plan);
@@ -72,14 +72,16 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
         {isForm && (
           <div className={styles.work}>
             <Fields
-              fields={commandOf(draft) === SHELL_TASK.command ? { name: FIELDS.work.name } : FIELDS.work}
+              fields={
+                commandOf(draft) === SHELL_TASK.command ? { name: MAIN_FIELDS.work.name } : MAIN_FIELDS.work
+              }
               {...editing}
             />
           </div>
         )}
-        <FoldedFields file={plan.file} {...editing} />
+        <AdvancedFields file={plan.file} {...editing} />
         <div className="row">
-          <CopyButton label="Copy link" text={() => location.origin + linkTo(draft)} />
+          <CopyButton label="Copy link" text={() => location.origin + shareLinkOf(draft)} />
           <Button size="small" onClick={() => setDialog("command")}>
             Use the command
           </Button>
@@ -93,7 +95,9 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
         <div className={`stack ${styles.plan}`}>
           <div ref={machine} className={styles.machine}>
             {isForm && <GpuFields {...editing} />}
-            {isForm && <Fields fields={plan.runs > 1 ? MACHINE_OF_SWEEP : FIELDS.machine} {...editing} />}
+            {isForm && (
+              <Fields fields={plan.runs > 1 ? SWEEP_MACHINE_FIELDS : MAIN_FIELDS.machine} {...editing} />
+            )}
             {(!isForm || draft.duration) && (
               <TextField
                 label="Time limit"
@@ -105,7 +109,7 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
           </div>
           <PlanPanel plan={plan} {...editing} />
         </div>
-        <Summary plan={plan} {...editing} />
+        <OrderSummary plan={plan} {...editing} />
         <div className={styles.action}>
           {warnings > 0 && (
             <Button
@@ -121,7 +125,7 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
         </div>
       </section>
       <Dialog open={dialog === "command"} title="Use the command" onClose={close}>
-        <WithCommand draft={draft} />
+        <CliInstructions draft={draft} />
       </Dialog>
       <Dialog open={dialog === "discard"} title={`${discarding}?`} onClose={close}>
         <Button

@@ -9,20 +9,20 @@ import {
 } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
-import { hasForm, lacksScript, withFields } from "../draft/edit.ts";
-import { gigabytes } from "../gpus/models.ts";
-import { useToken } from "../market/market-queries.ts";
+import { isFormEditable, lacksScript, withFields } from "../draft/edit.ts";
+import { formatMbOrGb } from "../gpus/models.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
 import styles from "./submit.module.css";
-import type { Editing } from "./use-draft.ts";
+import type { DraftEditorProps } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
 
-type Props = Editing & { plan: Plan };
+type Props = DraftEditorProps & { plan: Plan };
 
-const INTERACTIVE = {
+const INTERACTIVE_RUN_LABELS = {
   shell: "A terminal, until you stop the run",
   notebook: "JupyterLab, until you stop the run",
 } as const;
-const MINUTE = 60;
+const MINUTE_SECONDS = 60;
 
 export function countWarnings({ task, found, error }: Plan): number {
   if (task === undefined || found === undefined || error !== null) return 0;
@@ -32,8 +32,8 @@ export function countWarnings({ task, found, error }: Plan): number {
 }
 
 /** Summarizes what clicking Run will order: the hardware, the command and the price. */
-export function Summary(props: Props) {
-  const token = useToken();
+export function OrderSummary(props: Props) {
+  const token = usePaymentToken();
   const { task, found, error, logins } = props.plan;
   if (task === undefined || found === undefined || token === undefined || error !== null) {
     const isStuck = error !== null || logins.length > 0;
@@ -55,7 +55,11 @@ export function Summary(props: Props) {
     <div className={styles.summary}>
       <figure>
         <figcaption className="muted">{describeMachine(sizedSpec(task, hired), found.hires)}</figcaption>
-        {kind ? <p>{INTERACTIVE[kind]}</p> : <pre className={styles.command}>{describeCommand(task)}</pre>}
+        {kind ? (
+          <p>{INTERACTIVE_RUN_LABELS[kind]}</p>
+        ) : (
+          <pre className={styles.command}>{describeCommand(task)}</pre>
+        )}
       </figure>
       <div className="row spread" role="status">
         <Price {...props} token={token} />
@@ -68,7 +72,7 @@ export function Summary(props: Props) {
 function describeMachine({ workers, resources }: TaskSpec, providers: number): string {
   const { gpus, gpuModel, vCpus, memoryMiB, storageMiB } = resources;
   const gpu = gpus === 0 ? "No GPU" : gpuModel === "" ? counted(gpus, "GPU") : `${gpus} × ${gpuModel}`;
-  const one = `${gpu}, ${counted(vCpus, "vCPU")}, ${gigabytes(memoryMiB)} memory, ${gigabytes(storageMiB)} disk`;
+  const one = `${gpu}, ${counted(vCpus, "vCPU")}, ${formatMbOrGb(memoryMiB)} memory, ${formatMbOrGb(storageMiB)} disk`;
   return workers === 1
     ? one
     : `${workers} workers${providers > 1 ? ` at ${providers} providers` : ""}. Each: ${one}`;
@@ -88,14 +92,14 @@ function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
     );
   if (overBudget === undefined || task.budget === undefined)
     return <p className={styles.cost}>{isBusy ? "Nobody has this free" : "No provider fits"}</p>;
-  const minutes = Math.floor(overBudget.seconds / MINUTE);
+  const minutes = Math.floor(overBudget.seconds / MINUTE_SECONDS);
   if (minutes < 1) {
-    const least = costOf(overBudget.ratePerHour, leaseSeconds({ ...task.spec, duration: MINUTE }));
+    const least = costOf(overBudget.ratePerHour, leaseSeconds({ ...task.spec, duration: MINUTE_SECONDS }));
     return (
       <p>Even one minute needs a limit of {formatCost(least, token)}, with the time to save the result.</p>
     );
   }
-  const time = formatSeconds(minutes * MINUTE);
+  const time = formatSeconds(minutes * MINUTE_SECONDS);
   const duration = `${minutes}m`;
   return (
     <>
@@ -106,7 +110,7 @@ function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
         size="small"
         onClick={() =>
           onChange(
-            hasForm(draft) && !draft.duration
+            isFormEditable(draft) && !draft.duration
               ? withFields(draft, { "resources.duration": duration })
               : { ...draft, duration },
           )

@@ -9,27 +9,27 @@ import Router from "next/router";
 import { useEffect, useEffectEvent, useRef, useState } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
 import type { Draft } from "../draft/draft.ts";
-import { gpuOf, hasForm, unlessWrong, withFields, withGpu } from "../draft/edit.ts";
+import { gpuOf, isFormEditable, undefinedIfInvalid, withFields, withGpu } from "../draft/edit.ts";
 import { EXAMPLES } from "../draft/examples.ts";
-import { withInferred } from "../draft/inferred.ts";
+import { withInferredSettings } from "../draft/inferred.ts";
 import {
   type DraftName,
-  forgetDraft,
+  deleteDraft,
   isExample,
-  keepDraft,
-  keepOpened,
-  keepSecrets,
   openDraft,
+  saveDraft,
+  saveImportedDraft,
+  saveSecrets,
 } from "../draft/kept-drafts.ts";
-import { draftInLink } from "../draft/link.ts";
-import { reread, withEditsNoted } from "../draft/sources.ts";
+import { parseDraftLink } from "../draft/link.ts";
+import { rereadSources, withEditsTracked } from "../draft/sources.ts";
 import { deleteUnneededCopies } from "../draft/stored-copies.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { useNodes } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 
 /** The props shared by all components that edit a draft. */
-export interface Editing {
+export interface DraftEditorProps {
   readonly draft: Draft;
   readonly onChange: (draft: Draft) => void;
   /** Validation messages, keyed by field path. */
@@ -37,9 +37,9 @@ export interface Editing {
 }
 
 /** An update to a draft that may need to read files, and can therefore be asynchronous. */
-export type FilesChange = (draft: Draft) => Draft | Promise<Draft>;
+export type DraftUpdate = (draft: Draft) => Draft | Promise<Draft>;
 
-interface Open {
+interface OpenDraftState {
   readonly name: DraftName;
   readonly draft: Draft;
   /** A counter that increases whenever the page opens a draft. It does not change when a draft is saved under a new name. */
@@ -47,10 +47,10 @@ interface Open {
 }
 
 /** How long typing must pause before settings are inferred again, in milliseconds. It is shorter than the pricing delay. */
-const SETTLE_MS = 200;
+const INFERENCE_DEBOUNCE_MS = 200;
 
 /** Removes the query and fragment from the URL, so that a reload does not apply them again over later edits. */
-const forgetLink = (): Promise<unknown> =>
+const clearUrlParams = (): Promise<unknown> =>
   Router.replace("/submit", undefined, { shallow: true }).catch((error: { cancelled?: boolean }) => {
     if (!error.cancelled) throw error; // a cancellation means that the user navigated away
   });
@@ -65,34 +65,36 @@ export function useMachines(): readonly Machine[] | undefined {
 export function useDraft() {
   const { key } = useKey();
   const images = Object.keys(useNetwork().images);
-  const [open, setOpen] = useState<Open>();
-  const latest = useRef<Open>(undefined);
+  const [open, setOpen] = useState<OpenDraftState>();
+  const latest = useRef<OpenDraftState>(undefined);
   const openings = useRef(0);
-  const show = (next: Open): void => {
+  const show = (next: OpenDraftState): void => {
     latest.current = next;
     setOpen(next);
   };
   const keep = (draft: Draft): void => {
-    const { name, number } = latest.current as Open;
-    show({ name: keepDraft(name, draft), draft, number });
+    const { name, number } = latest.current as OpenDraftState;
+    show({ name: saveDraft(name, draft), draft, number });
   };
   /** Rereads a draft's files and shows it, unless another draft has been opened in the meantime. */
   const begin = async (opening: Promise<readonly [DraftName, Draft]>): Promise<void> => {
     const number = ++openings.current;
     const [name, stored] = await opening;
     // Errors can be ignored here: clicking Run reads the files again and reports them.
-    const draft = await withInferred(await reread(stored).catch(() => stored), images).catch(() => stored);
+    const draft = await withInferredSettings(await rereadSources(stored).catch(() => stored), images).catch(
+      () => stored,
+    );
     if (number === openings.current) show({ name, draft, number });
   };
   /** Applies a change, and retries if the user typed in the meantime. The result is saved only if `isEdit` is true. */
-  const apply = async (change: FilesChange, isEdit = false): Promise<Draft | undefined> => {
+  const apply = async (change: DraftUpdate, isEdit = false): Promise<Draft | undefined> => {
     const number = latest.current?.number;
     for (
       let before = latest.current;
       before !== undefined && before.number === number;
       before = latest.current
     ) {
-      const draft = await withInferred(await change(before.draft), images);
+      const draft = await withInferredSettings(await change(before.draft), images);
       if (latest.current !== before) continue;
       if (isEdit) keep({ ...draft, isEdited: true });
       else if (draft !== before.draft) show({ ...before, draft });
@@ -103,30 +105,30 @@ export function useDraft() {
 
   const follow = useEffectEvent(async (left: AbortSignal) => {
     const { gpu, only } = Object.fromEntries(new URLSearchParams(location.search));
-    const linked = draftInLink(location.hash);
-    const wish = gpu === undefined ? undefined : unlessWrong(() => parseGpu(gpu));
+    const linked = parseDraftLink(location.hash);
+    const wish = gpu === undefined ? undefined : undefinedIfInvalid(() => parseGpu(gpu));
     const asked = async (): Promise<readonly [DraftName, Draft]> => {
-      if (linked) return [await keepOpened(linked), linked];
+      if (linked) return [await saveImportedDraft(linked), linked];
       const last = await openDraft(undefined, key);
       if (wish === undefined) return last;
-      const [name, before] = hasForm(last[1]) ? last : await openDraft("Script", key);
-      const draft = withEditsNoted(before, withFields(withGpu(before, wish), { only: only && [only] }));
-      return [keepDraft(name, draft), draft];
+      const [name, before] = isFormEditable(last[1]) ? last : await openDraft("Script", key);
+      const draft = withEditsTracked(before, withFields(withGpu(before, wish), { only: only && [only] }));
+      return [saveDraft(name, draft), draft];
     };
     await begin(asked());
-    if ((linked || wish) && !left.aborted) await forgetLink();
+    if ((linked || wish) && !left.aborted) await clearUrlParams();
   });
-  const refresh = useEffectEvent((change: FilesChange) => void apply(change).catch(() => undefined)); // clicking Run reports the error
+  const refresh = useEffectEvent((change: DraftUpdate) => void apply(change).catch(() => undefined)); // clicking Run reports the error
   useEffect(() => {
     const left = new AbortController();
     void follow(left.signal).then(() => deleteUnneededCopies());
     addEventListener("hashchange", () => void follow(left.signal), left);
-    addEventListener("focus", () => refresh(reread), left); // the user may have edited files in another window
+    addEventListener("focus", () => refresh(rereadSources), left); // the user may have edited files in another window
     return () => left.abort();
   }, []);
-  const settled = useSettled(open?.draft, SETTLE_MS);
+  const settled = useSettled(open?.draft, INFERENCE_DEBOUNCE_MS);
   useEffect(() => void (settled && refresh((draft) => draft)), [settled]);
-  useEffect(() => void (open && key && keepSecrets(open.name, key)), [open, key]);
+  useEffect(() => void (open && key && saveSecrets(open.name, key)), [open, key]);
 
   if (open === undefined) return undefined;
   const { name, draft } = open;
@@ -136,21 +138,21 @@ export function useDraft() {
         // When switching to an unmodified example, carry over the GPUs that the user has chosen.
         if (gpuOf(draft).model === "" || !Object.values(EXAMPLES).includes(next)) return [name, next];
         const fitted = withGpu(next, gpuOf(draft));
-        return [keepDraft(name, fitted), fitted];
+        return [saveDraft(name, fitted), fitted];
       }),
     );
   return {
     ...open,
-    onChange: (next: Draft): void => keep(withEditsNoted(draft, next)),
-    changeFiles: (change: FilesChange): Promise<unknown> => apply(change, true),
+    onChange: (next: Draft): void => keep(withEditsTracked(draft, next)),
+    changeFiles: (change: DraftUpdate): Promise<unknown> => apply(change, true),
     /** Rereads the files and returns the updated draft, or undefined if another draft was opened in the meantime. */
-    readFiles: (): Promise<Draft | undefined> => apply(reread),
+    readFiles: (): Promise<Draft | undefined> => apply(rereadSources),
     choose,
     discard: async (): Promise<void> => {
-      await forgetDraft(name);
+      await deleteDraft(name);
       if (!isExample(name)) return choose("Script");
       const example = gpuOf(draft).model === "" ? EXAMPLES[name] : withGpu(EXAMPLES[name], gpuOf(draft));
-      return begin(Promise.resolve([keepDraft(name, example), example]));
+      return begin(Promise.resolve([saveDraft(name, example), example]));
     },
   };
 }

@@ -2,18 +2,19 @@ import { useMutation } from "@tanstack/react-query";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import type { Draft } from "../draft/draft.ts";
-import { type Clicked, usePlaceOrder } from "../order/use-place-order.tsx";
+import { type OrderIntent, usePlaceOrder } from "../order/use-place-order.tsx";
 
-const taskOf = ({ yaml, inferred, sources = [] }: Draft): string =>
+const taskFingerprintOf = ({ yaml, inferred, sources = [] }: Draft): string =>
   JSON.stringify([yaml, inferred?.warnings, sources.some(({ isUnread }) => isUnread)]);
 
 /** Rereads the draft's files and places the order. It orders nothing if the files have changed the task that the user saw. */
-export function usePlaceFiles(readFiles: () => Promise<Draft | undefined>) {
+export function useOrderWithFreshFiles(readFiles: () => Promise<Draft | undefined>) {
   const order = usePlaceOrder();
   const { mutate, isPending, error, data } = useMutation({
-    mutationFn: async (clicked: Clicked) => {
+    mutationFn: async (clicked: OrderIntent) => {
       const draft = await readFiles();
-      if (draft === undefined || taskOf(draft) !== taskOf(clicked.draft)) return "changed";
+      if (draft === undefined || taskFingerprintOf(draft) !== taskFingerprintOf(clicked.draft))
+        return "changed";
       order.place({ ...clicked, draft });
       return "placed";
     },

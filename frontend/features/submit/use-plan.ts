@@ -22,14 +22,14 @@ import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments } from "../market/market-queries.ts";
 import { submissionsOf } from "../order/place-order.ts";
-import { useLinksOfPage } from "../peers/links-provider.tsx";
+import { useConnectionsContext } from "../peers/links-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
 /** How long typing must pause before providers are asked for prices, in milliseconds. They rate-limit each host. */
-const SETTLE_MS = 400;
+const PRICING_DEBOUNCE_MS = 400;
 /** Interval between price requests while the page is visible. The shorter interval below applies until there is an offer. */
-const RETRY_DELAY_MS = 20_000;
-const SOON_MS = 5_000;
+const PRICE_POLL_INTERVAL_MS = 20_000;
+const NO_OFFER_POLL_INTERVAL_MS = 5_000;
 
 type LoadedTask = PreparedTask & { readonly resumed?: ResumeSummary | undefined };
 
@@ -55,16 +55,16 @@ export interface Plan {
 /** Asks suitable providers for the price of a draft. The offers are not signed, and reserve no capacity. */
 export function usePlan(typed: Draft): Plan {
   const market = useMarket();
-  const { links, key } = useLinksOfPage();
+  const { links, key } = useConnectionsContext();
   const dekuper = useSupervision()?.dekuper;
   const account = key?.account.address;
-  const draft = useSettled(typed, SETTLE_MS);
+  const draft = useSettled(typed, PRICING_DEBOUNCE_MS);
   const {
     id,
     file,
     runs = 1,
     mistake,
-  } = useMemo(() => ({ id: crypto.randomUUID(), ...read(draft) }), [draft]);
+  } = useMemo(() => ({ id: crypto.randomUUID(), ...tryParseDraft(draft) }), [draft]);
   const logins = file ? loginsOf(file) : [];
   const canLoad = file !== undefined && logins.length === 0;
   const lasting = {
@@ -77,7 +77,7 @@ export function usePlan(typed: Draft): Plan {
     ...lasting,
     queryKey: ["task", id, account],
     queryFn: dekuper
-      ? async ({ signal }) => ({ draft, task: await load(dekuper, draft, signal) })
+      ? async ({ signal }) => ({ draft, task: await loadTaskForPlan(dekuper, draft, signal) })
       : skipToken,
     enabled: canLoad && dekuper !== undefined,
     staleTime: Number.POSITIVE_INFINITY,
@@ -90,8 +90,9 @@ export function usePlan(typed: Draft): Plan {
     ...lasting,
     queryKey: ["offers", wish, account, hasBalance && task?.spec.workers !== 1],
     queryFn: task ? ({ signal }) => findOffers({ market, links, task, signal }) : skipToken,
-    staleTime: RETRY_DELAY_MS,
-    refetchInterval: ({ state }) => (state.data?.offers.length ? RETRY_DELAY_MS : SOON_MS),
+    staleTime: PRICE_POLL_INTERVAL_MS,
+    refetchInterval: ({ state }) =>
+      state.data?.offers.length ? PRICE_POLL_INTERVAL_MS : NO_OFFER_POLL_INTERVAL_MS,
   });
   const found = task && asked.data;
   const budget =
@@ -102,7 +103,7 @@ export function usePlan(typed: Draft): Plan {
       task && budget !== undefined
         ? ({ signal }) => findOffers({ market, links, task: { ...task, budget: undefined }, signal })
         : skipToken,
-    staleTime: RETRY_DELAY_MS,
+    staleTime: PRICE_POLL_INTERVAL_MS,
   });
   const rate = unlimited?.hires ? totalRateOf(unlimited.offers.slice(0, unlimited.hires)) : undefined;
   const mayWait = found?.declined.some(({ isForNow }) => isForNow);
@@ -130,14 +131,14 @@ export function usePlan(typed: Draft): Plan {
   };
 }
 
-async function load(dekuper: Dekuper, draft: Draft, signal: AbortSignal): Promise<LoadedTask> {
+async function loadTaskForPlan(dekuper: Dekuper, draft: Draft, signal: AbortSignal): Promise<LoadedTask> {
   const [first] = submissionsOf(draft, undefined, signal);
   if (draft.resume === undefined) return first.load(dekuper.account.access(), undefined);
   const { task, resume } = await dekuper.propose(first, { resume: draft.resume, signal });
   return { ...task, resumed: resume };
 }
 
-function read(draft: Draft): { file?: TaskFile; runs?: number; mistake?: Error } {
+function tryParseDraft(draft: Draft): { file?: TaskFile; runs?: number; mistake?: Error } {
   try {
     return { file: taskFileOf(draft), runs: trialsOf(sweepsOf(draft)).length };
   } catch (error) {

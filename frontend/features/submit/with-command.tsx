@@ -7,7 +7,7 @@ import { type Draft, sweepsOf, TASK_FILE } from "../draft/draft.ts";
 import { withoutSecrets } from "../draft/secrets.ts";
 
 /** Explains how to run the draft with the CLI, and offers its files as a download. */
-export function WithCommand({ draft }: { draft: Draft }) {
+export function CliInstructions({ draft }: { draft: Draft }) {
   const open = withoutSecrets(draft);
   const { yaml, texts, duration, resume } = open;
   const flags = [

@@ -3,8 +3,8 @@ import { filesInMemory, type Host, layOutPicked, type RunCopies } from "@dekuper
 import type { Hex } from "viem";
 import { allFilesOf, taskFileOf } from "../draft/draft.ts";
 import { loadDraft } from "../draft/load.ts";
-import { draftOf } from "../draft/sealed-drafts.ts";
-import { withSecretsApart } from "../draft/secrets.ts";
+import { draftOfRun } from "../draft/sealed-drafts.ts";
+import { withSecretsExtracted } from "../draft/secrets.ts";
 
 type Files = Host["files"];
 
@@ -20,9 +20,9 @@ export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => De
     saveInputs: doNothing,
     dropInputs: doNothing,
     loadInputs: async (record) => {
-      const written = await draftOf(account().access(), record);
+      const written = await draftOfRun(account().access(), record);
       if (written === undefined || record.task === undefined) return undefined;
-      const draft = withSecretsApart(written);
+      const draft = withSecretsExtracted(written);
       const { env, remoteInputs = [], runInputs = [] } = record.task.spec;
       const elsewhere = [...remoteInputs, ...runInputs].map(({ to }) => to);
       return layOutPicked({ ...taskFileOf(draft, record.trial?.number), env }, allFilesOf(draft), elsewhere);
@@ -30,7 +30,7 @@ export function browserFiles(copiesOf: (id: Hex) => RunCopies, account: () => De
     formerTask: async (record, _, signal) => {
       const { run, trial, consumer } = record;
       const access = account().access(consumer);
-      const draft = await draftOf(access, record);
+      const draft = await draftOfRun(access, record);
       // Release 0.2.0 did not record the salt of the resumed run in an unfinished order, so that task cannot be rebuilt.
       if (draft === undefined || (draft.resume !== undefined && run === undefined)) return undefined;
       return loadDraft(access, draft, { trial: trial?.number, salt: run?.spec.salt, signal });

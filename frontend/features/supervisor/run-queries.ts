@@ -6,14 +6,14 @@ import { skipToken } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { isHash } from "viem";
 import { useKey } from "../key/key-provider.tsx";
-import { usePolled } from "../market/market-queries.ts";
+import { usePolledQuery } from "../market/market-queries.ts";
 import { useSupervision } from "./supervision-provider.tsx";
 
 /** Returns the runs of all the account's keys, newest first, including runs that were never ordered. */
 export function useRuns() {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
-  return usePolled(
+  return usePolledQuery(
     ["runs", key?.account.address],
     key && dekuper ? () => dekuper.account.list() : skipToken,
     1_500,
@@ -26,14 +26,14 @@ export function useRunsWithAllowances(isWanted = true) {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
   const read = key && dekuper && isWanted ? () => dekuper.list() : skipToken;
-  return usePolled(["runs", key?.account.address, "with allowances"], read, 3_000, 30_000);
+  return usePolledQuery(["runs", key?.account.address, "with allowances"], read, 3_000, 30_000);
 }
 
 export function useAllowances() {
   const dekuper = useSupervision()?.dekuper;
   const { key } = useKey();
   const read = key && dekuper ? () => dekuper.allowances.list() : skipToken;
-  return usePolled(["allowances", key?.account.address], read, 3_000, 30_000);
+  return usePolledQuery(["allowances", key?.account.address], read, 3_000, 30_000);
 }
 
 /**
@@ -67,7 +67,7 @@ export function useRun(id: string) {
     (list.data && findByIdPrefix(list.data, id)) || (list.data && !list.isPending ? null : undefined);
   const isStrange = key === undefined || own === null;
   const read = dekuper && isStrange && isHash(id) ? () => dekuper.find(id, { runs: [] }) : skipToken;
-  const other = usePolled(["run", id], read, 1_500, 8_000);
+  const other = usePolledQuery(["run", id], read, 1_500, 8_000);
   if (!isStrange) return { ...list, data: own };
   return { ...other, data: isHash(id) ? other.data && { ...other.data, name: "Run" } : null };
 }

@@ -5,7 +5,7 @@
 
 import type { Dekuper, RunOptions } from "@dekuper/client";
 import type { Address, Hex } from "viem";
-import { keepText, readText, slotsStartingWith } from "../storage/kept-text.ts";
+import { readText, storageKeysStartingWith, storeText } from "../storage/kept-text.ts";
 
 export interface PendingStop {
   readonly consumer: Address;
@@ -24,7 +24,7 @@ const storageKeyOf = (dekuper: Dekuper, { consumer, id }: PendingStop): string =
 /** Saves a stop request in localStorage, because a closing page cancels its writes to IndexedDB. */
 export function savePendingStop(dekuper: Dekuper, stop: PendingStop): void {
   const slot = storageKeyOf(dekuper, stop);
-  keepText(slot, stop.now || readText(slot) === "now" ? "now" : "after saving");
+  storeText(slot, stop.now || readText(slot) === "now" ? "now" : "after saving");
 }
 
 /** Sends a saved stop request, and resolves once the provider or the chain has confirmed it to this or another tab. */
@@ -34,14 +34,14 @@ export async function sendStop(dekuper: Dekuper, stop: PendingStop, options: Run
   if (noted === undefined) return;
   await (await dekuper.attach(stop.id, { ...options, by: "app" })).stop({ now: noted === "now" });
   // Keep the request if the user has changed it to an immediate stop in the meantime.
-  if (readText(slot) === noted) keepText(slot, undefined);
+  if (readText(slot) === noted) storeText(slot, undefined);
 }
 
 /** Returns the unconfirmed stop requests for all of the account's keys. */
 export function listPendingStops(dekuper: Dekuper): PendingStop[] {
   return dekuper.account.signers.flatMap(({ key: { account } }) => {
     const prefix = storagePrefixOf(dekuper, account.address);
-    return slotsStartingWith(prefix).map((slot) => ({
+    return storageKeysStartingWith(prefix).map((slot) => ({
       consumer: account.address,
       id: slot.slice(prefix.length) as Hex,
       now: readText(slot) === "now",

@@ -4,7 +4,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useEffect, useEffectEvent, useState } from "react";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
-import { useLinksOfPage } from "../peers/links-provider.tsx";
+import { useConnectionsContext } from "../peers/links-provider.tsx";
 import type { Supervision } from "./supervision.ts";
 
 const SupervisionContext = createContext<Supervision | undefined>(undefined);
@@ -23,7 +23,7 @@ export function useAccess({ consumer }: Pick<RunOverview, "consumer">): AccountS
 export function SupervisionProvider({ children }: { children: ReactNode }) {
   const market = useMarket();
   const queries = useQueryClient();
-  const { links, key: linked } = useLinksOfPage();
+  const { links, key: linked } = useConnectionsContext();
   const { key, former } = useKey();
   const [made, setMade] = useState<{ links: unknown; supervision: Supervision }>();
   // The former keys change only when `key` does, so the effect need not depend on them.

@@ -13,8 +13,8 @@ import {
   walletClientOf,
 } from "@dekuper/client/internal";
 import type { Address, Hex } from "viem";
-import { browserLogs } from "../storage/browser-logs.ts";
-import { browserRecords } from "../storage/browser-records.ts";
+import { browserChainLogStore } from "../storage/browser-logs.ts";
+import { browserRunRecordStore } from "../storage/browser-records.ts";
 import { idOf } from "../watch/run-states.ts";
 import { RunViewStore } from "../watch/view-store.ts";
 import { browserFiles } from "./browser-files.ts";
@@ -62,7 +62,7 @@ export class Supervision {
       const wallet = walletClientOf(network, key.account);
       return { key, market: createMarket({ network, publicClient, wallet }), links };
     };
-    const store = browserRecords(network.deployment.taskRegistry);
+    const store = browserRunRecordStore(network.deployment.taskRegistry);
     const files = browserFiles(
       (id) => this.copiesOf(id),
       () => this.dekuper.account,
@@ -70,7 +70,7 @@ export class Supervision {
     const host = { clock: systemClock, locks: browserLocks, store, files };
     this.dekuper = new Dekuper(host, [{ key, market, links }, ...former.map(signerOf)], {
       signerOf,
-      store: browserLogs(network.deployment),
+      store: browserChainLogStore(network.deployment),
     });
   }
 

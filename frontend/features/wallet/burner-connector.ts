@@ -3,11 +3,11 @@ import { privateKeyToAccount } from "viem/accounts";
 import { ChainNotConfiguredError, createConnector } from "wagmi";
 
 export const BURNER_ID = "dekuper-burner";
-const CONNECTED = "burner.connected";
+const CONNECTED_STORAGE_KEY = "burner.connected";
 
 /** A wagmi connector for a throwaway test account that signs without prompts. `loadNetwork` limits it to local networks. */
-export function burner(key: Hex) {
-  return createConnector<unknown, Record<string, unknown>, { [CONNECTED]: boolean }>((config) => {
+export function burnerConnector(key: Hex) {
+  return createConnector<unknown, Record<string, unknown>, { [CONNECTED_STORAGE_KEY]: boolean }>((config) => {
     const account = privateKeyToAccount(key);
     const chain = config.chains[0];
     const client = () =>
@@ -19,12 +19,12 @@ export function burner(key: Hex) {
       name: "Local test account",
       type: "burner",
       async connect() {
-        await config.storage?.setItem(CONNECTED, true);
+        await config.storage?.setItem(CONNECTED_STORAGE_KEY, true);
         // The cast is needed because wagmi's return type depends on `withCapabilities`, which this connector ignores.
         return { accounts: [account.address], chainId: chain.id } as never;
       },
       async disconnect() {
-        await config.storage?.removeItem(CONNECTED);
+        await config.storage?.removeItem(CONNECTED_STORAGE_KEY);
       },
       async getAccounts() {
         return [account.address];
@@ -46,7 +46,7 @@ export function burner(key: Hex) {
         };
       },
       async isAuthorized() {
-        return (await config.storage?.getItem(CONNECTED)) === true;
+        return (await config.storage?.getItem(CONNECTED_STORAGE_KEY)) === true;
       },
       async switchChain({ chainId }) {
         if (chainId !== chain.id) throw new ChainNotConfiguredError();

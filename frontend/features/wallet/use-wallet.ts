@@ -11,7 +11,7 @@ import {
 } from "wagmi/actions";
 import { useMarket } from "../market/market-provider.tsx";
 
-interface WalletOfPage {
+interface WalletControls {
   /** The connected wallet's address, or undefined if no wallet is connected. */
   readonly address: Address | undefined;
   readonly connector: Connector | undefined;
@@ -23,7 +23,7 @@ interface WalletOfPage {
 }
 
 /** Returns the app's single wallet connection. It must be called inside `WalletProvider`. */
-export function useWallet(): WalletOfPage {
+export function useWallet(): WalletControls {
   const config = useConfig();
   const { address, connector } = useConnection();
   const { network, publicClient } = useMarket();

@@ -1,14 +1,15 @@
 import { chainOf, transportOf } from "@dekuper/client/internal";
 import { type Config, createConfig, createStorage, injected } from "wagmi";
-import type { SiteNetwork } from "../network/load-network.ts";
-import { burner } from "./burner-connector.ts";
+import type { AppNetwork } from "../network/load-network.ts";
+import { burnerConnector } from "./burner-connector.ts";
 
 /** Configures wagmi with the network's RPCs in order, browser wallets, and the test account if the network file has one. */
-export function wagmiConfigOf(network: SiteNetwork): Config {
+export function wagmiConfigOf(network: AppNetwork): Config {
   const chain = chainOf(network);
   return createConfig({
     chains: [chain],
-    connectors: network.burnerKey === undefined ? [injected()] : [injected(), burner(network.burnerKey)],
+    connectors:
+      network.burnerKey === undefined ? [injected()] : [injected(), burnerConnector(network.burnerKey)],
     transports: { [chain.id]: transportOf(network) },
     pollingInterval: network.local ? 1_000 : 4_000,
     // No cache, so that the chain's head and the logs that a page reads together are equally fresh.

@@ -9,7 +9,7 @@ import { BURNER_ID } from "./burner-connector.ts";
 import { useWallet } from "./use-wallet.ts";
 import styles from "./wallet.module.css";
 
-const nameOf = ({ id, name }: Connector): string => (id === "injected" ? "Browser wallet" : name);
+const walletNameOf = ({ id, name }: Connector): string => (id === "injected" ? "Browser wallet" : name);
 
 /** Shows the connected wallet, or a button for each wallet that can be connected. */
 export function WalletConnection(props: {
@@ -41,14 +41,15 @@ export function WalletConnection(props: {
           disabled={choosing.isPending}
           onClick={() => choosing.mutate(connector)}
         >
-          <span>{nameOf(connector)}</span>
+          <span>{walletNameOf(connector)}</span>
           <small>{connector.id === BURNER_ID ? "Its money is worthless" : "In this browser"}</small>
         </Button>
       ))}
       {wallet.address !== undefined && wallet.connector !== undefined ? (
         <div className="row spread">
           <span className="muted">
-            Connected: {nameOf(wallet.connector)} <HexText value={wallet.address} label="wallet's address" />
+            Connected: {walletNameOf(wallet.connector)}{" "}
+            <HexText value={wallet.address} label="wallet's address" />
           </span>
           <Button size="small" variant="ghost" busy={leaving.isPending} onClick={() => leaving.mutate()}>
             Disconnect

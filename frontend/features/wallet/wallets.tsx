@@ -4,14 +4,14 @@ import { reconnect } from "wagmi/actions";
 import { useNetwork } from "../network/network-provider.tsx";
 import { wagmiConfigOf } from "./wagmi-config.ts";
 
-let config: Config | undefined;
+let sharedWagmiConfig: Config | undefined;
 
 /** Provides wagmi to its children. Only views that need a wallet load this code, and they all share one connection. */
-export function Wallets({ children }: { children: ReactNode }) {
+export function WalletProvider({ children }: { children: ReactNode }) {
   const network = useNetwork();
-  if (config === undefined) {
-    config = wagmiConfigOf(network);
-    void reconnect(config);
+  if (sharedWagmiConfig === undefined) {
+    sharedWagmiConfig = wagmiConfigOf(network);
+    void reconnect(sharedWagmiConfig);
   }
-  return <WagmiContext value={config}>{children}</WagmiContext>;
+  return <WagmiContext value={sharedWagmiConfig}>{children}</WagmiContext>;
 }

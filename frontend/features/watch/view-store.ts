@@ -15,7 +15,7 @@ import {
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
-import { releasedReasonOf } from "../storage/released-records.ts";
+import { legacyEndReasonOf } from "../storage/released-records.ts";
 import { mayBeDeleted } from "./deletion.ts";
 import { entryOf, lastPointsOf, persistEntry, updateEntryInMemory } from "./entries.ts";
 import { collectMetrics, mainMetricName, withMissingMetrics } from "./figures.ts";
@@ -125,7 +125,7 @@ export class RunViewStore {
     const run = await this.reader.current();
     void this.#readUsage(false);
     if (result) {
-      const ended = result.status.ended ?? releasedReasonOf(this.#id);
+      const ended = result.status.ended ?? legacyEndReasonOf(this.#id);
       this.#update({ end: await this.reader.end({ ...result.status, ended }) });
       this.#show(result, (rank) => this.view.log.newest(rank) === "");
     } else if (run.leases.length > 0 && !this.run.isSuperseded && this.run.end?.error === undefined) {

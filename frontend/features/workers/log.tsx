@@ -18,14 +18,14 @@ interface LogProps {
 }
 
 /** The log scrolls automatically while the view is within this many pixels of the end. */
-const NEAR = 40;
+const AUTO_SCROLL_THRESHOLD_PX = 40;
 
 function useLines({ view: { log }, rank }: LogProps): readonly LogLine[] {
   // biome-ignore lint/correctness/useExhaustiveDependencies: the book changes in place
   return useMemo(() => log.lines(rank), [log, log.version, rank]);
 }
 
-const isMerged = ({ view, rank }: LogProps): boolean =>
+const showsMultipleWorkers = ({ view, rank }: LogProps): boolean =>
   rank === undefined && (view.status?.workers.length ?? 1) > 1;
 
 /** A virtualized log view. It follows new output until the user scrolls up, or jumps to the line index `found` if given. */
@@ -43,7 +43,7 @@ export function Log({ found, ...props }: LogProps & { found?: number | undefined
   }, [lines, found]);
   const onScroll = (offset: number) => {
     const { scrollSize = 0, viewportSize = 0 } = list.current ?? {};
-    const isAtEnd = scrollSize - offset - viewportSize < NEAR;
+    const isAtEnd = scrollSize - offset - viewportSize < AUTO_SCROLL_THRESHOLD_PX;
     scroll.current = {
       offset,
       follows: isAtEnd || (scroll.current.follows && offset >= scroll.current.offset),
@@ -68,8 +68,8 @@ export function Log({ found, ...props }: LogProps & { found?: number | undefined
         >
           {({ rank, text }, at) => (
             <div key={at} className={styles.line} aria-current={at === found || undefined}>
-              {isMerged(props) && <span className={styles.rank}>{rank} | </span>}
-              {text.includes("\u001b") ? <Coloured text={text} /> : text}
+              {showsMultipleWorkers(props) && <span className={styles.rank}>{rank} | </span>}
+              {text.includes("\u001b") ? <AnsiText text={text} /> : text}
             </div>
           )}
         </VList>
@@ -78,7 +78,7 @@ export function Log({ found, ...props }: LogProps & { found?: number | undefined
   );
 }
 
-function Coloured({ text }: { text: string }) {
+function AnsiText({ text }: { text: string }) {
   return [...Anser.ansiToJson(text, { use_classes: true, remove_empty: true }).entries()].map(
     ([at, { content, fg, decorations }]) => (
       <span key={at} data-colour={fg} data-bold={decorations?.includes("bold")}>
@@ -114,7 +114,8 @@ export function LogTab({
   const workers = view.status?.workers.length ?? 1;
   const save = () => {
     const texts = lines.map(
-      (line) => `${isMerged(props) ? `worker-${line.rank} | ` : ""}${withoutColours(line.text)}\n`,
+      (line) =>
+        `${showsMultipleWorkers(props) ? `worker-${line.rank} | ` : ""}${withoutColours(line.text)}\n`,
     );
     saveAs(`${name}.log`, new Blob([texts.join("")]));
   };

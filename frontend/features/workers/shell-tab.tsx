@@ -7,14 +7,14 @@ import { Button } from "../../ui/button.tsx";
 import { Snippet } from "../../ui/copy.tsx";
 import { describeError } from "../../ui/describe-error.ts";
 import { Empty } from "../../ui/page.tsx";
-import { useLinks } from "../peers/links-provider.tsx";
+import { usePeerConnections } from "../peers/links-provider.tsx";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./log.module.css";
 import { WorkerSelect } from "./worker-select.tsx";
 
 const { awaitSetup, takeVariables, shell } = SHELL_TASK;
 /** The command for an interactive shell run. It waits for the setup, so that the installed packages are available. */
-const AFTER_SETUP = [
+const SHELL_AFTER_SETUP_COMMAND = [
   "sh",
   "-c",
   `echo "Waiting for the setup. The log shows it."; ${awaitSetup}; ${takeVariables}; ${shell}`,
@@ -55,7 +55,7 @@ function Shell({
   rank,
   awaitsSetup,
 }: NodeLeaseRef & { rank: number; awaitsSetup: boolean }) {
-  const links = useLinks();
+  const links = usePeerConnections();
   const box = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const parent = box.current as HTMLElement;
@@ -81,7 +81,7 @@ function Shell({
         taskId,
         index,
         rank,
-        command: awaitsSetup ? AFTER_SETUP : [],
+        command: awaitsSetup ? SHELL_AFTER_SETUP_COMMAND : [],
         terminal: { ...size(), type: "xterm-256color" },
       };
       const session = await links.shell(node, request, closed.signal, (isCut) =>

@@ -3,11 +3,11 @@ import type { ReactNode } from "react";
 import { Badge } from "../../ui/badge.tsx";
 import type { Tone } from "../../ui/notice.tsx";
 import type { LogBuffer } from "../watch/log-book.ts";
-import { describeWorker } from "./worker-words.ts";
+import { WORKER_STATE_LABELS } from "./worker-words.ts";
 import styles from "./workers.module.css";
 
 /** Maximum number of workers to show as rows. With more, the page shows a grid. */
-const ROWS = 8;
+const MAX_WORKER_ROWS = 8;
 
 interface WorkersProps {
   /** The state of each worker, indexed by rank. */
@@ -20,36 +20,36 @@ interface WorkersProps {
 
 /** Shows the state of each worker. Choosing one shows its log. */
 export function Workers({ workers, log, rank, onChoose }: WorkersProps) {
-  const isGrid = workers.length > ROWS;
-  const Worker = isGrid ? Cell : Row;
+  const isGrid = workers.length > MAX_WORKER_ROWS;
+  const Worker = isGrid ? WorkerGridCell : WorkerRow;
   return (
     <fieldset className={styles.workers} data-grid={isGrid}>
       <legend className="visually-hidden">Whose log is shown</legend>
-      <Choice isChosen={rank === undefined} onChoose={() => onChoose(undefined)}>
+      <WorkerRadio isChosen={rank === undefined} onChoose={() => onChoose(undefined)}>
         All
-      </Choice>
+      </WorkerRadio>
       {[...workers.entries()].map(([each, state]) => (
-        <Choice
+        <WorkerRadio
           key={each}
-          tone={describeWorker[state].tone}
+          tone={WORKER_STATE_LABELS[state].tone}
           isChosen={rank === each}
           onChoose={() => onChoose(each)}
         >
           <Worker rank={each} state={state} log={isGrid ? "" : log.newest(each)} />
-        </Choice>
+        </WorkerRadio>
       ))}
     </fieldset>
   );
 }
 
-interface ChoiceProps {
+interface WorkerRadioProps {
   readonly tone?: Tone;
   readonly isChosen: boolean;
   readonly onChoose: () => void;
   readonly children: ReactNode;
 }
 
-function Choice({ tone, isChosen, onChoose, children }: ChoiceProps) {
+function WorkerRadio({ tone, isChosen, onChoose, children }: WorkerRadioProps) {
   return (
     <label className={styles.worker} data-tone={tone}>
       <input type="radio" name="worker" checked={isChosen} onChange={onChoose} />
@@ -64,8 +64,8 @@ interface WorkerProps {
   readonly log: string;
 }
 
-function Row({ rank, state, log }: WorkerProps) {
-  const { word, tone } = describeWorker[state];
+function WorkerRow({ rank, state, log }: WorkerProps) {
+  const { word, tone } = WORKER_STATE_LABELS[state];
   return (
     <>
       <span>worker-{rank}</span>
@@ -77,8 +77,8 @@ function Row({ rank, state, log }: WorkerProps) {
   );
 }
 
-function Cell({ rank, state }: WorkerProps) {
-  const { word, tone } = describeWorker[state];
+function WorkerGridCell({ rank, state }: WorkerProps) {
+  const { word, tone } = WORKER_STATE_LABELS[state];
   return (
     <span title={word}>
       <span className="visually-hidden">worker-</span>

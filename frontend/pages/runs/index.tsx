@@ -1,7 +1,7 @@
 import dynamic from "next/dynamic";
-import { sitePage } from "../../features/shell/site-page.ts";
+import { definePage } from "../../features/shell/site-page.ts";
 
-export default sitePage({
+export default definePage({
   title: "My runs",
   Live: dynamic(async () => (await import("../../features/runs/runs-page.tsx")).RunsPage, { ssr: false }),
 });
