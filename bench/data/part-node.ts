@@ -1,7 +1,7 @@
 /** A node's part store for the data bench: `part-node.ts FOLDER CONSUMER`. Sends the way to its server to its parent. */
 import { readFileSync } from "node:fs";
 import type { Address } from "viem";
-import { startChunkServer } from "../../oracle/src/peer/part-desk.ts";
+import { startChunkServer } from "../../oracle/src/peer/chunk-service.ts";
 import { readablePinPrefix } from "../../oracle/src/store/pins.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 

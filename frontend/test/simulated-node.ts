@@ -22,7 +22,7 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
-import { startChunkServer } from "../../oracle/src/peer/part-desk.ts";
+import { startChunkServer } from "../../oracle/src/peer/chunk-service.ts";
 import type { AccessPolicy, RequestHandlers } from "../../oracle/src/peer/peer.ts";
 import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
 import { signResult } from "../../oracle/src/result/statement.ts";

@@ -7,7 +7,7 @@ import {
   DISCONNECTED_WORKER_TIMEOUT_MS,
   SILENT_WORKER_TIMEOUT_MS,
   UNREACHABLE_WORKER_TIMEOUT_MS,
-} from "../../oracle/src/cluster/workers/pulse.ts";
+} from "../../oracle/src/cluster/workers/liveness.ts";
 import { FAST_SCALE_DOWN_DELAY_SECONDS, SCALE_DOWN_DELAY_SECONDS } from "../../oracle/src/plan/run.ts";
 import { MAX_PART_BYTES } from "../../packages/protocol/src/index.ts";
 import { files, read } from "./checkout.ts";

@@ -13,7 +13,7 @@ const ConnectionsContext = createContext<ConnectionsContextValue | undefined>(un
 
 export function useConnectionsContext(): ConnectionsContextValue {
   const links = use(ConnectionsContext);
-  if (links === undefined) throw new Error("useLinks needs LinksProvider.");
+  if (links === undefined) throw new Error("usePeerConnections needs ConnectionsProvider.");
   return links;
 }
 

@@ -19,11 +19,11 @@ import {
 } from "../journal/leases.ts";
 import { currentSnapshotOf, snapshotInfoOf } from "../journal/snapshots.ts";
 import { SNAPSHOT_FOLDERS } from "../lease/bundles.ts";
-import { taskKeyFromSecrets } from "../lease/material.ts";
+import { taskKeyFromSecrets } from "../lease/task-data.ts";
 import { type OracleLog, sanitizeText } from "../service/log.ts";
 import type { Metrics } from "../service/metrics.ts";
 import type { BlobStore } from "../store/blob-store.ts";
-import type { DiskAllocator } from "../store/disk-room.ts";
+import type { DiskAllocator } from "../store/disk-capacity.ts";
 import { type ConsumerLease, savedPinPrefix, savedPinPrefixOfKind } from "../store/pins.ts";
 import type { BucketTransport } from "./bucket-line.ts";
 import { Uploader } from "./uploader.ts";

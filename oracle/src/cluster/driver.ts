@@ -30,7 +30,7 @@ export type {
   LeaseStage,
   WorkerObservation,
 } from "./observation.ts";
-export type { LeaseObservation, Moment };
+export type { LeaseObservation, WorkerFileState };
 
 /** Describes the pods to create before the consumer orders, when their command is still unknown. */
 export interface LeasePodsRequest extends LeaseRef {

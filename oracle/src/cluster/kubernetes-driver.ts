@@ -40,7 +40,6 @@ import type {
   LeaseObservation,
   LeasePodsRequest,
   LogBytes,
-  Moment,
   PrivateHost,
   ReadLogOptions,
   SessionTarget,
@@ -48,6 +47,7 @@ import type {
   SnapshotRequest,
   StartAttemptRequest,
   TimeLimitExtension,
+  WorkerFileState,
   WorkerMeshConfig,
 } from "./driver.ts";
 import type { KubernetesDriverOptions } from "./driver-options.ts";
@@ -59,7 +59,7 @@ import { gatewayEndpointOf, machineAddressesOf, setGatewayRequest } from "./obje
 import { namespaceOf } from "./objects/names.ts";
 import { processLimitOf } from "./objects/resources.ts";
 import { caCertificatesFor, PrivateHostResolver } from "./private-hosts.ts";
-import { WorkerController } from "./workers/keeper.ts";
+import { WorkerController } from "./workers/controller.ts";
 import { type LeaseObjects, observationOf } from "./workers/observe.ts";
 import { hasRunningAgent, isStarting, podsByRank, rankOf } from "./workers/pods.ts";
 import { TrafficMeter, trafficOf } from "./workers/traffic.ts";
@@ -232,7 +232,7 @@ class KubernetesDriver implements ClusterDriver {
     rank: number,
     signal: AbortSignal,
     action?: FreezeAction,
-  ): Promise<Moment | undefined> {
+  ): Promise<WorkerFileState | undefined> {
     return withDriverErrors("hold the files", async () =>
       freeze(await this.worker(key, rank, signal), signal, action),
     );

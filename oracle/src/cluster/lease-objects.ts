@@ -20,11 +20,11 @@ import {
 } from "./api/kubernetes-api.ts";
 import { daemonSourceAddresses } from "./api/own-address.ts";
 import type { LeasePodsRequest } from "./driver.ts";
-import { renderIsolationObjects, renderNamespace } from "./objects/fences.ts";
 import { renderGateway, renderGatewayPolicy } from "./objects/gateway.ts";
 import { maxPodLifetimeSeconds, renderJob, renderPodGroup } from "./objects/job.ts";
 import { renderTaskPullSecret } from "./objects/login.ts";
 import { annotations, leaseLabels, multiProviderJobName, names, namespaceOf } from "./objects/names.ts";
+import { renderIsolationObjects, renderNamespace } from "./objects/network-policies.ts";
 import { podPlacementOf } from "./objects/place.ts";
 import type { PodOptions } from "./objects/pod.ts";
 import { isHostAllowlisted, type PrivateHostResolver } from "./private-hosts.ts";

@@ -24,7 +24,7 @@ import { type OutsideTargets, USUAL_TARGETS } from "./targets.ts";
 
 export type { DoctorCheck, DoctorReport } from "./report.ts";
 
-export { PROBE_NODE };
+export { PROBE_OPERATOR_ADDRESS };
 
 /** The total memory needed by the pods of the daemon's cluster test. */
 const TEST_PODS_MEMORY_MIB = 256;

@@ -13,12 +13,12 @@ import type { MachineSelection } from "../cluster/objects/for-sale.ts";
 import type { AgentImage } from "../cluster/objects/login.ts";
 import { checkClockSkew } from "./cluster-facts.ts";
 import { checkConfinement, checkLockedMemory, checkUserNamespace } from "./confinement.ts";
-import { checkPodSecurity } from "./fences.ts";
 import { LeaseProbe, type TestLeaseOptions } from "./lease-probe.ts";
 import { removeNamespace } from "./leftovers.ts";
 import { PROBE_DONE_MARKER, type ProbeOutput } from "./look-around.ts";
 import { NeighbourPods } from "./neighbour.ts";
 import { checkNetwork, NETWORK_CHECKS } from "./network.ts";
+import { checkPodSecurity } from "./network-policies.ts";
 import { type DoctorCheck, failed, passed, summarizeError } from "./report.ts";
 import { discoverClusterServices, listForbiddenTargets, type OutsideTargets, podTargets } from "./targets.ts";
 

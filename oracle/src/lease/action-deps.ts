@@ -10,8 +10,8 @@ import type { CopyProgress } from "../progress/copy-progress.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import type { LeaseVolumes } from "../volumes/lease-volumes.ts";
 import type { LogCapture } from "./log-capture.ts";
-import type { TaskDataStore } from "./material.ts";
 import type { SnapshotScheduler } from "./snapshots.ts";
+import type { TaskDataStore } from "./task-data.ts";
 
 export interface LeaseActionDeps {
   readonly deployment: Deployment;

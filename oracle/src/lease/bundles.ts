@@ -14,7 +14,7 @@ import {
 } from "@dekuper/protocol";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
-import type { ClusterDriver, Moment } from "../cluster/driver.ts";
+import type { ClusterDriver, WorkerFileState } from "../cluster/driver.ts";
 import {
   bundleAndTreeDigests,
   type LeaseJournal,
@@ -31,8 +31,8 @@ import { digestOfPin, inputPinPrefix, savedPinPrefixOfKind } from "../store/pins
 import type { Pin } from "../store/store-process.ts";
 import type { FrozenFiles } from "./freezing.ts";
 import { retainInitialSnapshot } from "./given-save.ts";
-import { taskKeyFromSecrets } from "./material.ts";
 import type { PodRanks } from "./places.ts";
+import { taskKeyFromSecrets } from "./task-data.ts";
 
 export const SNAPSHOT_FOLDERS = ["checkpoint", "output"] as const;
 export type SnapshotFolderName = (typeof SNAPSHOT_FOLDERS)[number];
@@ -296,7 +296,7 @@ function frozenFolderOf(
   { moments }: FrozenFiles,
   folder: SnapshotFolderName,
   place: number,
-): Moment["output"] {
+): WorkerFileState["output"] {
   const held = folder === "output" ? moments[place]?.output : moments[place];
   return held?.state ? held : undefined;
 }

@@ -9,7 +9,7 @@ import { type AttemptSteps, type LeaseRef, savingSeconds } from "@dekuper/protoc
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { FreezeAction } from "../cluster/agents/moment.ts";
-import type { ClusterDriver, Moment } from "../cluster/driver.ts";
+import type { ClusterDriver, WorkerFileState } from "../cluster/driver.ts";
 import type { LeaseRecord, SnapshotKind } from "../journal/leases.ts";
 import { type CheckpointSkew, decideSnapshotKind, trackCheckpointSkew } from "../plan/instant.ts";
 import type { PodRanks } from "./places.ts";
@@ -38,7 +38,7 @@ export interface FrozenFiles {
    * Each worker's file state, by `NODE_RANK`. Undefined for a lost worker, and for agents up to Dekuper 0.2.0, which
    * cannot freeze files.
    */
-  readonly moments: readonly (Moment | undefined)[];
+  readonly moments: readonly (WorkerFileState | undefined)[];
   readonly hasEnded: boolean;
 }
 

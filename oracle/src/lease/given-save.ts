@@ -1,8 +1,8 @@
 import { type Digest, isDekuperError } from "@dekuper/protocol";
-import type { EarlierSave, LeaseRecord, StoredBundle } from "../journal/leases.ts";
+import type { EarlierAttemptSave, LeaseRecord, StoredBundle } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { inputPinPrefix, isUploadPin, savedPinPrefixOfKind, workerRankOfPin } from "../store/pins.ts";
-import { TaskDataStore } from "./material.ts";
+import { TaskDataStore } from "./task-data.ts";
 
 /** How long a run is assumed to have worked before the snapshot that it resumes from, if the client does not say. */
 const ASSUMED_RUNTIME_SECONDS = 3_600;
@@ -16,7 +16,7 @@ export async function retainInitialSnapshot(
   blobs: BlobStore,
   lease: LeaseRecord,
   now: number,
-): Promise<EarlierSave | undefined> {
+): Promise<EarlierAttemptSave | undefined> {
   const { key, envelope } = lease;
   if (key === undefined) return undefined;
   const uploads = (await blobs.pins(inputPinPrefix(lease))).map(({ name }) => name).filter(isUploadPin);

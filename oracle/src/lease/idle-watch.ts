@@ -6,7 +6,7 @@ import type { LeaseRecord } from "../journal/leases.ts";
 import { IDLE_MARGIN_SECONDS, type LogSilence, logSilenceSeconds, secondsUntilIdle } from "../plan/idle.ts";
 import { errorFields, type OracleLog } from "../service/log.ts";
 import type { LogCapture } from "./log-capture.ts";
-import type { TaskDataStore } from "./material.ts";
+import type { TaskDataStore } from "./task-data.ts";
 
 export interface IdleWatchDeps {
   readonly material: Pick<TaskDataStore, "spec">;

@@ -12,8 +12,8 @@ import type { Caller, RequestHandlers } from "../peer/peer.ts";
 import { leaseEndMarginSeconds } from "../plan/run.ts";
 import type { Health } from "../service/health.ts";
 import type { LogCapture } from "./log-capture.ts";
-import type { TaskDataStore } from "./material.ts";
 import type { RunService, RunServiceDeps } from "./runs.ts";
+import type { TaskDataStore } from "./task-data.ts";
 
 export interface RerunServiceDeps extends Pick<RunServiceDeps, "termsOf" | "hurry"> {
   readonly runs: Pick<RunService, "find" | "status">;

@@ -16,7 +16,7 @@ import { endedBecause } from "@dekuper/protocol/internal";
 import { type ActiveLease, leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseObservation } from "../cluster/driver.ts";
-import type { EarlierSave, LeaseJournal, LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
+import type { EarlierAttemptSave, LeaseJournal, LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
 import { bundleInfoOf, snapshotInfoOf } from "../journal/snapshots.ts";
 import type { Caller, RequestHandlers } from "../peer/peer.ts";
 import type { BlobStore } from "../store/blob-store.ts";
@@ -24,7 +24,7 @@ import { digestOfPin, savedPinPrefixOfKind } from "../store/pins.ts";
 import { deletionTimeOf } from "./deletion.ts";
 import type { ExtensionSigner } from "./extensions.ts";
 import type { LogCapture } from "./log-capture.ts";
-import { findSpecMismatch, type TaskDataStore } from "./material.ts";
+import { findSpecMismatch, type TaskDataStore } from "./task-data.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
 export interface RunServiceDeps {
@@ -234,7 +234,7 @@ function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | u
 
 function earlierAttemptStatus(
   { round }: LeaseRecord,
-  { attempt, checkpoint, output, step }: EarlierSave,
+  { attempt, checkpoint, output, step }: EarlierAttemptSave,
 ): RunStatus["earlier"] {
   return {
     attempt: attempt - (round?.firstAttempt ?? 1) + 1,

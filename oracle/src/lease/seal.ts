@@ -7,8 +7,8 @@ import { storeResultBundle } from "../result/delivery.ts";
 import { signResult } from "../result/statement.ts";
 import { resultPinPrefix } from "../store/pins.ts";
 import type { LeaseActionDeps } from "./action-deps.ts";
-import { taskKeyFromSecrets } from "./material.ts";
 import { podRanksOf } from "./places.ts";
+import { taskKeyFromSecrets } from "./task-data.ts";
 import { workerStatesOf } from "./worker-states.ts";
 
 /** Exit code after SIGTERM. */

@@ -8,7 +8,7 @@ import {
   type WorkerStats,
 } from "@dekuper/protocol";
 import type { ClusterDriver } from "../cluster/driver.ts";
-import type { ChunkServer } from "../peer/part-desk.ts";
+import type { ChunkServer } from "../peer/chunk-service.ts";
 import type { Caller, RequestHandlers, SessionHandlers } from "../peer/peer.ts";
 import { phaseOf, type RunService } from "./runs.ts";
 

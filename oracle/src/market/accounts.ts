@@ -3,7 +3,7 @@ import { type Address, getAddress, type PublicClient } from "viem";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal } from "../journal/leases.ts";
 import type { AccessPolicy } from "../peer/peer.ts";
-import type { DiskAllocator } from "../store/disk-room.ts";
+import type { DiskAllocator } from "../store/disk-capacity.ts";
 
 /** How long account data from the chain is cached. */
 const CACHE_TTL_MS = 3_000;

@@ -2,10 +2,10 @@ import { DekuperError, encodeAnswer, type RequestOf } from "@dekuper/protocol";
 import type { BlobStore } from "../store/blob-store.ts";
 import { readablePinPrefix } from "../store/pins.ts";
 import type { IncomingCall } from "./call.ts";
+import { requireCustomer } from "./chunk-service.ts";
 import type { PoolSlot } from "./limits/places.ts";
 import type { FairSharePool } from "./limits/shares.ts";
 import type { IncrementPeerCounter } from "./options.ts";
-import { requireCustomer } from "./part-desk.ts";
 import type { AccessPolicy } from "./peer.ts";
 
 interface ChunkHandlerDeps {

@@ -4,7 +4,7 @@
  * checkpoint. If no such moment comes in time, it takes the snapshot anyway and marks it as `forced`.
  */
 
-import type { Moment } from "../cluster/driver.ts";
+import type { WorkerFileState } from "../cluster/driver.ts";
 import type { SnapshotKind } from "../journal/leases.ts";
 
 /**
@@ -49,7 +49,7 @@ export interface SnapshotTimingContext {
 
 /** Returns the kind that a snapshot taken now would have, or undefined if the node should wait for a better moment. */
 export function decideSnapshotKind(
-  moments: readonly Moment[],
+  moments: readonly WorkerFileState[],
   facts: SnapshotTimingContext,
 ): SnapshotKind | undefined {
   const { now, since, steppedAt, graceSeconds, current, apart } = facts;
@@ -93,7 +93,7 @@ export function decideSnapshotKind(
  * written each shared series of files the same number of times.
  */
 export function trackCheckpointSkew(
-  moments: readonly Moment[],
+  moments: readonly WorkerFileState[],
   before: CheckpointSkew | undefined,
   now: number,
 ): CheckpointSkew | undefined {
@@ -110,13 +110,13 @@ export function trackCheckpointSkew(
   return { since, count, changes: changes + Number(before !== undefined && count > before.count) };
 }
 
-type WriteActivity = NonNullable<Moment["activity"]>;
+type WriteActivity = NonNullable<WorkerFileState["activity"]>;
 
 /**
  * Returns a worker's write activity, inferring it for agents of Dekuper 0.3.0. Those edit their copy of the files while a
  * checkpoint is being written, so any sign of such edits counts as saving.
  */
-function writeActivityOf(moment: Moment, all: readonly Moment[]): WriteActivity {
+function writeActivityOf(moment: WorkerFileState, all: readonly WorkerFileState[]): WriteActivity {
   const { activity, isSaving, isRepaired, isFinished, heldBack, numbered } = moment;
   if (activity !== undefined) return activity;
   const isAhead = Object.entries(numbered).some(([series, [newest]]) =>
@@ -126,4 +126,4 @@ function writeActivityOf(moment: Moment, all: readonly Moment[]): WriteActivity 
   return { phase: isFinished ? "finished" : phase, quietMs: 0, isLarge: true, events: 0 };
 }
 
-const hasNoSaves = (saves: Moment["saves"]): boolean => Object.keys(saves).length === 0;
+const hasNoSaves = (saves: WorkerFileState["saves"]): boolean => Object.keys(saves).length === 0;

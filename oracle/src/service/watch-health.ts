@@ -1,5 +1,5 @@
 import type { Clock } from "../chain/clock.ts";
-import type { DiskAllocator } from "../store/disk-room.ts";
+import type { DiskAllocator } from "../store/disk-capacity.ts";
 import { readDrain } from "./drain.ts";
 import type { Health, NotSellingReason } from "./health.ts";
 import type { OracleLog } from "./log.ts";

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { AgentConnection } from "../../src/cluster/agents/agent-link.ts";
 import type { AgentReachability } from "../../src/cluster/agents/direct-way.ts";
-import { planRemediation } from "../../src/cluster/workers/care.ts";
-import { type LeaseObjects, workersOf } from "../../src/cluster/workers/observe.ts";
 import {
   DISCONNECTED_WORKER_TIMEOUT_MS,
   SILENT_WORKER_TIMEOUT_MS,
   UNREACHABLE_WORKER_TIMEOUT_MS,
   WorkerLivenessMonitor,
-} from "../../src/cluster/workers/pulse.ts";
+} from "../../src/cluster/workers/liveness.ts";
+import { type LeaseObjects, workersOf } from "../../src/cluster/workers/observe.ts";
+import { planRemediation } from "../../src/cluster/workers/remediation.ts";
 import { aJob, aLease, aPod, atEnd, atWait, atWork, saying, terminated } from "./builders.ts";
 
 const deleted = { deletionTimestamp: "2026-01-01T00:01:00Z" };

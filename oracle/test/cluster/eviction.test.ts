@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planRemediation } from "../../src/cluster/workers/care.ts";
 import { retainEvicted } from "../../src/cluster/workers/eviction.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
+import { planRemediation } from "../../src/cluster/workers/remediation.ts";
 import { workerStatesOf } from "../../src/lease/worker-states.ts";
 import { planLease } from "../../src/plan/lease.ts";
 import { actionPlan, stopPlan } from "../../src/plan/plan.ts";

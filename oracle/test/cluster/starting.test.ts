@@ -8,8 +8,8 @@ import { sendChunksToPod } from "../../src/cluster/agents/trees.ts";
 import type { PodJson } from "../../src/cluster/api/kubernetes-api.ts";
 import type { ChunkStorage } from "../../src/cluster/driver.ts";
 import { labels } from "../../src/cluster/objects/names.ts";
-import { planRemediation } from "../../src/cluster/workers/care.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
+import { planRemediation } from "../../src/cluster/workers/remediation.ts";
 import { aJob, aLease, aPod, atWait, running, saying, terminated, waiting } from "./builders.ts";
 import { FakeAgent } from "./fake-agent.ts";
 

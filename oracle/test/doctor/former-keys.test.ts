@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { type Address, zeroAddress } from "viem";
-import { renderNamespace } from "../../src/cluster/objects/fences.ts";
+import { renderNamespace } from "../../src/cluster/objects/network-policies.ts";
 import { type FindFormerKeysOptions, findFormerKeys } from "../../src/doctor/former-keys.ts";
 import { FormerKeyWatch } from "../../src/operations/former-key-watch.ts";
 import { address, bytes32 } from "../journal/builders.ts";

@@ -7,7 +7,7 @@ import {
   type DoctorOptions,
   type DoctorReport,
   runDoctor as doctor,
-  PROBE_NODE,
+  PROBE_OPERATOR_ADDRESS,
 } from "../../src/doctor/doctor.ts";
 import { ApiProxy, type Fate, type SeenRequest } from "./api-proxy.ts";
 import { api, core, imageOf, kubeconfigOf, oracleAccount } from "./embedded-cluster.ts";
@@ -15,7 +15,7 @@ import { withoutPacketFilter } from "./packet-filter.ts";
 
 /** Names of probes' namespaces. */
 async function probeNamespaces(): Promise<string[]> {
-  const { items } = await core.listNamespace({ labelSelector: `dekuper.io/node=${PROBE_NODE}` });
+  const { items } = await core.listNamespace({ labelSelector: `dekuper.io/node=${PROBE_OPERATOR_ADDRESS}` });
   return items
     .filter(({ status }) => status?.phase !== "Terminating")
     .map(({ metadata }) => metadata?.name ?? "");
@@ -24,7 +24,7 @@ async function probeNamespaces(): Promise<string[]> {
 async function leaveBehind(name: string): Promise<void> {
   const labels = {
     "app.kubernetes.io/managed-by": "dekuper",
-    "dekuper.io/node": PROBE_NODE,
+    "dekuper.io/node": PROBE_OPERATOR_ADDRESS,
     "pod-security.kubernetes.io/enforce": "restricted",
   };
   await core.createNamespace({ body: { metadata: { name, labels } } });

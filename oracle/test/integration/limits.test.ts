@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { execText } from "../../src/cluster/api/exec.ts";
 import { reloadingKubeconfig } from "../../src/cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
-import { renderNamespace } from "../../src/cluster/objects/fences.ts";
+import { renderNamespace } from "../../src/cluster/objects/network-policies.ts";
 import { restrictedSecurityContext } from "../../src/cluster/objects/pod.ts";
 import { api as admin, imageOf, oracleAccount } from "./embedded-cluster.ts";
 import { soon } from "./leases.ts";

@@ -4,8 +4,8 @@ import { encodeSpec, envelopeOf, specDigest, TaskKey, type TaskSpec } from "@dek
 import { bytesToHex } from "viem";
 import type { LeaseObservation } from "../../src/cluster/driver.ts";
 import { LeaseJournal } from "../../src/journal/leases.ts";
-import { TaskDataStore } from "../../src/lease/material.ts";
 import { RunService } from "../../src/lease/runs.ts";
+import { TaskDataStore } from "../../src/lease/task-data.ts";
 import { address, aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";
 import { aStore } from "../stores.ts";

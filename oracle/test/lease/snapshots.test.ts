@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { DekuperError, type Digest, openBundle, sealBundle, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
-import type { ClusterDriver, Moment } from "../../src/cluster/driver.ts";
+import type { ClusterDriver, WorkerFileState } from "../../src/cluster/driver.ts";
 import { LeaseJournal, type LeaseSecrets } from "../../src/journal/leases.ts";
 import { SNAPSHOT_OVERDUE_MS, SnapshotScheduler } from "../../src/lease/snapshots.ts";
 import { StallTimeout } from "../../src/progress/silence.ts";
@@ -31,7 +31,7 @@ async function running(t: TestContext, given: Partial<LeaseSecrets> = {}) {
   const state = {
     takes: 0,
     step: undefined as number | undefined,
-    moments: [] as Partial<Moment>[],
+    moments: [] as Partial<WorkerFileState>[],
     isTorn: false,
   };
   const known: (readonly Digest[] | undefined)[] = [];

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import type { ActiveLease, ChainLease } from "../../src/chain/leases.ts";
-import type { SignedResult, Step } from "../../src/journal/leases.ts";
+import type { LeaseMilestone, SignedResult } from "../../src/journal/leases.ts";
 import type { ClusterFacts, JournalFacts, LeaseFacts, NodeFacts } from "../../src/plan/facts.ts";
 import { aCheckpoint, aKey, anEnd, aRecord, hired, T0 } from "./builders.ts";
 
@@ -22,9 +22,9 @@ const anyChain: fc.Arbitrary<ChainLease> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("absent" as const), at: time }) },
 );
 
-const anySteps: fc.Arbitrary<ReadonlySet<Step>> = fc
-  .subarray<Step>(["started", "completed", "torn_down"])
-  .map((taken) => new Set<Step>(["hired", ...taken]));
+const anySteps: fc.Arbitrary<ReadonlySet<LeaseMilestone>> = fc
+  .subarray<LeaseMilestone>(["started", "completed", "torn_down"])
+  .map((taken) => new Set<LeaseMilestone>(["hired", ...taken]));
 
 const anyRecord: fc.Arbitrary<JournalFacts> = fc
   .record({

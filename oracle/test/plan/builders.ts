@@ -1,7 +1,7 @@
 import { envelopeOf } from "@dekuper/protocol";
 import type { ActiveLease } from "../../src/chain/leases.ts";
-import type { LeaseStage, Moment } from "../../src/cluster/driver.ts";
-import type { LeaseSecrets, Step, StoredBundle } from "../../src/journal/leases.ts";
+import type { LeaseStage, WorkerFileState } from "../../src/cluster/driver.ts";
+import type { LeaseMilestone, LeaseSecrets, StoredBundle } from "../../src/journal/leases.ts";
 import type {
   ClusterFacts,
   JournalFacts,
@@ -42,7 +42,7 @@ export const aCheckpoint = (fill = "cc"): StoredBundle => ({
   trees: [{ root: digest(fill), size: 900 }],
 });
 
-export const steps = (...taken: Step[]): ReadonlySet<Step> => new Set(taken);
+export const steps = (...taken: LeaseMilestone[]): ReadonlySet<LeaseMilestone> => new Set(taken);
 
 /** Facts of a record to change; undefined takes one away. */
 export type RecordChange = { readonly [Field in keyof JournalFacts]?: JournalFacts[Field] | undefined };
@@ -125,7 +125,7 @@ export function facts(change: Partial<LeaseFacts> = {}): LeaseFacts {
 }
 
 /** A worker's checkpoint folder after its first save. */
-export const aMoment = (change: Partial<Moment> = {}): Moment => ({
+export const aMoment = (change: Partial<WorkerFileState> = {}): WorkerFileState => ({
   ...{
     isSaving: false,
     hasEnded: false,
@@ -138,7 +138,10 @@ export const aMoment = (change: Partial<Moment> = {}): Moment => ({
   ...change,
 });
 
-export const inPhase = (phase: string, more: Partial<Moment["activity"]> = {}): Partial<Moment> => ({
+export const inPhase = (
+  phase: string,
+  more: Partial<WorkerFileState["activity"]> = {},
+): Partial<WorkerFileState> => ({
   isFinished: phase === "finished",
   activity: { phase, quietMs: 0, isLarge: false, events: 0, ...more },
 });

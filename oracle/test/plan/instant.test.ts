@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Moment } from "../../src/cluster/driver.ts";
+import type { WorkerFileState } from "../../src/cluster/driver.ts";
 import {
   CHECKPOINT_SKEW_LIMITS,
   decideSnapshotKind,
@@ -10,7 +10,7 @@ import {
 import { aMoment, inPhase } from "./builders.ts";
 
 const now = 10_000;
-const judge = (moments: Partial<Moment>[], facts: Partial<SnapshotTimingContext> = {}) =>
+const judge = (moments: Partial<WorkerFileState>[], facts: Partial<SnapshotTimingContext> = {}) =>
   decideSnapshotKind(moments.map(aMoment), { now, since: now, graceSeconds: 30, ...facts });
 const calm = inPhase("calm");
 

@@ -1,5 +1,5 @@
 import type { ActiveLease, ChainLease } from "../../src/chain/leases.ts";
-import type { SignedResult, Step } from "../../src/journal/leases.ts";
+import type { LeaseMilestone, SignedResult } from "../../src/journal/leases.ts";
 import type { ClusterFacts, JournalFacts, LeaseFacts } from "../../src/plan/facts.ts";
 import { planLease } from "../../src/plan/lease.ts";
 import { isClaimDue } from "../../src/plan/money.ts";
@@ -76,7 +76,7 @@ export class World {
   /** Does what the action does outside the daemon. Returns what is journalled after it. */
   private take(action: LeaseAction): Partial<JournalFacts> {
     const { record, cluster, now } = this;
-    const steps = (...taken: Step[]) => new Set([...record.steps, ...taken]);
+    const steps = (...taken: LeaseMilestone[]) => new Set([...record.steps, ...taken]);
     switch (action.kind) {
       case "prepare":
         cluster.prepare(now);
@@ -109,7 +109,7 @@ export class World {
     const { checkpoint, resume, attemptAt = now } = record;
     const isFruitful = checkpoint !== undefined && checkpoint.digest !== resume && now - attemptAt >= 60;
     return {
-      steps: new Set<Step>(["hired"]),
+      steps: new Set<LeaseMilestone>(["hired"]),
       attempt: record.attempt + 1,
       restartedAt: now,
       strikes: isFruitful ? 0 : record.strikes + 1,

@@ -7,7 +7,7 @@ import { describe, it, type TestContext } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { unless } from "../../../test/lib/needs.ts";
 import { LeaseJournal, type LeaseRecord } from "../../src/journal/leases.ts";
-import { DiskAllocator, type DiskAllocatorDeps } from "../../src/store/disk-room.ts";
+import { DiskAllocator, type DiskAllocatorDeps } from "../../src/store/disk-capacity.ts";
 import { DOWNLOAD_CACHE_PIN, savedPinPrefixOfKind, uploadPinOf } from "../../src/store/pins.ts";
 import { address, aLease, aResult, bytes32 } from "../journal/builders.ts";
 import { openDatabase } from "../journal/crash.ts";

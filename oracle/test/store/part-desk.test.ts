@@ -11,7 +11,7 @@ import { openPartLine } from "@dekuper/client/node";
 import { type AnswerOf, DekuperError, MAX_SEALED_BYTES } from "@dekuper/protocol";
 import { type Address, getAddress } from "viem";
 import { unless } from "../../../test/lib/needs.ts";
-import { startChunkServer } from "../../src/peer/part-desk.ts";
+import { startChunkServer } from "../../src/peer/chunk-service.ts";
 import type { AccessPolicy } from "../../src/peer/peer.ts";
 import { readablePinPrefix } from "../../src/store/pins.ts";
 import type { Ends } from "../close-after.ts";

@@ -11,7 +11,7 @@ import { connectSsh, type SshStreams } from "@dekuper/client/node";
 import type { AnswerOf } from "@dekuper/protocol";
 import { BEHIND, setProxy, startProxy } from "../../../packages/client/test/connect-proxy.ts";
 import { unless } from "../../../test/lib/needs.ts";
-import { startChunkServer } from "../../src/peer/part-desk.ts";
+import { startChunkServer } from "../../src/peer/chunk-service.ts";
 import type { AccessPolicy } from "../../src/peer/peer.ts";
 import { address } from "../journal/builders.ts";
 import { aStore } from "../stores.ts";

@@ -12,11 +12,11 @@ import type { Address } from "viem";
 import type { KubeNodeJson, PodJson } from "../api/kubernetes-api.ts";
 import type { LeasePodsRequest, PrivateHost } from "../driver.ts";
 import { isLive } from "../workers/pods.ts";
-import type { NetworkPolicy } from "./fences.ts";
 import { podSchedulingFields } from "./for-sale.ts";
 import { MAX_BACKOFF_LIMIT, maxPodLifetimeSeconds } from "./job.ts";
 import { pullSecretsOf } from "./login.ts";
 import { labels, leaseLabels, names, namespaceOf } from "./names.ts";
+import type { NetworkPolicy } from "./network-policies.ts";
 import { type PodOptions, readOnlySecurityContext, restrictedPodSettings } from "./pod.ts";
 import { publicIpBlocks } from "./public-blocks.ts";
 

@@ -1,7 +1,7 @@
 /** A pod that Kubernetes evicts with a grace period keeps its rank until the daemon has copied its last checkpoint. */
 import type { PodJson } from "../api/kubernetes-api.ts";
 import { names } from "../objects/names.ts";
-import type { Worker } from "./crew.ts";
+import type { Worker } from "./active-ranks.ts";
 import { containerStatusOf, hasEnded, rankOf } from "./pods.ts";
 
 /** The grace period with which the daemon deletes a pod that it no longer needs, in seconds. */

@@ -11,7 +11,7 @@ import type { JobJson, NamespaceJson, PodJson } from "../api/kubernetes-api.ts";
 import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "../driver.ts";
 import { findGatewayPod, gatewayEndpointOf } from "../objects/gateway.ts";
 import { annotations, leaseFromAnnotations, names } from "../objects/names.ts";
-import { activeWorkersOf, newestAttempt, type Worker } from "./crew.ts";
+import { activeWorkersOf, newestAttempt, type Worker } from "./active-ranks.ts";
 import { isEvicted } from "./eviction.ts";
 import {
   containerStatusOf,

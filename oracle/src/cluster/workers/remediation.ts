@@ -1,6 +1,6 @@
 import type { PodJson } from "../api/kubernetes-api.ts";
 import { names } from "../objects/names.ts";
-import { activeWorkersOf, newestAttempt, type Worker } from "./crew.ts";
+import { activeWorkersOf, newestAttempt, type Worker } from "./active-ranks.ts";
 import { isEvicted } from "./eviction.ts";
 import { type AgentStateLookup, isWorkerLost, type LeaseObjects, workersOf } from "./observe.ts";
 import { containerStatusOf, hasFailedToStart, hasRunningAgent, isLive } from "./pods.ts";

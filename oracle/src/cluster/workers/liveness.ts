@@ -7,7 +7,7 @@
 import type { AgentConnections } from "../agents/agents.ts";
 import type { AgentReachability } from "../agents/direct-way.ts";
 import type { PodJson } from "../api/kubernetes-api.ts";
-import type { Worker } from "./crew.ts";
+import type { Worker } from "./active-ranks.ts";
 
 /** A worker is lost if neither the daemon nor another worker has reached it for this long, in milliseconds. */
 export const UNREACHABLE_WORKER_TIMEOUT_MS = 10_000;

@@ -10,7 +10,7 @@ import {
   type TaskSpec,
 } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
-import type { LeaseRecord, LeaseSecrets, Round } from "../journal/leases.ts";
+import type { FollowUpRun, LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { type ConsumerLease, inputPinPrefix, savedPinPrefixOfKind } from "../store/pins.ts";
 
@@ -27,7 +27,7 @@ export class TaskDataStore {
    * decrypt it or it is not the spec that was ordered, and `MESSAGE_INVALID` if it is invalid.
    */
   async spec(
-    { order, round }: Pick<LeaseRecord, "order"> & { readonly round?: Pick<Round, "specDigest"> },
+    { order, round }: Pick<LeaseRecord, "order"> & { readonly round?: Pick<FollowUpRun, "specDigest"> },
     secrets: LeaseSecrets,
   ): Promise<TaskSpec> {
     return decodeSpec(

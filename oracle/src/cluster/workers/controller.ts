@@ -8,11 +8,11 @@ import type { AgentConnections } from "../agents/agents.ts";
 import { isConflict, isNotFound } from "../api/api-errors.ts";
 import type { KubernetesApi, PodJson } from "../api/kubernetes-api.ts";
 import { gatewayEndpointOf, setGatewayRequest } from "../objects/gateway.ts";
-import { planRemediation } from "./care.ts";
 import { DELETE_GRACE_SECONDS, isEvicted } from "./eviction.ts";
+import { WorkerLivenessMonitor } from "./liveness.ts";
 import { type LeaseObjects, workersOf } from "./observe.ts";
 import { hasRunningAgent } from "./pods.ts";
-import { WorkerLivenessMonitor } from "./pulse.ts";
+import { planRemediation } from "./remediation.ts";
 
 const LIVENESS_INTERVAL_MS = 1_000;
 /** The cluster counts as reachable if the last list of leases is at most this old. Callers list every five seconds. */

@@ -34,7 +34,7 @@ import { placementOptionsFor } from "../plan/prices.ts";
 import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "../plan/quote.ts";
 import { planLeaseAdmission, type UnpaidLease } from "../plan/turns.ts";
 import { sanitizeText } from "../service/log.ts";
-import type { DiskAllocator } from "../store/disk-room.ts";
+import type { DiskAllocator } from "../store/disk-capacity.ts";
 import type { VolumeService } from "../volumes/volume-service.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Capacity } from "./capacity.ts";
