@@ -70,7 +70,7 @@ describeBeside("how a command ends", { concurrency: 1 }, () => {
   });
 
   // Last, because the kernel may kill the whole container.
-  it("is out of memory if it used more than ordered: its output can be read, and a file that it was saving stays whole", async () => {
+  it("is out of memory if it used more than ordered: its output is as it left it, and does not count as finished", async () => {
     const script = `echo whole >/output/last.pt; echo saved; until [ -e /tmp/go ]; do sleep 0.1; done
       exec 3>/output/last.pt; echo half >&3; echo saving; until [ -e /tmp/grow ]; do sleep 0.1; done
       echo late >/output/late; a=x; while :; do a=$a$a; done`;
@@ -85,7 +85,11 @@ describeBeside("how a command ends", { concurrency: 1 }, () => {
     const { end } = await untilStage(driver, lease, "ended");
     assert.deepEqual([end?.exitCode, end?.outOfMemory], [137, true]);
     const { files } = await folderOf(driver, lease, "output", { have });
-    assert.deepEqual([`${files.get("last.pt")}`, `${files.get("late")}`], ["whole\n", "late\n"]);
+    assert.deepEqual([`${files.get("last.pt")}`, `${files.get("late")}`], ["half\n", "late\n"]);
+    assert.partialDeepStrictEqual(await driver.freeze?.(lease, 0, soon(), "look"), {
+      hasEnded: true,
+      isFinished: false,
+    });
   });
 });
 
