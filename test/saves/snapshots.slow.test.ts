@@ -98,6 +98,17 @@ describe("a snapshot", { concurrency: true }, () => {
     assert.equal(run.user.read("newer/output/state"), "200\n");
   });
 
+  it("that is whole reaches the next provider, although a move cuts a stalled write short", async () => {
+    await using run = await start("moved", stalling);
+    await run.line(/^saved$/, 0);
+    await untilKind(run, "preferred");
+    await run.user.release("moved");
+    await untilKind(run, "forced");
+    await run.user.run("move", "moved", "--yes");
+    await run.command.output();
+    assert.equal(foundBy(run).at(-1), "100 whole");
+  });
+
   it("takes its fallback along to a resumed run, which falls back only once", async () => {
     await using run = await start(
       "resumed",
