@@ -171,7 +171,6 @@ export const FIELD_GROUPS = {
     ),
     "output.maxSize": textField("Largest output", "The storage"),
     "output.publicLog": booleanField("Copy the log to a public place", "No"),
-    notifyPrefix: textField("Prefix for the webhook", "None"),
     notify: textField("Webhook", "None", scalarCodec, "Needs an open page"),
   },
 } as const satisfies Record<string, Record<string, Field>>;

@@ -18,7 +18,6 @@ export interface ClientSettings {
   readonly publicLog?: boolean | undefined;
   /** The URL to call when the run ends, fails or is short of money. */
   readonly notify?: string | undefined;
-  readonly notifyPrefix?: string | undefined;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -30,7 +29,6 @@ const SETTING_READERS: {
   readonly [Name in keyof ClientSettings]-?: (file: TaskFile, env?: Environment) => ClientSettings[Name];
 } = {
   choice: (file) => providerChoiceOf(file),
-  notifyPrefix: (file) => file.notifyPrefix,
   copyTo: copyTargetOf,
   publicLog: ({ output }) => output?.publicLog,
   notify: ({ notify }, env) => (notify === undefined ? undefined : resolveWebhookUrl(notify, env)),

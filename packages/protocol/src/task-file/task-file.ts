@@ -310,7 +310,6 @@ export const taskFileSchema = z
       .describe(
         "With own, a worker that starts again gets only its own shards of `CHECKPOINT_DIR`, and the files that only one worker has. Default: all.",
       ),
-    notifyPrefix: z.string().optional().describe("Text to put before each message to the webhook."),
     notify: z
       .string("expected a URL, or $NAME for a variable of yours that holds one")
       .regex(

@@ -186,8 +186,7 @@ export async function notify(
   const whole = { ...news, name: record.name, taskId: runOf(record)?.taskId ?? record.id };
   context.emit({ kind: "news", news: whole });
   const url = record.task?.notify && (await account.reveal(record)).task?.notify;
-  const failure =
-    url && (await callWebhook(url, { ...whole, words: (record.task?.notifyPrefix ?? "") + whole.words }));
+  const failure = url && (await callWebhook(url, whole));
   if (failure) emitMessage(context, `The webhook was not told: ${failure}.`, true);
 }
 
