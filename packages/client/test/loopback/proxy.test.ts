@@ -70,11 +70,11 @@ async function printedBy(program: string, proxy: string): Promise<string> {
 const source = (path: string) => `await import("${import.meta.resolve(`../../src/${path}`)}")`;
 /** Asks the first node. */
 const asking = (...entries: DirectoryNode[]) => `const all = ${JSON.stringify(entries)};
-  ${source("peer/dialer.ts")}; // loading it would count as time of the dial
+  ${source("transport/dialer.ts")}; // loading it would count as time of the dial
   const find = (node) => all.find((entry) => entry.node === node);
-  const links = (${source("node/links.ts")}).createNodeLinks({
+  const links = (${source("node/connections.ts")}).createNodeConnections({
     network: ${JSON.stringify(aNetwork())},
-    key: (${source("account/keys.ts")}).newSpendingKey(),
+    key: (${source("model/keys.ts")}).newSpendingKey(),
     directory: { find, all: () => all, lookUp: async (node) => find(node) },
   });
   console.log(await links.ask(all[0].node, "allowance", {}).then(({ bytes }) => bytes, ({ message }) => message));
