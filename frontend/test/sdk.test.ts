@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { promisify } from "node:util";
-import { writeKeyFile } from "@dekuper/client";
+import { connect, writeKeyFile } from "@dekuper/client";
 import { build } from "esbuild";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { launchBrowser } from "./browser.ts";
@@ -49,7 +49,7 @@ it("each public name of the SDK has an example", () => {
   );
 });
 
-it("a program launches a run, and reads its log, its loss and the advice", async () => {
+it("a program launches a run, and reads its log, its loss and the advice", async (t) => {
   const { images } = chain.network;
   const cwd = scratchFolder({
     "main.mts": examples.slice(1, -1).join(""),
@@ -70,6 +70,16 @@ it("a program launches a run, and reads its log, its loss and the advice", async
     /^NOT_FOUND/m,
   ])
     assert.match(stdout, line);
+
+  const key = readFileSync(join(cwd, "key"), "utf8");
+  await assert.rejects(connect({ network: "name: a", key }), {
+    code: "CONFIG_INVALID",
+    message: "network is not JSON.",
+  });
+  const elsewhere = await connect({ network: JSON.stringify(chain.network), key });
+  t.after(() => elsewhere.close());
+  const [listed] = await elsewhere.list();
+  assert.equal((await (await elsewhere.attach(listed ?? "")).advice())?.kind, "module");
 });
 
 it("a page launches a run without its excluded files, and gets the result", async (t) => {

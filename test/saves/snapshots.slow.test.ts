@@ -40,6 +40,7 @@ describe("a snapshot", { concurrency: true }, () => {
     await run.ask("stop");
     await run.line(/A save was cut short/, 0);
     await run.command.ended;
+    assert.match(await user.run("show", "cut"), /A save was cut short/);
     const optimizers = ["output", "snapshot"].map((folder) =>
       user.read(`got/${folder}/sft_epoch3/optimizer`),
     );

@@ -1,4 +1,4 @@
-import { DekuperError, type Network, networkSchema, rpcTransport } from "@dekuper/protocol";
+import { DekuperError, type Network, networkSchema, rpcTransport, tryParseJson } from "@dekuper/protocol";
 import { coinSymbol } from "@dekuper/protocol/internal";
 import {
   type Account,
@@ -47,6 +47,9 @@ export function walletClientOf(network: Network, account: Account): MarketWallet
   return createWalletClient({ account, chain: chainOf(network), transport: transportOf(network) });
 }
 
+const NETWORK_FILE_HINT =
+  "A network file holds name, local, rpcUrls, deployment and images; `dekuper up` writes one.";
+
 /** Validates the content of a network file. Throws `CONFIG_INVALID` with the name of the invalid field. */
 export function parseNetwork(content: unknown, name = "network file"): Network {
   const parsed = networkSchema.safeParse(content);
@@ -58,7 +61,17 @@ export function parseNetwork(content: unknown, name = "network file"): Network {
     `${name}: ${key}: ${issue?.message.replace(/^Invalid input: /, "") ?? "not valid"}.`,
     {
       details: { file: name, key },
-      hint: "A network file holds name, local, rpcUrls, deployment and images; `dekuper up` writes one.",
+      hint: NETWORK_FILE_HINT,
     },
   );
+}
+
+/** Does the same for the text of a network file. */
+export function parseNetworkText(text: string, name: string): Network {
+  const content = tryParseJson(text);
+  if (content !== undefined) return parseNetwork(content, name);
+  throw new DekuperError("CONFIG_INVALID", `${name} is not JSON.`, {
+    details: { file: name },
+    hint: NETWORK_FILE_HINT,
+  });
 }

@@ -14,7 +14,7 @@ import { readKeyFile } from "../account/key-file.ts";
 import { systemClock } from "../base/clock.ts";
 import type { ScanOptions } from "../chain/log-cache.ts";
 import { createMarket } from "../chain/market.ts";
-import { parseNetwork, walletClientOf } from "../chain/network-client.ts";
+import { parseNetworkText, walletClientOf } from "../chain/network-client.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { mergeProviderChoices, type ProviderChoice } from "../model/provider-choice.ts";
 import type { VolumeName } from "../model/volume-keys.ts";
@@ -90,9 +90,7 @@ export interface TaskOptions extends RunOptions {
 export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   const { network: given, formerKeys = [], env = process.env, onUnreadable, scan, logFile } = options;
   const network =
-    typeof given === "string"
-      ? parseNetwork(JSON.parse(await readConfigFile(given, "network")), given)
-      : given;
+    typeof given === "string" ? parseNetworkText(await readConfigFile(given, "network"), given) : given;
   // A local market keeps its runs beside its network file.
   const usual = typeof given === "string" && network.local ? dirname(resolve(given)) : stateFolder(env);
   const folder = runsFolder(resolve(options.stateFolder ?? usual), network);

@@ -210,7 +210,7 @@ export class RunHandle {
     return (await this.#reader()).metrics(wanted);
   }
 
-  /** Returns what a failed run was short of. Undefined if it did not fail, if nothing shows why, or if another machine launched it. */
+  /** Returns what a failed run was short of. Undefined if it did not fail, or if nothing shows why. */
   async advice(): Promise<Advice | undefined> {
     const reader = await this.#reader();
     return reader.advice(reader.run.end?.kind ?? (await reader.details()).endKind);

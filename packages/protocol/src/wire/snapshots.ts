@@ -56,7 +56,7 @@ export function overdueWarning(
   if (overdueSince === undefined || phase !== "running") return undefined;
   const remedy =
     snapshot?.kind === "commit"
-      ? "The script has written files since its last commit, and only the next commit saves them."
+      ? "The script has written files since its last commit, and only the next `dekuper-commit` saves them."
       : "Look for a cause in the log, or have the script call `dekuper-commit` after each save.";
   return `A snapshot is overdue: a restart would lose the last ${formatSeconds(now - overdueSince)}. ${remedy}`;
 }

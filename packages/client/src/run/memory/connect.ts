@@ -3,7 +3,7 @@
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
 import { readKeyFile } from "../../account/key-file.ts";
 import { createMarket } from "../../chain/market.ts";
-import { parseNetwork, walletClientOf } from "../../chain/network-client.ts";
+import { parseNetwork, parseNetworkText, walletClientOf } from "../../chain/network-client.ts";
 import { loadPickedTask } from "../../lease/order/picked-task.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { PickedFile } from "../../task/inputs/picked-folder.ts";
@@ -16,7 +16,7 @@ import type { RunOptions, Submission } from "../submission.ts";
 import { memoryHost } from "./host.ts";
 
 interface BrowserConnectOptions extends Pick<ConnectionOptions, "webRtc"> {
-  /** The parsed content of a network file. */
+  /** The content of a network file, as text or parsed. */
   readonly network: unknown;
   /** The spending key, or the text of its file. */
   readonly key: SpendingKey | string;
@@ -43,7 +43,8 @@ export async function connect({
   key,
   webRtc,
 }: BrowserConnectOptions): Promise<BrowserDekuper> {
-  const network = parseNetwork(content, "network");
+  const network =
+    typeof content === "string" ? parseNetworkText(content, "network") : parseNetwork(content, "network");
   const signerOf = (key: SpendingKey): Signer => {
     const market = createMarket({ network, wallet: walletClientOf(network, key.account) });
     return {

@@ -63,7 +63,11 @@ export async function readDetails(
     sites,
     silentSites,
     endKind,
-    warnings: [...warningsOfSites(run.record?.run ?? run, sites), ...diskWarnings(run)],
+    warnings: [
+      ...warningsOfSites(run.record?.run ?? run, sites),
+      ...diskWarnings(run),
+      ...cutSaveWarnings(sites),
+    ],
     canResume: endKind !== "succeeded" && (await canResume(account, run, status)),
   };
 }
@@ -86,4 +90,11 @@ async function canResume(
   if (record?.run === undefined || isRunning || allowance !== undefined) return false;
   const atProvider = status?.checkpoint ?? (record.isDelivered ? undefined : status?.output);
   return atProvider !== undefined || hasSavedWork(account, record);
+}
+
+function cutSaveWarnings(sites: RunDetails["sites"]): RunDetails["warnings"] {
+  if (!sites.some((site) => site?.newer?.kind === "cut" && site.newer.isAtEnd)) return [];
+  const message =
+    "A save was cut short. The output is as the command left it, and a resumed run takes the last good snapshot.";
+  return [{ kind: "save-cut-short", message }];
 }

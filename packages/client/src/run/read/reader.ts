@@ -12,6 +12,7 @@ import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
+import { fetchSpec } from "../../data/fetch-spec.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
 import type { LogEvent } from "../../lease/watch/logs.ts";
@@ -139,8 +140,11 @@ export class RunReader {
   }
 
   async advice(kind: EndKind | undefined, options: SourceOptions = {}): Promise<Advice | undefined> {
-    const { record } = this.run;
-    const { spec } = record?.run ?? record?.task ?? {};
+    if (kind === undefined || kind === "succeeded") return undefined;
+    const { record, order, leases } = this.run;
+    let { spec } = record?.run ?? record?.task ?? {};
+    if (spec === undefined && leases[0] && !options.isLocalOnly)
+      spec = await fetchSpec({ ...this.access, lease: leases[0], order, signal: this.#signal });
     if (spec === undefined) return undefined;
     return diagnose({
       kind,
