@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { promisify } from "node:util";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { sized } from "../../../test/kit/sizes.ts";
 import { until } from "../../../test/kit/until.ts";
 import { looksRight } from "../browser.ts";
 import {
