@@ -63,7 +63,7 @@ export class RunReader {
   readonly #signal: AbortSignal;
   #workerCount: number | undefined;
 
-  constructor(account: Account, run: RunOverview, signal = new AbortController().signal) {
+  constructor(account: Account, run: RunOverview, signal: AbortSignal = new AbortController().signal) {
     this.run = run;
     this.access = account.access(run.consumer);
     this.#account = account;
