@@ -120,6 +120,14 @@ describe("a file of dstack", () => {
     assert.equal(dstack("nodes: 3\nmax_price: 0.1").rate, "0.3");
   });
 
+  it("gets the PyTorch image and a note if it asks for nvcc", () => {
+    const { template, translated } = dstack("nvcc: true");
+    assert.equal(template, "pytorch");
+    assert.match(String(translated?.notes), /^nvcc: /);
+    for (const more of ["nvcc: False", "nvcc: true\nimage: org/cuda:1"])
+      assert.deepEqual(dstack(more).translated?.notes, []);
+  });
+
   it("brings its own time limit, and may have our budget", () => {
     const { resources, budget } = parseTaskFile("type: task\ncommands: [ls]\nmax_duration: 90\nbudget: 5");
     assert.deepEqual([resources.duration, budget], ["90s", "5"]);

@@ -19,14 +19,13 @@ export const DSTACK_ENV_EXPORTS = [
 ].join("; ");
 
 const TASK_FIELD_SUPPORT = {
-  read: "type name image commands env nodes resources files repos volumes working_dir max_duration max_price ports stop_criteria",
+  read: "type name image nvcc commands env nodes resources files repos volumes working_dir max_duration max_price ports stop_criteria",
   ignored:
     "python shell spot_policy retry backends regions availability_zones fleets idle_duration creation_policy startup_order priority tags",
   refused: {
     privileged: "runs no privileged container",
     docker: "runs no Docker inside a task",
     groups: "runs the same command on all workers",
-    nvcc: "has no default image with a compiler: name an `image`",
     entrypoint: "runs only `commands`",
     registry_auth: "takes the login from your Docker: write `login: true`",
     schedule: "starts a task at once",
@@ -49,6 +48,10 @@ export function fromDstack(task: YamlFields, to: Translation): YamlFields {
   if (task.stop_criteria === "master-done")
     to.refuse("stop_criteria", "ends a run when all its workers have ended");
   if (task.ports != null) to.notes.push("ports: `dekuper forward RUN PORT` opens one on your machine.");
+  if (task.image == null && /^(true|yes|on)$/i.test(String(task.nvcc)))
+    to.notes.push(
+      "nvcc: the task gets the market's PyTorch image. If that lacks nvcc, name another `image`.",
+    );
   to.addVariables(task.env);
   for (const file of toArray(task.files)) {
     const [from = "", path = from] = isYamlFields(file)
