@@ -63,16 +63,21 @@ type RequestSender = (
 
 /**
  * Returns a request function that connects only to IP addresses that `isOpen` allows, whatever a host name resolves to.
- * agent/internal/store/outside.go applies the same checks to buckets.
+ * agent/internal/store/outside.go applies the same checks to buckets. `isDirect` bypasses the daemon's proxy.
  */
-function createRestrictedSender(isOpen: (address: string) => boolean, privateCa?: string): RequestSender {
+function createRestrictedSender(
+  isOpen: (address: string) => boolean,
+  privateCa?: string,
+  isDirect = false,
+): RequestSender {
   const refuse = (host: string, address: string) =>
     new PermanentDownloadError(`${host} leads to ${address}, which tasks may not reach`);
   const kept = { keepAlive: true, lookup: openLookup(isOpen, refuse), timeout: IDLE_TIMEOUT_MS };
   const trust = privateCa && {
     secureContext: createSecureContext({ ca: [...getCACertificates(), privateCa] }),
   };
-  const [agent, secure] = [new Agent(kept), guardedAgent(kept.lookup, { ...kept, ...trust })];
+  const agent = new Agent(kept);
+  const secure = guardedAgent(kept.lookup, { ...kept, ...trust }, isDirect ? {} : process.env);
 
   return async (url, headers, signal) => {
     const host = url.hostname.replace(/^\[|\]$/g, "");
@@ -114,9 +119,14 @@ export function createFileFetcher(
     const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
     const host = opened.hosts.find((one) => one.host === url.hostname && one.port === port);
     if (host === undefined) return askPublic(url, ...rest);
+    // Like a pod, connect to a private address directly: an outbound proxy may have no route to it.
     const request =
       askOpened.get(host) ??
-      createRestrictedSender((address) => isPublic(address) || host.addresses.includes(address), opened.ca);
+      createRestrictedSender(
+        (address) => isPublic(address) || host.addresses.includes(address),
+        opened.ca,
+        !host.addresses.every(isPublic),
+      );
     askOpened.set(host, request);
     return request(url, ...rest);
   };
