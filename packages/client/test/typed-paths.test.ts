@@ -55,6 +55,25 @@ describe("the rewriting of arguments", () => {
     );
   });
 
+  it("rewrites the project's paths in a quoted script, and nothing else in it", async () => {
+    const script = (at: string): string =>
+      `${at}/run.sh a//b ../c "${at}/a b" host:${root} >${at}/log; cd ${at}`;
+    assert.deepEqual(await rewritten([script(root)]), [script("/input")]);
+  });
+
+  it("counts the paths in a list as inputs, unless they are outputs", async () => {
+    const [a, b] = [`${root}/src/a.yaml`, `${root}/src/~b.yaml`];
+    const { named } = await resolveCommandPaths(
+      files,
+      ["fit", `--data=[${a},${b}]`, `--set=out=${a}`, "--save", `${a},${b}`],
+      "",
+    );
+    assert.deepEqual(
+      named.map(({ path }) => path),
+      ["src/a.yaml", "src/~b.yaml"],
+    );
+  });
+
   it("removes an environment's folder only from the program", async () => {
     assert.deepEqual(await rewritten(["/my work/venv/bin/python", "-V"]), ["python", "-V"]);
     assert.deepEqual(await rewritten([".venv/bin/python -V"]), ["python -V"]);

@@ -8,6 +8,7 @@ import {
   type YAMLMap,
   type YAMLParseError,
 } from "yaml";
+import { tryParseJson } from "../base/canonical-json.ts";
 import { resolveFieldPath } from "./fields.ts";
 import { MAX_TASK_FILE_BYTES, tooLargeError } from "./limits.ts";
 import { createYamlPathLookup, findInvalidYamlNode } from "./nodes.ts";
@@ -50,11 +51,13 @@ export function readYaml(text: string, fileName: string): YamlFile {
   const fail = (problem: TaskFileProblem): never => {
     throw invalidTaskFileError(fileName, [problem]);
   };
-  // Text from some editors and web pages contains a byte order mark and non-breaking spaces.
+  // Text from some editors and web pages contains a byte order mark and non-breaking spaces. Generated JSON,
+  // such as a typed command's task, has them only in its values.
+  const isJson = text.startsWith("{") && tryParseJson(text) !== undefined;
   const tidy = text
     .replace(/^\ufeff/, "")
     .replace(/\r\n?/g, "\n")
-    .replace(/^[ \t\u00a0]+|:\u00a0+/gm, (spaces) => spaces.replaceAll("\u00a0", " "));
+    .replace(/^[ \t\u00a0]+|:\u00a0+/gm, (spaces) => (isJson ? spaces : spaces.replaceAll("\u00a0", " ")));
   const { documents, lines, error, spaced } = parseToleratingTabs(tidy, fail);
   const lineAt = (offset = 0) => lines.linePos(offset).line;
   if (error !== undefined) return fail(yamlErrorToProblem(error, lineAt(error.pos[0]), tidy.split("\n")));

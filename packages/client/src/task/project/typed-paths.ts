@@ -1,4 +1,4 @@
-import { joinPaths } from "../../base/paths.ts";
+import { folderOf, joinPaths } from "../../base/paths.ts";
 import { shellQuoted } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { isKeyPath } from "../inputs/key-files.ts";
@@ -31,6 +31,12 @@ const EXPLICITLY_RELATIVE = /^\.\.?\//;
 const STARTS_WITH_FOLDER = /^[\p{L}\p{N}_. -]+\//u;
 /** Matches a script, or a config file with a folder. Given a bare config name, a program such as Hydra may look elsewhere. */
 const SCRIPT_OR_CONFIG_PATH = /^(?:[\w./-]+\.(?:py|sh|ipynb)|[\w.-]*\/[\w./-]+\.(?:ya?ml|toml|gin|cfg))$/;
+/** Matches the absolute paths in a list or a map, such as `/a,/b`, `/a:/b` or `{"data": "/a"}`. */
+const LISTED_PATH = /(?<=^|[,:=[{"'] ?)\/[^\0\n,:=[\]{}"']*/g;
+/** Matches the absolute paths in a shell script. Only a quoted one can contain spaces. */
+const SCRIPT_PATH = /(?<=["'])\/[^\0\n,:"']*|(?<=^|[\s,:=<>])\/(?:\\ |[^\0\s,:"';&|<>()])*/g;
+/** Matches the text before a path on another machine: a URL, or a host as in `host:/data`. */
+const REMOTE_PREFIX = /:\/\/[^\s,]*$|(?:^|[\s,="'])\w[\w.@-]*:$/;
 const MAX_PATH_LENGTH = 1024;
 
 /**
@@ -44,24 +50,37 @@ export async function resolveCommandPaths(
   folder: string,
   startsElsewhere = false,
 ): Promise<CommandPaths> {
-  const words = stripVenvPrefix(typed);
+  const words = await stripVenvPrefix(files, typed, folder);
   const named: CommandPaths["named"][number][] = [];
   const warnings: TaskWarning[] = [];
+  const [first = ""] = words;
+  if (words.length === 1 && /\s/.test(first) && !(await files.locate?.(first, folder))?.exists)
+    return { words: [(await rewriteEmbeddedPaths(files, first, SCRIPT_PATH)).text], named, warnings };
   for (const [at, word] of words.entries()) {
     const [, start = "", value = ""] = /^([^=/]*=)?(.*)$/s.exec(word) ?? [];
-    if (value === "" || value.length > MAX_PATH_LENGTH || /^-|^~$|[\0\n]|:\/\//.test(value)) continue;
-    const { path, exists = false, isIgnored = false } = (await files.locate?.(value, folder)) ?? {};
+    const mayBePath = value !== "" && value.length <= MAX_PATH_LENGTH && !/^-|^~$|[\0\n]|:\/\//.test(value);
+    const {
+      path,
+      exists = false,
+      isIgnored = false,
+    } = (mayBePath && (await files.locate?.(value, folder))) || {};
     const before = words[at - 1] ?? "";
-    const option = start || (/^-[^=]*$/.test(before) ? before : "");
-    const isOutput = OUTPUT_OPTION.test(option.replace(/=$/, ""));
-    const isInput = exists && !isOutput && !NON_INPUT_OPTION.test(option.replace(/=$/, ""));
+    const option = start.slice(0, -1) || (/^-[^=]*$/.test(before) ? before : "");
+    const list = exists ? undefined : await rewriteEmbeddedPaths(files, value, LISTED_PATH);
+    if (list !== undefined && list.text !== value) {
+      words[at] = start + list.text;
+      if (takesInput(option)) named.push(...list.named);
+      continue;
+    }
+    if (!mayBePath) continue;
+    const isOutput = OUTPUT_OPTION.test(option);
+    const isInput = exists && takesInput(option);
     if (path !== undefined) {
       const isPath =
         isInput ||
         (isOutput && (exists || STARTS_WITH_FOLDER.test(value))) ||
         EXPLICITLY_RELATIVE.test(value);
-      if (ABSOLUTE.test(value) || (startsElsewhere && isPath))
-        words[at] = start + joinPaths("/input", path) + (value.endsWith("/") ? "/" : "");
+      if (ABSOLUTE.test(value) || (startsElsewhere && isPath)) words[at] = start + podPathOf(path, value);
       if (
         !exists &&
         !isOutput &&
@@ -91,12 +110,50 @@ export async function resolveCommandPaths(
  * Strips a local Python environment's path from the program name. A single argument may be a whole shell script, in which
  * case the program is its first word.
  */
-function stripVenvPrefix(typed: readonly string[]): string[] {
-  const program = typed.length === 1 ? /^\S+/ : /^.+/s;
-  return typed.map((word, at) =>
-    at === 0 ? word.replace(program, (path) => path.replace(VENV_BIN_PREFIX, "")) : word,
-  );
+async function stripVenvPrefix(
+  files: ProjectFiles,
+  typed: readonly string[],
+  folder: string,
+): Promise<string[]> {
+  const [first = "", ...rest] = typed;
+  const program = rest.length === 0 ? first.replace(/\s.*/s, "") : first;
+  const [prefix] = VENV_BIN_PREFIX.exec(program) ?? [];
+  if (prefix === undefined) return [...typed];
+  // The project may have a program of its own in a folder such as `envs/bin`.
+  const { path, exists, isIgnored } = (await files.locate?.(program, folder)) ?? {};
+  const names = path && exists && !isIgnored ? await files.list(folderOf(folderOf(path))) : undefined;
+  const isOwn = names?.every((name) => name !== "pyvenv.cfg" && name !== "conda-meta");
+  return [isOwn ? first : first.slice(prefix.length), ...rest];
 }
+
+const podPathOf = (path: string, typed: string): string =>
+  joinPaths("/input", path) + (typed.endsWith("/") ? "/" : "");
+
+/** Rewrites the project's absolute paths within a longer text. `named` has the existing ones that it lists as inputs. */
+async function rewriteEmbeddedPaths(
+  files: ProjectFiles,
+  text: string,
+  pattern: RegExp,
+): Promise<{ readonly text: string } & Pick<CommandPaths, "named">> {
+  const named: CommandPaths["named"][number][] = [];
+  let [rewritten, end] = ["", 0];
+  for (const { 0: item, index } of text.matchAll(pattern)) {
+    const before = text.slice(Math.max(0, index - MAX_PATH_LENGTH), index);
+    const isRemote = index > end + 1 && REMOTE_PREFIX.test(before);
+    if (item === text || item.startsWith("//") || isRemote) continue;
+    const { path, exists, isIgnored = false } = (await files.locate?.(item, "")) ?? {};
+    if (path === undefined) continue;
+    rewritten += text.slice(end, index) + podPathOf(path, item);
+    end = index + item.length;
+    const key = before.match(/(?<=^|[\s,{"'])[\w.-]+(?=["']?[=:])/g)?.at(-1) ?? "";
+    const isWhole = !/[[{=]/.test(text.charAt(end));
+    if (exists && isWhole && takesInput(key) && path !== "" && !isKeyPath(path, false))
+      named.push({ path, isIgnored });
+  }
+  return { text: rewritten + text.slice(end), named };
+}
+
+const takesInput = (option: string): boolean => !OUTPUT_OPTION.test(option) && !NON_INPUT_OPTION.test(option);
 
 /** Warns about paths that are uploaded even though git ignores them. */
 export function gitIgnoredInputWarnings({ named }: Pick<CommandPaths, "named">): TaskWarning[] {
