@@ -5,7 +5,7 @@ import { diagnose, networkMessage } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import { inTaskFile, msg, option, plainText, setting, subject } from "@dekuper/protocol/internal";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { adviceFor } from "../src/consumer/advice.ts";
+import { adviceFor, printNextSteps } from "../src/consumer/advice.ts";
 import { callerOf, renderErrorForCaller, renderForCaller, withSetting } from "../src/output/callers-words.ts";
 
 const COMMAND = callerOf({}, {});
@@ -58,6 +58,39 @@ describe("the advice after a failure", () => {
     const details = { limit: "budget" };
     assert.match((await advice("lost", "", { ...python, details })) ?? "", /2\.50? dUSD.* `budget=5`$/);
     assert.match((await advice("out-of-money")) ?? "", /dekuper account deposit/);
+  });
+
+  it("names a missing login, unless the task has its variable", async () => {
+    for (const [variable, logs] of Object.entries({
+      WANDB_API_KEY: [
+        "wandb.errors.UsageError: api_key not configured (no-tty). call wandb.login(key=[your_api_key])",
+        "wandb.errors.errors.UsageError: No API key configured. Use `wandb login` to log in.",
+      ],
+      HF_TOKEN: [
+        "OSError: You are trying to access a gated repo.",
+        "huggingface_hub.errors.LocalTokenNotFoundError: Token is required (`token=True`), but no token found.",
+        "DatasetNotFoundError: Dataset 'a/b' is a gated dataset on the Hub. You must be authenticated to access it.",
+        "RepositoryNotFoundError: 401 Client Error.\n\nRepository Not Found for url: https://huggingface.co/a/b.",
+      ],
+    }))
+      for (const log of logs) {
+        assert.ok((await advice("failed", log))?.endsWith(`\`--env ${variable}\``), log);
+        assert.match((await advice("failed", log, { caller: PYTHON })) ?? "", /`env=\{"/);
+        assert.equal(await advice("failed", log, { spec: { env: { [variable]: "1" } } }), undefined);
+        assert.equal(await advice("failed", `${log}\nTypeError: later`), undefined);
+      }
+  });
+
+  it("adds a login's flag to the next command, before the user's arguments", () => {
+    const login = { kind: "login", service: "Hugging Face", variable: "HF_TOKEN" } as const;
+    const found = adviceFor(COMMAND, login, { origin: {}, run: { spec: {} } } as never, {} as never);
+    const printed: string[] = [];
+    for (const again of ["dekuper run 'a -- b.yaml'", "dekuper run -- python a.py -- b"])
+      printNextSteps({ next: (line: string) => printed.push(line) } as never, found, again);
+    assert.deepEqual(printed, [
+      "dekuper run 'a -- b.yaml' --env HF_TOKEN",
+      "dekuper run --env HF_TOKEN -- python a.py -- b",
+    ]);
   });
 
   it("finds in the log what the command has lacked", async () => {

@@ -17,13 +17,17 @@ import { formatAmount, formatMiB, formatSeconds } from "../output/format.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { displayPath } from "../running/find-run.ts";
 
+const ENV_SETTING = { field: "env", flag: "--env", argument: "env", isList: true, name: "env" } as const;
+
+type NamedSetting = ((typeof SETTINGS)[Setting] & { readonly name: Setting }) | typeof ENV_SETTING;
+
 /** Advice as the command reports it. The JSON keys are documented in docs/json.md. */
 export interface RenderedAdvice {
   readonly cause: string;
   /** What to change, in the caller's terms: a flag, a task file field or a Python argument. */
   readonly change: string;
   /** The setting that fixes the failure, with a value to try. */
-  readonly setting: ((typeof SETTINGS)[Setting] & { readonly name: Setting; readonly value: string }) | null;
+  readonly setting: (NamedSetting & { readonly value: string }) | null;
 }
 
 type SuggestedFix = { readonly cause: string } & (
@@ -43,6 +47,7 @@ export function adviceFor(
   const file = path !== undefined && existsSync(path) ? displayPath(path) : undefined;
   const flags = [...given.flags, ...(again.replace(/ -- .*/s, "").match(/--[\w-]+/g) ?? [])];
   const caller = { ...given, flags, hasFile: file !== undefined };
+  if (advice.kind === "login") return suggestLogin(advice, caller);
   const found =
     "had" in advice ? suggestHigherLimit(advice, token) : suggestFix(advice, record, spec, caller, file);
   if (found?.setting === undefined)
@@ -56,6 +61,24 @@ export function adviceFor(
         ? `add ${formatForTaskFile(name, value, record)} to \`${field}\` in ${file}`
         : `set \`${field}\` to ${value} in ${file}`;
   return { cause, change, setting: { ...SETTINGS[name], name, value } };
+}
+
+function suggestLogin(
+  { service, variable }: Extract<Advice, { kind: "login" }>,
+  { isPython }: Caller,
+): RenderedAdvice {
+  const given = isPython ? `env={"${variable}": os.environ["${variable}"]}` : `--env ${variable}`;
+  return {
+    cause: `${service} asks for a login, and the task has no ${variable}.`,
+    change: `export ${variable}, and give \`${given}\``,
+    setting: { ...ENV_SETTING, value: variable },
+  };
+}
+
+/** Adds a setting to a `dekuper run` command line, before the `--` that precedes the user's own arguments. */
+function withFix(command: string, { name, flag, value }: NonNullable<RenderedAdvice["setting"]>): string {
+  if (name !== "env") return withSetting(command, name, value);
+  return command.replace(/^(?:'[^']*'|\\.|[^'\\])*?(?= -- |$)/, `$& ${flag} ${value}`);
 }
 
 /** Formats a value for the task file, where paths are relative to the file's folder. */
@@ -72,7 +95,7 @@ export function printNextSteps(
   ...more: string[]
 ): void {
   const { change, setting } = advice ?? {};
-  const command = again && setting ? withSetting(again, setting.name, setting.value) : again;
+  const command = again && setting ? withFix(again, setting) : again;
   if (command === undefined) out.next(...more);
   else if (change === undefined || (setting && change.includes(setting.flag))) out.next(command, ...more);
   else out.nextAfter(`${change}, ${setting ? "or for one run" : "then"}`, command, ...more);
@@ -101,7 +124,7 @@ function suggestHigherLimit(
 }
 
 function suggestFix(
-  lack: Exclude<Advice, { had: unknown }>,
+  lack: Exclude<Advice, { had: unknown } | { kind: "login" }>,
   record: Pick<RunRecord, "origin" | "task">,
   { setup, resources }: TaskSpec,
   caller: Caller,

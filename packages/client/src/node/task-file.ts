@@ -154,7 +154,7 @@ export async function loadTask(from: {
         ...(task.warnings ?? []),
         ...(inputs.warnings ?? []),
         ...(project?.warnings ?? []),
-        ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)))),
+        ...(await findMistakes(read, inputs, (script) => existsSync(resolve(folder, script)), task.spec.env)),
         ...(read.inferred
           ? await excludedPathWarnings(String(read.command), inputs, localPathFormatter(read, folder))
           : []),

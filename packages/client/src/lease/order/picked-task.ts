@@ -91,8 +91,11 @@ export async function loadPickedTask(from: {
     warnings: [
       ...(task.warnings ?? []),
       ...warnings,
-      ...(await findMistakes(file, inputs, (script) =>
-        files.some(({ path }) => path === normalizePath(script)),
+      ...(await findMistakes(
+        file,
+        inputs,
+        (script) => files.some(({ path }) => path === normalizePath(script)),
+        task.spec.env,
       )),
       ...(file.inferred ? await excludedPathWarnings(String(file.command), { ...inputs, leftOut }) : []),
     ],

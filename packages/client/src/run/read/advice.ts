@@ -21,7 +21,7 @@ export type Advice =
 
 export interface Failure {
   readonly kind: EndKind | undefined;
-  readonly spec: Pick<TaskSpec, "resources" | "network" | "duration">;
+  readonly spec: Pick<TaskSpec, "resources" | "network" | "duration"> & Partial<Pick<TaskSpec, "env">>;
   /** The end of the log. */
   readonly log: string;
   readonly record?: Pick<RunRecord, "run" | "retries"> | undefined;

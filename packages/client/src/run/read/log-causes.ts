@@ -1,4 +1,5 @@
 import { closedTo, type TaskSpec } from "@dekuper/protocol";
+import { missingLoginIn } from "../../task/command/missing-logins.ts";
 import { allowlistEntryFor } from "../../task/command/network-signs.ts";
 import { distributionOf } from "../../task/project/packages/import-names.ts";
 
@@ -11,6 +12,8 @@ export type Shortage =
   | { readonly kind: "host"; readonly host: string }
   /** `words` is the error line split into words, any of which may be the missing path. */
   | { readonly kind: "file"; readonly words: readonly string[] }
+  /** `variable` is the environment variable that passes the login for `service`. */
+  | { readonly kind: "login"; readonly service: string; readonly variable: string }
   | { readonly kind: "setup" };
 
 const SETUP_FAILED = "setup failed, so the command did not start";
@@ -19,6 +22,8 @@ const CONNECTION_ERROR =
 const BLOCKED_HOST_PATTERN = /^.{0,40}dekuper: network: ([\w.-]+) is not in the task's network/gm;
 const HOST_PATTERN = /(?:https?:\/\/|host='|resolve host: |bad address ')((?:[a-z0-9-]+\.)+[a-z]{2,})/g;
 const MISSING_FILE_ERROR = /No such file|FileNotFoundError|does not exist|not found|can(no|')t (open|find)/i;
+/** Hugging Face also says this of a private repository. The status code that tells them apart is on an earlier line. */
+const HUB_NOT_FOUND = /Repository Not Found for url/;
 /** An unrelated error ends the backward search, because the command survived everything before it. */
 const OTHER_ERROR =
   /^(\S+ )?(\[\w+\]: )?(Name|Type|Key|Index|Attribute|Syntax|ZeroDivision|Assertion)Error\b/;
@@ -28,7 +33,7 @@ const MAX_LINE_LENGTH = 1_000;
 /** Searches the end of a failed run's log for the cause. The last error counts. */
 export function shortageInLog(
   log: string,
-  { network = [] }: Pick<TaskSpec, "network">,
+  { network = [], env = {} }: Pick<TaskSpec, "network"> & Partial<Pick<TaskSpec, "env">>,
 ): Shortage | undefined {
   const lines = log.split("\n").slice(-MAX_LINES);
   const isClosed = (host: string): boolean => closedTo([host], network) !== undefined;
@@ -40,6 +45,8 @@ export function shortageInLog(
     const [, module] = /No module named '?([A-Za-z]\w{0,40})(?![\w.])/.exec(line) ?? [];
     if (module !== undefined)
       return setup ?? { kind: "module", module, package: distributionOf(module) ?? module };
+    const login = missingLoginIn(line, env);
+    if (login !== undefined) return { kind: "login", ...login };
     if (CONNECTION_ERROR.test(line) && !network.includes("*")) {
       const refused = [...log.matchAll(BLOCKED_HOST_PATTERN)].at(-1)?.[1];
       // If the task has a `network` allowlist, every blocked connection is logged, so this failure has another cause.
@@ -49,7 +56,8 @@ export function shortageInLog(
       const host = isPackage ? "*" : allowlistEntryFor(refused ?? named ?? "*");
       if (isClosed(host)) return { kind: "host", host };
     }
-    if (MISSING_FILE_ERROR.test(line)) return setup ?? { kind: "file", words: wordsOf(line) };
+    if (MISSING_FILE_ERROR.test(line) && !HUB_NOT_FOUND.test(line))
+      return setup ?? { kind: "file", words: wordsOf(line) };
     if (OTHER_ERROR.test(line)) break;
   }
   return setup;

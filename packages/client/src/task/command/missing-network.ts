@@ -52,20 +52,11 @@ export async function missingNetworkOf(
   const { command, setup = "", env, network = [] } = task;
   if (network.includes("*")) return undefined;
   const isScript = /^(\S*\/)?(ba)?sh$/.test(command[0] ?? "") && /^-\w*c$/.test(command[1] ?? "");
-  const texts = new Map([
-    ["setup", setup],
-    ["command", command.slice(isScript ? 2 : 0).join(" ")],
-  ]);
-  const words: string[] = [];
-  for (const [place, text] of texts) {
-    const own = place.endsWith(".py")
-      ? []
-      : unconditionalCommands(text).filter(([first]) => SCRIPT_RUNNERS.test(first ?? ""));
-    words.push(...own.flat());
-    for (const script of await startedScripts(own.flat(), inputs)) texts.set(script.path, script.text);
-    if (/^python[\d.]*$/.test(own[0]?.[0] ?? "") && own[0]?.[1] === "-c")
-      texts.set(INLINE_SCRIPT_NAME, own[0][2] ?? "");
-  }
+  const { texts, words } = await readUnconditionalCode(
+    setup,
+    command.slice(isScript ? 2 : 0).join(" "),
+    inputs,
+  );
   const around = await scanContextOf(task, inputs, [
     ...Object.entries(env).map((pair) => pair.join("=")),
     ...texts.values(),
@@ -85,6 +76,29 @@ export async function missingNetworkOf(
   const needed = new Set(missing.map(({ needs }) => needs));
   const place = first.place === INLINE_SCRIPT_NAME ? "command" : first.place;
   return { place, sign: first.sign, add: needed.has("*") ? ["*"] : [...needed] };
+}
+
+/** Returns the setup, the command and the scripts that they always start, by name, and the arguments of those scripts. */
+export async function readUnconditionalCode(
+  setup: string,
+  command: string,
+  inputs: SourceFolder | undefined,
+): Promise<{ readonly texts: ReadonlyMap<string, string>; readonly words: readonly string[] }> {
+  const texts = new Map([
+    ["setup", setup],
+    ["command", command],
+  ]);
+  const words: string[] = [];
+  for (const [place, text] of texts) {
+    const own = place.endsWith(".py")
+      ? []
+      : unconditionalCommands(text).filter(([first]) => SCRIPT_RUNNERS.test(first ?? ""));
+    words.push(...own.flat());
+    for (const script of await startedScripts(own.flat(), inputs)) texts.set(script.path, script.text);
+    if (/^python[\d.]*$/.test(own[0]?.[0] ?? "") && own[0]?.[1] === "-c")
+      texts.set(INLINE_SCRIPT_NAME, own[0][2] ?? "");
+  }
+  return { texts, words };
 }
 
 /** Programs that run a script passed as an argument. */

@@ -8,6 +8,7 @@ import { baseNameOf } from "../../base/paths.ts";
 import { argumentsOf, parseShell } from "../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../model/task-problems.ts";
 import { taskWarning } from "../../model/task-problems.ts";
+import { missingLoginWarnings } from "../command/missing-logins.ts";
 import { MAX_SOURCE_BYTES } from "../command/script-search.ts";
 import { readCommandSources } from "../command/sources.ts";
 import { commandOf, type TaskCommand } from "../command/task-command.ts";
@@ -18,6 +19,7 @@ export async function findMistakes(
   file: TaskFile,
   inputs: SourceFolder,
   isBeside: (path: string) => boolean,
+  env: Readonly<Record<string, string>> = {},
 ): Promise<TaskWarning[]> {
   const command = commandOf(file);
   if (command === undefined) return [];
@@ -44,6 +46,7 @@ export async function findMistakes(
       ? [{ kind: "path-missing", message: `command: ${first} is not among the files. Is it mistyped?` }]
       : []),
     ...missingPipInstallWarnings(setup),
+    ...(await missingLoginWarnings(command, setup, env, inputs)),
     ...(await unusedSweepVariableWarnings(file.swept ?? [], command, setup, inputs)),
   ];
 }
