@@ -65,6 +65,16 @@ export const defaultVariables: readonly EnvVariableDefinition[] = [
   ),
   defineVariable("PIP_ROOT_USER_ACTION", "ignore", "pip does not warn about running as root."),
   defineVariable(
+    "GIT_CONFIG_PARAMETERS",
+    "'safe.directory=*'",
+    "git accepts a working folder that belongs to another user.",
+  ),
+  defineVariable(
+    "SETUPTOOLS_SCM_IGNORE_DUBIOUS_OWNER",
+    "1",
+    "setuptools-scm builds a package in such a folder.",
+  ),
+  defineVariable(
     "TORCH_ELASTIC_SHUTDOWN_TIMEOUT",
     (spec) => String(graceOf(spec)),
     "torchrun gives its processes the task's `grace`.",

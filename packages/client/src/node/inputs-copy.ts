@@ -21,7 +21,7 @@ interface Listing extends Omit<SourceFolder, "files"> {
 const LISTING_FORMAT: RecordFormat<Listing> = {
   name: "list of a run's inputs",
   version: 1,
-  fields: { files: "array", links: "array?", folders: "array?", pages: "number?" },
+  fields: { files: "array", links: "array?", folders: "array?", metadata: "object?", pages: "number?" },
 };
 const listingPath = (folder: string, page = 0): string => join(folder, `list${page || ""}.json`);
 /** Number of entries in one listing file. */
@@ -32,7 +32,7 @@ const FILES_PER_PAGE = MANY_ENTRIES;
  * first. An existing copy is left unchanged.
  */
 export async function copyInputs(
-  { files, links = [], folders = [] }: SourceFolder,
+  { files, links = [], folders = [], metadata }: SourceFolder,
   folder: string,
 ): Promise<void> {
   if (await stat(listingPath(folder)).catch(() => false)) return;
@@ -62,6 +62,7 @@ export async function copyInputs(
     files: listed.slice(0, FILES_PER_PAGE),
     links,
     folders,
+    ...(metadata && { metadata }),
     ...(pages > 0 && { pages }),
   });
 }

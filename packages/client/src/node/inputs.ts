@@ -12,6 +12,7 @@ import { detectPathUsage, fileNamesInCommand } from "../task/inputs/uses.ts";
 import { type WalkContext, type WalkResult, walk } from "../task/inputs/walk.ts";
 import { localFileSystem, requireHeapSpace } from "./inputs/disk.ts";
 import { folderRulesOf, type RulesContext, unusedIgnoreFileWarnings } from "./inputs/folder-rules.ts";
+import { gitMetadataOf } from "./inputs/git-metadata.ts";
 import { ignoredFilesOf } from "./inputs/git-rules.ts";
 import { listExcludedPaths } from "./inputs/left-out.ts";
 import { resolveInputPaths } from "./inputs/named.ts";
@@ -97,8 +98,10 @@ export async function readInputs(
     assignFilesToRanks(file, inputs),
   );
   const layout = withEmptyFolders(sent, empty, remote);
+  const metadata = await gitMetadataOf(file, inputs, layout, signal);
   return {
     ...layout,
+    ...(metadata && { metadata }),
     leftOut: await listExcludedPaths(inputs),
     commits,
     warnings: [...warnings, ...layout.warnings],

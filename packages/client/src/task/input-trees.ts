@@ -30,7 +30,7 @@ export function createInputTrees(
 ) {
   const { key, inputs: folder, project: name } = from;
   const taskKey = taskKeyOf(key, from.salt);
-  const hasInputs = folder !== undefined && Object.values(folder).some((entries) => entries.length > 0);
+  const hasInputs = folder !== undefined && Object.values(folder).some((entries) => entries?.length > 0);
   const isSteady = hasInputs && name !== undefined;
   const treeOf = (files: SourceFolder, own = taskKey, options: TreeOptions = {}) =>
     new FolderTree(own, files, from.sealer?.(own), options);

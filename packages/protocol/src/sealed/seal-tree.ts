@@ -5,7 +5,7 @@
  */
 
 import { sha256 } from "@noble/hashes/sha2.js";
-import { type Address, bytesToHex } from "viem";
+import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";
 import { type Digest, digestOf } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { inParallel } from "../base/in-parallel.ts";
@@ -29,6 +29,17 @@ export interface SourceFolder {
   readonly files: readonly SourceFile[];
   readonly links?: TreeIndex["links"];
   readonly folders?: TreeIndex["folders"];
+  /** @internal */
+  readonly metadata?: FolderMetadata | undefined;
+}
+
+/**
+ * Small generated files that describe a folder, such as its git commit. They are unpacked with the folder, but count
+ * neither among its `files` nor towards its `content` digest. This is plain JSON, so it can be stored with a file listing.
+ */
+export interface FolderMetadata {
+  readonly files: readonly (Pick<SourceFile, "path" | "mode" | "mtime"> & { readonly data: Hex })[];
+  readonly folders: TreeIndex["folders"];
 }
 
 /** An encrypted chunk whose digest is known, ready to upload. */
@@ -110,6 +121,7 @@ export class FolderTree {
   readonly shareRoom: number;
   private readonly key: TaskKey;
   readonly folder: SourceFolder;
+  private readonly metadataFiles: ReadonlySet<SourceFile>;
   private readonly pack: () => readonly ContentChunk[];
   private sorted: readonly SourceFile[] | undefined;
   private packed: readonly ContentChunk[] | undefined;
@@ -123,20 +135,24 @@ export class FolderTree {
     seal: SealPieces = sealerOf(key),
     options: TreeOptions = {},
   ) {
-    const { files, links = [], folders = [] } = folder;
+    const { files, links = [], folders = [], metadata } = folder;
     const { isSteady = false, memo } = options;
     const holes = new Map<number, PartNames>();
     this.key = key;
     this.folder = folder;
+    const generated = metadata?.files.map(decodeMetadataFile) ?? [];
+    this.metadataFiles = new Set(generated);
+    // Metadata gets its own chunks at the end, so that the other chunks and their numbers do not depend on it.
     this.pack = () =>
       Array.from(
-        packIntoChunks(this.files, isSteady),
+        [...packIntoChunks(this.files, isSteady), ...packIntoChunks(generated, false)],
         (pieces) => new ContentChunk(pieces, seal, holes, memo),
       );
     const blocks = new Map<number | undefined, number>([[undefined, folders.length]]);
     const add = (rank: number | undefined, more: number) => blocks.set(rank, (blocks.get(rank) ?? 0) + more);
     for (const { rank, size, room = size } of files) add(rank, 1 + Math.ceil(room / DISK_BLOCK_BYTES));
     for (const { rank } of links) add(rank, 1);
+    for (const { size } of generated) add(undefined, 1 + Math.ceil(size / DISK_BLOCK_BYTES));
     const [common = 0, ...shares] = blocks.values();
     this.shareRoom = Math.max(0, ...shares) * DISK_BLOCK_BYTES;
     this.room = common * DISK_BLOCK_BYTES + this.shareRoom;
@@ -198,7 +214,7 @@ export class FolderTree {
       const number = numbers.get(names.name) ?? contents.length;
       if (number === contents.length) {
         numbers.set(names.name, number);
-        plain.push(names.plain);
+        if (!part.pieces.some(({ file }) => this.metadataFiles.has(file))) plain.push(names.plain);
         contents.push(await part.named());
       }
       let at = 0;
@@ -209,25 +225,33 @@ export class FolderTree {
         at += length;
       }
     }
+    const entryOf = (file: SourceFile): TreeFile => ({
+      path: file.path,
+      mode: file.mode,
+      mtime: file.mtime,
+      size: file.size,
+      parts: found.get(file) ?? [],
+      ...(file.work && { work: file.work }),
+      ...(file.unfinished && { unfinished: file.unfinished }),
+      ...(file.rank !== undefined && { rank: file.rank }),
+    });
     const index: TreeIndex = {
       version: 1,
       parts: contents.map(({ name }) => name),
-      files: this.files.map((file) => ({
-        path: file.path,
-        mode: file.mode,
-        mtime: file.mtime,
-        size: file.size,
-        parts: found.get(file) ?? [],
-        ...(file.work && { work: file.work }),
-        ...(file.unfinished && { unfinished: file.unfinished }),
-        ...(file.rank !== undefined && { rank: file.rank }),
-      })),
+      files: this.files.map(entryOf),
       links: byPath(this.folder.links ?? []),
       folders: byPath(this.folder.folders ?? []),
       skipped: [],
       unnamed: 0,
     };
-    const sealed = await sealIndex(this.key, index);
+    const { metadata } = this.folder;
+    const sealed = await sealIndex(this.key, {
+      ...index,
+      ...(metadata && {
+        files: byPath([...index.files, ...Array.from(this.metadataFiles, entryOf)]),
+        folders: byPath([...index.folders, ...metadata.folders]),
+      }),
+    });
     const ends = sealed.parts.map(partOf);
     const parts = [...contents, ...ends];
     for (const file of index.files) file.mtime = 0;
@@ -241,6 +265,11 @@ export class FolderTree {
       content: bytesToHex(undated.digest()),
     };
   }
+}
+
+function decodeMetadataFile({ data, ...file }: FolderMetadata["files"][number]): SourceFile {
+  const bytes = hexToBytes(data);
+  return { ...file, size: bytes.length, read: (offset, length) => bytes.subarray(offset, offset + length) };
 }
 
 /** Encrypts a whole folder in one call. See `FolderTree`. */

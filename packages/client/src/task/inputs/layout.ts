@@ -32,7 +32,7 @@ export interface LocalInput {
  */
 export type PathUsage = "own" | "short" | "moves";
 
-export interface InputLayout extends Required<SourceFolder> {
+export interface InputLayout extends Required<Omit<SourceFolder, "metadata">> {
   readonly warnings: readonly TaskWarning[];
   /**
    * The layout that release 0.1.0 would upload, with short paths only. Undefined if it is no different, or if that release
@@ -204,7 +204,7 @@ class LayoutTree {
     }
   }
 
-  folder(ranks: ReadonlyMap<string, number>): Required<SourceFolder> {
+  folder(ranks: ReadonlyMap<string, number>): Required<Omit<SourceFolder, "metadata">> {
     const files: SourceFile[] = [];
     const links: InputLayout["links"] & object = [];
     const folders: InputLayout["folders"] & object = [];
