@@ -1,4 +1,4 @@
-import { shortfallOfRunning } from "@dekuper/client/internal";
+import { shortfallOfRunning, UNUSED_GPU_WARNING } from "@dekuper/client/internal";
 import { costOf, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { describeSnapshot, overdueWarning, USAGE_GAP_SECONDS } from "@dekuper/protocol/internal";
 import { useState } from "react";
@@ -104,6 +104,7 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
   const [permission, setPermission] = useState(globalThis.Notification?.permission);
   const shortfall = commitments && shortfallOfRunning(commitments, run.leases);
   const idle = idleSeconds(view.usage, now);
+  const isGpuUnused = view.sites?.some((site) => site?.isGpuUnused);
   const snapshot = describeSnapshot(view.sites ?? [], now);
   const overdue = view.sites?.map((site) => site && overdueWarning(site, now)).find(Boolean);
   const whoReplaces = run.supervisor?.isController
@@ -131,7 +132,8 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
           <InlineCode text={overdue} />
         </Notice>
       )}
-      {idle && (
+      {isGpuUnused && <Notice tone="warning">{UNUSED_GPU_WARNING}</Notice>}
+      {idle && !isGpuUnused && (
         <Notice tone="warning">
           {(view.status?.workers.length ?? 1) > 1 ? "The GPUs of worker-0" : "GPUs"} idle for{" "}
           {formatSeconds(idle)}: {formatCost(costOf(run.ratePerHour, idle), token)} spent.

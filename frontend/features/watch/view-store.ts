@@ -214,10 +214,10 @@ export class RunViewStore {
         return showNotification(event.news);
       case "notice":
         if (event.notice === "unreachable" || event.notice === "reachable") return;
-        // Restarts and a low balance are shown elsewhere on the page, so they need no warning here.
+        // Restarts, unused GPUs and a low balance are shown elsewhere on the page, so they need no warning here.
         if (event.notice === "money-short")
           for (const listener of this.#tab.newsListeners) listener(`${this.run.name}: The balance is short`);
-        else if (event.notice !== "restarted") this.warn(event.words);
+        else if (event.notice !== "restarted" && event.notice !== "gpu-unused") this.warn(event.words);
         return;
       case "replaced": {
         const { provider, output, checkpoint } = event.run.leases[event.site] ?? {};

@@ -67,6 +67,7 @@ export function capacityOf(
     freeResourcesOf(node, podsOn.get(node.metadata?.name)?.filter(isCounted) ?? [], options);
   return {
     isolation,
+    ...(nodes.some((node) => gpuSetOf(node).isSimulated) && { hasSimulatedGpus: true }),
     machines: groupMachinesByKind(nodes.flatMap((node) => roomOf(node, runsOnEveryMachine))),
     free: nodes.flatMap((node) =>
       withholdUntestedGpus(

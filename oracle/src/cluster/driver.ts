@@ -212,6 +212,8 @@ export type SessionTarget =
 
 /** The cluster's total and free resources, and how well it isolates pods. */
 export interface ClusterCapacity {
+  /** @internal True if some GPUs are simulated, so that no program can use them. */
+  readonly hasSimulatedGpus?: boolean;
   /** The strongest isolation that the cluster supports. */
   readonly isolation: Isolation;
   /** The kinds of machines with their total resources, the largest first. */

@@ -21,6 +21,8 @@ const CAPACITY_CACHE_TTL_MS = 3_000;
 
 /** Tracks the cluster's total resources, and how much of them active leases leave free. */
 export class Capacity {
+  /** Whether the last read of the cluster found simulated GPUs. Undefined before the first read. */
+  hasSimulatedGpus: boolean | undefined;
   private readonly deps: CapacityDeps;
   private newest:
     | { readonly at: number; readonly waiting: string; readonly look: Promise<ClusterCapacity> }
@@ -42,12 +44,18 @@ export class Capacity {
   /** Reads the cluster's capacity, or returns a cached value younger than `maxAgeMs`. Throws `CLUSTER_UNREACHABLE`. */
   async read(signal: AbortSignal, maxAgeMs = CAPACITY_CACHE_TTL_MS): Promise<SellableCapacity> {
     const live = this.deps.journal.live();
-    const { isolation, machines, free } = await this.look(
+    const {
+      isolation,
+      machines,
+      free,
+      hasSimulatedGpus = false,
+    } = await this.look(
       live.filter((lease) => !isLeaseOrdered(lease)),
       signal,
       maxAgeMs,
     );
     this.free = free;
+    this.hasSimulatedGpus = hasSimulatedGpus;
     return { isolation, machines, free, owed: this.owed(live.filter(isLeaseOrdered)) };
   }
 

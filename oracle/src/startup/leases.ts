@@ -17,6 +17,7 @@ import { TaskDataStore } from "../lease/task-data.ts";
 import { runCleanupLoop } from "../operations/upkeep.ts";
 import { AttemptTimes } from "../progress/attempt-times.ts";
 import { CopyProgress } from "../progress/copy-progress.ts";
+import { isGpuUnused } from "../progress/unused-gpu.ts";
 import { UsageMeter } from "../progress/usage-meter.ts";
 import { errorFields } from "../service/log.ts";
 import { LeaseVolumes } from "../volumes/lease-volumes.ts";
@@ -139,7 +140,9 @@ export function runLeases(
       const { bytes: copiedBytes } = progress.of(record) ?? {};
       const isDiskFull = base.health.isDiskFull && (record.result ?? record.left) === undefined;
       const overdueSince = record.run === undefined ? snapshots.overdueSince(record) : undefined;
+      const isOnCpu = capacity.hasSimulatedGpus === false && isGpuUnused(usage.of(record), attempts.at(-1));
       return {
+        ...(isOnCpu && { isGpuUnused: true }),
         ...(overdueSince && { overdueSince }),
         ...(copiedBytes && { copiedBytes }),
         ...(isDiskFull && { isDiskFull }),

@@ -98,3 +98,15 @@ describe("wholeStatus", () => {
     deepEqual([whole?.result?.statement.outcome, whole?.ended?.reason], ["Preempted", "other"]);
   });
 });
+
+it("watchRun warns of an unused GPU only once, also across a restart", async (context) => {
+  const unused = { ...running, isGpuUnused: true };
+  const { events } = await watchAnHour(context, [
+    running,
+    unused,
+    unused,
+    { ...unused, attempt: 2 },
+    invalid,
+  ]);
+  deepEqual(noticesOf(events), ["gpu-unused", "restarted", "unreadable"]);
+});

@@ -169,6 +169,8 @@ export const runStatusSchema = z.object({
   copiedBytes: nonNegativeIntSchema.optional(),
   /** True while the node's disk is too full to copy files from the pods. The files remain in the pods. */
   isDiskFull: z.boolean().optional(),
+  /** True if this attempt's steps advance although the first worker has not used its GPUs. Unset if that is unknown. */
+  isGpuUnused: z.boolean().optional(),
   /** Bytes exchanged with the Internet. Missing if the task has no `network`. */
   traffic: z.object({ sent: nonNegativeIntSchema, received: nonNegativeIntSchema }).optional(),
   /** The state of the connections to the run's other providers, if it has any. */

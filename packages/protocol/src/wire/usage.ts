@@ -42,12 +42,14 @@ const roundToTenths = (percent: number): number => Math.round(10 * percent) / 10
 /** Appends a measurement taken at Unix time `at`. A full history is downsampled evenly over its whole time span. */
 export function withStats(
   usage: Usage | undefined,
-  { gpus = [], memoryBytes }: WorkerStats,
+  { gpus: reported = [], memoryBytes }: WorkerStats,
   at: number,
 ): Usage {
   const before = usage?.samples ?? [];
   const pause = at - (before.at(-1)?.[0] ?? 0);
   if (usage !== undefined && pause <= 0) return usage;
+  // Agents report zeros where the driver gives no figures, as for a MIG slice.
+  const gpus = reported.every(({ memoryLimitBytes }) => memoryLimitBytes > 0) ? reported : [];
   const [fullest] = gpus.toSorted((one, other) => other.memoryBytes - one.memoryBytes);
   const gpu = fullest ? { name: fullest.name, memoryMiB: bytesToMiB(fullest.memoryLimitBytes) } : usage?.gpu;
   const newest: UsageSample = [

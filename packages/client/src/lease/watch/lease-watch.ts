@@ -36,7 +36,12 @@ import {
 import { SiteLogFollower } from "./logs.ts";
 import { PeerProbes } from "./peer-probes.ts";
 import type { LeaseEnd } from "./plan-sites.ts";
-import { describeRestart, providerDiskWarning, restartedFromScratchWarning } from "./warnings.ts";
+import {
+  describeRestart,
+  providerDiskWarning,
+  restartedFromScratchWarning,
+  UNUSED_GPU_WARNING,
+} from "./warnings.ts";
 import type { Notice, RunEvent, RunWatchOptions } from "./watch-options.ts";
 
 /** Time after which to retry a failed stop, in milliseconds. */
@@ -54,6 +59,8 @@ export interface RunWatchContext {
   readonly run: RunWatchOptions["run"];
   readonly copies: RunCopier;
   readonly signal: AbortSignal;
+  /** Shared by all leases, so that a run warns only once. */
+  hasWarnedOfGpu: boolean;
   emit(event: RunEvent): Promise<void>;
   /** Called after each status request. `isNew` is true if the status has changed. */
   onAsked(site: number, isNew: boolean): Promise<void>;
@@ -232,6 +239,10 @@ export class LeaseWatch {
         "moving",
         "The command saves its work, to move to another provider. A report of SIGTERM in its log is no failure.",
       );
+    if (status.isGpuUnused && !this.#sites.hasWarnedOfGpu) {
+      this.#sites.hasWarnedOfGpu = true;
+      await this.#notify("gpu-unused", UNUSED_GPU_WARNING);
+    }
     // The commands may have begun without the files that this machine has copied.
     if (last === undefined && (lease.taskId !== run.taskId || run.spec?.after !== undefined))
       await copies.preserve({ id: lease.taskId, isRestored: lease.output !== undefined });

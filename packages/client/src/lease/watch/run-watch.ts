@@ -24,6 +24,7 @@ const MAX_STATUS_AGE_MS = 20_000;
 
 /** Watches all sites of a run and copies what they save. It never places orders: the caller does, guided by `planSites`. */
 export class RunWatch implements RunWatchContext {
+  hasWarnedOfGpu = false;
   readonly options: RunWatchOptions;
   readonly copies: RunCopier;
   readonly signal: AbortSignal;

@@ -1,4 +1,4 @@
-/** Warnings about risks to a run's saved work, derived from its providers' statuses. */
+/** Warnings about risks to a run's saved work and money, derived from its providers' statuses. */
 
 import { formatBytes, type RunStatus } from "@dekuper/protocol";
 import { overdueWarning } from "@dekuper/protocol/internal";
@@ -39,6 +39,10 @@ export function providerDiskWarning(run: KnownRun, { isDiskFull }: RunStatus): s
   );
 }
 
+export const UNUSED_GPU_WARNING =
+  "The steps advance, but the GPU has not been used, so the script probably trains on the CPU. " +
+  "Check that its framework is installed with CUDA support, and that the model is on the GPU.";
+
 /** Returns a run's current warnings, each with its kind of notice. `statuses` is indexed by site. */
 export function warningsOfSites(
   run: KnownRun,
@@ -50,6 +54,7 @@ export function warningsOfSites(
     kinds.set(restartedFromScratchWarning(run, site, status), "began-again");
     kinds.set(providerDiskWarning(run, status), "provider-disk-full");
     kinds.set(overdueWarning(status, Date.now() / 1000), "snapshot-overdue");
+    if (status.isGpuUnused) kinds.set(UNUSED_GPU_WARNING, "gpu-unused");
   }
   return [...kinds].flatMap(([message, kind]) => (message === undefined ? [] : { kind, message }));
 }

@@ -42,6 +42,7 @@ export type Notice =
   | "copied"
   | "large-checkpoint"
   | "provider-disk-full"
+  | "gpu-unused"
   | "restarted"
   | "began-again"
   | "unreachable"
