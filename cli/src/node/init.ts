@@ -37,6 +37,9 @@ export const init: Handler<Options> = async (context, _, options) => {
   };
   for (const file of Object.values(files)) refuseToOverwrite(file, "Give another folder with --dir.");
   const { network } = await context.findNetwork();
+  // Measuring the cluster needs the image, so report the other missing flags together with it.
+  if ((options.agentImage ?? network.images.agent) === undefined && !context.out.isInteractive)
+    await promptForMissingOptions(context, options, { machines: [] }, ["--agent-image"]);
   const agentImage = await agentImageOf(context, options.agentImage);
   const kubeconfig = kubeconfigOf(context, options.kubeconfig);
   const capacity = await measureCluster(context, { kubeconfig, agentImage });
@@ -84,10 +87,11 @@ export const init: Handler<Options> = async (context, _, options) => {
 async function promptForMissingOptions(
   context: CommandContext,
   options: Options,
-  { machines }: ClusterCapacity,
+  { machines }: Pick<ClusterCapacity, "machines">,
+  alreadyMissing: readonly string[] = [],
 ) {
   const gpus = Math.max(0, ...machines.map((machine) => machine.gpus));
-  const missing: string[] = [];
+  const missing = [...alreadyMissing];
   const answer = async (given: string | undefined, flag: string, question: string) => {
     if (given !== undefined) return given;
     if (context.out.isInteractive) return askText(context.out, question, context.signal);

@@ -51,8 +51,8 @@ describe("a task that is to be managed", () => {
   };
   for (const [field, change] of Object.entries(refused))
     it(`is refused for its ${field}`, () => {
-      requireManageable(aTask());
-      throws(() => requireManageable(aTask(change)), { code: "USAGE", details: { field } });
+      requireManageable(aTask(), [address(1)]);
+      throws(() => requireManageable(aTask(change), [address(1)]), { code: "USAGE", details: { field } });
     });
 
   it("needs a named provider, or a closed market", () => {
@@ -62,7 +62,14 @@ describe("a task that is to be managed", () => {
       [trustedNodes(closed, chosen, named), trustedNodes(closed, chosen), trustedNodes(closed, aTask(), [])],
       [named, only, listed],
     );
-    throws(() => trustedNodes(aNetwork(), aTask()), /could take the budget, and read the data/);
+    deepEqual(trustedNodes(aNetwork(), aTask()), []);
+  });
+
+  it("reports all missing flags at once", () => {
+    throws(() => requireManageable(aTask({ budget: undefined }), []), {
+      message: /needs a `budget`.*\n.*could take the budget, and read the data/,
+      hint: /--budget.*\n.*--controller/,
+    });
   });
 
   it("is refused if the chain could not tell its trials apart", () => {

@@ -50,11 +50,18 @@ export interface ControllerProposal extends ControllerSize {
   readonly offer: FoundOffer;
 }
 
-/** Throws `USAGE` if the task needs the user's machine while it runs, or has no budget for its allowance. */
-export function requireManageable({ spec, budget, copyTo, sources = [] }: PreparedTask): void {
+/**
+ * Throws one `USAGE` error with everything that prevents a managed run: a missing budget, no `trusted` node, and each setting
+ * that needs the user's machine during the run.
+ */
+export function requireManageable(
+  { spec, budget, copyTo, sources = [] }: PreparedTask,
+  trusted: readonly Address[],
+): void {
   const source = sources[0]?.from;
-  const refuse = (field: string, why: Message, hint: Message): never => {
-    throw new DekuperError("USAGE", msg`A managed run ${why}.`, { details: { field }, hint });
+  const problems: { field: string; message: Message; hint: Message }[] = [];
+  const refuse = (field: string, why: Message, hint: Message): void => {
+    problems.push({ field, message: msg`A managed run ${why}.`, hint });
   };
   const own = "The controller gets none of your logins and keys.";
   if (budget === undefined)
@@ -62,6 +69,12 @@ export function requireManageable({ spec, budget, copyTo, sources = [] }: Prepar
       "budget",
       msg`needs a ${setting("budget")}`,
       msg`Give --budget, or write it ${inTaskFile("into the task file")}. The controller gets only that.`,
+    );
+  if (trusted.length === 0)
+    refuse(
+      "controller",
+      "needs a provider that you trust: the controller's provider could take the budget, and read the data",
+      "Give --controller with its name or address. `dekuper plan --verbose` shows both.",
     );
   if (spec.keep !== undefined)
     refuse(
@@ -89,6 +102,14 @@ export function requireManageable({ spec, budget, copyTo, sources = [] }: Prepar
       `cannot read ${source.replace(/[?@].*/s, "")}`,
       `${own} Download the files, and name their folder.`,
     );
+  const [first] = problems;
+  if (first === undefined) return;
+  const linesOf = (key: "message" | "hint"): Message =>
+    problems.map((problem) => problem[key]).reduce((lines, line) => msg`${lines}\n${line}`);
+  throw new DekuperError("USAGE", linesOf("message"), {
+    details: { field: first.field },
+    hint: linesOf("hint"),
+  });
 }
 
 /** Throws unless the names differ in the prefix stored on the chain, which a controller uses to find each trial's orders. */
@@ -104,22 +125,13 @@ export function requireDistinctLabels(names: readonly string[]): void {
   );
 }
 
-/** Returns the nodes that are trusted with the budget and the data. Throws `USAGE` if the user has named none. */
+/** Returns the nodes that are trusted with the budget and the data. */
 export function trustedNodes(
   network: Network,
   task: PreparedTask,
   named?: readonly Address[],
 ): readonly Address[] {
-  const trusted = (named?.length ? named : undefined) ?? task.choice?.only ?? network.providers;
-  if (trusted !== undefined) return trusted;
-  throw new DekuperError(
-    "USAGE",
-    "A managed run needs a provider that you trust: the controller's provider could take the budget, and read the data.",
-    {
-      details: { field: "controller" },
-      hint: "Name its node with --controller ADDRESS. `dekuper plan --verbose` shows the addresses.",
-    },
-  );
+  return (named?.length ? named : undefined) ?? task.choice?.only ?? network.providers ?? [];
 }
 
 /**
@@ -161,8 +173,8 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   propose: (task: PreparedTask) => Promise<Proposal>,
 ): Promise<Proposal & { readonly controller?: ControllerProposal }> {
   const { network } = signer.market;
-  requireManageable(task);
   const only = trustedNodes(network, task, named);
+  requireManageable(task, only);
   await signer.market.requireRevision(2, "have managed runs");
   const without = (nodes: readonly Address[]) => ({
     ...task,
