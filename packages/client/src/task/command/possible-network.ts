@@ -5,7 +5,10 @@ import { statementsOf } from "./python-statements.ts";
 
 const ALL_HOSTS = "*";
 
-/** Patterns of code that may download something, each with the hosts it would contact. */
+/**
+ * Patterns of code that may download something, each with the hosts it would contact. Unattended commands rely on these
+ * entries. Do not add more: the command offers to open all public hosts instead.
+ */
 const DOWNLOAD_PATTERNS: readonly (readonly [RegExp, ...string[]])[] = [
   [/\b(?:from_pretrained|load_dataset)\((?!\s*["'][./])/, "huggingface"],
   [/\b(?:huggingface_hub|hf_hub_download|push_to_hub|huggingface-cli|hf download|hf:\/\/)/, "huggingface"],

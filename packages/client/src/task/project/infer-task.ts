@@ -20,6 +20,7 @@ import { interpreterPrefixFor } from "../command/interpreter.ts";
 import { choosePythonLauncher } from "../command/launcher.ts";
 import { possibleNetworkIn } from "../command/possible-network.ts";
 import { findReachableSources, type ProjectSource, SCRIPT_EXTENSION } from "../command/script-search.ts";
+import { COMMAND_PREFIX, unseenProgramIn } from "../command/unseen-program.ts";
 import type { ProjectFiles } from "../inputs/project-files.ts";
 import { commandTextOf, PAPERMILL_OPTIONS, quotedArgument } from "./command-text.ts";
 import { planInstallation } from "./packages/installation.ts";
@@ -57,6 +58,8 @@ export interface InferredTask {
   readonly file: TaskFile;
   /** Ways in which the run will differ from running the command locally. */
   readonly warnings: readonly TaskWarning[];
+  /** @internal A program of the command whose code could not be searched for the hosts that it needs. */
+  readonly unseenProgram?: string | undefined;
 }
 
 /**
@@ -125,7 +128,11 @@ export async function inferTask(request: TaskRequest): Promise<InferredTask> {
     "the command",
     request.name ?? defaultTaskName(main, typed),
   );
-  return { file: { ...file, inferred: { hasFile: false, warnings } }, warnings };
+  return {
+    file: { ...file, inferred: { hasFile: false, warnings } },
+    warnings,
+    unseenProgram: unseenProgramIn(text, sources),
+  };
 }
 
 const depthOf = (folder: string): number => folderAndAncestors(folder).length;
@@ -202,9 +209,6 @@ function inferInputs(
     });
   return inputs.length > 0 ? inputs : undefined;
 }
-
-/** Words to skip when looking for the program's name: variable assignments, options and wrappers. */
-const COMMAND_PREFIX = /^(\w+=|-|(uv|poetry|conda|run|env|time|nohup)$)/;
 
 function defaultTaskName(main: string | undefined, words: readonly string[]): string {
   const program =
