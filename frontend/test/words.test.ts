@@ -44,10 +44,7 @@ describe("words that people read", () => {
       return [title, text];
     };
     assert.deepEqual(stopped(), ["Stopped", "The run was stopped."]);
-    assert.equal(
-      stopped({ reason: "requested", by: "command" })[1],
-      "The run was stopped by you with the command.",
-    );
+    assert.equal(stopped({ reason: "requested", by: "command" })[1], "Stopped.");
     assert.match(stopped({ reason: "idle", by: "follower" }).join(), /^Idle,.*log was silent/);
     const record = { wishes: [{ kind: "stop", why: { reason: "requested", by: "app" } }] } as never;
     assert.match(

@@ -64,6 +64,29 @@ async function search(
 const offered = (ratePerHour: bigint, workers = 1) => ({ workers, ratePerHour, hasImage: false });
 const cheap = (gpuHour: bigint) => ({ rates: { gpuHour, vCpuHour: 0n } });
 
+describe("the GPUs of an offer", () => {
+  const machine = { gpus: 8, vCpus: 512, memoryMiB: 2 ** 22, storageMiB: 2 ** 24, count: 2 };
+  const machines = [
+    { ...machine, gpuModel: "H100", gpuMemoryMiB: 81_559, gpuHour: 30n },
+    { ...machine, gpuModel: "L40S\u001b", gpuMemoryMiB: 46_068, gpuHour: 10n },
+  ];
+  const gpuAt = async (rate: bigint, workers = 1, gpus = 2) => {
+    const resources = { ...aSpec().resources, gpus, gpuModel: "" };
+    const node = { offer: { machines, ...cheap(10n) }, answer: offered(rate, workers) };
+    return (await search([node], { resources, workers })).offers[0]?.gpu;
+  };
+
+  it("are those of the machines that have its price, without control characters", async () => {
+    deepEqual([await gpuAt(20n), await gpuAt(60n)], ["2x L40S 48GB", "2x H100 80GB"]);
+    equal(await gpuAt(20n, 1, 0), undefined);
+  });
+
+  it("include every possible model if workers may be mixed, or the price is not a published one", async () => {
+    for (const gpu of [await gpuAt(120n, 2), await gpuAt(21n)]) equal(gpu, "2x H100 80GB or L40S 48GB");
+    equal(await gpuAt(40n, 2), "2x L40S 48GB");
+  });
+});
+
 describe("findOffers", () => {
   it("prices a run at two providers that measure their link only for an account with a balance", async () => {
     const nodes = [{ answer: offered(1n) }, { answer: offered(2n) }];

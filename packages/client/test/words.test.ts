@@ -2,6 +2,8 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { commandWords, endWords, warningsOf } from "@dekuper/client";
 import type { EndReason } from "@dekuper/protocol";
+import { DekuperError } from "@dekuper/protocol";
+import { preparationFailedError } from "../src/lease/order/no-provider.ts";
 import { aSpec } from "./builders.ts";
 
 const wordsOf = (outcome: string, ended?: EndReason) =>
@@ -10,6 +12,7 @@ const wordsOf = (outcome: string, ended?: EndReason) =>
 describe("the end of a run in words", () => {
   it("names who stopped it only if that is known", () => {
     equal(wordsOf("Stopped"), "The run was stopped.");
+    equal(wordsOf("Stopped", { reason: "requested", by: "command" }), "Stopped.");
     equal(wordsOf("Stopped", { reason: "requested", by: "app" }), "The run was stopped by you in the app.");
     match(wordsOf("Stopped", { reason: "idle", by: "follower" }), /by the client that followed it: .*`idle`/);
   });
@@ -51,4 +54,16 @@ describe("a task before the hire", () => {
     deepEqual(warningsOf({ spec }, hired), []);
     match(warningsOf(task, hired)[0]?.message ?? "", /^The release at Old does not mask secrets: .*TOKEN/);
   });
+});
+
+it("a launch whose providers all fail before the order starts its error with the cause", () => {
+  const messageOf = (from: string, reason: string): string => {
+    const task = { spec: aSpec({ remoteInputs: [{ from, to: "data" }] }) };
+    const cause = new DekuperError("NO_NODE_FITS", "No.", { details: { reason } });
+    return preparationFailedError({ task, offers: [{ provider: "a" }, { provider: "b" }] }, 0, 1, cause)
+      .message;
+  };
+  match(messageOf("hf://org/model", "inputs-unfit"), /^Could not download the model\./);
+  match(messageOf("hf://datasets/org/set", "inputs-unfit"), /^Could not download the inputs\./);
+  match(messageOf("hf://org/model", "busy"), /^No provider could prepare the run\./);
 });

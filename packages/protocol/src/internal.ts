@@ -40,10 +40,15 @@ export {
   readFees,
   readGasPrices,
 } from "./chain/gas.ts";
+export { PRIVATE_TREE_PREFIX } from "./sealed/path.ts";
+export { hasPrivateWork, hasSavedWork, MIN_PRIVATE_WORK_BYTES } from "./sealed/private-files.ts";
+export type { FolderMetadata } from "./sealed/seal-tree.ts";
 export { thinned } from "./task/curves/curves.ts";
 export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
+export { describeGpu } from "./task/resources.ts";
+export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
 export { livenessOptions } from "./wire/liveness.ts";
@@ -51,3 +56,4 @@ export { type RefusalReason, refusalMessage } from "./wire/refusals.ts";
 export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
+export { ENVIRONMENT_CACHE, PROJECT_CACHES } from "./wire/volumes.ts";

@@ -70,6 +70,8 @@ export interface Market {
   nodes(): Promise<MarketNode[]>;
   /** Like `nodes`, but returns up to 5,000, for an offer search to choose from. */
   allNodes(): Promise<MarketNode[]>;
+  /** @internal Returns the lower-case address of every node that has ever registered, even if it is inactive or retired. */
+  registeredNodes?(): Promise<Address[]>;
   /** Returns all details of one node, even if it is inactive or retired. Throws `NOT_FOUND` if there is no such node. */
   node(address: Address): Promise<MarketNode>;
   /** Returns the money that an account can spend. */
@@ -175,6 +177,7 @@ export function createMarket(options: MarketOptions): Market {
     head: () => readHead(sender),
     nodes: () => directory.nodes(),
     allNodes: () => directory.allNodes(),
+    registeredNodes: () => directory.registered(),
     node: (address) => directory.node(address),
     funds: (address) => readFunds(client, network, address),
     account: async (address) => {

@@ -138,6 +138,11 @@ export class NodeReader implements NodeDirectory {
     this.ahead = undefined;
   }
 
+  async registered(): Promise<Address[]> {
+    const rows = await this.rows().catch(failedTo("list the nodes", this.network));
+    return rows.map(({ node }) => node);
+  }
+
   allNodes(): Promise<MarketNode[]> {
     return this.nodes(SEARCH_SAMPLE);
   }

@@ -12,7 +12,7 @@ import { leaseHistoryAt, type Run } from "./run.ts";
 
 /** Phrases that say who stopped a run, keyed by `EndReason.by`. */
 const STOPPED_BY_PHRASES: Readonly<Record<KnownStopper, string>> = {
-  command: "by you with the command",
+  command: "from the command line",
   app: "by you in the app",
   program: "by your program",
   follower: "by the client that followed it",
@@ -33,6 +33,7 @@ const DISK_FULL_MESSAGE = msg`The command was stopped because its disk was full.
 /** Describes who stopped a run and why, as far as known. Unknown values from a newer release are shown as text. */
 export function describeStop(ended: EndReason | undefined): string {
   if (ended === undefined) return "The run was stopped.";
+  if (ended.by === "command" && ended.reason === "requested") return "Stopped.";
   const kind = kindOfReason(ended);
   const { words, cause = refusalWords(ended) } = kind === undefined ? {} : END_RULES[kind];
   const actor =

@@ -14,6 +14,8 @@ export interface FoundOffer {
   readonly ratePerHour: bigint;
   /** The resources that each worker gets for that price. Set only for tasks with GPUs. */
   readonly fit?: ResourceFit | undefined;
+  /** Each worker's GPUs as the provider describes them, such as `2x H100 80GB`. Unset for a task without GPUs. */
+  readonly gpu?: string | undefined;
   /** True if the image is already on the node's machines. */
   readonly hasImage: boolean;
   /** What the node has earned so far, in token base units. */

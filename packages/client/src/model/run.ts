@@ -87,6 +87,8 @@ export interface OrderedLease extends NodeLeaseRef {
   readonly features?: readonly string[] | undefined;
   /** The resources that the provider offered each worker. Set only for tasks with GPUs. */
   readonly fit?: ResourceFit | undefined;
+  /** @internal Each worker's GPUs, as in `FoundOffer`. Records of earlier releases lack it. */
+  readonly gpu?: string | undefined;
   /** The deadline for mining the order, as a Unix time. If the task is not on the chain by then, the order has failed. */
   readonly orderBefore: number;
   /** Set once the lease has ended and is due to be replaced by another provider. */

@@ -10,7 +10,7 @@ export { backgroundSupervisorsIn } from "./host/locks.ts";
 export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";
-export { readRecord, writeRecord } from "./record-file.ts";
+export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { metricsOnDisk } from "./saved-output.ts";
 export { readSettingsFile } from "./settings-file.ts";
 export { connectSsh, type SshStreams } from "./ssh-connection.ts";

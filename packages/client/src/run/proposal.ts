@@ -6,6 +6,7 @@ import { type FoundOffers, findOffers } from "../lease/order/find.ts";
 import { sizeRangeAt } from "../lease/order/fit.ts";
 import { totalRateOf } from "../lease/order/limits.ts";
 import { noProviderError } from "../lease/order/no-provider.ts";
+import { gpusOfOffers, lookUpGpus, offeredGpus } from "../lease/order/offered-gpus.ts";
 import { keptWorkerSize, rerunCostOf } from "../lease/order/rerun.ts";
 import type { ResumeSummary } from "../lease/resume/resume-task.ts";
 import type { FoundOffer } from "../model/offer.ts";
@@ -44,6 +45,8 @@ export interface Proposal extends FoundOffers {
   readonly trials: number;
   /** The price of one run. On a kept machine, `atMost` covers all its runs. Missing if no provider accepts the task. */
   readonly price?: { readonly ratePerHour: bigint; readonly atMost: bigint } | undefined;
+  /** @internal The GPUs that `price` buys for each worker. A sweep or a waiting run may get those of several providers. */
+  readonly gpu?: string | undefined;
   /** The reason why the task cannot be ordered, if any. */
   readonly problem?: DekuperError | undefined;
   /** True if no provider is free now. `offers` then has the published prices of busy ones. */
@@ -107,6 +110,7 @@ export async function proposeOrder(
   return {
     ...proposal,
     price: { ratePerHour, atMost: costOf(ratePerHour, task.order.duration) },
+    gpu: gpusOfOffers(candidates),
     problem: prepaid > money.account.free ? insufficientFundsError(prepaid, money) : undefined,
   };
 }
@@ -125,7 +129,8 @@ export async function proposeRerun(
     rerunCostOf(access.market, lease, task, CONFIRM_MARGIN_SECONDS),
     readAvailableFunds(account, access, [run]),
   ]);
-  const offers = [{ node, provider, workers, ratePerHour, features, hasImage: true, paid: 0n }];
+  const gpu = lease.gpu ?? (await lookUpGpus(access.market, launched.spec.resources, lease));
+  const offers = [{ node, provider, workers, ratePerHour, gpu, features, hasImage: true, paid: 0n }];
   const found = { offers, hires: 1, ways: [], declined: [] };
   return {
     ...found,
@@ -135,6 +140,7 @@ export async function proposeRerun(
     trials: 1,
     isWaiting: false,
     price: { ratePerHour, atMost },
+    gpu,
     warm: { run, seconds },
   };
 }
@@ -211,6 +217,7 @@ async function busyOffers(
         ratePerHour,
         paid,
         ...(sizes && { fit: sizes.fitOf(sizes.most) }),
+        gpu: offeredGpus(offer, resources),
         hasImage: false,
         features: FEATURES,
       };

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { count, passthroughObject } from "../base/codecs.ts";
-import { isGpuWanted } from "./gpu.ts";
+import { type GpuKind, isGpuWanted } from "./gpu.ts";
 
 /** How pods are isolated from their machine, the weakest first. */
 export const isolationClasses = ["container", "user-namespace", "sandbox", "tee"] as const;
@@ -123,7 +123,7 @@ function unmetRequirements(need: Resources, machine: Machine): Misfit[] {
 }
 
 /** Describes GPUs as a task file would, such as `T4 16GB`. */
-function describeGpu({ gpuModel, gpuMemoryMiB }: Machine): string {
+export function describeGpu({ gpuModel, gpuMemoryMiB }: GpuKind): string {
   // Round to the marketed size: an "80 GB" GPU has nearly 80 GiB, which is 85 GB.
   const gigabytes = (mib: number): number =>
     Math.min(Math.floor((mib * 2 ** 20) / 1e9), 8 * Math.ceil(mib / 8192));

@@ -5,7 +5,7 @@
  */
 
 import {
-  DekuperError,
+  type DekuperError,
   isDekuperError,
   type LeaseRef,
   type Quote,
@@ -24,6 +24,8 @@ import { fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { describeExceededLimit, totalRateOf } from "./limits.ts";
+import { preparationFailedError } from "./no-provider.ts";
+import { lookUpGpus } from "./offered-gpus.ts";
 import {
   failureReasonOf,
   keepReady,
@@ -95,7 +97,7 @@ export async function negotiateOrder(options: NegotiateOptions): Promise<Run> {
     const { fewest = 1, most = 1 } =
       workerLayoutsOf(options.task.spec).find((shape) => shape.each === each) ?? {};
     const { chosen } = await chooseConnectedOffers({ ...options, token, offers, most });
-    if (chosen.length < fewest) throw tooFewProvidersError(options.offers, offers, fewest, last);
+    if (chosen.length < fewest) throw preparationFailedError(options, offers.length, fewest, last);
     const seats = keepLeaseIndexes(chosen, before);
     // The consumer confirmed only the failed provider's price, so a more expensive replacement needs a new confirmation.
     for (const [at, { node, ratePerHour }] of confirmRate ? seats.entries() : []) {
@@ -169,7 +171,11 @@ async function prepareAndQuote(
     );
     if (dearer === undefined) return agreed;
     const { offer, quote } = dearer;
-    if (!(await confirmRate?.(offer, quote.ratePerHour)))
+    // A higher price may mean that the offered GPUs were taken in the meantime.
+    const gpu =
+      offer.gpu &&
+      (await lookUpGpus(market, task.spec.resources, { ...offer, ratePerHour: quote.ratePerHour }));
+    if (!(await confirmRate?.(gpu ? { ...offer, gpu } : offer, quote.ratePerHour)))
       throw new ProviderFailed(
         offer,
         nodeNotReadyError(offer, confirmRate ? "you declined its price" : "it asks more than it offered"),
@@ -229,28 +235,6 @@ function attributeToProvider(error: unknown, agreed: readonly QuotedOffer[]): un
   const { index, node = error.details.account } = error.details;
   const culprit = agreed[Number(index)] ?? agreed.find(({ offer }) => offer.node === node) ?? agreed[0];
   return culprit === undefined ? error : new ProviderFailed(culprit.offer, error);
-}
-
-function tooFewProvidersError(
-  offers: readonly FoundOffer[],
-  left: readonly FoundOffer[],
-  fewest: number,
-  cause: unknown,
-): DekuperError {
-  const [first] = offers;
-  if (first === undefined) return new DekuperError("NO_NODE_FITS", "No node offers to run the task.");
-  if (isDekuperError(cause, "VERSION_UNSUPPORTED")) return cause;
-  const tried = offers.length === 1 ? `${first.provider} did not get` : `None of ${offers.length} nodes got`;
-  const words =
-    left.length >= fewest
-      ? "The providers that are left cost more than the task allows, or cannot connect"
-      : fewest === 1
-        ? `${tried} the task ready`
-        : `Fewer than ${fewest} of ${offers.length} nodes got the task ready`;
-  return new DekuperError("NO_NODE_FITS", `${words}. Nothing was ordered.`, {
-    cause,
-    hint: cause instanceof Error ? cause.message : "Try again later.",
-  });
 }
 
 /** Checks whether a different node might succeed after this error. This includes every error that a node reports itself. */

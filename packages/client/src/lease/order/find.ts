@@ -39,6 +39,7 @@ import {
 import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";
 import { isLastResort, negotiateSize, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
 import { affordableOffers, type PriceLimits, priceRefusal, totalRateOf } from "./limits.ts";
+import { offeredGpus } from "./offered-gpus.ts";
 import { readProviderRecords } from "./provider-records.ts";
 import { hasFailedRecently, rankOffers } from "./ranking.ts";
 import { chooseConnectedOffers, type SiteRoute } from "./routes.ts";
@@ -235,12 +236,17 @@ async function askForOffers(
               ? { words: "names no price", isForNow: false }
               : priceRefusal(task, answer.ratePerHour, token);
       const record = records?.get(address);
+      const gpu =
+        "refused" in answer
+          ? undefined
+          : offer && offeredGpus(offer, withSize(task, answer.fit?.size).resources, answer);
       const found = {
         ...answer,
         node: address,
         provider,
         region: offer?.region,
         paid,
+        ...(gpu && { gpu }),
         ...(record && { record }),
       } as FoundOffer;
       answers.set(candidate, reason ?? found);

@@ -22,7 +22,7 @@ export function describeExceededLimit(
     return `costs ${money(rate)} an hour, the task allows ${money(rateCap)}`;
   const most = costOf(rate, leaseSeconds(spec));
   if (budget !== undefined && most > budget)
-    return `may cost ${money(most)} in all, the budget is ${money(budget)}`;
+    return `may cost ${money(most)} in total, the budget is ${money(budget)}`;
   return undefined;
 }
 

@@ -1,6 +1,6 @@
-import { DekuperError } from "@dekuper/protocol";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { inTaskFile, msg, option, setting } from "@dekuper/protocol/internal";
-import type { DeclinedOffer } from "../../model/offer.ts";
+import type { DeclinedOffer, FoundOffer } from "../../model/offer.ts";
 import type { PreparedTask } from "../../task/task.ts";
 
 /** The reason given for skipping a node that the network file does not list. */
@@ -43,4 +43,38 @@ export function noProviderError(
             ? "Lower the task's requirements, or wait for other providers."
             : msg`Lower the task's requirements${change}.`;
   return new DekuperError("NO_NODE_FITS", message, { details, hint, retryable: busy !== undefined });
+}
+
+/**
+ * Builds the error for a launch whose providers failed before the order. `remaining` of them are left, the task needs
+ * `fewest`, and `cause` is the last failure.
+ */
+export function preparationFailedError(
+  {
+    task,
+    offers,
+  }: { readonly task: Pick<PreparedTask, "spec">; readonly offers: readonly Pick<FoundOffer, "provider">[] },
+  remaining: number,
+  fewest: number,
+  cause: unknown,
+): DekuperError {
+  const [first] = offers;
+  if (first === undefined) return new DekuperError("NO_NODE_FITS", "No node offers to run the task.");
+  if (isDekuperError(cause, "VERSION_UNSUPPORTED")) return cause;
+  const summary = (): string => {
+    if (remaining >= fewest)
+      return "The remaining providers cost more than the task allows, or cannot connect";
+    if (isDekuperError(cause) && cause.details.reason === "inputs-unfit") {
+      const isModel = task.spec.remoteInputs?.every(({ from }) =>
+        /^hf:\/\/(?!datasets\/|spaces\/)/.test(from),
+      );
+      return `Could not download the ${isModel ? "model" : "inputs"}`;
+    }
+    if (fewest > 1) return `Fewer than ${fewest} providers could prepare the run`;
+    return `${offers.length === 1 ? `${first.provider} could not` : "No provider could"} prepare the run`;
+  };
+  return new DekuperError("NO_NODE_FITS", `${summary()}. Nothing was ordered.`, {
+    cause,
+    hint: cause instanceof Error ? cause.message : "Try again later.",
+  });
 }

@@ -182,7 +182,8 @@ async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise
         await pause(POLL_MS, signal);
         continue;
       }
-      if ("refused" in answer) throw nodeNotReadyError(offer, refusalMessage(answer.refused));
+      if ("refused" in answer)
+        throw nodeNotReadyError(offer, refusalMessage(answer.refused), answer.refused.reason);
       requireSecretMasking(from, answer.features);
       reachedAt = Date.now();
       if (answer.isQueued === true)
@@ -219,9 +220,15 @@ function requireSecretMasking(
   if (missing.length > 0) throw lacksFeatures("pod agent", missing);
 }
 
-/** Makes the error for a node that fails before the order. */
-export const nodeNotReadyError = ({ node, provider }: FoundOffer, why: Message) =>
-  new DekuperError("NO_NODE_FITS", msg`${locationPrefix(provider)}${why}.`, { details: { node } });
+/** Makes the error for a node that fails before the order. `reason` is set if the node itself refused. */
+export const nodeNotReadyError = (
+  { node, provider }: FoundOffer,
+  why: Message,
+  reason?: string,
+): DekuperError =>
+  new DekuperError("NO_NODE_FITS", msg`${locationPrefix(provider)}${why}.`, {
+    details: { node, ...(reason && { reason }) },
+  });
 
 /** Returns the reason for a provider's failure, without the provider's name. */
 export const failureReasonOf = (error: Error): string =>
