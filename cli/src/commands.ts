@@ -7,28 +7,21 @@ import { localMarketHandlerLoader } from "./local-market.ts";
 import { csvOption, dateRangeOptions } from "./report-options.ts";
 import { resumeOptions } from "./resume-flag.ts";
 import { type CommandDefinition, REPEATABLE_OPTION } from "./run.ts";
-import {
-  envOption,
-  machineOptions,
-  providerOptions,
-  resultFolderOption,
-  taskOptions,
-} from "./task-options.ts";
+import { machineOptions, resultFolderOption, taskOptions } from "./task-options.ts";
 
 export { copiesCommands } from "./consumer/copies-commands.ts";
 export { nodeCommands } from "./node/node-commands.ts";
 
-/** The commands that launch and manage runs. A `run` argument is a run's name or a prefix of its id. */
-export const consumerCommands: readonly CommandDefinition[] = [
-  {
-    usage: "plan <file> [arguments...]",
-    about: "show which providers can run a task, a script or a command, and what it costs",
-    options: [...taskOptions, ...resumeOptions],
-    load: async () => (await import("./consumer/plan.ts")).plan,
-  },
+export const launchCommands: readonly CommandDefinition[] = [
   {
     usage: "run <file> [arguments...]",
     about: "launch a task file, a script, or any command after --, follow the log, and download the result",
+    summary: "launch a command, a script or a task file",
+    examples: [
+      "dekuper run --gpu H100:2 -- torchrun train.py",
+      "dekuper run train.py --gpu 1 --name baseline -- --lr 0.1",
+      "dekuper run task.yaml --resume --detach",
+    ],
     options: [
       ...taskOptions,
       ["--dry-run", "show the price and launch nothing, like `dekuper plan`"],
@@ -39,6 +32,7 @@ export const consumerCommands: readonly CommandDefinition[] = [
       ["--replace", "stop a running run of this name first; its output is saved"],
       ["--new", "start another run even if one with this name is still running"],
       ["--wait", "if all providers are busy, wait until one is free"],
+      "Sweeps:",
       [
         "--sweep <name=values>",
         "run once for each value: lr=1e-3,1e-4 sets a variable, optimizer.lr=... an argument",
@@ -46,37 +40,77 @@ export const consumerCommands: readonly CommandDefinition[] = [
       ],
       ["--metric <name>", "with --sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
     ],
-    more: "`dekuper run --gpu 4 -- torchrun -m pkg.train` uploads your repository, installs its packages, and runs the command in the folder where you are. `dekuper run train.py -- --lr 0.1` chooses the launcher, and writes train.task.yaml. Flags never change a task file that you have edited. Ctrl-C and a closed terminal hand the run to a background supervisor. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
+    more: "Dekuper uploads your repository, installs its packages, and runs a command in the folder where you are. For a script such as train.py, it also chooses the launcher, and writes train.task.yaml. Flags never change a task file that you have edited. Ctrl-C and a closed terminal hand the run to a background supervisor. If a run of this name is still running, the command asks on a terminal whether to follow it, replace it, or pay for both. Without a terminal it follows an unchanged run, and refuses a changed one unless you give --replace or --new.",
     load: async () => (await import("./consumer/run.ts")).run,
   },
   {
-    usage: "attach [runs...]",
-    about: "follow a run or a sweep again, and download its result (default: the newest run)",
-    options: [
-      ["-d, --detach", "start a background supervisor instead, unless the run has one"],
-      ["--metric <name>", "for a sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
+    usage: "plan <file> [arguments...]",
+    about: "show which providers can run a task, a script or a command, and what it costs",
+    summary: "show what a run would cost, and where it would run",
+    examples: [
+      "dekuper plan --gpu H100:2 -- torchrun train.py",
+      "dekuper plan train.py --gpu 24GB+ --duration 8h",
+      "dekuper plan task.yaml --verbose",
     ],
-    more: "If the run has no supervisor, as after a restart of this machine, the command becomes that: it copies what the run saves, replaces lost providers and calls the webhook. It does not read the task file.",
-    load: async () => (await import("./consumer/attach.ts")).attach,
+    options: [...taskOptions, ...resumeOptions],
+    load: async () => (await import("./consumer/plan.ts")).plan,
   },
   {
-    usage: "supervise",
-    about: "take up each run of this machine that has no supervisor; for a service",
-    load: async () => (await import("./consumer/supervise.ts")).supervise,
+    usage: "gpus [gpus...]",
+    about: "list the market's GPUs and their prices",
+    examples: ["dekuper gpus", "dekuper gpus H100:8", "dekuper gpus 40GB+"],
+    load: async () => (await import("./consumer/gpus.ts")).gpus,
   },
   {
-    usage: "control",
-    about: "supervise managed runs; a controller calls this in its pod",
-    load: async () => (await import("./consumer/control.ts")).control,
+    usage: "shell [run] [command...]",
+    about: "open a shell in a running task, or with --gpu on a new machine with your project",
+    summary: "open a shell in a run, or on a new machine",
+    options: [
+      ["--worker <number>", "in which worker, from 0 (default: 0)"],
+      resultFolderOption,
+      ...machineOptions({
+        gpu: "rent a machine with these GPUs until you leave the shell; 0 for none",
+        duration: "time limit of that machine (default: 2h)",
+      }),
+    ],
+    more: "A command can follow --. Without a terminal it reads stdin and forwards all bytes unchanged: dekuper shell RUN -- cat FILE > copy",
+    load: async () => (await import("./consumer/shell.ts")).shell,
+  },
+  {
+    usage: "notebook",
+    about: "open JupyterLab on a GPU, with your project",
+    options: [
+      ["--port <number>", "port on this machine (default: 8888, or a free one)"],
+      resultFolderOption,
+      ...machineOptions({
+        gpu: "which GPUs, such as H100; 0 for none (default: 1)",
+        duration: "time limit (default: 2h)",
+      }),
+    ],
+    more: "The first call writes notebook.task.yaml, which sets the image, the setup and the inputs. What you save comes back while you work. Ctrl-C does not stop it, and the same command connects again.",
+    load: async () => (await import("./consumer/notebook.ts")).notebook,
+  },
+];
+
+/** The commands that inspect and manage runs. A `run` argument is a run's name or a prefix of its id. */
+export const runCommands: readonly CommandDefinition[] = [
+  {
+    usage: "status",
+    about: "show the runs that are being billed or wait for a provider, and the local market if there is one",
+    summary: "show the runs that are being billed",
+    options: [["--state <folder>", "folder of the local market (default: in this user's home)"]],
+    load: async () => (await import("./consumer/status.ts")).status,
   },
   {
     usage: "list",
+    alias: "ls",
     about: "list your runs, newest first",
     load: async () => (await import("./consumer/list.ts")).list,
   },
   {
     usage: "show [run]",
     about: "show a run: state, workers, loss, money, timeline, result (default: the newest)",
+    summary: "show a run's state, metrics and cost",
     options: [
       ["--metric <name>", "draw this metric; can be repeated", REPEATABLE_OPTION],
       ["--payments", "read each payment, even if the RPC needs many requests for that"],
@@ -88,84 +122,41 @@ export const consumerCommands: readonly CommandDefinition[] = [
     about: "print the log of a run (default: the newest)",
     options: [
       ["-f, --follow", "keep printing until the run has ended"],
+      ["-n, --tail <lines>", "start with only the last lines of each worker"],
       ["--worker <number>", "print the log of one worker only, from 0 (default: all)"],
     ],
     load: async () => (await import("./consumer/logs.ts")).logs,
   },
   {
-    usage: "shell [run] [command...]",
-    about: "open a shell in a running task, or with --gpu on a new machine with your project",
-    options: [
-      ["--worker <number>", "in which worker, from 0 (default: 0)"],
-      ["--gpu <gpus>", "rent a machine with these GPUs until you leave the shell; 0 for none"],
-      ...machineOptions,
-      envOption,
-      ["--duration <time>", "time limit of that machine (default: 2h)"],
-      ...providerOptions,
-      resultFolderOption,
-    ],
-    more: "A command can follow --. Without a terminal it reads stdin and forwards all bytes unchanged: dekuper shell RUN -- cat FILE > copy",
-    load: async () => (await import("./consumer/shell.ts")).shell,
-  },
-  {
-    usage: "cp <from> <to>",
-    about: "copy files into or out of a running task: dekuper cp RUN:model.pt .",
-    options: [["--worker <number>", "which worker, from 0 (default: 0)"]],
-    load: async () => (await import("./consumer/ssh.ts")).copy,
-  },
-  {
-    usage: "ssh-config",
-    about: "let ssh, scp, rsync and editors reach each run as NAME.dekuper",
-    load: async () => (await import("./consumer/ssh.ts")).configure,
-  },
-  {
-    usage: "ssh-proxy <host>",
-    about: "connect ssh to a run; ssh calls this after ssh-config",
-    load: async () => (await import("./consumer/ssh.ts")).proxy,
-  },
-  {
-    usage: "forward <run> <port>",
-    about: "open a port of a running task on this machine: a notebook, TensorBoard, an API",
-    options: [["--worker <number>", "of which worker, from 0 (default: 0)"]],
-    more: "9999:8888 opens port 8888 of the task as port 9999 on this machine.",
-    load: async () => (await import("./consumer/forward.ts")).forward,
-  },
-  {
-    usage: "notebook",
-    about: "open JupyterLab on a GPU, with your project",
-    options: [
-      ["--gpu <gpus>", "which GPUs, such as H100; 0 for none (default: 1)"],
-      ...machineOptions,
-      envOption,
-      ["--duration <time>", "time limit (default: 2h)"],
-      ...providerOptions,
-      ["--port <number>", "port on this machine (default: 8888, or a free one)"],
-      resultFolderOption,
-    ],
-    more: "The first call writes notebook.task.yaml, which sets the image, the setup and the inputs. What you save comes back while you work. Ctrl-C does not stop it, and the same command connects again.",
-    load: async () => (await import("./consumer/notebook.ts")).notebook,
-  },
-  {
     usage: "stats [run]",
-    about: "show what each worker uses: processors, memory, disk, GPUs (default: the newest run)",
+    about: "show what each worker uses: processors, memory, disk, GPUs (default: the newest active run)",
+    summary: "show a run's CPU, memory, disk and GPU usage",
     options: [["--worker <number>", "only one worker, from 0 (default: all)"]],
     load: async () => (await import("./consumer/stats.ts")).stats,
   },
   {
-    usage: "extend <run> <time>",
-    about: "give a running task more time at the same price: dekuper extend RUN 4h",
-    more: "It asks on a terminal. Elsewhere it needs --yes to pass the run's budget.",
-    load: async () => (await import("./consumer/extend.ts")).extend,
+    usage: "attach [runs...]",
+    about: "follow a run or a sweep again, and download its result (default: the newest run)",
+    summary: "follow a run again, and download its result",
+    options: [
+      ["-d, --detach", "start a background supervisor instead, unless the run has one"],
+      ["--metric <name>", "for a sweep: metric that ranks the runs: loss, or NAME:max, NAME:min"],
+    ],
+    more: "If the run has no supervisor, as after a restart of this machine, the command becomes that: it copies what the run saves, replaces lost providers and calls the webhook. It does not read the task file.",
+    load: async () => (await import("./consumer/attach.ts")).attach,
   },
   {
-    usage: "move <run>",
-    about: "move a running task to another provider, with all that it has saved",
+    usage: "fetch [run]",
+    about: "download the result of a run and check it (default: the newest)",
+    summary: "download a run's result or checkpoint",
     options: [
-      ["--to <provider>", "the new provider's name or address (default: the best offer)"],
-      ["--from <provider>", "the one to leave, if the run has several"],
+      resultFolderOption,
+      ["--checkpoint", "download the newest checkpoint instead"],
+      ["--previous", "download the checkpoint before the newest one instead"],
+      ["--earlier", "download what was saved before a restart, a move or --resume instead"],
+      ["--newer", "download the files that no restart takes instead, such as half of a save"],
     ],
-    more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it continues at the old one. The task's budget, rate and choice of providers hold.",
-    load: async () => (await import("./consumer/move.ts")).move,
+    load: async () => (await import("./consumer/fetch.ts")).fetch,
   },
   {
     usage: "stop [runs...]",
@@ -178,18 +169,75 @@ export const consumerCommands: readonly CommandDefinition[] = [
     load: async () => (await import("./consumer/stop.ts")).stop,
   },
   {
-    usage: "fetch [run]",
-    about: "download the result of a run and check it (default: the newest)",
+    usage: "extend <run> <time>",
+    about: "give a running task more time at the same price: dekuper extend RUN 4h",
+    summary: "give a run more time",
+    more: "It asks on a terminal. Elsewhere it needs --yes to pass the run's budget.",
+    load: async () => (await import("./consumer/extend.ts")).extend,
+  },
+  {
+    usage: "move <run>",
+    about: "move a running task to another provider, with all that it has saved",
+    summary: "move a run to another provider",
     options: [
-      resultFolderOption,
-      ["--checkpoint", "download the newest checkpoint instead"],
-      ["--previous", "download the checkpoint before the newest one instead"],
-      ["--earlier", "download what was saved before a restart, a move or --resume instead"],
-      ["--newer", "download the files that no restart takes instead, such as half of a save"],
+      ["--to <provider>", "the new provider's name, address or address prefix (default: the best offer)"],
+      ["--from <provider>", "the one to leave, if the run has several"],
     ],
-    load: async () => (await import("./consumer/fetch.ts")).fetch,
+    more: "The command gets SIGTERM, and starts again at the new provider. If that fails, it continues at the old one. The task's budget, rate and choice of providers hold.",
+    load: async () => (await import("./consumer/move.ts")).move,
+  },
+  {
+    usage: "cp <from> <to>",
+    about: "copy files into or out of a running task: dekuper cp RUN:model.pt .",
+    summary: "copy files into or out of a run",
+    options: [["--worker <number>", "which worker, from 0 (default: 0)"]],
+    load: async () => (await import("./consumer/ssh.ts")).copy,
+  },
+  {
+    usage: "forward <run> <port>",
+    about: "open a port of a running task on this machine: a notebook, TensorBoard, an API",
+    summary: "forward a run's port to this machine",
+    options: [["--worker <number>", "of which worker, from 0 (default: 0)"]],
+    more: "9999:8888 opens port 8888 of the task as port 9999 on this machine.",
+    load: async () => (await import("./consumer/forward.ts")).forward,
+  },
+  {
+    usage: "ssh-config",
+    about: "let ssh, scp, rsync and editors reach each run as NAME.dekuper",
+    summary: "set up ssh, rsync and editors for your runs",
+    load: async () => (await import("./consumer/ssh.ts")).configure,
+  },
+  {
+    usage: "ssh-proxy <host>",
+    about: "connect ssh to a run; ssh calls this after ssh-config",
+    isHidden: true,
+    load: async () => (await import("./consumer/ssh.ts")).proxy,
+  },
+  {
+    usage: "supervise",
+    about: "take up each run of this machine that has no supervisor; for a service",
+    isHidden: true,
+    load: async () => (await import("./consumer/supervise.ts")).supervise,
+  },
+  {
+    usage: "control",
+    about: "supervise managed runs; a controller calls this in its pod",
+    isHidden: true,
+    load: async () => (await import("./consumer/control.ts")).control,
   },
 ];
+
+export const completionCommand: CommandDefinition = {
+  usage: "completion <shell>",
+  about: "print the completion script for bash, zsh or fish",
+  choices: ["bash", "zsh", "fish"],
+  examples: [
+    "source <(dekuper completion bash)",
+    "source <(dekuper completion zsh)",
+    "dekuper completion fish | source",
+  ],
+  load: async (command) => (await import("./completion.ts")).completionOf(command.parent ?? command),
+};
 
 export const volumeCommands: readonly CommandDefinition[] = [
   {
@@ -270,12 +318,14 @@ export const localMarketCommands: readonly CommandDefinition[] = [
   {
     usage: "start",
     about: "start a local market with the app and a sample task; Ctrl-C stops it",
+    summary: "start it with the app and a sample task",
     options: localMarketOptions,
     load: localMarketHandlerLoader("startUntilInterrupted"),
   },
   {
     usage: "up",
     about: "start a local market, or show the running one: chain, contracts and providers",
+    summary: "start it in the background",
     options: [...localMarketOptions, ["--dapp", "serve the app too"]],
     load: localMarketHandlerLoader("up"),
   },
@@ -288,6 +338,7 @@ export const localMarketCommands: readonly CommandDefinition[] = [
   {
     usage: "demo",
     about: "run one sample task on a new local market, print the result, and remove everything",
+    summary: "run one sample task on a temporary market",
     options: [
       ...localMarketOptions,
       ["--sample <name>", "train (PyTorch) or hello (a shell script)", "train"],

@@ -164,6 +164,11 @@ export class CommandContext {
     return { market, owner };
   }
 
+  /** True if somebody is there to answer optional questions: on a terminal, without `--yes` or `--json`. */
+  get isAttended(): boolean {
+    return this.out.isInteractive && this.options.yes !== true;
+  }
+
   /** Asks the user a yes-or-no question, and throws unless they agree. Without a terminal, `--yes` is required. */
   async confirm(question: string): Promise<void> {
     this.progress.clear();

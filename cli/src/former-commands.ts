@@ -4,9 +4,6 @@
  * before the command line is parsed.
  */
 
-import { localMarketHandlerLoader } from "./local-market.ts";
-import type { CommandDefinition } from "./run.ts";
-
 /** A feature that has been removed: why, and what to use instead. */
 export interface RemovedFeature {
   readonly because: string;
@@ -35,8 +32,6 @@ export interface CommandAlias {
   readonly flags?: FormerFlagRules;
   /** Translates the positional arguments. `given` holds the names of the long flags on the command line. */
   readonly operands?: (operands: readonly string[], given: ReadonlySet<string>) => readonly string[];
-  /** The definition of a hidden command, for a legacy command that no current command replaces. */
-  readonly entry?: CommandDefinition;
 }
 
 const removedFeature = (because: string, hint: string): RemovedFeature => ({ because, hint });
@@ -200,14 +195,7 @@ export const formerCommands: Readonly<Record<string, CommandAlias | RemovedFeatu
     },
   },
   relay: removedTransactionRelays,
-  status: {
-    entry: {
-      usage: "status",
-      about: "show what runs of the local market",
-      options: [["--state <folder>", "folder for all data of the network (default: in this user's home)"]],
-      load: localMarketHandlerLoader("status"),
-    },
-  },
+  status: {},
   up: { flags: { ...removedHelperImageFlag, "--torch": { isDefault: true } } },
   down: {},
   demo: { flags: { ...removedHelperImageFlag, "--quoted": { isDefault: true } } },

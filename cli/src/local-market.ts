@@ -1,4 +1,4 @@
-import type { CommandDefinition } from "./run.ts";
+import type { Handler } from "./run.ts";
 
 /**
  * The package that implements the local market. It depends on the CLI and exists only in the repository, so the CLI
@@ -9,6 +9,6 @@ export const LOCAL_MARKET_PACKAGE = "@dekuper/devnet";
 /** Loads one of the commands that the local market implements. */
 export function localMarketHandlerLoader(
   name: "startUntilInterrupted" | "up" | "down" | "demo" | "status",
-): CommandDefinition["load"] {
+): () => Promise<Handler<never>> {
   return async () => (await import(LOCAL_MARKET_PACKAGE))[name];
 }

@@ -7,11 +7,12 @@
 import { DekuperError } from "@dekuper/protocol";
 import { CommanderError } from "commander";
 import type { Runtime } from "./context.ts";
+import { joinUnquotedGpu } from "./gpu-flag.ts";
 import { Interrupt, STANDBY_ENV_VAR } from "./interrupt.ts";
 import { invocationOf } from "./invocation.ts";
 import { exitCodeOf, exitCodes, printError, toDekuperError } from "./output/errors.ts";
 import { type Streams, Terminal } from "./output/terminal.ts";
-import { addCommands, buildProgram } from "./program.ts";
+import { buildProgram } from "./program.ts";
 import { disambiguateResumeFlag } from "./resume-flag.ts";
 import { runtimeOf } from "./run.ts";
 import { translateFormerCommand } from "./translate-former.ts";
@@ -71,10 +72,9 @@ export async function runCommandLine(argv: readonly string[], runtime: Runtime):
     if (/(^|,)https?_proxy/i.test(Object.keys(process.env).join()))
       (await import("@dekuper/protocol/node")).useProxy();
     const program = buildProgram(runtime);
-    const { args, env, entry } = translateFormerCommand(argv.slice(2), runtime.env, program);
+    const { args, env } = translateFormerCommand(argv.slice(2), runtime.env, program);
     Object.assign(runtime, { env, args });
-    if (entry !== undefined) addCommands(program, [entry], runtime);
-    await program.parseAsync(disambiguateResumeFlag(args), { from: "user" });
+    await program.parseAsync(disambiguateResumeFlag(joinUnquotedGpu(args)), { from: "user" });
     return runtime.exitCode;
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0; // help or version was asked for

@@ -2,15 +2,24 @@ import { Command } from "commander";
 import { allowanceCommands } from "./allowance/commands.ts";
 import {
   accountCommands,
-  consumerCommands,
+  completionCommand,
   copiesCommands,
+  launchCommands,
   localMarketCommands,
   nodeCommands,
+  runCommands,
   volumeCommands,
 } from "./commands.ts";
 import type { Runtime } from "./context.ts";
+import { helpLayout } from "./help.ts";
 import { marketCommands } from "./market/commands.ts";
 import { type CommandDefinition, REPEATABLE_OPTION, registerHandler } from "./run.ts";
+
+const EXAMPLES: readonly string[] = [
+  "dekuper gpus                                    # see GPUs and prices",
+  "dekuper run --gpu H100:2 -- torchrun train.py   # train your project",
+  "dekuper status                                  # see what you are paying for",
+];
 
 /** Builds the Commander program with all its commands. A command's module is imported only when that command runs. */
 export function buildProgram(runtime: Runtime): Command {
@@ -26,7 +35,7 @@ export function buildProgram(runtime: Runtime): Command {
     .option("--events", "print lines of JSON on stdout: what happens, then the answer or error")
     .option("--verbose", "show the whole plan: all offers, addresses and files")
     .option("-y, --yes", "do not ask for confirmation")
-    .configureHelp({ showGlobalOptions: true, sortSubcommands: false })
+    .configureHelp(helpLayout())
     .showSuggestionAfterError(true)
     .exitOverride()
     .configureOutput({
@@ -36,13 +45,14 @@ export function buildProgram(runtime: Runtime): Command {
         runtime.help = text;
       },
     });
-  program.commandsGroup("Run tasks:");
-  addCommands(program, consumerCommands, runtime);
+  program.commandsGroup("Launch:");
+  addCommands(program, launchCommands, runtime);
+  program.commandsGroup("Manage runs:");
+  addCommands(program, runCommands, runtime);
+  program.commandsGroup("Storage and account:");
   const volume = program.command("volume").description("folders that providers store between your runs");
   addCommands(volume, volumeCommands, runtime);
-  const copies = program
-    .command("copies")
-    .description("what this machine keeps of your runs, beside their results");
+  const copies = program.command("copies").description("checkpoints and inputs that this machine keeps");
   addCommands(copies, copiesCommands, runtime);
   const account = program.command("account").description("your money and your spending key");
   addCommands(account, accountCommands, runtime);
@@ -50,16 +60,18 @@ export function buildProgram(runtime: Runtime): Command {
     .command("allowance")
     .description("keys with limited money, for people, CI and agents");
   addCommands(allowance, allowanceCommands, runtime);
-  const market = program
-    .command("market")
-    .description("join a market, and choose among those that you have joined");
+  const market = program.command("market").description("join a market, or switch to another");
   addCommands(market, marketCommands, runtime);
   program.commandsGroup("Rent out a cluster:");
   const node = program.command("node").description("your node: set it up, run it, see what it earns");
   addCommands(node, nodeCommands, runtime);
-  program.commandsGroup("A whole market on this machine:");
+  program.commandsGroup("Local market:");
   addCommands(program, localMarketCommands, runtime);
-  return program;
+  program.commandsGroup("Help:");
+  addCommands(program, [completionCommand], runtime);
+  program.helpCommand("help [command]", "explain a command");
+  // Commands inherit their parent's layout when they are added, so these examples come last.
+  return program.configureHelp(helpLayout(EXAMPLES));
 }
 
 /** The width of help text when stdout is not a terminal. Matches Commander's default. */
@@ -68,14 +80,26 @@ const HELP_COLUMNS = 80;
 const collectRepeatedOption = (value: string, before: readonly string[] = []) => [...before, value];
 
 /** Adds commands to the program or to one of its groups. */
-export function addCommands(parent: Command, entries: readonly CommandDefinition[], runtime: Runtime): void {
+function addCommands(parent: Command, entries: readonly CommandDefinition[], runtime: Runtime): void {
   for (const entry of entries) {
     const [name = "", ...args] = entry.usage.split(" ");
-    const command = parent.command(name, { isDefault: entry.isDefault === true }).description(entry.about);
+    const command = parent
+      .command(name, { isDefault: entry.isDefault === true, hidden: entry.isHidden === true })
+      .description(entry.about)
+      .configureHelp(helpLayout(entry.examples));
+    if (entry.summary !== undefined) command.summary(entry.summary);
+    if (entry.alias !== undefined) command.alias(entry.alias);
     for (const arg of args) command.argument(arg);
-    for (const [flags, about, initial] of entry.options ?? [])
+    if (entry.choices !== undefined) command.registeredArguments[0]?.choices(entry.choices);
+    for (const option of entry.options ?? []) {
+      if (typeof option === "string") {
+        command.optionsGroup(option);
+        continue;
+      }
+      const [flags, about, initial] = option;
       if (initial === REPEATABLE_OPTION) command.option(flags, about, collectRepeatedOption);
       else command.option(flags, about, initial);
+    }
     const { more } = entry;
     if (more !== undefined) {
       const width = runtime.streams.stdout.columns || HELP_COLUMNS;

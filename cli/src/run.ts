@@ -38,14 +38,23 @@ export interface CommandDefinition {
   /** Name and arguments, such as `fetch [run]`. */
   readonly usage: string;
   readonly about: string;
-  /** The command's options, each as `[flags, description, default]`. */
-  readonly options?: readonly (readonly [string, string, (string | typeof REPEATABLE_OPTION)?])[];
+  /** A shorter `about` that fits on one line of the list of commands. */
+  readonly summary?: string;
+  readonly alias?: string;
+  /** True for plumbing that only other programs call. The help and the shell completion omit it. */
+  readonly isHidden?: boolean;
+  /** The values that the first argument may have. */
+  readonly choices?: readonly string[];
+  /** Command lines that the help opens with. */
+  readonly examples?: readonly string[];
+  /** The command's options, each as `[flags, description, default]`. A string is the heading of those that follow it. */
+  readonly options?: readonly (string | readonly [string, string, (string | typeof REPEATABLE_OPTION)?])[];
   /** Text to print below the help. */
   readonly more?: string;
   /** True if this command runs when the user names only its group. */
   readonly isDefault?: boolean;
   // Imports the handler. Its options are typed `never` here, because each handler declares its own.
-  readonly load: () => Promise<Handler<never>>;
+  readonly load: (command: Command) => Promise<Handler<never>>;
 }
 
 /** Registers a command's action, which loads the handler, runs it in a new context, prints the result and cleans up. */
@@ -57,7 +66,7 @@ export function registerHandler(command: Command, runtime: Runtime, load: Comman
     const dashes = typed.indexOf("--");
     const afterDashes = dashes < 0 ? undefined : typed.length - dashes - 1;
     const options = { ...command.optsWithGlobals(), afterDashes } as GlobalOptions;
-    const handler = (await load()) as Handler<GlobalOptions>;
+    const handler = (await load(command)) as Handler<GlobalOptions>;
     const context = new CommandContext(options, runtime);
     const takeovers: Promise<void>[] = [];
     context.onTakeover = (ids) =>

@@ -7,14 +7,11 @@ import {
   formerKeyVariables,
   type RemovedFeature,
 } from "./former-commands.ts";
-import type { CommandDefinition } from "./run.ts";
 
 /** A command line whose legacy commands and flags have been translated to their current equivalents. */
 export interface TranslatedCommandLine {
   readonly args: readonly string[];
   readonly env: NodeJS.ProcessEnv;
-  /** The definition of a hidden legacy command, if the command line invokes one. */
-  readonly entry?: CommandDefinition | undefined;
 }
 
 /** A flag from the command line, with its value and its original arguments in `words`. */
@@ -45,14 +42,14 @@ export function translateFormerCommand(
   const given = [...operands.slice(name.split(" ").length), ...rest];
   const wanted = former.operands?.(given, new Set(flags.map((flag) => flag.name))) ?? given;
   if (former.runs === undefined && wanted === given && flags.every((flag) => rules[flag.name] === undefined))
-    return { args, env, entry: former.entry };
+    return { args, env };
 
   const key = former.runs && !env.DEKUPER_KEY && formerKeyVariables.map((each) => env[each]).find(Boolean);
   const variables: NodeJS.ProcessEnv = { ...env, ...(key && { DEKUPER_KEY: key }) };
   const words = flags.flatMap((flag) => translateFlag(flag, rules[flag.name], variables));
   const command = (former.runs ?? name).split(" ");
   const ordered = rest.length > 0 ? [...words, "--", ...wanted] : [...wanted, ...words];
-  return { args: [...command, ...ordered], env: variables, entry: former.entry };
+  return { args: [...command, ...ordered], env: variables };
 }
 
 const isFormerCommand = (name: string): boolean => Object.hasOwn(formerCommands, name);

@@ -163,10 +163,10 @@ describe("beside another run, and after one that did not finish", () => {
     assert.equal(shortfall?.othersPerHour, "50000");
     assert.equal(Math.round((shortfall?.lastsSeconds ?? 0) / 3600), 10);
     await market.run(["stop", "other", "--now"]);
-    assert.match(
-      (await market.run(["show", "other"])).stdout,
-      /The run was stopped by you with the command\./,
-    );
+    assert.match((await market.run(["show", "other"])).stdout, /^state +stopp/m);
+    assert.partialDeepStrictEqual((await market.run(["show", "other", "--json"])).json().ended, {
+      by: "command",
+    });
     const again = await market.run(["run", await market.task("other", "true")]);
     assert.equal(again.code, 0, again.stderr);
   });

@@ -335,7 +335,7 @@ describe("dekuper", () => {
       );
       assert.match(
         (await market.run(["node", "status", market.node.address])).stdout,
-        /^earned +0\.\d+ dUSD in all, before the fee$/m,
+        /^earned +0\.\d+ dUSD in total, before the fee$/m,
       );
     });
 

@@ -137,10 +137,7 @@ describe("the former commands", () => {
   });
 
   it("are missing from the help", async () => {
-    assert.doesNotMatch(
-      (await market.run(["--help"])).stdout,
-      /^ {2}(task|oracle|relay|status|--keystore)\b/m,
-    );
+    assert.doesNotMatch((await market.run(["--help"])).stdout, /^ {2}(task|oracle|relay|--keystore)\b/m);
     assert.doesNotMatch((await market.run(["node", "--help"])).stdout, /^ {2}(revoke|stake|register)\b/m);
   });
 });

@@ -46,7 +46,7 @@ describe("dekuper run, when a provider is lost", () => {
     const { log } = (await market.run(args)).json<{ log: string }>();
     await until(async () => (await readFile(log, "utf8")).includes("looking for another provider"));
     assert.match((await market.run(["stop"])).stdout, /^y is stopped/);
-    await until(async () => (await readFile(log, "utf8")).includes("The run was stopped by you"));
+    await until(async () => (await readFile(log, "utf8")).includes("Stopped."));
   });
 
   it("waits for money if it cannot pay another one, and goes on with the files that it has", async (t) => {

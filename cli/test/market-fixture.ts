@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before } from "node:test";
+import type { NodeOffer } from "@dekuper/protocol";
 import { type LocalMarket, startLocalMarket } from "../../frontend/test/local-market.ts";
 import { type SimulatedNode, startSimulatedNode } from "../../frontend/test/simulated-node.ts";
 import type { SimulatedOptions } from "../../frontend/test/simulated-options.ts";
@@ -65,9 +66,14 @@ export class MarketFixture {
   async addNode(
     name: string,
     vCpuHour: bigint,
-    { region, ...options }: SimulatedOptions & { readonly region?: string } = {},
+    { region, machines, ...options }: SimulatedOptions & Partial<Pick<NodeOffer, "region" | "machines">> = {},
   ): Promise<SimulatedNode> {
-    const offer = { name, rates: { gpuHour: 0n, vCpuHour }, ...(region && { region }) };
+    const offer = {
+      name,
+      rates: { gpuHour: 0n, vCpuHour },
+      ...(region && { region }),
+      ...(machines && { machines }),
+    };
     const node = await startSimulatedNode(attached(this.chain), offer, { slots: this.slots, ...options });
     this.nodes.push(node);
     return node;

@@ -74,7 +74,7 @@ describe("the reports on a node's sales", () => {
 
   it("add up the pay by day, or by consumer with the best first", async () => {
     const rows = async (by: string) => (await node("earnings", "--by", by)).slice(1, 4);
-    const all = "in all 3.00 10.89 dUSD 0.11 dUSD";
+    const all = "total 3.00 10.89 dUSD 0.11 dUSD";
     assert.deepEqual(await rows("day"), [
       "2026-02-01 2.00 8.91 dUSD 0.09 dUSD",
       "2026-02-02 1.00 1.98 dUSD 0.02 dUSD",

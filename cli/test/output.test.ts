@@ -4,7 +4,6 @@ import { describe, it } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import type { DoctorReport } from "@dekuper/node";
 import { DekuperError, toJson } from "@dekuper/protocol";
-import { runHere } from "../../test/kit/in-process.ts";
 import { type Invocation, invocationOf, shellQuote } from "../src/invocation.ts";
 import { printReport } from "../src/node/doctor.ts";
 import { describeReachability } from "../src/node/status.ts";
@@ -33,17 +32,6 @@ function recorded(json = false, invocation?: Invocation) {
     noted: () => String(stderr.read() ?? ""),
   };
 }
-
-describe("help", () => {
-  it("breaks its lines at 80 columns where there is no terminal", async () => {
-    const { stdout } = await runHere(["run", "--help"], { stateDir: "nowhere" });
-    assert.match(stdout, /Ctrl-C/);
-    assert.deepEqual(
-      stdout.split("\n").filter((line) => line.length > 80),
-      [],
-    );
-  });
-});
 
 describe("a table", () => {
   it("is as wide as its widest cells", () => {

@@ -58,14 +58,17 @@ describe("the choice of providers", () => {
       "--only",
       nodes.stranger,
     ]);
-    assert.match(stdout, /^data to +Stranger, which has earned nothing yet$/m);
-    assert.match(stdout, new RegExp(`^its node +${nodes.stranger}$`, "m"));
+    assert.match(stdout, /^provider +Stranger, which has earned nothing yet$/m);
+    assert.match(stdout, new RegExp(`^address +${nodes.stranger}$`, "m"));
     assert.match(stdout, new RegExp(`dekuper run \\S+ --only ${nodes.stranger}`));
   });
 
   it("shows the addresses of the providers that would step in", async () => {
     const { stdout } = await market.run(["plan", await market.task("others", "true"), "--verbose"]);
-    assert.match(stdout, new RegExp(`^or else +${nodes.broken} Broken\\n +${nodes.trusted} Test GPUs$`, "m"));
+    assert.match(
+      stdout,
+      new RegExp(`^fallback +${nodes.broken} Broken\\n +${nodes.trusted} Test GPUs$`, "m"),
+    );
   });
 
   it("holds for --resume, even if the run has saved nothing", async () => {
@@ -81,7 +84,7 @@ describe("the choice of providers", () => {
     assert.equal(ran.code, 0, ran.stderr);
     assert.deepEqual(await plan(file, "--resume"), ["Test GPUs"]);
     const { stdout } = await market.run(["plan", file, "--resume", "--verbose"]);
-    assert.match(stdout, new RegExp(`^data to +Test GPUs\\b.*\\nits node +${nodes.trusted}$`, "m"));
+    assert.match(stdout, new RegExp(`^provider +Test GPUs\\b.*\\naddress +${nodes.trusted}$`, "m"));
   });
 
   it("names an address that is no node, and refuses a name in place of one", async () => {

@@ -194,7 +194,7 @@ describe("dekuper run on a terminal, while a run of its name is running", () => 
     const first = await leave([file]);
     const answers = [
       [QUESTION, "replace\r"],
-      [/Stop it and launch on Test GPUs .*\? \[y\/N\] $/, "n\r"],
+      [/Stop it and launch on Test GPUs .*\? \[y\/N\] $/s, "n\r"],
     ] as const;
     assert.equal((await askHere(["run", file], { stateDir: market.stateDir, answers })).code, 1);
     assert.deepEqual(await running(), [first]);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parseTaskFile } from "@dekuper/protocol";
+import { joinUnquotedGpu } from "../src/gpu-flag.ts";
 import { addResumeFlag } from "../src/running/resume-words.ts";
 import { applySettingFlags } from "../src/running/setting-flags.ts";
 import { withEnvFlags } from "../src/running/task-flags.ts";
@@ -22,6 +23,7 @@ describe("--env", () => {
       ...flags,
     ]);
     assert.throws(() => withEnvFlags(file, ["OWN"], {}), { code: "ENV_MISSING", message: /^--env OWN/ });
+    assert.throws(() => withEnvFlags(file, ["A", "B"], {}), /--env A: .*\n--env B: /);
     assert.throws(() => withEnvFlags(file, ["=secret"], {}), { code: "USAGE" });
   });
 });
@@ -52,6 +54,18 @@ describe("the flags for fields", () => {
       { from: "../data/*.bin", to: "data" },
       { from: "hf://org/model" },
     ]);
+  });
+
+  it("rename the run, also in the suggested command", () => {
+    assert.equal(applySettingFlags(file, { name: "SFT_2" }, "task.yaml").name, "sft-2");
+    assert.throws(() => applySettingFlags(file, { name: "?" }, "task.yaml"), /--name: got "\?"/);
+    assert.equal(formatRunCommand(["trl"], { name: "sft" }, true), "dekuper run --name sft -- trl");
+  });
+
+  it("take `--gpu 8x H100` without quotes", () => {
+    assert.deepEqual(joinUnquotedGpu(["--gpu", "8x", "H100", "a.py"]), ["--gpu", "8x H100", "a.py"]);
+    for (const line of ["--gpu 8x python3 a.py", "--gpu 8x a1.py", "-- tool --gpu 8x H100"])
+      assert.deepEqual(joinUnquotedGpu(line.split(" ")), line.split(" "));
   });
 
   it("are named in their errors", () => {

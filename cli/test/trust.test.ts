@@ -48,10 +48,10 @@ describe("a provider that has failed this consumer", () => {
     const plan = async (...args: string[]) => (await market.run(["plan", file, "--verbose", ...args])).stdout;
     assert.match(
       await plan(),
-      /^data to +Test GPUs.*^your runs +1 there, each with a result.*^passed over +Broken gave your last run there no result/ms,
+      /^provider +Test GPUs.*^your runs +1 there, each with a result.*^skipped +Broken gave your last run there no result/ms,
     );
     assert.match(await plan("--only", broken.address), /^your runs +1 there, 1 without a result$/m);
     await market.market.pass(FAILURE_PENALTY_SECONDS + 120);
-    assert.match(await plan(), /^data to +Broken/m);
+    assert.match(await plan(), /^provider +Broken/m);
   });
 });

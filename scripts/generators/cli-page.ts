@@ -61,6 +61,7 @@ function section({ name, command }: Leaf, at: number, all: readonly Leaf[]): str
   return [
     `## ${name}`,
     sentence(command.description()),
+    ...command.aliases().map((alias) => `Alias: \`${alias}\`.`),
     `\`\`\`sh\n${usage}\n\`\`\``,
     ...(earlier ? [`As for [${earlier.name}](#${anchorOf(earlier.name)}): ${names}.`] : []),
     ...(own.length > 0 ? [optionTable(own)] : []),

@@ -27,7 +27,7 @@ export const deposit: Handler<{ from?: string }> = async (context, [text = ""], 
   return {
     json: { ...sent, account: to, from: address, amount, coin, free },
     print: (out) => {
-      out.line(
+      out.paragraph(
         `Deposited ${formatAmount(amount, token)}. Your balance is ${out.bold(formatAmount(free, token))}.`,
       );
       out.next("dekuper run --help");

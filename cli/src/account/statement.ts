@@ -154,13 +154,16 @@ function printSpending(
       }),
     ),
   );
-  if (spending.every(({ allowance }) => allowance === null)) return;
   out.line();
   const all = {
-    allowance: "(all)",
+    allowance: "(total)",
     runs: spending.flatMap(({ runs }) => runs),
     cost: spending.reduce((sum, { cost }) => sum + cost, 0n),
   };
+  if (spending.every(({ allowance }) => allowance === null)) {
+    printFields(out, [["total", out.bold(formatAmount(all.cost, token))]]);
+    return;
+  }
   printTable(
     out,
     [{ title: "ALLOWANCE" }, { title: "RUNS", right: true }, { title: "COST", right: true }],

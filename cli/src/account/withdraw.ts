@@ -45,7 +45,7 @@ async function withdrawFrom(
   return {
     json: { ...sent, account: account.address, to, amount, free: free - amount },
     print: (out) => {
-      out.line(`Sent ${out.bold(formatAmount(amount, token))} to ${to}.`);
+      out.paragraph(`Sent ${out.bold(formatAmount(amount, token))} to ${to}.`);
       out.next("dekuper account statement");
     },
   };

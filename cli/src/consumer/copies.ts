@@ -46,7 +46,7 @@ export const list: Handler = async (context) => {
         out.paragraph(
           `Logs and inputs of ${plural(others.length, rows.length > 0 ? "other run" : "run")} take ${formatBytes(totalBytes(others))}, until 30 days after the end.`,
         );
-      out.paragraph(`In all ${formatBytes(totalBytes(copies))}, in ${folder.replace(homedir(), "~")}`);
+      out.paragraph(`Total: ${formatBytes(totalBytes(copies))}, in ${folder.replace(homedir(), "~")}`);
       const ended = saved.find(({ state }) => state === "done" || state === "unfinished");
       if (ended !== undefined)
         out.paragraph("Providers keep a run for 7 days at most. After that, these are the only copies.");

@@ -1,10 +1,11 @@
 import { describeShortfall, type ExtensionProposal } from "@dekuper/client/internal";
 import { DekuperError, MAX_RUN_SECONDS, parseSeconds } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
-import { formatCost, formatSeconds, formatTime } from "../output/format.ts";
+import { formatCost, formatSeconds, formatTime, withGpus } from "../output/format.ts";
 import type { Handler } from "../run.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../running/background.ts";
 import { findRun, runNameOrId, unambiguousRunName } from "../running/find-run.ts";
+import { rentedGpusOf } from "../running/rented-gpus.ts";
 
 /** `dekuper extend RUN TIME`: raises a run's time limit at the same hourly price. */
 export const extend: Handler = async (context, [text = "", time = ""]) => {
@@ -18,11 +19,12 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
   const { token } = session;
   const found = await findRun(session, text);
   const name = runNameOrId(found);
+  const subject = withGpus(name, await rentedGpusOf(session, found));
   const handle = await session.dekuper.attach(found, { signal: context.signal });
   let proposed: ExtensionProposal | undefined;
   const confirm = async (proposal: ExtensionProposal): Promise<void> => {
     proposed = proposal;
-    await confirmExtension(context, `${name} by ${formatSeconds(seconds)}`, name, proposal);
+    await confirmExtension(context, `${subject} by ${formatSeconds(seconds)}`, subject, proposal);
     context.progress.step(`extending ${name}`);
   };
   const extended = await withBackgroundRetry(context, [handle], () =>
@@ -45,7 +47,7 @@ export const extend: Handler = async (context, [text = "", time = ""]) => {
     },
     print: (out) => {
       const until = timeLimitAt === undefined ? "" : `, until about ${formatTime(timeLimitAt)}`;
-      out.paragraph(`${name} has ${formatSeconds(seconds)} more${until}.`);
+      out.paragraph(`${subject} has ${formatSeconds(seconds)} more${until}.`);
       if (more !== undefined)
         out.paragraph(
           `That costs ${formatCost(more, token)} at most, and the whole run ${formatCost(atMost, token)}.`,
@@ -75,12 +77,12 @@ async function confirmExtension(
     const limit =
       budget === null ? "this machine does not know its budget" : `its budget is ${money(budget)}`;
     const words = `${name} could then cost ${money(atMost)}, and ${limit}.`;
-    if (out.isInteractive || context.options.yes === true) return context.confirm(`${words} Extend it?`);
+    if (out.isInteractive || context.options.yes === true) return context.confirm(`${words}\nExtend it?`);
     throw new DekuperError("USAGE", words, {
       details: { more, atMost, budget: budget ?? undefined },
       hint: "Add --yes to extend it all the same.",
     });
   }
   if (out.isInteractive)
-    await context.confirm(`Extend ${what} for ${money(more)}, ${money(atMost)} in all at most?`);
+    await context.confirm(`Extend ${what} for ${money(more)}, ${money(atMost)} at most in total?`);
 }

@@ -13,7 +13,7 @@ import type { CommandContext } from "../context.ts";
 import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { CommandResult, Handler } from "../run.ts";
-import { findLaunchedRun, runNameOrId, shortRunId } from "../running/find-run.ts";
+import { displayPath, findLaunchedRun, runNameOrId, shortRunId } from "../running/find-run.ts";
 import { Reporter } from "../running/reporter.ts";
 import type { Session } from "../session.ts";
 import {
@@ -123,7 +123,7 @@ async function saveCheckpoint(
   return {
     json: { path, files, unfinished, skipped: skippedJson(fetched) },
     print: (out) => {
-      out.line(`${plural(files.length, "file")} in ${path}`);
+      out.paragraph(`${plural(files.length, "file")} in ${displayPath(path)}`);
       printSkipped(out, fetched);
       if (unfinished === undefined) return;
       out.paragraph(`Still being written, so perhaps incomplete: ${formatPathList(unfinished)}.`, "yellow");

@@ -1,7 +1,13 @@
 /** Builds the output of `dekuper run` and `dekuper attach` for a single run, whether it is followed or detached. */
 
 import type { RunHandle } from "@dekuper/client";
-import { endMessage, formatProviderNames, type RunRecord, totalWorkersOf } from "@dekuper/client/internal";
+import {
+  endMessage,
+  endRuleOf,
+  formatProviderNames,
+  type RunRecord,
+  totalWorkersOf,
+} from "@dekuper/client/internal";
 import { DekuperError, KEPT_FETCHED_SECONDS, KEPT_SECONDS } from "@dekuper/protocol";
 import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
@@ -44,7 +50,7 @@ export async function detachAndReport(
       out.paragraph(
         run.supervisor?.isController
           ? `${typed} ${doing} under its controller, so this machine can be off. \`dekuper attach ${typed}\` brings its result.`
-          : `${typed} ${doing} in the background. Its result will be in ${folder}.`,
+          : `${typed} ${doing} in the background. Its result will be in ${folder && displayPath(folder)}.`,
       );
       out.next(`dekuper logs ${typed} -f`, `dekuper show ${typed}`, `dekuper stop ${typed}`);
     },
@@ -116,7 +122,9 @@ export async function followToEnd(
     exitCode,
     print: (out) => {
       const isWarm = warmUntil !== undefined;
+      const { isFailure, label } = endRuleOf(end.kind);
       out.line();
+      if (isFailure && out.isInteractive) context.progress.fail(label);
       printResult(out, delivery, shortRunId(run), end.words);
       out.line();
       const reuse = `run://${name} is an input for other runs until ${formatTime(keptUntil)}`;

@@ -22,7 +22,7 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
   const record = run.record?.run;
   const { former = [], leases = [] } = record ?? {};
   const goodput = goodputOf({ run: record ?? run, tasks, statuses, now: Math.floor(Date.now() / 1000) });
-  const words = goodput && describeGoodput(goodput);
+  const words = goodput && isWorthShowing(goodput) ? describeGoodput(goodput) : undefined;
   const moments = former.flatMap(({ site, provider, isMoved }, at) => {
     const next = former.slice(at + 1).find((lease) => lease.site === site) ?? leases[site];
     const time = tasks.find(({ taskId }) => taskId === next?.taskId)?.orderedAt;
@@ -36,10 +36,18 @@ export function historyOf(run: RunOverview, statuses: readonly (RunStatus | unde
     moments,
     fields: [
       ["goodput", words?.share],
-      ["the rest", words?.rest.map(([use, time]) => `${time} ${use}`).join(", ") || undefined],
+      ["overhead", words?.rest.map(([use, time]) => `${time} ${use}`).join(", ") || undefined],
       ["checkpoints", describeCheckpointBucket(record, statuses)],
     ],
   };
+}
+
+/** A shorter run consists mostly of its start and the minimum charge, so its goodput says nothing about the training. */
+const MIN_GOODPUT_SECONDS = 600;
+
+function isWorthShowing({ seconds }: Goodput): boolean {
+  const paid = Object.values(seconds).reduce((sum, time) => sum + time);
+  return paid >= MIN_GOODPUT_SECONDS || seconds.restarts + seconds.moving > 0;
 }
 
 function describeCheckpointBucket(

@@ -1,18 +1,28 @@
+import type { RunReader } from "@dekuper/client/internal";
+import { DekuperError } from "@dekuper/protocol";
 import { formatBytes } from "../output/format.ts";
 import { createLogEventPrinter } from "../output/log-events.ts";
 import { createLogSanitizer } from "../output/log-filter.ts";
 import { createMergedLog } from "../output/merged-log.ts";
 import type { Handler } from "../run.ts";
 import { findLaunchedRun, runNameOrId } from "../running/find-run.ts";
+import { readLogTail } from "../running/log-tail.ts";
 import { readRank } from "./worker.ts";
 
 interface LogsOptions {
   readonly follow?: boolean;
   readonly worker?: string;
+  readonly tail?: string;
 }
 
 /** Handles `dekuper logs [RUN]`: prints or follows the logs of a run's workers. */
-export const logs: Handler<LogsOptions> = async (context, [text = ""], { follow = false, worker }) => {
+export const logs: Handler<LogsOptions> = async (
+  context,
+  [text = ""],
+  { follow = false, worker, tail = "all" },
+) => {
+  if (!/^(\d+|all)$/.test(tail))
+    throw new DekuperError("USAGE", `--tail: got ${tail}, expected a number of lines, such as 100.`);
   const { out, progress, signal } = context;
   const { run, session } = await findLaunchedRun(context, text, { waits: follow });
   const reader = session.dekuper.read(run, signal);
@@ -25,7 +35,10 @@ export const logs: Handler<LogsOptions> = async (context, [text = ""], { follow 
   const asEvent = createLogEventPrinter(out);
   const { stdout } = out.streams;
   const collected = ranks.map((): Uint8Array[] => []);
-  await reader.logs({ ranks, follow, onWarning: (message) => out.warn(message) }, async (event) => {
+  const readAll = reader.logs.bind(reader);
+  const read: RunReader["logs"] =
+    tail === "all" ? readAll : (...args) => readLogTail(readAll, Number(tail), ...args);
+  await read({ ranks, follow, onWarning: (message) => out.warn(message) }, async (event) => {
     progress.clear(); // From here on, only the log writes to the terminal.
     if (event.kind === "gap") {
       merged.clear();

@@ -1,15 +1,13 @@
 import { describeMove, formatProviderNames, leaseAt, type Run } from "@dekuper/client/internal";
 import { costOf, DekuperError, HAND_OVER_SECONDS } from "@dekuper/protocol";
-import { checksummed } from "@dekuper/protocol/internal";
-import { type Address, isAddress } from "viem";
-import { formatBytes, formatCost, formatSeconds } from "../output/format.ts";
+import { formatBytes, formatCost, formatSeconds, withGpus } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../running/background.ts";
 import { findRun, unambiguousRunName } from "../running/find-run.ts";
+import { providerLookupOf, refersToProvider, resolveProvider } from "../running/provider-lookup.ts";
 import { providerPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
-import type { Session } from "../session.ts";
 
 /** `dekuper move RUN`: moves a running task to another provider, with everything that it has saved. */
 export const move: Handler<{ from?: string; to?: string }> = async (context, [text = ""], options) => {
@@ -43,7 +41,14 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
       return reporter.show(event);
     },
   });
-  const to = options.to === undefined ? undefined : await resolveTargetNode(session, options.to);
+  const to =
+    options.to === undefined
+      ? undefined
+      : await resolveProvider(
+          { ...(await providerLookupOf(context)), acceptsUnpinned: !context.isAttended },
+          options.to,
+          "--to",
+        );
   const { confirmProvider: askAboutSecrets } = providerPrompts(context);
   const confirmProvider: typeof askAboutSecrets =
     askAboutSecrets &&
@@ -53,10 +58,10 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
         ratePerHour,
         Math.max(0, Math.ceil((found.timeLimitAt ?? 0) - Date.now() / 1000)) + HAND_OVER_SECONDS,
       );
-      const prices = `${formatCost(ratePerHour, token)} an hour instead of ${formatCost(old.ratePerHour, token)}`;
+      const prices = `${formatCost(ratePerHour, token)} an hour instead of ${withGpus(formatCost(old.ratePerHour, token), old)}`;
       context.progress.clear();
       context.out.tell(
-        `${provider} costs ${prices}, and ${formatCost(rest, token)} at most for the rest of the run.`,
+        `${withGpus(provider, offer)} costs ${prices}, and ${formatCost(rest, token)} at most for the rest of the run.`,
       );
       await context.confirm("Move there? The command starts again from what it saves.");
       await askAboutSecrets(offer, task);
@@ -107,39 +112,20 @@ export const move: Handler<{ from?: string; to?: string }> = async (context, [te
             ? `${formatSeconds(Math.ceil(pauseSeconds))}, plus the time in which your script starts`
             : undefined,
         ],
-        ["price", `${formatCost(ratePerHour, token)} an hour`],
+        ["price", withGpus(`${formatCost(ratePerHour, token)} an hour`, leaseAt(moved, site))],
       ]);
       out.next(`dekuper logs ${name} -f`, `dekuper show ${name}`);
     },
   };
 };
 
-const equalsIgnoringCase = (one: string | undefined, other: string): boolean =>
-  one?.toLowerCase() === other.toLowerCase();
-
 function findSiteToMove(run: Run, from: string | undefined): number {
   const [site, other] = run.leases.flatMap(({ node, provider }, at) =>
-    from === undefined || equalsIgnoringCase(node, from) || equalsIgnoringCase(provider, from) ? at : [],
+    from === undefined || refersToProvider(from, node, provider) ? at : [],
   );
   if (site !== undefined && other === undefined) return site;
   const got = from === undefined ? "" : `--from: got ${JSON.stringify(from)}. `;
   throw new DekuperError("USAGE", `${got}The run is at ${formatProviderNames(run)}.`, {
     hint: "Name the one to leave with --from, by its name or its address.",
   });
-}
-
-/** Resolves `--to` to a node's address. Anybody can take any name, so a name is accepted only if exactly one node has it. */
-async function resolveTargetNode({ market }: Session, text: string): Promise<Address> {
-  if (isAddress(text, { strict: false })) return checksummed(text, "--to");
-  const [node, other] = (await market.allNodes()).filter(
-    ({ offer, isRetired }) => !isRetired && equalsIgnoringCase(offer?.name, text),
-  );
-  if (node !== undefined && other === undefined) return node.address;
-  throw new DekuperError(
-    "USAGE",
-    `--to: ${node ? "several providers are" : "no provider is"} called ${JSON.stringify(text)}.`,
-    {
-      hint: "`dekuper plan TASK` shows their names and addresses.",
-    },
-  );
 }

@@ -1,4 +1,5 @@
 /** `dekuper shell --gpu H100`: rents a machine, uploads the project and opens a shell. Leaving the shell ends the run. */
+
 import { posix } from "node:path";
 import { SHELL_TASK } from "@dekuper/client/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
@@ -13,9 +14,10 @@ import {
 } from "../running/background.ts";
 import { displayPath } from "../running/find-run.ts";
 import { projectAt, taskForCommand } from "../running/find-task.ts";
+import { taskOptionsOf } from "../running/launch-options.ts";
 import { explainRunExistsError, launchPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
-import { type TaskFlags, taskOptionsOf } from "../running/task-flags.ts";
+import type { TaskFlags } from "../running/task-flags.ts";
 import { execInWorker } from "./session-streams.ts";
 import { waitForWorker } from "./worker.ts";
 
@@ -32,8 +34,8 @@ export async function newShell(
     here,
   );
   const file = found.file && { ...found.file, command: SHELL_TASK.command };
-  const options = { ...context.options, duration: flags.duration ?? SHELL_TASK.duration };
-  const task = await taskOptionsOf({ env: context.env, options }, { ...found, ...(file && { file }) });
+  const overrides = { duration: flags.duration ?? SHELL_TASK.duration };
+  const task = await taskOptionsOf(context, { ...found, ...(file && { file }) }, { overrides });
   const commandText =
     command.length > 0 ? command.map(shellQuote).join(" ") : "your shell, until you leave it";
   const inferred = { hasFile: false, warnings: [], ...task.file?.inferred, commandText };

@@ -8,9 +8,10 @@ import { detach } from "../running/background.ts";
 import { unambiguousRunName } from "../running/find-run.ts";
 import { projectAt } from "../running/find-task.ts";
 import { readGeneratedTaskFile, renderGeneratedTaskFile, saveTask } from "../running/generated-file.ts";
+import { taskOptionsOf } from "../running/launch-options.ts";
 import { explainRunExistsError, launchPrompts } from "../running/questions.ts";
 import { Reporter } from "../running/reporter.ts";
-import { type ResolvedTask, type TaskFlags, taskOptionsOf } from "../running/task-flags.ts";
+import type { ResolvedTask, TaskFlags } from "../running/task-flags.ts";
 import { sessionForConsumer } from "../session.ts";
 import { waitForRunEnd } from "./forward.ts";
 
@@ -118,7 +119,7 @@ async function launchNotebook(
   const run = await session.dekuper
     .run(wanted.path, {
       ...launchPrompts(context, session, { new: true }, new Reporter(context)),
-      ...(await taskOptionsOf({ env: context.env, options: { ...context.options, ...flags } }, wanted)),
+      ...(await taskOptionsOf(context, wanted, { overrides: flags })),
       to: flags.to,
     })
     .catch((error: unknown) => Promise.reject(explainRunExistsError(session, error)));
@@ -136,7 +137,7 @@ async function resolveNotebookTask(
   if (saved?.isEdited) return { path: NOTEBOOK_TASK_FILE, file: saved.file };
   const here = process.cwd();
   const { root, ...place } = projectAt(here);
-  const { file: made } = await inferTask({
+  const { file: made, unseenProgram } = await inferTask({
     ...place,
     command: NOTEBOOK_TASK.command.split(" "),
     name: "notebook",
@@ -156,6 +157,7 @@ async function resolveNotebookTask(
   return {
     path: NOTEBOOK_TASK_FILE,
     file,
+    inference: { root, unseenProgram },
     ...(text !== saved?.text && { text, isNew: saved === undefined }),
   };
 }

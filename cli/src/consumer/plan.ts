@@ -5,11 +5,11 @@ import { normalizeResumeFlags, type ResumeFlags } from "../resume-flag.ts";
 import type { Handler } from "../run.ts";
 import { planSummaryJson, printPlanSummary } from "../running/briefing.ts";
 import { describeActiveRun } from "../running/find-run.ts";
+import { taskOptionsOf } from "../running/launch-options.ts";
 import { offersJson } from "../running/offers.ts";
 import { printPlan } from "../running/print-plan.ts";
 import { Reporter } from "../running/reporter.ts";
 import { addResumeFlag } from "../running/resume-words.ts";
-import { taskOptionsOf } from "../running/task-flags.ts";
 import { type TaskCommandLineFlags, taskFromCommandLine } from "../running/typed-task.ts";
 import { describeSweep } from "./sweep-words.ts";
 
@@ -24,8 +24,8 @@ export const plan: Handler<Flags> = async (context, args, flags) => {
   const session = await context.session();
   const trials = flags.sweep && trialsOf(flags.sweep);
   const { resume, earlier, wait } = { ...flags, ...normalizeResumeFlags(flags) };
+  const options = await taskOptionsOf(context, wanted, { isLaunch: false });
   context.progress.step("reading the task and its inputs");
-  const options = await taskOptionsOf(context, wanted);
   // Validate `--metric` here too, so that the plan fails if the real sweep would.
   if (trials && flags.metric !== undefined) goalOf(flags.metric);
   const file = trials && (options.file ?? (await readTaskFile(wanted.path)));

@@ -6,6 +6,7 @@ import {
   describeShortfall,
   describeStatementLine,
   describeStop,
+  gpusOfOffers,
   isEarlierSaveSuperseded,
   type PaymentLine,
   readCommitments,
@@ -25,7 +26,7 @@ import { formatBytes, formatCost, formatSeconds, formatTime, shortAddress } from
 import { printFields, printTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
-import { findRun, shortRunId, unambiguousRunName } from "../running/find-run.ts";
+import { displayPath, findRun, shortRunId, unambiguousRunName } from "../running/find-run.ts";
 import { describeController } from "../running/managed.ts";
 import { addResumeFlag } from "../running/resume-words.ts";
 import { describeWarmMachine, formatRunState, runJson } from "../running/run-view.ts";
@@ -144,6 +145,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
             run.leases.length === 1 ? name : `${name}: ${describeWorkerRange(run, site, status)}`,
           ] as const;
         }),
+        ["gpu", gpusOfOffers(record?.run?.leases ?? [])],
         ...connectionFields(statuses, names),
         ["time limit", timeLimitAt === undefined || warmUntil ? undefined : formatTime(timeLimitAt)],
         ["extended", extendedSeconds > 0 ? `by ${formatSeconds(extendedSeconds)}` : undefined],
@@ -159,7 +161,7 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
             ? `files that no restart takes\n${out.typed(`dekuper fetch ${shortRunId(run)} --newer`)}`
             : undefined,
         ],
-        ["old save", needed && describeEarlierSave(out, needed, shortRunId(run))],
+        ["previous checkpoint", needed && describeEarlierSave(out, needed, shortRunId(run))],
         [
           run.isActive ? "cost" : "paid",
           run.leases.length === 0
@@ -179,8 +181,11 @@ export const show: Handler<{ payments?: boolean; metric?: string[] }> = async (
               : undefined,
         ],
         ["controller", describeController(run, controllerAt?.offer?.name, token)],
-        ["its log", supervisor?.logFile?.replace(homedir(), "~")],
-        [record?.isDelivered ? "result" : "files so far", folder && existsSync(folder) ? folder : undefined],
+        ["supervisor log", out.isVerbose ? supervisor?.logFile?.replace(homedir(), "~") : undefined],
+        [
+          record?.isDelivered ? "result" : "files so far",
+          folder && existsSync(folder) ? displayPath(folder) : undefined,
+        ],
       ]);
       for (const { message } of warnings) {
         out.line();
@@ -308,6 +313,9 @@ function describeStateDetail(
     const why = last && `. ${last.error.details.busy ?? last.error.message}`;
     return `${phase === "waiting" ? " for a free provider" : " a provider"}${why ?? ""}`;
   }
+  // The description of an ordinary stop would only repeat the state.
+  if (phase === "ended" && end?.kind === "stopped" && ended?.by === "command" && status?.left === undefined)
+    return "";
   if (end?.outcome === undefined && (status?.result ?? status?.left) !== undefined)
     return `. ${describeEnd({ ...status, ended })}`;
   if (end?.words) return `. ${end.words}`;

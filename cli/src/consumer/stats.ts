@@ -2,8 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { locateWorker } from "@dekuper/client/internal";
 import { busyCpus, isDekuperError, type Resources, type WorkerStats } from "@dekuper/protocol";
 import { formatBytes } from "../output/format.ts";
-import { type Column, printTable } from "../output/table.ts";
+import { type Column, formatTable } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
+import { displayWidth } from "../output/width.ts";
 import type { Handler } from "../run.ts";
 import { findLaunchedRun } from "../running/find-run.ts";
 import type { Session } from "../session.ts";
@@ -27,7 +28,7 @@ const MAX_REQUESTS_PER_SECOND = 32;
 /** `dekuper stats [RUN]`: shows each worker's resource usage. The table refreshes on a terminal, and otherwise prints once. */
 export const stats: Handler<Options> = async (context, [text = ""], { worker }) => {
   const { out, progress, signal } = context;
-  const { run, session } = await findLaunchedRun(context, text, { waits: true });
+  const { run, session } = await findLaunchedRun(context, text, { waits: true, prefersActive: true });
   progress.step("asking the workers");
   const workers = await session.dekuper.read(run, signal).workerCount();
   const ranks = worker === undefined ? [...Array(workers).keys()] : [readRank(worker, workers)];
@@ -39,7 +40,16 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
   await sleep(POLL_INTERVAL_MS / 2, undefined, { signal });
   rows = await sampleUsage(session, places, rows, signal);
   progress.clear();
-  const table = () => printUsageTable(out, rows, resources);
+  let height = 0;
+  const table = (): void => {
+    if (height > 0) out.streams.stdout.write(`\u001b[${height}A\u001b[J`); // overwrite the previous table
+    const lines = formatUsageTable(out, rows, resources);
+    for (const line of lines) out.line(line);
+    height = lines.reduce(
+      (sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / (out.columns || Infinity))),
+      0,
+    );
+  };
   if (out.columns !== undefined && !out.json) {
     table();
     for (;;) {
@@ -51,7 +61,6 @@ export const stats: Handler<Options> = async (context, [text = ""], { worker }) 
       });
       if (next === undefined) break;
       rows = next;
-      out.streams.stdout.write(`\u001b[${rows.length + 1}A\u001b[J`); // overwrite the previous table
       table();
     }
   }
@@ -90,26 +99,39 @@ const USAGE_COLUMNS: readonly Column[] = [
   { title: "WORKER" },
   { title: "CPU", right: true },
   { title: "MEMORY", right: true },
-  { title: "DISK", right: true },
+  { title: "DISK", right: true, spare: 1 },
   { title: "GPU", right: true },
   { title: "GPU MEMORY", right: true },
 ];
 
-/** Prints the usage table. `ordered` holds the resources that the run requested, if this machine has the run's record. */
-function printUsageTable(out: Terminal, rows: readonly WorkerUsage[], ordered: Resources | undefined): void {
+/**
+ * Formats the usage table, with a line for each GPU. On a terminal it is cut to the screen, because lines that have scrolled away
+ * cannot be redrawn. `ordered` holds the resources that the run requested, if this machine has the run's record.
+ */
+export function formatUsageTable(
+  out: Terminal,
+  rows: readonly WorkerUsage[],
+  ordered: Resources | undefined,
+): string[] {
   const of = (value: string | undefined, most: string | undefined) =>
-    value === undefined ? "-" : most === undefined ? value : `${value} of ${most}`;
+    value === undefined ? "-" : most === undefined ? value : `${value}/${most}`;
   const bytes = (value: number | undefined) => (value ? formatBytes(value) : undefined);
-  const cells = rows.map(({ worker, now, cpus }) => {
-    const gpus = now?.gpus ?? [];
-    return [
+  const cells = rows.flatMap(({ worker, now, cpus }) => {
+    const [first = ["-", "-"], ...others] =
+      now?.gpus?.map((gpu) => [`${gpu.loadPercent}%`, formatBytes(gpu.memoryBytes)]) ?? [];
+    const machine = [
       `worker-${worker}`,
       of(cpus?.toFixed(2), ordered && String(ordered.vCpus)),
       of(bytes(now?.memoryBytes), bytes(now?.memoryLimitBytes)),
       of(bytes(now?.diskBytes), ordered && formatBytes(ordered.storageMiB * 2 ** 20)),
-      gpus.length === 0 ? "-" : gpus.map(({ loadPercent }) => `${loadPercent}%`).join(" "),
-      gpus.length === 0 ? "-" : gpus.map((gpu) => formatBytes(gpu.memoryBytes)).join(" "),
     ];
+    return [[...machine, ...first], ...others.map((gpu) => [...machine.map(() => ""), ...gpu])];
   });
-  printTable(out, USAGE_COLUMNS, cells);
+  const lines = formatTable(out, USAGE_COLUMNS, cells);
+  const room = Math.max(3, (out.streams.stdout.rows || Infinity) - 1);
+  if (lines.length <= room) return lines;
+  return [
+    ...lines.slice(0, room - 1),
+    out.dim(`and ${lines.length - room + 1} more lines; --worker selects one worker`),
+  ];
 }

@@ -4,7 +4,7 @@ import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
-import { plural } from "../output/format.ts";
+import { formatCost, plural } from "../output/format.ts";
 import type { CommandResult, Handler } from "../run.ts";
 import { FOREGROUND_RETRY_TIMEOUT_MS, withBackgroundRetry } from "../running/background.ts";
 import {
@@ -57,8 +57,10 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     json: { stopped: after.map(stoppedRunJson) },
     print: (out) => {
       if (runs.length === 0) out.line(describeNothingToStop(listed));
-      for (const run of runs)
-        out.line(`${runNameOrId(run)} ${isOver(run) ? "has ended already" : "is stopped"}.`);
+      for (const [at, run] of runs.entries())
+        out.paragraph(describeStoppedRun(session, after[at] ?? run, isOver(run)));
+      const total = after.reduce((sum, { cost }) => sum + cost, 0n);
+      if (after.length > 1 && total > 0n) out.line(`Total: ${formatCost(total, session.token)}`);
       if (all && runs.length > 0 && hasActiveAllowanceRuns(listed))
         out.line("Runs of your allowances keep running.");
       out.next("dekuper list");
@@ -73,6 +75,11 @@ const describeNothingToStop = (listed: readonly RunOverview[]): string =>
   hasActiveAllowanceRuns(listed)
     ? "Only runs of your allowances are active. Name those to stop."
     : "Nothing runs.";
+
+function describeStoppedRun({ token }: Session, run: RunOverview, wasOver: boolean): string {
+  const cost = run.cost > 0n ? ` It cost ${formatCost(run.cost, token)}.` : "";
+  return `${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.${cost}`;
+}
 
 const stoppedRunJson = ({ taskId, id, name, state, phase, paid, cost }: RunOverview) => ({
   taskId,
@@ -95,7 +102,7 @@ async function reportStoppedRun(
   return {
     json: stoppedRunJson(run),
     print: (out) => {
-      out.line(`${runNameOrId(run)} ${wasOver ? "has ended already" : "is stopped"}.`);
+      out.paragraph(describeStoppedRun(session, run, wasOver));
       if (others.length > 0) out.line("Still running under this name:");
       for (const other of others) out.paragraph(describeActiveRun(session, other));
       out.next(

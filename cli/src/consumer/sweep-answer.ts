@@ -5,6 +5,7 @@ import { describeMetrics, type MetricCurves } from "../output/figures.ts";
 import { plural } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { CommandResult } from "../run.ts";
+import { displayPath } from "../running/find-run.ts";
 
 export interface TrialResult {
   readonly name: string;
@@ -91,8 +92,8 @@ export function reportSweep(
           "yellow",
         );
       const which = direction === "max" ? "highest" : "lowest";
-      out.line(
-        `${out.bold(describeTrial(best.values))} has the ${which} ${metric}. Its result: ${best.folder}`,
+      out.paragraph(
+        `${out.bold(describeTrial(best.values))} has the ${which} ${metric}. Its result: ${displayPath(best.folder)}`,
       );
       out.next(`dekuper show ${best.name}`);
     },

@@ -16,9 +16,11 @@ import { plural } from "../output/format.ts";
 import type { CommandResult } from "../run.ts";
 import { detach, superviseInForeground } from "../running/background.ts";
 import { planSummaryJson } from "../running/briefing.ts";
+import { displayPath } from "../running/find-run.ts";
+import { taskOptionsOf } from "../running/launch-options.ts";
 import { explainRunExistsError, launchPrompts } from "../running/questions.ts";
 import { Reporter, WARNING_NOTICES } from "../running/reporter.ts";
-import { type ResolvedTask, taskOptionsOf } from "../running/task-flags.ts";
+import type { ResolvedTask } from "../running/task-flags.ts";
 import { resultExitCode } from "./result.ts";
 import { reportSweep, type TrialResult } from "./sweep-answer.ts";
 import { describeSweep } from "./sweep-words.ts";
@@ -104,7 +106,7 @@ export async function detachTrials(
       const folder =
         records[0]?.trial &&
         records[0].folder &&
-        ` Their results will be in ${join(records[0].folder, "..")}.`;
+        ` Their results will be in ${displayPath(join(records[0].folder, ".."))}.`;
       const where = isManaged
         ? "under a controller, so this machine can be off."
         : `in the background.${folder ?? ""}`;
@@ -128,7 +130,8 @@ export async function followTrials(
   const { progress } = context;
   const wanted = metric === undefined ? [] : [goalOf(metric).metric];
   let ended = 0;
-  const showProgress = () => progress.step("running the trials", `${ended} of ${runs.length} have ended`);
+  const showProgress = () =>
+    progress.step("running the trials", `${ended} of ${runs.length} have ended`, { mayFail: true });
   const trials = runs.map(async (run, at) => {
     const trial = await followTrial(context, run, values?.[at], wanted, showProgress);
     ended++;

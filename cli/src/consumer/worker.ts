@@ -19,7 +19,7 @@ export interface Worker {
 
 /** Finds a worker by a run's name and `--worker`, and waits until its command has started. */
 export async function waitForWorker(context: CommandContext, text: string, worker: string): Promise<Worker> {
-  const { run, session } = await findLaunchedRun(context, text, { waits: true });
+  const { run, session } = await findLaunchedRun(context, text, { waits: true, prefersActive: true });
   context.progress.step("connecting to the provider");
   const workers = await session.dekuper.read(run, context.signal).workerCount();
   const rank = readRank(worker, workers);

@@ -21,7 +21,7 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
       else if (by === undefined)
         out.line(`${describeRunCount(running)} may continue until the end. --by sets a deadline.`);
       else
-        out.line(
+        out.paragraph(
           `At ${formatTime(by)}, ${describeRunCount(running).toLowerCase()} will save and end. Consumers get notice.`,
         );
       out.next(node.command("status"), node.command("resume"));

@@ -49,7 +49,7 @@ export const earnings: Handler<Options> = async (context, _, options) => {
       if (lines.length === 0) out.line(`The node has recorded no pay${isAll ? " yet" : " for these days"}.`);
       else printEarningsTable(out, lines, group ?? "day", token);
       if (unrecorded > 0n)
-        out.line(
+        out.paragraph(
           `The chain shows ${formatAmount(unrecorded, token)} more, which the daemon has no record of.`,
         );
       out.line(out.dim("A run is paid at its end, and at least once an hour."));
@@ -104,7 +104,7 @@ function printEarningsTable(
       { title: "EARNED", right: true },
       { title: "FEE", right: true, spare: 2 },
     ],
-    [...sums, { names: ["in all"], ...sumEarnings(lines) }].map(({ names, gpuSeconds, earned, fee }) => [
+    [...sums, { names: ["total"], ...sumEarnings(lines) }].map(({ names, gpuSeconds, earned, fee }) => [
       ...names,
       ...[(gpuSeconds / 3600).toFixed(2), formatMoney(earned, token), formatMoney(fee, token)],
     ]),

@@ -11,7 +11,7 @@ export const retire: Handler = async (context, [text = ""]) => {
   return {
     json: { ...sent, node },
     print: (out) => {
-      out.line(`${out.bold(node)} is retired. Nobody can rent it any more.`);
+      out.paragraph(`${out.bold(node)} is retired. Nobody can rent it any more.`);
       out.next("dekuper node withdraw all");
     },
   };

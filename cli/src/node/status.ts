@@ -201,7 +201,7 @@ function nodeStatusFields(
     ...machines.map((words, at) => [at === 0 ? "machines" : "", words] as const),
     ["region", offer?.region],
     ["isolation", offer?.isolation],
-    ["earned", `${out.bold(amount(node.paid))} in all, before the fee`],
+    ["earned", `${out.bold(amount(node.paid))} in total, before the fee`],
     ["owner", `${node.owner} can withdraw ${amount(owner.free)}`],
   ];
 }

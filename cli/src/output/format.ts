@@ -41,9 +41,22 @@ export function plural(count: number, word: string): string {
   return `${count} ${word}${count === 1 ? "" : "s"}`;
 }
 
-/** Formats a machine's resources, as in `1x NVIDIA-H100, 8 vCPUs, 64Gi`. */
-export function formatResources(need: Pick<Resources, "gpus" | "gpuModel" | "vCpus" | "memoryMiB">): string {
+/** Formats a machine's resources, as in `1x NVIDIA-H100, 8 vCPUs, 64Gi`. `offered` replaces the GPUs that `need` asks for. */
+export function formatResources(
+  need: Pick<Resources, "gpus" | "gpuModel" | "vCpus" | "memoryMiB">,
+  offered?: string,
+): string {
   const gpus =
-    need.gpus === 0 ? [] : [need.gpuModel ? `${need.gpus}x ${need.gpuModel}` : plural(need.gpus, "GPU")];
+    need.gpus === 0
+      ? []
+      : [offered ?? (need.gpuModel ? `${need.gpus}x ${need.gpuModel}` : plural(need.gpus, "GPU"))];
   return [...gpus, plural(need.vCpus, "vCPU"), formatMiB(need.memoryMiB)].join(", ");
+}
+
+/** Adds each worker's GPUs, if there are any, to the subject of a price, as in `gpu.farm (2x H100 80GB)`. */
+export function withGpus(
+  subject: string,
+  { gpu, workers }: { readonly gpu?: string | undefined; readonly workers: number },
+): string {
+  return gpu === undefined ? subject : `${subject} (${gpu}${workers > 1 ? " per worker" : ""})`;
 }

@@ -13,6 +13,8 @@ export function createProgress(out: Terminal) {
   /** The last step that was printed as a line. */
   let printed: string | undefined;
   let detail = "";
+  /** False if the start of the next step does not prove that the current one succeeded. */
+  let endsInSuccess = true;
   let frame = 0;
   let timer: NodeJS.Timeout | undefined;
 
@@ -36,16 +38,21 @@ export function createProgress(out: Terminal) {
   const finish = (text?: string) => {
     if (current === undefined) return;
     stop();
-    if (isAnimated || text !== undefined) out.note(`${out.paintNote("green", "✓")} ${text ?? current}`);
+    if ((isAnimated && endsInSuccess) || text !== undefined)
+      out.note(`${out.paintNote("green", "✓")} ${text ?? current}`);
     current = undefined;
   };
   return {
-    /** Begins a step and marks the previous one as done. Repeating the same text only updates the detail beside the spinner. */
-    step: (text: string, more = "") => {
+    /**
+     * Begins a step and marks the previous one as done. Repeating the same text only updates the detail beside the spinner.
+     * A step that `mayFail` without an error, such as the user's command, gets no check mark.
+     */
+    step: (text: string, more = "", { mayFail = false } = {}) => {
       detail = more;
       if (text === current) return;
       finish(undefined);
       current = text;
+      endsInSuccess = !mayFail;
       if (!isAnimated) {
         if (text !== printed) out.note(`${out.paintNote("cyan", "›")} ${text}`);
         printed = text;
@@ -57,6 +64,12 @@ export function createProgress(out: Terminal) {
     },
     /** Marks the current step as successful. */
     done: finish,
+    /** Replaces the current step with a failure. */
+    fail: (text: string) => {
+      stop();
+      current = undefined;
+      out.note(`${out.paintNote("red", "✗")} ${text}`);
+    },
     /** Wipes the spinner, so that something else can be printed. */
     clear: () => {
       if (current === undefined) return;

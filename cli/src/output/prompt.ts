@@ -2,6 +2,10 @@ import { createInterface, type Interface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { DekuperError } from "@dekuper/protocol";
 import type { Terminal } from "./terminal.ts";
+import { wrapText } from "./width.ts";
+
+/** The columns that a question leaves free for a short answer. */
+const ANSWER_COLUMNS = " yes".length;
 
 /** Asks a yes-or-no question, and throws unless the user agrees. Without a terminal, `--yes` is required. */
 export async function confirm(
@@ -20,17 +24,32 @@ export async function confirm(
       },
     );
   }
-  const answer = await askText(out, `${question} ${out.paintNote("gray", "[y/N]")}`, signal);
-  if (/^y(es)?$/i.test(answer)) return;
+  if (await askYesOrNo(out, question, signal)) return;
   throw new DekuperError("NOT_ALLOWED", "You did not confirm, so nothing was done.", {
     hint: "Answer y to continue.",
   });
 }
 
+/** Asks a question whose default answer is no. */
+export async function askYesOrNo(out: Terminal, question: string, signal: AbortSignal): Promise<boolean> {
+  return /^y(es)?$/i.test(await askText(out, question, signal, "[y/N]"));
+}
+
 /** Prompts for a line of text. Returns an empty string if the user presses Ctrl-D. */
-export async function askText(out: Terminal, question: string, signal: AbortSignal): Promise<string> {
-  const prompt = createInterface({ input: out.streams.stdin, output: out.streams.stderr });
-  return (await readPromptLine(out, prompt, `${question} `, signal)).trim();
+export async function askText(
+  out: Terminal,
+  question: string,
+  signal: AbortSignal,
+  choices?: string,
+): Promise<string> {
+  const { stdin, stderr } = out.streams;
+  // A no-break space keeps the choices on the line of the question's last word.
+  const text = choices === undefined ? question : `${question}\u00a0${out.paintNote("gray", choices)}`;
+  const lines = wrapText(text, stderr.columns && stderr.columns - ANSWER_COLUMNS);
+  const last = lines.pop()?.replaceAll("\u00a0", " ");
+  for (const line of lines) stderr.write(`${line}\n`);
+  const prompt = createInterface({ input: stdin, output: stderr });
+  return (await readPromptLine(out, prompt, `${last} `, signal)).trim();
 }
 
 /** Asks for a password without showing it. */

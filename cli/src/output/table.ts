@@ -20,6 +20,15 @@ export function printTable(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
 ): void {
+  for (const line of formatTable(out, columns, rows)) out.line(line);
+}
+
+/** Returns the lines that `printTable` prints. */
+export function formatTable(
+  out: Terminal,
+  columns: readonly Column[],
+  rows: readonly (readonly string[])[],
+): string[] {
   const widths = columns.map(({ title }, at) =>
     Math.max(displayWidth(title), ...rows.map((row) => displayWidth(row[at] ?? ""))),
   );
@@ -30,19 +39,15 @@ export function printTable(
       .filter((_, at) => shown.has(at))
       .join("  ")
       .trimEnd();
-  out.line(out.dim(lineOf(columns.map(({ title }) => title))));
   const last = columns.length - 1;
   const indent = [...shown].filter((at) => at !== last).reduce((sum, at) => sum + (widths[at] ?? 0) + 2, 0);
   const room = (out.columns ?? Number.POSITIVE_INFINITY) - indent;
-  for (const row of rows) {
-    if (columns[last]?.wraps !== true || room < MIN_WRAP_WIDTH) {
-      out.line(lineOf(row));
-      continue;
-    }
+  const body = rows.flatMap((row) => {
+    if (columns[last]?.wraps !== true || room < MIN_WRAP_WIDTH) return lineOf(row);
     const [first = "", ...rest] = wrapLine(row[last] ?? "", room);
-    out.line(lineOf([...row.slice(0, last), first]));
-    for (const line of rest) out.line(" ".repeat(indent) + line);
-  }
+    return [lineOf([...row.slice(0, last), first]), ...rest.map((line) => " ".repeat(indent) + line)];
+  });
+  return [out.dim(lineOf(columns.map(({ title }) => title))), ...body];
 }
 
 /** Returns the indexes of the columns to show, dropping optional columns until the table fits the terminal. */

@@ -48,9 +48,10 @@ export class Terminal {
     if (this.hasEvents) this.line(JSON.stringify(JSON.parse(toJson({ event, ...fields }))));
   }
 
-  /** Prints a status line on stderr. Does nothing with `--json`. */
+  /** Prints a status line on stderr, word-wrapped on a terminal. Does nothing with `--json`. */
   note(text: string): void {
-    if (!this.json) this.streams.stderr.write(`${text}\n`);
+    const { stderr } = this.streams;
+    if (!this.json) stderr.write(`${wrapText(text, stderr.isTTY ? stderr.columns : undefined).join("\n")}\n`);
   }
 
   /** Prints a message on stderr, even with `--json`. The text is word-wrapped on a terminal. */

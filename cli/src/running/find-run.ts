@@ -69,15 +69,17 @@ const POLL_INTERVAL_MS = 250;
 
 /**
  * Finds a run that has providers, and returns it with the session of the key that ordered it. With `waits`, waits for a
- * queued run to get a provider.
+ * queued run to get a provider. With `prefersActive`, an empty `text` means the newest active run, if there is one.
  */
 export async function findLaunchedRun(
   context: CommandContext,
   text: string,
-  { waits = false } = {},
+  { waits = false, prefersActive = false } = {},
 ): Promise<{ run: RunOverview; session: Session }> {
   const session = await context.session();
-  let run = await findRun(session, text);
+  const candidates = prefersActive && text === "" ? await session.dekuper.list() : [];
+  const active = candidates.filter(({ isActive, allowance }) => isActive && allowance === undefined);
+  let run = active.find(({ state }) => state === "running") ?? active[0] ?? (await findRun(session, text));
   const { record } = run;
   const isOrdered = (): boolean => run.leases.length > 0 || !run.isActive;
   if (waits && record !== undefined && !isOrdered()) {

@@ -93,7 +93,7 @@ export async function taskForCommand(
 ): Promise<ResolvedTask> {
   const { root, ...place } = projectAt(here);
   const { gpu, workers, name } = options;
-  const { file } = await inferTask({
+  const { file, unseenProgram } = await inferTask({
     ...place,
     command,
     gpu,
@@ -101,7 +101,7 @@ export async function taskForCommand(
     name,
     variables: sweepVariableNames(options),
   });
-  return { path: join(root, "dekuper.task.yaml"), file };
+  return { path: join(root, "dekuper.task.yaml"), file, inference: { root, unseenProgram } };
 }
 
 /** Returns the task for a script. The task file of `train.py` is `train.task.yaml` in the same folder. */
@@ -132,7 +132,7 @@ async function taskForScript(
     const file = await applyScriptInvocation(saved.file, { ...typed, args: hasArguments ? args : undefined });
     return file === saved.file ? { path } : { path, file };
   }
-  const { file: made } = await inferTask({
+  const { file: made, unseenProgram } = await inferTask({
     files,
     command: [relativePosixPath(start, script), ...args],
     folder: relativePosixPath(root, start),
@@ -149,6 +149,7 @@ async function taskForScript(
   return {
     path,
     file: { ...file, inferred },
+    inference: { root, unseenProgram },
     ...(text !== saved?.text && { text, isNew: saved === undefined }),
   };
 }

@@ -1,29 +1,21 @@
 /** The flags and output for managed runs, which a rented controller supervises instead of the user's machine. */
-import type { Proposal, RunOptions, RunOverview } from "@dekuper/client";
+import type { Proposal, RunOverview } from "@dekuper/client";
 import type { Token } from "@dekuper/protocol";
 import { formatBytes, formatCost, formatSeconds, shortAddress } from "../output/format.ts";
-import { readNodeAddress } from "./provider-flags.ts";
 
 export interface ManagedFlags {
   readonly managed?: boolean | undefined;
   readonly controller?: readonly string[] | undefined;
 }
 
-/** Converts the flags to SDK options. `--controller` implies `--managed`. */
-export function parseManagedFlags({
-  managed,
-  controller,
-}: ManagedFlags): Pick<RunOptions, "managed" | "controller"> {
-  return {
-    managed: managed === true || controller !== undefined,
-    controller: controller?.map((text) => readNodeAddress(text, "--controller")),
-  };
-}
+/** `--controller` implies `--managed`. */
+export const isManaged = ({ managed, controller }: ManagedFlags): boolean =>
+  managed === true || controller !== undefined;
 
 /** Turns `--managed` and `--controller` back into arguments for a suggested command. */
 export function managedFlagsToArgs(flags: ManagedFlags): string[] {
-  const { managed, controller = [] } = parseManagedFlags(flags);
-  return managed ? ["--managed", ...controller.flatMap((node) => ["--controller", node])] : [];
+  const { controller = [] } = flags;
+  return isManaged(flags) ? ["--managed", ...controller.flatMap((node) => ["--controller", node])] : [];
 }
 
 /** Returns the plan's lines about a managed run's controller: its price, and what its provider is trusted with. */
@@ -38,7 +30,7 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
       `${provider}, ${money(ratePerHour)} an hour, ${money(atMost)} at most in ${formatSeconds(seconds)}. It waits up to ${formatSeconds(waitSeconds)} for a provider, and has ${formatBytes(roomBytes)} for copies.`,
     ],
     ["trust", `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.`],
-    ["in all", `${money(total)} at most, taken from your balance now. The rest comes back.`],
+    ["total", `${money(total)} at most, taken from your balance now. The rest comes back.`],
   ];
 }
 

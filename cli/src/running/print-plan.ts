@@ -54,7 +54,7 @@ function inputFields(facts: InputSummary): [string, string | undefined][] {
   return [
     ["uploads", `${plural(files, "file")}, ${formatBytes(bytes)}${most}`],
     ...inputShardFields(facts),
-    ["with", commits.map((name) => name.replace(/(@\w{8})\w+$/, "$1")).join(", ") || undefined],
+    ["commits", commits.map((name) => name.replace(/(@\w{8})\w+$/, "$1")).join(", ") || undefined],
     ["excluded", leftOut.length === 0 ? undefined : describeExcludedPaths(facts)],
   ];
 }
@@ -102,7 +102,7 @@ export function proposalWarnings({ caller }: Terminal, found: Proposal): string[
 
 /** Prints what will run, where and for how much, and all warnings. With --verbose: also all offers, and why others decline. */
 export function printPlan(out: Terminal, found: Proposal, next = ""): void {
-  out.line(`${out.bold(found.task.spec.name)}: ${planTitleOf(found)}`);
+  out.paragraph(`${out.bold(found.task.spec.name)}: ${planTitleOf(found)}`);
   if (out.isVerbose) {
     printFields(out, taskFields(found));
     printOffers(out, found);
@@ -130,7 +130,7 @@ export function taskFields(found: Proposal): PlanField[] {
     ...(task.inputFacts === undefined ? [] : inputFields(task.inputFacts)),
     ...remoteInputFields(found),
     ...projectStorageFields(task, chosenOffersOf(found)?.chosen[0]),
-    ["reaches", spec.network?.join(", ")],
+    ["network", spec.network?.join(", ")],
     [
       "output",
       `up to ${formatBytes(spec.output.maxBytes)}${spec.workers > 1 ? " from each worker" : ""} (output.maxSize)`,
@@ -162,9 +162,17 @@ function providerAndCostFields(out: Terminal, found: Proposal): PlanField[] {
     skippedProvidersField(found),
     [
       "cost",
-      `${out.bold(formatCost(atMost, token))} at most${warm ? " with its earlier runs" : ""}, ${formatCost(ratePerHour, token)} an hour, paid by the second`,
+      `${out.bold(formatCost(atMost, token))} at most${warm ? " with its earlier runs" : ""}, ${formatCost(ratePerHour, token)} an hour${warm ? "" : ` (${describeBilledTime(found)})`}`,
     ],
   ];
+}
+
+/** Explains why the maximum cost covers more than the time limit. */
+function describeBilledTime({ task: { spec } }: Proposal): string {
+  const [running, saving] = [spec.duration, handOverSeconds(spec)].map((seconds) => formatSeconds(seconds));
+  return spec.keep === undefined
+    ? `${running} + ${saving} to save results`
+    : `${running} + ${formatSeconds(spec.keep)} kept + ${saving} to save`;
 }
 
 function describeStartTime(
@@ -179,7 +187,7 @@ function describeStartTime(
 function skippedProvidersField({ offers, hires }: Proposal): PlanField {
   const failed = offers.slice(hires).filter(({ record }) => record?.isPassedOver);
   const words = failed.map(({ provider }) => `${provider} gave your last run there no result`);
-  return ["passed over", words.join("; ") || undefined];
+  return ["skipped", words.join("; ") || undefined];
 }
 
 function describeTrackRecord({ runs, failed }: ProviderTrackRecord): string {
@@ -188,6 +196,7 @@ function describeTrackRecord({ runs, failed }: ProviderTrackRecord): string {
 
 function printOffers(out: Terminal, found: Proposal): void {
   const { task, offers, account, token } = found;
+  const hasGpus = task.spec.resources.gpus > 0;
   const isElastic = task.spec.minWorkers !== undefined;
   const hired = chosenOffersOf(found);
   if (hired === undefined) return;
@@ -196,19 +205,21 @@ function printOffers(out: Terminal, found: Proposal): void {
     out,
     [
       { title: "PROVIDER" },
-      { title: "REGION", spare: 1 },
+      { title: "REGION", spare: 2 },
+      ...(hasGpus ? [{ title: "GPU" }] : []),
       ...(isElastic ? [{ title: "WORKERS", right: true }] : []),
       {
         title: hired.chosen[0]?.workers === 1 || found.hires > 1 ? "PER HOUR" : "ALL WORKERS, PER HOUR",
         right: true,
       },
-      { title: "STARTS" },
+      { title: "STARTS", spare: 1 },
     ],
     offers
       .slice(0, MAX_SHOWN_OFFERS)
-      .map(({ provider, node, region, workers, ratePerHour, hasImage }) => [
+      .map(({ provider, node, region, gpu, workers, ratePerHour, hasImage }) => [
         provider || shortAddress(node),
         region ?? "-",
+        ...(hasGpus ? [gpu ?? "-"] : []),
         ...(isElastic ? [`${workers}`] : []),
         formatCost(ratePerHour, token),
         describeStartTime(found, { hasImage }),
@@ -223,17 +234,17 @@ function printOffers(out: Terminal, found: Proposal): void {
   printFields(out, [
     ...hired.chosen.flatMap(({ provider, node, paid, record }) => [
       [
-        "data to",
+        "provider",
         found.warm
           ? `${provider}, which keeps a machine for you`
           : `${provider}, which has earned ${paid === 0n ? "nothing yet" : formatMoney(paid, token)}`,
       ] as const,
-      ["its node", node] as const,
+      ["address", node] as const,
       ["your runs", record && describeTrackRecord(record)] as const,
     ]),
     ...offers
       .slice(found.hires, MAX_SHOWN_OFFERS)
-      .map(({ provider, node }, at) => [at === 0 ? "or else" : "", `${node} ${provider}`] as const),
+      .map(({ provider, node }, at) => [at === 0 ? "fallback" : "", `${node} ${provider}`] as const),
     skippedProvidersField(found),
     [
       "cost",

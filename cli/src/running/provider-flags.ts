@@ -1,8 +1,7 @@
-import type { ProviderChoice } from "@dekuper/client/internal";
-import { DekuperError } from "@dekuper/protocol";
-import { checksummed } from "@dekuper/protocol/internal";
-import { type Address, isAddress } from "viem";
+import type { Address } from "viem";
+import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
+import { providerLookupOf, resolveProvider } from "./provider-lookup.ts";
 
 /** The flags of `run` and `plan` that choose providers. Each can be repeated. */
 export interface ProviderFlags {
@@ -11,19 +10,20 @@ export interface ProviderFlags {
   readonly region?: readonly string[] | undefined;
 }
 
-/** Converts the flags to the SDK's provider filter. Throws `USAGE` if a value of `--only` or `--never` is not an address. */
-export function parseProviderFlags({ only, never, region }: ProviderFlags): ProviderChoice {
-  const addresses = (flag: string, texts?: readonly string[]) =>
-    texts?.map((text) => readNodeAddress(text, flag));
-  return { only: addresses("--only", only), never: addresses("--never", never), region };
-}
+const NODE_FLAGS = ["only", "never", "controller"] as const;
+type NodeFlags<Value> = { [Flag in (typeof NODE_FLAGS)[number]]?: readonly Value[] | undefined };
 
-export function readNodeAddress(text: string, flag: string): Address {
-  if (isAddress(text, { strict: false })) return checksummed(text, flag);
-  throw new DekuperError("USAGE", `${flag}: got ${JSON.stringify(text)}, expected a node's address.`, {
-    details: { got: text },
-    hint: "`dekuper plan --verbose` without this flag shows the addresses. Repeat the flag for several nodes.",
-  });
+/** The flags that name nodes, as full addresses. Records and suggested commands get only these. */
+export type ResolvedNodes = NodeFlags<Address>;
+
+export async function resolveNodeFlags(context: CommandContext): Promise<ResolvedNodes> {
+  const nodes: ResolvedNodes = {};
+  for (const flag of NODE_FLAGS)
+    for (const text of (context.options as NodeFlags<string>)[flag] ?? []) {
+      const node = await resolveProvider(await providerLookupOf(context), text, `--${flag}`);
+      nodes[flag] = [...(nodes[flag] ?? []), node];
+    }
+  return nodes;
 }
 
 /** Turns `--only`, `--never` and `--region` back into arguments for a suggested command. */

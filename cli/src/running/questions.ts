@@ -9,7 +9,7 @@ import type { FoundOffer, IfRunningChoice, Namesake, PreparedTask } from "@dekup
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import type { CommandContext } from "../context.ts";
-import { formatCost, formatSeconds } from "../output/format.ts";
+import { formatCost, formatSeconds, withGpus } from "../output/format.ts";
 import { askText } from "../output/prompt.ts";
 import type { Session } from "../session.ts";
 import { printPlanSummary } from "./briefing.ts";
@@ -68,12 +68,12 @@ export function launchPrompts(
 export function providerPrompts(
   context: CommandContext,
 ): Pick<RunOptions, "confirmRate" | "confirmProvider"> {
-  if (!context.out.isInteractive || context.options.yes === true) return {};
+  if (!context.isAttended) return {};
   return {
-    confirmRate: async ({ provider }, rate) => {
+    confirmRate: async (offer, rate) => {
       const { token } = await context.session();
       await context.confirm(
-        `${provider} asks ${formatCost(rate, token)} an hour, more than you agreed to. Launch there?`,
+        `${withGpus(offer.provider, offer)} asks ${formatCost(rate, token)} an hour, more than you agreed to.\nLaunch there?`,
       );
       return true;
     },
@@ -101,23 +101,25 @@ async function confirmLaunch(
   for (const line of lines) out.tell(line);
   const [rate, most] = [price.ratePerHour, price.atMost].map((amount) => formatCost(amount, token));
   const whom = hired.workers === 1 ? hired.providers : `${hired.providers} with ${hired.workers} workers`;
-  const terms = `${whom} for ${rate} an hour, ${most} at most`;
+  const naming = (subject: string): string =>
+    withGpus(subject, { gpu: proposal.gpu, workers: hired.workers });
+  const terms = `${naming(whom)} for ${rate} an hour, ${most} at most`;
   const limits = `up to ${rate} an hour, ${most} at most`;
-  const machine = `the machine that ${hired.providers} keeps for you, at ${rate} an hour`;
+  const machine = `${naming("the machine")} that ${hired.providers} keeps for you, at ${rate} an hour`;
   const longer = `${warm?.seconds ? `, for ${formatSeconds(warm.seconds)} more` : ""}; with its earlier runs ${most} at most`;
   const managed =
     controller &&
-    `a controller at ${controller.provider}, for ${formatCost(controller.total, token)} at most in all`;
+    `${naming(trials > 1 ? `${trials} trials` : "the run")} with a controller at ${controller.provider}, for ${formatCost(controller.total, token)} at most in total`;
   const [question, note] = managed
     ? [`${stopped.length > 0 ? "Stop it and launch" : "Launch"} ${managed}?`, `Launching ${managed}.`]
     : warm
       ? [`Use ${machine}${longer}?`, `Using ${machine}${longer}.`]
       : lines.length > 0
-        ? [`Run ${trials} trials like this one?`, undefined]
+        ? [`Run ${trials} trials like ${naming("this one")}?`, undefined]
         : isWaiting
           ? [
-              `Wait for a provider, and launch for ${limits}?`,
-              `Waiting for a provider, to launch for ${limits}.`,
+              `Wait for ${naming("a provider")}, and launch for ${limits}?`,
+              `Waiting for ${naming("a provider")}, to launch for ${limits}.`,
             ]
           : [
               `${stopped.length > 0 ? "Stop it and launch" : "Launch"} on ${terms}?`,
@@ -138,9 +140,9 @@ async function askAboutNameConflict(
   if (!out.isInteractive || (preset && context.options.yes)) return preset;
   progress.clear();
   out.warn(describeSameNameRuns(session, found));
-  const question = `Follow, replace, or pay for both? ${out.paintNote("gray", preset ? "[F/r/b]" : "[f/r/b]")}`;
+  const question = "Follow, replace, or pay for both?";
   for (;;) {
-    const answer = (await askText(out, question, signal)).toLowerCase();
+    const answer = (await askText(out, question, signal, preset ? "[F/r/b]" : "[f/r/b]")).toLowerCase();
     if (answer === "") break;
     const choice = (["follow", "replace", "both"] as const).find((each) => each.startsWith(answer));
     if (choice !== undefined) return choice;

@@ -113,7 +113,8 @@ export class Reporter {
     this.#states = workers;
     this.#state = `${phase} ${workers}`;
     if (phase !== "running" || lastLogAt === undefined) this.#merged?.clear();
-    if (pause === undefined) progress.step(PHASE_LABELS[phase]);
+    if (pause === undefined)
+      progress.step(PHASE_LABELS[phase], "", { mayFail: !["waiting", "starting", "ending"].includes(phase) });
   }
 
   async #showLog(rank: number, bytes: Uint8Array): Promise<void> {

@@ -1,11 +1,13 @@
 /** The flags that override fields of a task file, such as `--gpu` and `--image`. */
+
 import { homedir } from "node:os";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { DekuperError, isRemote, parseGpu, type TaskFile, taskFileSchema } from "@dekuper/protocol";
+import { slugify } from "@dekuper/protocol/internal";
 import { shellQuote } from "../invocation.ts";
 
 const RESOURCE_FLAGS = ["gpu", "cpu", "memory", "storage"] as const;
-const TASK_FIELD_FLAGS = ["workers", "budget", "image"] as const;
+const TASK_FIELD_FLAGS = ["name", "workers", "budget", "image"] as const;
 
 export interface SettingFlags
   extends Readonly<
@@ -29,7 +31,8 @@ export function settingFlagsToArgs(flags: SettingFlags): string[] {
 }
 
 /** Applies the flags to a task whose file is at `path`. Throws `USAGE` with the flag's name if a value is invalid. */
-export function applySettingFlags(file: TaskFile, flags: SettingFlags, path: string): TaskFile {
+export function applySettingFlags(file: TaskFile, typed: SettingFlags, path: string): TaskFile {
+  const flags = { ...typed, name: typed.name && (slugify(typed.name) || typed.name) };
   const { shape } = taskFileSchema;
   const given = <Name extends keyof SettingFlags>(
     names: readonly Name[],

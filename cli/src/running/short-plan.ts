@@ -25,10 +25,10 @@ const MAX_PLAN_WIDTH = 80;
 const ROUTINELY_EXCLUDED_PATHS =
   /(^|\/)(\.git|\.dekuper|__pycache__|\.?venv|node_modules|[^/]*task\.yaml)$|-([0-9a-f]{8}(-\d+)?|sweep)$/;
 
-/** Returns the summary after the task's name in the plan's title, such as `1x H100, 8 vCPUs, 64Gi, 1h at most`. */
+/** Returns the summary after the task's name in the plan's title, such as `1x H100 80GB, 8 vCPUs, 64Gi, 1h at most`. */
 export function planTitleOf(found: Proposal): string {
   const { spec } = found.task;
-  const needs = formatResources(spec.resources);
+  const needs = formatResources(spec.resources, found.gpu);
   const count = spec.minWorkers === undefined ? spec.workers : `${spec.minWorkers} to ${spec.workers}`;
   const workers =
     found.hires > 1
@@ -99,10 +99,10 @@ export function shortPlanFields(
     ["uploads", task.inputFacts && describeUpload(task.inputFacts, room)],
     fetches,
     [
-      "reaches",
+      "network",
       network &&
         formatListToWidth(
-          network.map((host) => (host === "*" ? "all hosts" : host)),
+          network.map((host) => (host === "*" ? "all public hosts" : host)),
           room,
         ),
     ],

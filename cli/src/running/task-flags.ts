@@ -1,4 +1,4 @@
-import { readTaskFile, type TaskOptions } from "@dekuper/client/node";
+import { readTaskFile } from "@dekuper/client/node";
 import {
   DekuperError,
   formatSeconds,
@@ -10,8 +10,7 @@ import {
 import { parseFlagValue } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
-import { type ManagedFlags, parseManagedFlags } from "./managed.ts";
-import { type ProviderFlags, parseProviderFlags } from "./provider-flags.ts";
+import type { ResolvedNodes } from "./provider-flags.ts";
 import { applySettingFlags, type SettingFlags, settingFlagsToArgs } from "./setting-flags.ts";
 
 /**
@@ -28,6 +27,7 @@ export interface TaskFlags extends SettingFlags {
   readonly env?: readonly string[] | undefined;
   readonly duration?: string | undefined;
   readonly keep?: string | undefined;
+  readonly askNetwork?: boolean | undefined;
 }
 
 /** The task that the command-line arguments resolve to. */
@@ -39,23 +39,15 @@ export interface ResolvedTask {
   readonly isNew?: boolean;
   /** The task to use instead of reading the file at `path`. */
   readonly file?: TaskFile;
-}
-
-/** Converts the command-line flags to the SDK's task options. */
-export async function taskOptionsOf(
-  context: FlagSources,
-  { path, file }: ResolvedTask,
-): Promise<Pick<TaskOptions, "file" | "choice" | "managed" | "controller">> {
-  return {
-    ...parseManagedFlags(context.options as ManagedFlags),
-    choice: parseProviderFlags(context.options as ProviderFlags),
-    file: await withTaskFlags(context, path, file),
-  };
+  /** Set only if the whole task was inferred from the project in the folder `root`, without a file that the user wrote or edited. */
+  readonly inference?: { readonly root: string; readonly unseenProgram: string | undefined };
+  /** The nodes that the flags name, if they have been looked up already. */
+  readonly nodes?: ResolvedNodes;
 }
 
 type FlagSources = Pick<CommandContext, "options" | "env">;
 
-function taskFlagsOf({ options, env: own }: FlagSources): TaskFlags {
+export function taskFlagsOf({ options, env: own }: FlagSources): TaskFlags {
   const { keep, ...flags }: TaskFlags = { ...JSON.parse(own[TASK_FLAGS_ENV_VAR] ?? "{}"), ...options };
   // Ignore a boolean `keep`, which comes from the unrelated flag `dekuper demo --keep`.
   return { ...flags, keep: typeof keep === "string" ? keep : undefined };
@@ -71,7 +63,7 @@ export function taskFlagsToArgs({ env = [], duration, keep, ...settings }: TaskF
 }
 
 /** Applies the flags to the task `known`, or else to the task file at `path`. Returns `known` if no flag is set. */
-async function withTaskFlags(
+export async function withTaskFlags(
   context: FlagSources,
   path: string,
   known?: TaskFile,
@@ -112,12 +104,17 @@ export function withEnvFlags(file: TaskFile, flags: readonly string[], own: Comm
     const [name = "", ...value] = flag.split("=");
     if (!isVariableName(name))
       throw new DekuperError("USAGE", "--env: expected NAME=VALUE, or the NAME of one of your variables.");
-    if (value.length > 0) return [name, value.join("=")] as const;
-    if (own[name] !== undefined) return [name, null] as const;
-    throw new DekuperError("ENV_MISSING", `--env ${name}: it is not set in your environment.`, {
-      details: { field: `env.${name}` },
-    });
+    return [name, value.length > 0 ? value.join("=") : null] as const;
   });
+  const unset = entries.flatMap(([name, value]) => (value === null && own[name] === undefined ? name : []));
+  if (unset.length > 0)
+    throw new DekuperError(
+      "ENV_MISSING",
+      unset.map((name) => `--env ${name}: it is not set in your environment.`).join("\n"),
+      {
+        details: { field: `env.${unset[0]}` },
+      },
+    );
   const isKept = (item: string) => !entries.some(([name]) => item.split("=")[0] === name);
   const env = Array.isArray(file.env)
     ? [...file.env.filter(isKept), ...flags]

@@ -6,8 +6,8 @@ import { shellQuote } from "../invocation.ts";
 import { findTask, type ScriptOptions } from "./find-task.ts";
 import { saveTaskAs } from "./generated-file.ts";
 import { type ManagedFlags, managedFlagsToArgs } from "./managed.ts";
-import { type ProviderFlags, providerFlagsToArgs } from "./provider-flags.ts";
-import { type ResolvedTask, type TaskFlags, taskFlagsToArgs, taskOptionsOf } from "./task-flags.ts";
+import { type ProviderFlags, providerFlagsToArgs, resolveNodeFlags } from "./provider-flags.ts";
+import { type ResolvedTask, type TaskFlags, taskFlagsToArgs, withTaskFlags } from "./task-flags.ts";
 
 export interface TaskCommandLineFlags extends ScriptOptions, ProviderFlags, TaskFlags, ManagedFlags {
   readonly save?: string | undefined;
@@ -17,19 +17,21 @@ export interface TaskCommandLineFlags extends ScriptOptions, ProviderFlags, Task
 export async function taskFromCommandLine(
   context: CommandContext,
   args: readonly string[],
-  flags: TaskCommandLineFlags,
+  typed: TaskCommandLineFlags,
 ): Promise<ResolvedTask & { readonly again: string }> {
   const { network } = await context.findNetwork();
-  const found = await findTask(args, { ...flags, images: Object.keys(network.images) });
+  const task = await findTask(args, { ...typed, images: Object.keys(network.images) });
+  const nodes = await resolveNodeFlags(context);
+  const found = { ...task, nodes };
+  const flags = { ...typed, ...nodes };
   if (found.file !== undefined)
     context.out.caller = { ...context.out.caller, hasFile: existsSync(found.path) };
   // Values of `--env` may be secrets, so only the names go into task files and run records.
   const env = flags.env?.map((flag) => flag.replace(/=.*/s, ""));
   if (flags.save !== undefined) {
-    const { file = await readTaskFile(found.path) } = await taskOptionsOf(
-      { env: {}, options: { ...flags, env: [] } as CommandContext["options"] },
-      found,
-    );
+    const options = { ...flags, env: [] } as CommandContext["options"];
+    const file =
+      (await withTaskFlags({ env: {}, options }, found.path, found.file)) ?? (await readTaskFile(found.path));
     await saveTaskAs(flags.save, env && file.env === undefined ? { ...file, env } : file, found.path);
     context.out.note(
       `Saved ${flags.save}.${env ? ` It takes ${env.join(", ")} from your environment, or from --env.` : ""}`,

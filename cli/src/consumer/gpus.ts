@@ -1,0 +1,98 @@
+import { gpuLabelOf, type MarketNode } from "@dekuper/client/internal";
+import { type GpuWish, isGpuWanted, parseGpu, type Token } from "@dekuper/protocol";
+import type { Address } from "viem";
+import { formatCost } from "../output/format.ts";
+import { printTable } from "../output/table.ts";
+import type { Terminal } from "../output/terminal.ts";
+import type { Handler } from "../run.ts";
+
+/** One machine type of a provider. See docs/json.md for the fields. */
+interface GpuListing {
+  readonly gpuModel: string;
+  readonly gpuMemoryMiB: number | undefined;
+  readonly gpusPerMachine: number;
+  readonly machines: number;
+  readonly gpuHour: bigint;
+  readonly vCpuHour: bigint;
+  readonly provider: string;
+  readonly node: Address;
+  readonly region: string | undefined;
+}
+
+/** How many offers of each model the overview shows. */
+const OFFERS_PER_MODEL = 3;
+
+/** `dekuper gpus [GPUS]`: lists the GPUs and prices that providers publish. It needs no key, and contacts no provider. */
+export const gpus: Handler = async (context, words) => {
+  const wanted = words.length > 0 ? parseGpu(words.join(" ")) : undefined;
+  const market = await context.readMarket();
+  const [nodes, token] = await Promise.all([market.allNodes(), market.token()]);
+  const listings = gpuListingsOf(nodes, wanted);
+  return {
+    json: { gpus: listings, currency: { symbol: token.symbol, decimals: token.decimals } },
+    print: (out) => {
+      if (listings.length === 0) return out.line(`No provider offers ${wanted ? "such " : ""}GPUs now.`);
+      printGpuListings(out, listings, token, wanted || out.isVerbose ? Infinity : OFFERS_PER_MODEL);
+    },
+  };
+};
+
+/** Returns the machine types that have the wanted GPUs, cheapest first. */
+export function gpuListingsOf(nodes: readonly MarketNode[], wanted?: GpuWish): GpuListing[] {
+  const listings = nodes.flatMap(({ address, offer, isRetired }) => {
+    if (offer === undefined || isRetired) return [];
+    return offer.machines
+      .filter(
+        (machine) => machine.gpus >= (wanted?.count || 1) && (!wanted || isGpuWanted(wanted.model, machine)),
+      )
+      .map((machine) => ({
+        gpuModel: machine.gpuModel,
+        gpuMemoryMiB: machine.gpuMemoryMiB,
+        gpusPerMachine: machine.gpus,
+        machines: machine.count,
+        gpuHour: machine.gpuHour ?? offer.rates.gpuHour,
+        vCpuHour: offer.rates.vCpuHour,
+        provider: offer.name,
+        node: address,
+        region: offer.region,
+      }));
+  });
+  return listings.sort((one, other) => Number(one.gpuHour - other.gpuHour));
+}
+
+export function printGpuListings(
+  out: Terminal,
+  listings: readonly GpuListing[],
+  token: Token,
+  perModel: number,
+): void {
+  const shown = [...Map.groupBy(listings, gpuLabelOf).values()].flatMap((offers) =>
+    offers.slice(0, perModel),
+  );
+  printTable(
+    out,
+    [
+      { title: "GPU" },
+      { title: "PER MACHINE", right: true, spare: 1 },
+      { title: "TOTAL", right: true, spare: 2 },
+      { title: "GPU HOUR", right: true },
+      { title: "PROVIDER" },
+      { title: "NODE" },
+      { title: "REGION", spare: 3 },
+    ],
+    shown.map((listing) => [
+      gpuLabelOf(listing),
+      `${listing.gpusPerMachine}`,
+      `${listing.gpusPerMachine * listing.machines}`,
+      formatCost(listing.gpuHour, token),
+      listing.provider,
+      listing.node.slice(0, 10),
+      listing.region ?? "-",
+    ]),
+  );
+  if (shown.length < listings.length)
+    out.line(out.dim(`and ${listings.length - shown.length} more; name a model to see all its offers`));
+  out.line();
+  out.paragraph("vCPUs cost extra, and some GPUs may be in use. A plan has the full price.");
+  out.next("dekuper plan --gpu MODEL -- COMMAND");
+}

@@ -1,0 +1,26 @@
+import type { TaskOptions } from "@dekuper/client/node";
+import type { CommandContext } from "../context.ts";
+import { isManaged, type ManagedFlags } from "./managed.ts";
+import { withNetworkAccess } from "./network-access.ts";
+import { type ProviderFlags, resolveNodeFlags } from "./provider-flags.ts";
+import { type ResolvedTask, type TaskFlags, withTaskFlags } from "./task-flags.ts";
+
+/** Converts the command-line flags to the SDK's task options. `overrides` replace flags, and a plan sets `isLaunch` to false. */
+export async function taskOptionsOf(
+  context: CommandContext,
+  task: ResolvedTask,
+  { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
+): Promise<Pick<TaskOptions, "file" | "choice" | "managed" | "controller">> {
+  const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
+    ...context.options,
+    ...overrides,
+  };
+  const file = await withTaskFlags({ env: context.env, options }, task.path, task.file);
+  const { only, never, controller } = task.nodes ?? (await resolveNodeFlags(context));
+  return {
+    managed: isManaged(options),
+    controller,
+    choice: { only, never, region: options.region },
+    file: await withNetworkAccess(context, { ...task, file }, isLaunch),
+  };
+}
