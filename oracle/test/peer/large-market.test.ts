@@ -35,6 +35,16 @@ const topics = heartbeatTopics(deployment);
 const INTERVAL_MS = 300_000;
 const SIGNERS = 70;
 
+async function gossipOf(secret: Hex) {
+  const key = privateKeyFromRaw(hexToBytes(secret));
+  const data = encodePacedHeartbeat({ ...aHeartbeat(nodeOf(secret)), intervalMs: INTERVAL_MS });
+  return toGossipMessage(
+    peerIdFromPrivateKey(key),
+    topics.paced,
+    await signHeartbeat(key, topics.paced, data),
+  );
+}
+
 /** Connects a peer that listens to these topics, and notes whom it hears on the released one. */
 async function aListener(at: TestNode, ...joined: string[]) {
   const stranger = await startStranger();
@@ -49,13 +59,17 @@ async function aListener(at: TestNode, ...joined: string[]) {
   return {
     released,
     hasHeard: ({ node }: TestNode) => released.some((data) => decodeHeartbeat(data)?.node === node),
-    /** Passes on a heartbeat of a node far away. */
-    forward: async (secret: Hex) => {
-      const key = privateKeyFromRaw(hexToBytes(secret));
-      const data = encodePacedHeartbeat({ ...aHeartbeat(nodeOf(secret)), intervalMs: INTERVAL_MS });
-      const signed = await signHeartbeat(key, topics.paced, data);
-      sendToPeers(pubsub, [at.peer.peerId], toGossipMessage(peerIdFromPrivateKey(key), topics.paced, signed));
+    /** Announces heartbeats as a peer outside the mesh does, and sends all that the node asks for in one message. */
+    announce: async (secrets: readonly Hex[]) => {
+      const messages = await Promise.all(secrets.map(gossipOf));
+      const router = pubsub as unknown as { handleIWant: unknown; sendRpc(peer: string, rpc: object): void };
+      router.handleIWant = (_peer: string, [wanted]: { messageIDs: Uint8Array[] }[]) =>
+        messages.slice(0, wanted?.messageIDs.length);
+      const ihave = [{ topicID: topics.paced, messageIDs: messages.map(({ seqno }) => seqno) }];
+      router.sendRpc(at.peer.peerId, { subscriptions: [], messages: [], control: { ihave } });
     },
+    /** Passes on a heartbeat of a node far away. */
+    forward: async (secret: Hex) => sendToPeers(pubsub, [at.peer.peerId], await gossipOf(secret)),
   };
 }
 
@@ -184,6 +198,18 @@ describe("a market whose nodes send seldom", () => {
     await sleep(MIN_HEARTBEAT_GAP_MS);
     await other.peer.stop();
     await eventually("it is short", () => promised() === heartbeatIntervalMs(1));
+  });
+
+  it("keeps hearing a peer that announces more heartbeats than one message can hold", async () => {
+    const node = await startTestNode({
+      registry: Object.assign(new Registry(), { find: (one: Hex) => registry.find(one) }),
+    });
+    const peer = await aListener(node, topics.paced);
+    await peer.announce([...keys, ...keys, ...keys]);
+    await eventually("it gets what it has asked for", () => node.peer.presence().has(first));
+    const last = keys.at(-1) ?? assert.fail();
+    await peer.forward(last);
+    await eventually("it hears the next", () => node.peer.presence().has(nodeOf(last)));
   });
 
   it("still tells two daemons with one key about each other", async () => {

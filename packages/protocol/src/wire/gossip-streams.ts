@@ -1,4 +1,5 @@
 import { DekuperError } from "../base/errors.ts";
+import { limitGossipBatches } from "./gossip-batches.ts";
 
 /** The part of a libp2p peer id that is used here. */
 interface Libp2pPeerId {
@@ -52,6 +53,7 @@ const STREAM_OPEN_TIMEOUT_MS = { identified: 2_000, asked: 10_000 };
  */
 export function keepGossiping(libp2p: Libp2pHost, gossipsub: object): void {
   const router = asGossipsubInternals(gossipsub);
+  limitGossipBatches(gossipsub);
   /** For each connection to a gossiping peer, the earliest time to reopen a missing stream, in Unix milliseconds. */
   const askFrom = new WeakMap<Connection, number>();
 
