@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 )
@@ -17,7 +16,6 @@ lines=1" PATH="$PWD/it's:$PATH"; unset GONE; cd "it's"`
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startPod(t)
-			must(t, os.Mkdir(filepath.Join(string(p.root), "tmp"), 0o755))
 			for attempt, round := range []string{"1", "2"} {
 				p.start(attempt+1, "", fields{
 					"command": []string{p.root.Agent(), "-root", string(p.root), "setup", "show"},

@@ -92,10 +92,12 @@ func TestPartWithOtherBytesThanItsNameSaysIsRefused(t *testing.T) {
 	equal(t, "status", status, 422)
 }
 
+const snapshotBytes = 1 << 20
+
 // snapshot returns the root and the parts of /output.
 func (p *pod) snapshot() (root string, parts map[string][]byte) {
 	p.t.Helper()
-	answer := p.request("POST", "/snapshot", fields{"folder": "output", "maxBytes": 1 << 20})
+	answer := p.request("POST", "/snapshot", fields{"folder": "output", "maxBytes": snapshotBytes})
 	parts = map[string][]byte{}
 	for {
 		var head [36]byte

@@ -21,7 +21,7 @@ const serveStartsWithin = 10 * time.Second
 // passwd is /etc/passwd where all tasks run as the same user.
 const passwd = `root:x:0:0:root:/root:/bin/sh
 nobody:x:65534:65534:nobody:/:/bin/false
-task:x:1000:1000:task:/tmp:/bin/sh
+task:x:1000:1000:task:/tmp/home:/bin/sh
 `
 
 // prepare copies this program to where the task's container finds it, and creates the files that must exist

@@ -71,7 +71,7 @@ func startWorker(t *testing.T) *pod {
 	t.Cleanup(func() { os.RemoveAll(folder) })
 	number := pods.Add(1)
 	p := &pod{t: t, root: paths.Root(folder), address: nettest.Address(number)}
-	for _, path := range []string{p.root.Input(), p.root.Output(), p.root.Checkpoint()} {
+	for _, path := range []string{p.root.Input(), p.root.Output(), p.root.Checkpoint(), p.root.Temporary(), folder + "/root"} {
 		must(t, os.Mkdir(path, 0o755))
 	}
 	must(t, p.agent("init").Run())
@@ -94,7 +94,7 @@ func startWorker(t *testing.T) *pod {
 
 func (p *pod) agent(words ...string) *exec.Cmd {
 	command := exec.Command("/proc/self/exe", append([]string{"-root", string(p.root), "-peers", p.address + ":29399"}, words...)...)
-	command.Env = append(os.Environ(), agentVariable+"=1", "FROM_IMAGE=yes")
+	command.Env = append(os.Environ(), agentVariable+"=1", "FROM_IMAGE=yes", "HOME="+string(p.root)+"/root")
 	command.Dir = string(p.root)
 	command.Stderr = os.Stderr
 	return command

@@ -127,7 +127,6 @@ func TestSetupRunsBeforeFilesReturnToTheWorkingFolder(t *testing.T) {
 	saved.take(lost)
 
 	saved.restore(next, nil, 2)
-	must(t, os.Mkdir(next.root.Temporary(), 0o755))
 	next.start(2, "", fields{
 		"command": []string{next.root.Agent(), "-root", string(next.root), "setup", "/bin/sh", "-c", "cat input/repo/*"},
 		"env":     fields{"DEKUPER_SETUP": steps + "mkdir input/repo; echo fresh | tee input/repo/code >input/repo/weights; step setup", agentVariable: "1"},
@@ -164,13 +163,12 @@ func TestAFullDiskEndsTheCommandAndKeepsItsFiles(t *testing.T) {
 		t.Run(folder, func(t *testing.T) {
 			p := startPod(t)
 			p.openKey()
-			p.start(1, "trap 'echo saved >output/last; exit 0' TERM; mkdir "+folder+"; head -c 3000000 /dev/urandom >"+folder+"/cache; sleep 60 & wait",
+			p.start(1, "trap 'echo saved >output/last; exit 0' TERM; mkdir -p "+folder+"; head -c 3000000 /dev/urandom >"+folder+"/cache; sleep 60 & wait",
 				fields{"storageBytes": 2 << 20, "graceBytes": 1 << 20})
 			equal(t, "reason", p.end().Reason, "disk-full")
 			equal(t, "the log names the setting", strings.Contains(p.log(), "storage of 2 MiB, so the command is stopped. Raise `resources.storage`"), true)
 			equal(t, "files", p.delivered(), "last")
-			_, err := os.Stat(p.root.Temporary())
-			equal(t, "/tmp is cleared", os.IsNotExist(err), true)
+			equal(t, "the large file is named", strings.HasSuffix(p.index().Skipped[0].Path, folder+"/cache"), true)
 		})
 	}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"maps"
-	"os"
 	"strings"
 	"testing"
 
@@ -75,7 +74,6 @@ func TestARestartInTheSamePodFindsTheSnapshotAndWhatTheSetupMade(t *testing.T) {
 	order := p.fill(map[string]string{"notes": "input\n"})
 	order["output"] = []string{}
 	p.call("POST", "/open", order)
-	must(t, os.Mkdir(p.root.Temporary(), 0o755))
 	saved := newNode("output")
 	p.start(1, "", fields{
 		"command": []string{p.root.Agent(), "-root", string(p.root), "setup", "/bin/sh", "-c", `echo half | tee input/model >input/notes

@@ -38,7 +38,7 @@ func startTorchPod(t *testing.T, isSimulated bool) *pod {
 	requireCommand(t, "Python 3", "PATH=/usr/bin:/bin python3 -V")
 	p := startPod(t)
 	at := func(path string) string { return filepath.Join(string(p.root), path) }
-	for _, folder := range []string{"dev", "tmp", "own", "torch"} {
+	for _, folder := range []string{"dev", "own", "torch"} {
 		must(t, os.Mkdir(at(folder), 0o755))
 	}
 	for path, text := range map[string]string{

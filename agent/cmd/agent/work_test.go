@@ -68,7 +68,6 @@ func TestACommandFindsAHomeANameAndAWorkspace(t *testing.T) {
 
 func TestSetupRunsOnceBeforeTheCommand(t *testing.T) {
 	p := startPod(t)
-	must(t, os.Mkdir(filepath.Join(string(p.root), "tmp"), 0o755))
 	start := func(attempt int, script string) {
 		p.start(attempt, "", fields{
 			"command": []string{p.root.Agent(), "-root", string(p.root), "setup", "/bin/sh", "-c", "echo trained"},

@@ -2,6 +2,7 @@ package activity
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -99,6 +100,9 @@ type history struct {
 	settledAt      time.Time
 	committedAt    time.Time
 	term           *termination
+	// See mayBeSave.
+	saveFolders    map[string]bool
+	savesElsewhere bool
 }
 
 func newHistory(options Options) *history {
@@ -110,11 +114,33 @@ func newHistory(options Options) *history {
 func (h *history) reset() {
 	h.open, h.series, h.saves, h.routine = map[string]*openFile{}, map[string]*series{}, nil, nil
 	h.changedAt, h.clearedAt = time.Time{}, time.Time{}
+	h.saveFolders, h.savesElsewhere = map[string]bool{}, false
 }
+
+// mayBeSave keeps scratch files from delaying snapshots. In the home and temporary folders, only a folder that has got a large
+// file counts, and in the temporary one only while the command saves nowhere else.
+func (h *history) mayBeSave(path string) bool {
+	isTemporary, folder := isBelow(path, h.Temporary), filepath.Dir(path)
+	if !isTemporary && !isBelow(path, h.Home) {
+		return true
+	}
+	if isTemporary && h.savesElsewhere {
+		return false
+	}
+	if !h.saveFolders[folder] && len(h.saveFolders) < maxPaths && versionOf(path).size >= largeBytes {
+		h.saveFolders[folder] = true
+	}
+	return h.saveFolders[folder]
+}
+
+func isBelow(path, folder string) bool { return folder != "" && strings.HasPrefix(path, folder+"/") }
 
 func (h *history) modified(path string, now time.Time) {
 	file := h.open[path]
 	if file == nil {
+		if !h.mayBeSave(path) {
+			return
+		}
 		before, current := h.versions[path], versionOf(path)
 		if before.wasFound && before.changedAt.Equal(current.changedAt) && before.size == current.size || len(h.open) >= maxPaths {
 			return
@@ -160,6 +186,9 @@ func (h *history) closed(path string, now time.Time) {
 
 // appeared notes a file that has got its name by a rename.
 func (h *history) appeared(path string, now time.Time) {
+	if !h.mayBeSave(path) {
+		return
+	}
 	if before := h.versions[path]; !before.wasFound {
 		delete(h.versions, path) // Its writer has finished it, whatever its size.
 	}
@@ -185,7 +214,7 @@ func (h *history) madeFolder(path string, isRenamed bool, now time.Time) {
 }
 
 func (h *history) removed(path string, now time.Time) {
-	if h.versions[path].size >= largeBytes {
+	if h.versions[path].size >= largeBytes && h.mayBeSave(path) {
 		if now.Sub(h.changedAt) > usualRest {
 			h.clearedAt = now
 		}
@@ -196,6 +225,10 @@ func (h *history) removed(path string, now time.Time) {
 }
 
 func (h *history) add(done write) {
+	if !h.mayBeSave(done.path) {
+		return
+	}
+	h.savesElsewhere = h.savesElsewhere || isBelow(done.path, h.Checkpoint) || done.size >= largeBytes && !isBelow(done.path, h.Temporary)
 	done.series, done.printedAt = SeriesOf(done.path), h.PrintedAt()
 	own := h.series[done.series]
 	if own == nil {

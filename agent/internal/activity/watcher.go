@@ -31,6 +31,8 @@ const ClockTick = 20 * time.Millisecond
 // Options say what to watch.
 type Options struct {
 	Roots []string
+	// Checkpoint, Home and Temporary name three of the roots, or are empty.
+	Checkpoint, Home, Temporary string
 	// Skips reports whether no snapshot includes a folder.
 	Skips func(path string) bool
 	// OnSave is called after each write that may belong to a save. It must not call the Watcher.

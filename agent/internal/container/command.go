@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"dekuper.io/agent/internal/unsaved"
 	"dekuper.io/agent/internal/userland"
 )
 
@@ -30,9 +31,7 @@ const (
 
 // runTask runs the task's own command. Programs that it leaves in the background can still write to the log.
 func (f *first) runTask(order Order, told <-chan struct{}) (exitCode int) {
-	if folder, err := syscall.Getwd(); err == nil {
-		defer userland.WatchUnsaved(f.log, folder, f.root.Saved()...)()
-	}
+	f.writtenBefore.Store(unsaved.WrittenBytes())
 	exitCode = f.checkingTorch(order, func(order Order) int {
 		return f.run(order, [3]*os.File{nil, f.log, f.log}, told) // nil: /dev/null.
 	})

@@ -16,7 +16,9 @@ import (
 	"strings"
 	"syscall"
 
+	"dekuper.io/agent/internal/sealed"
 	"dekuper.io/agent/internal/sessions/frames"
+	"dekuper.io/agent/internal/unsaved"
 )
 
 // ErrGone means that the task's container has ended.
@@ -41,6 +43,7 @@ type Order struct {
 	IsUnframed bool
 	// Question asks the first process instead of starting a command. The answer is JSON.
 	Question string
+	Search   unsaved.Search `json:",omitzero"`
 }
 
 // Container is the task's container.
@@ -50,6 +53,9 @@ type Container struct {
 	first  *net.UnixConn // To the container's first process.
 	memory *os.File      // The kernel's counter of out-of-memory kills, if the container can read it.
 	output *Output       // Of the task's own commands.
+	// Private has the container's home and temporary folders, once it is ready.
+	Private []*sealed.Area
+	folders []*os.File // Keeps them open.
 }
 
 // Await waits for the container in the background. `Run` connects to the socket. The output of the task's own commands goes to log.
@@ -71,6 +77,9 @@ func Await(socket string, log io.Writer) (*Container, error) {
 			return
 		}
 		c.first, c.memory, c.output = conn, files[0], CopyOutput(files[1], log)
+		if c.receivePrivate() != nil {
+			return
+		}
 		close(c.Ready)
 		receiveFiles(conn) // Returns when the container has ended.
 	}()

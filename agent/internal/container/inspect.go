@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"dekuper.io/agent/internal/unsaved"
 	"dekuper.io/agent/internal/userland/stats"
 	"dekuper.io/agent/internal/userland/torchcheck"
 )
@@ -15,6 +16,8 @@ const (
 	askTorch   = "torch"
 	askToClear = "clear"
 	askToKill  = "kill"
+	askLayout  = "layout"
+	askUnsaved = "unsaved"
 )
 
 // Maximum time for an answer. Counting a disk with millions of files takes longer than the others.
@@ -29,7 +32,7 @@ func (c *Container) Disk() (use stats.DiskUse, err error) {
 	return use, err
 }
 
-// ClearCaches deletes what is in /tmp and in the user's cache. Neither is delivered.
+// ClearCaches deletes the download caches that would outlive the run.
 func (c *Container) ClearCaches() error { return c.ask(askToClear, diskWithin, &struct{}{}) }
 
 // Kill ends all processes of the container at once, without a grace period.
@@ -41,7 +44,11 @@ func (c *Container) ask(question string, within time.Duration, answer any) error
 	default:
 		return ErrGone
 	}
-	command, err := c.Start(Order{Question: question})
+	return c.request(Order{Question: question}, within, answer)
+}
+
+func (c *Container) request(order Order, within time.Duration, answer any) error {
+	command, err := c.Start(order)
 	if err != nil {
 		return err
 	}
@@ -57,14 +64,16 @@ func (f *first) answer(c command) {
 	switch c.Question {
 	case askDisk:
 		answer = f.disk.Measure()
+	case askLayout:
+		answer = privateLayoutOf(f.root)
+	case askUnsaved:
+		answer = unsaved.Find(f.root, c.Search, unsaved.WrittenBytes()-f.writtenBefore.Load())
 	case askTorch:
 		answer = torchcheck.Read(f.root.TorchReport()).Reason
 	case askToKill:
 		killEverything()
 	case askToClear:
-		for _, folder := range []string{f.root.Temporary(), f.root.Cache(os.Getenv("HOME")), f.root.Caches()} {
-			os.RemoveAll(folder) // It empties a volume, too, and fails only for the volume itself.
-		}
+		os.RemoveAll(f.root.Caches()) // It empties the volume, and fails only for the volume itself.
 	}
 	json.NewEncoder(c.streams).Encode(answer)
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -33,6 +34,8 @@ type first struct {
 	lock     sync.Mutex
 	running  map[int]chan syscall.WaitStatus // By process.
 	redirect func() (*redirect.Redirect, error)
+	// writtenBefore is unsaved.WrittenBytes at the start of the newest attempt.
+	writtenBefore atomic.Int64
 }
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.
@@ -109,6 +112,9 @@ func (f *first) follow(socket string, commands chan<- command) error {
 	f.log = log
 	err = sendFiles(conn.(*net.UnixConn), memory, output)
 	closeAll(memory, output)
+	if err == nil {
+		err = privateLayoutOf(f.root).send(conn.(*net.UnixConn))
+	}
 	if err != nil {
 		return err
 	}

@@ -77,9 +77,6 @@ func (r Root) Saved() []string {
 // Temporary is the task's /tmp.
 func (r Root) Temporary() string { return r.join("tmp") }
 
-// Cache is where programs keep downloads, for a user with this home.
-func (r Root) Cache(home string) string { return r.join(filepath.Join(home, ".cache")) }
-
 // Input, Output and Checkpoint are the task's own folders.
 func (r Root) Input() string      { return r.join("input") }
 func (r Root) Output() string     { return r.join("output") }

@@ -27,6 +27,11 @@ type written struct {
 
 // Skips reports whether the folder's snapshots leave out a directory, given by its whole path.
 func (f *Folder) Skips(dir string) bool {
+	for _, private := range f.private {
+		if name, isBelow := strings.CutPrefix(dir, private.work+"/"); isBelow {
+			return private.area.skips(name)
+		}
+	}
 	name, isInWork := strings.CutPrefix(dir, f.work+"/")
 	return f.work != "" && isInWork && (name == staging || slices.Contains(madeByTools, path.Base(name)))
 }
@@ -59,8 +64,11 @@ func (f *Folder) noteChanges(paths map[string]bool, isComplete bool) {
 
 func (f *Folder) list(wish Wish) (*listing, error) {
 	l := &listing{opens: wish.Ended, seen: map[location]bool{}, filled: map[location]bool{}, isOutdated: f.isOutdated, dropBorrowed: f.dropBorrowed}
-	if wish.WithLeftovers {
-		l.leftovers, l.isLeftover = f.leftovers, map[location]bool{}
+	if l.isLeftover = map[location]bool{}; wish.WithLeftovers {
+		l.leftovers = f.leftovers
+	}
+	if f.area != nil {
+		return f.listPrivate(l, wish)
 	}
 	err := l.add(f.dir, false, time.Time{})
 	if err == nil && f.work != "" {
@@ -72,6 +80,25 @@ func (f *Folder) list(wish Wish) (*listing, error) {
 		return nil, err
 	}
 	f.dropBorrowed(l)
+	return l, nil
+}
+
+// listPrivate lists an Area. One that a command has removed is empty.
+func (f *Folder) listPrivate(l *listing, wish Wish) (*listing, error) {
+	l.area = f.area
+	_ = l.add(filepath.Join(f.work, staging), true, time.Time{})
+	if !f.filled.IsZero() {
+		_ = f.listWork(l, wish)
+	}
+	if l.isCrowded() {
+		f.area.dropCrowded(l)
+		l.close()
+		f.written = nil
+		return f.list(wish)
+	}
+	for folder := range f.area.crowded.Range {
+		l.skip(folder.(string), tooManyFiles)
+	}
 	return l, nil
 }
 

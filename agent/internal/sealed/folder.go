@@ -28,6 +28,9 @@ type Folder struct {
 	work     string // The working folder. Snapshots include what commands wrote there. "": none.
 	// Spare is a folder on the same disk for copies of files that a program rewrites while they are read. "": such a snapshot is void.
 	Spare string
+	// private has a Folder for each Area of an output. Such a Folder has only `work`, which is `filled` when the command begins.
+	private []*Folder
+	area    *Area
 
 	commandBegan atomic.Pointer[time.Time]
 	borrowed     atomic.Pointer[map[string]borrowedFile]
@@ -100,6 +103,8 @@ type Wish struct {
 	// Partial has the whole paths of the files that look half-written. IsCut marks them in a tree from which no run restarts.
 	Partial []string
 	IsCut   bool
+	// LeftBehind has the paths in the pod that no snapshot includes, for the tree to name.
+	LeftBehind []string
 }
 
 // Report tells in what a snapshot differs from its folder.
@@ -109,6 +114,8 @@ type Report struct {
 	HalfWritten []string
 	// Skipped describes the entries that a tree cannot have, such as links that lead outside.
 	Skipped []string
+	// PrivateLeftOut has the paths of an Area that the tree has no room for.
+	PrivateLeftOut []string
 }
 
 // Snapshot writes the parts of the folder's tree as frames, the root last. A part that the receiver has is only named. The last
@@ -123,8 +130,25 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 		return Report{}, err
 	}
 	defer found.close()
-	if found.isEmpty() {
+	isEmpty, private := found.isEmpty(), make([]*listing, len(f.private))
+	for at, one := range f.private {
+		one.lock.Lock()
+		defer one.lock.Unlock()
+		if private[at], err = one.takeListing(wish); err != nil {
+			return Report{}, err
+		}
+		defer private[at].close()
+		isEmpty = isEmpty && private[at].isEmpty()
+	}
+	isResult := f.work != "" && wish.Ended
+	if len(found.sources) == 0 || isEmpty && (!isResult || len(wish.LeftBehind) == 0) {
 		return Report{}, f.sendNothing(out)
+	}
+	if isResult {
+		found.addLinkTargets(wish.MaxBytes)
+		for _, place := range wish.LeftBehind {
+			found.skip(place, leftBehind)
+		}
 	}
 	var report Report
 	isPartial := func(file *treeFile) bool {
@@ -155,6 +179,19 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 			file.Unfinished = file.Unfinished || wish.IsCut && isPartial(file) || file.isOpen && !hasReleasedEnding(file.Path)
 		} else if err := s.sendEarlier(file); err != nil {
 			return Report{}, err
+		}
+		if file.copyAt != nil {
+			file.Path, file.Work = file.copyAt.path, file.copyAt.isWork
+		}
+	}
+	for at, one := range f.private {
+		if err := one.sendPrivate(ctx, s, private[at], found, wish); err != nil {
+			return Report{}, err
+		}
+	}
+	for _, entry := range found.Skipped {
+		if entry.Reason == noRoom || entry.Reason == tooManyFiles {
+			report.PrivateLeftOut = append(report.PrivateLeftOut, entry.Path)
 		}
 	}
 	if f.work == "" {

@@ -3,6 +3,7 @@ package sealed
 import (
 	"context"
 	"fmt"
+	"hash/fnv"
 	"io/fs"
 	"path"
 	"slices"
@@ -14,6 +15,8 @@ type Inputs struct {
 	Dir    string
 	Rank   int    // The worker's, in the run. The folder has only its share of split inputs.
 	places places // Of the last tree.
+	// contents has a sorted hash for each file of the last tree, and nextContents for the tree that is being opened.
+	contents, nextContents []uint64
 	// Others has the places of trees with keys of their own.
 	Others  []string
 	removed map[string]bool // By Folder.RollBack.
@@ -30,7 +33,7 @@ func (i *Inputs) Open(ctx context.Context, key *Key, store *Store, root string, 
 		return missing, err
 	}
 	if missing, err = unpack(ctx, name, key, store, want); err == nil && len(missing) == 0 {
-		i.places = want.places
+		i.places, i.contents = want.places, i.nextContents
 	}
 	return missing, err
 }
@@ -83,8 +86,26 @@ func (i *Inputs) read(key *Key, store *Store, root string, keep []string) (want 
 	for _, name := range folders {
 		want.places.take(name, false)
 	}
-	want.former = i.places
+	want.former, want.edited, i.nextContents = i.places, map[string]bool{}, make([]uint64, 0, len(want.files))
+	for name, file := range want.files {
+		content := contentHash(file)
+		if _, isSame := slices.BinarySearch(i.contents, content); !isSame && i.places[name] {
+			want.edited[name] = true
+		}
+		i.nextContents = append(i.nextContents, content)
+	}
+	slices.Sort(i.nextContents)
 	return want, nil, nil
+}
+
+// contentHash covers a file's path and the ranges of parts that hold it. A part's name follows from its bytes.
+func contentHash(file *treeFile) uint64 {
+	hash := fnv.New64a()
+	fmt.Fprintln(hash, file.Path)
+	for _, piece := range file.Parts {
+		fmt.Fprintln(hash, file.names[piece[0]], piece[1], piece[2])
+	}
+	return hash.Sum64()
 }
 
 // keepShare removes the entries that are for other workers. It returns their folders, which all workers have: many loaders number

@@ -30,7 +30,11 @@ type Instant struct {
 // Freeze holds the files of several folders as they are at one instant, for the next snapshot of each or until Thaw. It lists and
 // holds them, and then does so again for whatever has changed meanwhile, until nothing has. It returns nil if that never happens.
 // The watcher may be nil.
-func Freeze(watcher *activity.Watcher, wish Wish, folders ...*Folder) (*Instant, error) {
+func Freeze(watcher *activity.Watcher, wish Wish, ordinary ...*Folder) (*Instant, error) {
+	var folders []*Folder
+	for _, f := range ordinary {
+		folders = append(folders, f.withPrivate()...)
+	}
 	for _, f := range folders {
 		f.lock.Lock()
 		defer f.lock.Unlock()
@@ -47,14 +51,23 @@ func Freeze(watcher *activity.Watcher, wish Wish, folders ...*Folder) (*Instant,
 				f.frozen, err = f.listAndHold(wish)
 			}
 		}
+		exact := folders
+		if count == maxListings { // A busy temporary folder must not prevent the snapshot.
+			exact = ordinary
+		}
 		if err == nil && watcher.IsBlind() {
-			isExact = !slices.ContainsFunc(folders, func(f *Folder) bool { return f.differsFrom(f.frozen, wish) })
+			isExact = !slices.ContainsFunc(exact, func(f *Folder) bool { return f.differsFrom(f.frozen, wish) })
 		} else if err == nil {
-			isExact = catchUp(watcher, folders)
+			isExact = catchUp(watcher, exact)
+		}
+		for _, f := range folders {
+			if !slices.Contains(exact, f) {
+				f.written = nil
+			}
 		}
 		// A result must not depend on programs that a command has left in the background.
 		if err == nil && (isExact || wish.Ended && count == maxListings) {
-			return describe(folders, watcher.IsBlind()), nil
+			return describe(ordinary, wish, watcher.IsBlind()), nil
 		}
 		for _, f := range folders {
 			f.thaw()
@@ -75,10 +88,14 @@ func catchUp(watcher *activity.Watcher, folders []*Folder) (isExact bool) {
 	}
 	for range maxRounds {
 		changed, isComplete := watcher.Changes()
-		if isExact = isComplete && len(changed) == 0; isExact || !isComplete {
+		isChanged := func(f *Folder) bool { return f.isListed() && len(f.locate(changed)) > 0 }
+		if isExact = isComplete && !slices.ContainsFunc(folders, isChanged); isExact || !isComplete {
 			break
 		}
 		for at, f := range folders {
+			if !f.isListed() {
+				continue
+			}
 			f.noteChanges(changed, true)
 			for entry := range f.locate(changed) {
 				patches[at][entry].release()
@@ -92,6 +109,11 @@ func catchUp(watcher *activity.Watcher, folders []*Folder) (isExact bool) {
 		f.frozen.apply(patches[at])
 	}
 	return isExact
+}
+
+// isListed is false for an Area until the command begins.
+func (f *Folder) isListed() bool {
+	return f.area == nil || !f.filled.IsZero() && len(f.frozen.sources) > 0
 }
 
 // differsFrom lists the folder again. Files that are open for writing may have grown.
@@ -108,7 +130,7 @@ func (f *Folder) differsFrom(before *listing, wish Wish) bool {
 	return !slices.EqualFunc(before.Files, now.Files, isSame) || !slices.Equal(before.Links, now.Links) || !maps.Equal(before.filled, now.filled)
 }
 
-func describe(folders []*Folder, isBlind bool) *Instant {
+func describe(folders []*Folder, wish Wish, isBlind bool) *Instant {
 	instant := &Instant{IsQuiet: true}
 	for _, f := range folders {
 		hash := sha256.New()
@@ -120,7 +142,22 @@ func describe(folders []*Folder, isBlind bool) *Instant {
 			}
 		}
 		fmt.Fprintln(hash, f.frozen.Links, f.frozen.Folders, f.frozen.Skipped)
-		instant.IsEmpty = append(instant.IsEmpty, f.frozen.isEmpty())
+		isEmpty := f.frozen.isEmpty()
+		for _, private := range f.private {
+			for _, file := range private.frozen.Files {
+				fmt.Fprintln(hash, file.Path, file.listed, file.Mode, file.variant)
+			}
+			fmt.Fprintln(hash, private.frozen.Links, len(private.frozen.Skipped))
+			isEmpty = isEmpty && private.frozen.isEmpty()
+		}
+		if f.work != "" && wish.Ended {
+			// The last snapshot adds these, so it must not pass for the one before.
+			if links := len(f.frozen.Links) + len(f.frozen.outside); links+len(wish.LeftBehind) > 0 {
+				fmt.Fprintln(hash, links, wish.LeftBehind)
+				isEmpty = false
+			}
+		}
+		instant.IsEmpty = append(instant.IsEmpty, isEmpty)
 		instant.States = append(instant.States, hex.EncodeToString(hash.Sum(nil)))
 	}
 	return instant
@@ -128,9 +165,11 @@ func describe(folders []*Folder, isBlind bool) *Instant {
 
 // Thaw releases the files that Freeze holds.
 func (f *Folder) Thaw() {
-	f.lock.Lock()
-	defer f.lock.Unlock()
-	f.thaw()
+	for _, one := range f.withPrivate() {
+		one.lock.Lock()
+		one.thaw()
+		one.lock.Unlock()
+	}
 }
 
 func (f *Folder) thaw() {

@@ -21,6 +21,9 @@ func (f *Folder) NextRun(inputs *Inputs) {
 	f.leftovers.inputs = inputs.places
 	f.parts, f.copies = nil, nil // They are sealed with the last run's key.
 	f.lock.Unlock()
+	for _, private := range f.private {
+		private.nextPrivateRun()
+	}
 	f.WorkIsFilled()
 }
 

@@ -1,6 +1,7 @@
 package sealed
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -20,12 +21,16 @@ const (
 
 // Reasons why an entry is not in the tree.
 const (
-	tooLarge    = "too-large"
-	badName     = "name"
-	special     = "special"
-	unreadable  = "unreadable"
-	linkOutside = "link-outside"
-	unfinished  = "unfinished"
+	tooLarge     = "too-large"
+	badName      = "name"
+	special      = "special"
+	unreadable   = "unreadable"
+	linkOutside  = "link-outside"
+	unfinished   = "unfinished"
+	linkToInput  = "link-to-input"
+	noRoom       = "no-room"
+	tooManyFiles = "too-many-files"
+	leftBehind   = "left-behind"
 )
 
 // madeByTools are folders that tools create and can create again.
@@ -41,7 +46,9 @@ type listing struct {
 	dropBorrowed func(*listing)
 	isOutdated   func(name string, info os.FileInfo) bool
 	leftovers    *leftovers
-	isLeftover   map[location]bool
+	isLeftover   map[location]bool // The entries that are restored, but not delivered.
+	outside      []location        // Links that lead out of their folders.
+	area         *Area
 	held         []*heldFile
 	pathBytes    int // Of all entries, with the targets of links.
 }
@@ -51,18 +58,35 @@ type source struct {
 	root   *os.Root
 	isWork bool
 	since  time.Time
+	area   *Area
 }
 
 func (s source) skips(folder string) bool {
+	if s.area != nil {
+		return s.area.skips(folder)
+	}
 	return folder == staging || !s.since.IsZero() && slices.Contains(madeByTools, path.Base(folder))
+}
+
+// place returns the folder's path as the task sees it.
+func (s source) place() string {
+	if s.area != nil {
+		return s.area.Place
+	}
+	return s.root.Name()
+}
+
+func (l *listing) isCrowded() bool {
+	return l.area != nil && len(l.Files)+len(l.Links) > cmp.Or(l.area.maxFiles, maxPrivateFiles)
 }
 
 func (l *listing) open(dir string, isWork bool, since time.Time) (source, error) {
 	root, err := os.OpenRoot(dir)
+	from := source{root, isWork, since, l.area}
 	if err == nil {
-		l.sources = append(l.sources, source{root, isWork, since})
+		l.sources = append(l.sources, from)
 	}
-	return source{root, isWork, since}, err
+	return from, err
 }
 
 // add lists the entries of dir that are not listed yet. With a time, it lists only entries that have changed
@@ -77,8 +101,13 @@ func (l *listing) add(dir string, isWork bool, since time.Time) error {
 			return err
 		}
 		if err != nil { // The folder is not readable, or was just removed.
-			l.skip(name, unreadable)
+			if l.area == nil {
+				l.skip(name, unreadable)
+			}
 			return nil
+		}
+		if l.isCrowded() {
+			return fs.SkipAll
 		}
 		return l.visit(from, name, entry)
 	})
@@ -104,14 +133,15 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 	kind, target := info.Mode().Type(), ""
 	if kind == fs.ModeSymlink {
 		target, _ = root.Readlink(name)
-		target = relativeTarget(root.Name(), name, target)
+		target = relativeTarget(from.place(), name, target)
 	}
 	if !isNew && !l.seen[at] && l.leftovers.has(name, info, target) {
 		isNew, l.isLeftover[at] = true, true
 	}
 	reason := ""
 	switch {
-	case !allowedPath(name):
+	case l.area != nil && (!isNew || !l.area.holds(name, info, target)):
+	case !allowedPath(name) || l.area != nil && !allowedPath(l.area.prefix()+name):
 		reason = badName
 	case !isNew || l.seen[at] || !isWork && l.isOutdated(name, info):
 	case !l.takeRoom(len(name) + len(target)):
@@ -121,7 +151,9 @@ func (l *listing) visit(from source, name string, entry fs.DirEntry) error {
 	case kind != 0 && kind != fs.ModeSymlink:
 		reason = special
 	case kind == fs.ModeSymlink && !staysInside(name, target):
-		reason = linkOutside
+		if reason = linkOutside; len(l.outside) < maxSkipped {
+			l.outside = append(l.outside, at)
+		}
 	case kind == fs.ModeSymlink:
 		l.Links = append(l.Links, treeLink{Path: name, Target: target, Work: isWork})
 	default:

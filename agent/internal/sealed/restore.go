@@ -50,15 +50,21 @@ func (f *Folder) RestoreShare(ctx context.Context, key *Key, store *Store, roots
 	f.isFilling, f.filling, report.NoRoomFor = true, name, f.noRoomFor
 	unions := []*union{unionOf(pick(trees, func(at location) bool { return !f.isInWork(at) }), f.dir)}
 	unions[0].own, unions[0].former = f.ownAmong(unions[0].files), f.formerPlaces()
-	work := unionOf(pick(trees, f.isInWork), filepath.Join(f.work, staging))
-	if len(work.places) > 0 {
-		unions = append(unions, work)
-		err = os.MkdirAll(work.dir, plainFolder)
-	} else if f.work != "" {
-		err = os.RemoveAll(work.dir) // It may have the files of another rank.
+	work := unionOf(pick(trees, func(at location) bool { return f.isInWork(at) && !f.isPrivate(at) }), filepath.Join(f.work, staging))
+	staged := []*union{work}
+	for _, private := range f.private {
+		staged = append(staged, unionOf(private.area.pick(trees), filepath.Join(private.work, staging)))
 	}
-	if err != nil {
-		return nil, report, err
+	for _, want := range staged {
+		if len(want.places) > 0 {
+			unions = append(unions, want)
+			err = os.MkdirAll(want.dir, plainFolder)
+		} else if f.work != "" {
+			err = os.RemoveAll(want.dir) // It may have the files of another rank.
+		}
+		if err != nil {
+			return nil, report, err
+		}
 	}
 	files := make([][]*treeFile, len(unions))
 	for at, want := range unions {

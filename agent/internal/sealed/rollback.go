@@ -10,13 +10,6 @@ import (
 	"time"
 )
 
-// CommandBegins notes that the task's setup has ended in this pod. RollBack never removes what that has written.
-func (f *Folder) CommandBegins() {
-	if now := time.Now(); f.commandBegan.CompareAndSwap(nil, &now) {
-		time.Sleep(clockTick)
-	}
-}
-
 // CanRollBack tells whether a command has begun, and has got the restored files.
 func (f *Folder) CanRollBack() bool {
 	_, err := os.Lstat(filepath.Join(f.work, staging))
@@ -35,29 +28,37 @@ func (f *Folder) RollBack(ctx context.Context, key *Key, store *Store, roots []s
 		return missing, err
 	}
 	unions := map[bool]*union{}
-	for isWork, dir := range map[bool]string{false: f.dir, true: f.work} {
-		want := unionOf(pick(withoutReleasedHalves(trees), func(entry location) bool { return entry.isWork == isWork }), dir)
+	inPlace := func(trees []*tree, dir string) *union {
+		want := unionOf(trees, dir)
 		want.former, want.own = places{}, map[string]bool{}
 		for name := range want.files {
 			want.own[name] = isOwn
 		}
-		unions[isWork] = want
+		return want
+	}
+	for isWork, dir := range map[bool]string{false: f.dir, true: f.work} {
+		isHere := func(entry location) bool { return entry.isWork == isWork && !f.isPrivate(entry) }
+		unions[isWork] = inPlace(pick(withoutReleasedHalves(trees), isHere), dir)
+	}
+	var private []*union
+	for _, one := range f.private {
+		private = append(private, inPlace(one.area.pick(trees), one.work))
 	}
 	name := fmt.Sprint("back ", f.dir, roots)
 	if !f.isFilling || f.filling != name {
-		if err := f.removeNewer(trees, unions, *f.commandBegan.Load(), inputs); err != nil {
+		if err := f.removeNewer(trees, unions, private, *f.commandBegan.Load(), inputs); err != nil {
 			return nil, err
 		}
 	}
 	f.isFilling, f.filling = true, name
-	if missing, err = unpack(ctx, name, key, store, slices.Collect(maps.Values(unions))...); err == nil && len(missing) == 0 {
+	if missing, err = unpack(ctx, name, key, store, slices.AppendSeq(private, maps.Values(unions))...); err == nil && len(missing) == 0 {
 		f.isFilling = false
 	}
 	return missing, err
 }
 
 // removeNewer removes what commands have written, or an earlier restore, unless the trees have it or had to leave it out.
-func (f *Folder) removeNewer(trees []*tree, unions map[bool]*union, since time.Time, inputs *Inputs) error {
+func (f *Folder) removeNewer(trees []*tree, unions map[bool]*union, private []*union, since time.Time, inputs *Inputs) error {
 	skipped := map[string]bool{}
 	for _, index := range trees {
 		if index.Unnamed > 0 { // Any entry may be among those.
@@ -65,6 +66,11 @@ func (f *Folder) removeNewer(trees []*tree, unions map[bool]*union, since time.T
 		}
 		for _, entry := range index.Skipped {
 			skipped[entry.Path] = true
+		}
+	}
+	for at, one := range f.private {
+		if err := one.removeNewerPrivate(private[at], skipped); err != nil {
+			return err
 		}
 	}
 	found, err := f.list(Wish{Ended: true})

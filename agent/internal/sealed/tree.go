@@ -102,6 +102,7 @@ type treeFile struct {
 	variant    uint64     // Tells versions apart whose size and date may be the same. Usually 0.
 	earlier    *savedCopy // See keepLastVersions.
 	held       *heldFile  // nil: it is read by its path.
+	copyAt     *location  // The link whose place it takes: see addLinkTargets.
 	// While it is written:
 	isBorrowed bool     // See Share.
 	names      []string // Of the tree's parts.

@@ -1,10 +1,12 @@
 package sealed
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -19,9 +21,11 @@ type union struct {
 	// former has the places of the tree that the folder had before. If set, only those are removed.
 	former places
 	// own has the files whose wanted version was copied from this very folder.
-	own  map[string]bool
-	dir  string
-	root *os.Root // Of dir, while it is written.
+	own map[string]bool
+	// edited has the files whose contents may differ from the former tree's, whatever their sizes and dates.
+	edited map[string]bool
+	dir    string
+	root   *os.Root // Of dir, while it is written.
 }
 
 // unionOf combines trees for a folder.
@@ -76,7 +80,9 @@ func (u *union) clean(root *os.Root) error {
 			return nil
 		}
 		info, err := entry.Info()
-		if err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
 			return err
 		}
 		mode := unlock(root, name, info)
@@ -100,7 +106,7 @@ func (u *union) clean(root *os.Root) error {
 				return nil
 			}
 		case 0:
-			if file != nil && info.Size() == file.Size && os.FileMode(mode) == file.rights() && u.hasDateOf(file, info) {
+			if file != nil && !u.edited[name] && info.Size() == file.Size && os.FileMode(mode) == file.rights() && u.hasDateOf(file, info) {
 				delete(u.files, name)
 				return nil
 			}
@@ -113,10 +119,23 @@ func (u *union) clean(root *os.Root) error {
 			return err
 		}
 	}
+	if u.edited != nil {
+		removeBytecode(root, wrong)
+	}
 	for _, name := range slices.Backward(emptied) {
 		_ = root.Remove(name) // It stays if commands have written into it.
 	}
 	return err
+}
+
+// removeBytecode removes Python's caches of these sources. Python trusts one if size and second agree, and a folder with only
+// a cache in it would still import.
+func removeBytecode(root *os.Root, sources []string) {
+	for _, name := range sources {
+		if strings.HasSuffix(name, ".py") {
+			_ = root.RemoveAll(path.Join(path.Dir(name), "__pycache__"))
+		}
+	}
 }
 
 // hasDateOf compares dates. A tree has whole milliseconds, and so has a file that was unpacked. A command's file has a finer

@@ -174,6 +174,13 @@ func (s *server) openCheckpoint(ctx context.Context, key *sealed.Key, order open
 }
 
 func (s *server) openOutput(ctx context.Context, key *sealed.Key, order openOrder) (missing []string, err error) {
+	select {
+	case <-s.main.Ready:
+		s.addPrivate()
+	case <-s.main.Gone:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	folder := s.folders["output"]
 	isOwn, rollsBack := order.Place == s.opened.Place, order.RollsBack && s.opened.Output != nil && folder.CanRollBack()
 	if order.Output != nil && !rollsBack && (s.opened.Output == nil || !isOwn || order.RollsBack) {

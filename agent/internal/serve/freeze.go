@@ -51,7 +51,10 @@ func (s *server) estimate(name string) (sealed.Wish, task.State, activity.Estima
 		}
 	}
 	estimate := s.watcher(name).Estimate(end)
-	return sealed.Wish{Ended: end != nil, WithLeftovers: !state.IsQuickTry(time.Now()), Partial: estimate.Partial}, state, estimate
+	s.saves.Lock()
+	defer s.saves.Unlock()
+	wish := sealed.Wish{Ended: end != nil, WithLeftovers: !state.IsQuickTry(time.Now()), Partial: estimate.Partial, LeftBehind: s.saves.leftBehind}
+	return wish, state, estimate
 }
 
 // freeze describes the task's files. The action `hold` first holds them for the next snapshots, and `confirm` lets the programs
@@ -111,7 +114,11 @@ func (s *server) thaw(_ http.ResponseWriter, r *http.Request) error {
 		_, state, estimate := s.estimate(taskFolders)
 		detail := ""
 		if len(estimate.Partial) > 0 {
-			detail = fmt.Sprintf(": %s was half-written", strings.TrimPrefix(estimate.Partial[0], strings.TrimSuffix(string(s.root), "/")))
+			path := estimate.Partial[0]
+			for _, area := range s.main.Private {
+				path = strings.Replace(path, area.Dir+"/", area.Place+"/", 1)
+			}
+			detail = fmt.Sprintf(": %s was half-written", strings.TrimPrefix(path, strings.TrimSuffix(string(s.root), "/")))
 		}
 		s.warnOnce(fmt.Sprint(state.Attempt, "torn"), "The command ended in the middle of a save%s. A restart takes the last snapshot before that save.", detail)
 	}

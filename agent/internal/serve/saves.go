@@ -18,9 +18,11 @@ const taskFolders = ""
 // saves is what the server knows about the newest attempt's saves.
 type saves struct {
 	sync.Mutex
-	watchers  map[string]*activity.Watcher
-	isInSetup bool
-	isEnding  bool
+	watchers   map[string]*activity.Watcher
+	attempt    int
+	isInSetup  bool
+	isEnding   bool
+	leftBehind []string // See reportUnsaved.
 	// commits has a channel for each program that waits. The first `held` of them asked before the last freeze.
 	commits []chan struct{}
 	held    int
@@ -35,15 +37,26 @@ func (s *server) watcher(name string) *activity.Watcher {
 // beginAttempt is called just before a command starts.
 func (s *server) beginAttempt(order task.Order) {
 	watchers := map[string]*activity.Watcher{}
-	watch := func(name string, folder *sealed.Folder, onSave func(), roots ...string) {
-		options := activity.Options{Roots: roots, Skips: folder.Skips, OnSave: onSave, PrintedAt: s.log.WrittenAt}
+	watch := func(name string, folder *sealed.Folder, options activity.Options) {
+		options.Skips, options.PrintedAt = folder.Skips, s.log.WrittenAt
 		watchers[name] = activity.Watch(options, s.watcher(name))
 	}
-	watch(taskFolders, s.folders["output"], func() { s.SetSaved(true) }, s.root.Checkpoint(), s.root.Output(), s.root.Input())
+	s.addPrivate()
+	roots, private := []string{s.root.Checkpoint(), s.root.Output(), s.root.Input()}, map[string]string{}
+	for _, area := range s.main.Private {
+		roots, private[area.Name] = append(roots, area.Dir), area.Dir
+	}
+	isInSetup := order.Env[userland.SetupScript] != ""
+	if !isInSetup {
+		s.commandBegins(order.Attempt)
+	}
+	watch(taskFolders, s.folders["output"], activity.Options{
+		Roots: roots, Checkpoint: s.root.Checkpoint(), Home: private["home"], Temporary: private["tmp"], OnSave: func() { s.SetSaved(true) },
+	})
 	s.lock.Lock()
 	for name, kept := range s.volumes {
 		if !isCache(name) {
-			watch(name, kept.Folder, func() {}, s.root.Volume(name))
+			watch(name, kept.Folder, activity.Options{Roots: []string{s.root.Volume(name)}, OnSave: func() {}})
 		}
 	}
 	s.lock.Unlock()
@@ -54,9 +67,15 @@ func (s *server) beginAttempt(order task.Order) {
 	defer s.saves.Unlock()
 	s.releaseCommits(len(s.saves.commits))
 	s.saves.watchers, s.saves.isEnding = watchers, false
-	if s.saves.isInSetup = order.Env[userland.SetupScript] != ""; !s.saves.isInSetup {
-		s.folders["output"].CommandBegins()
+	s.saves.attempt, s.saves.isInSetup, s.saves.leftBehind = order.Attempt, isInSetup, nil
+}
+
+// commandBegins is called once the task's setup has ended.
+func (s *server) commandBegins(attempt int) {
+	if err := s.folders["output"].CommandBegins(); err != nil {
+		fmt.Fprintf(s.log, "dekuper: Not all files of the home and temporary folders were restored: %v\n", err)
 	}
+	go s.watchUnsaved(attempt)
 }
 
 // beforeTerm is called just before a command gets SIGTERM. From then on no commit waits, because a snapshot follows the end.
@@ -91,8 +110,8 @@ func (s *server) answerProgram(request string) error {
 		defer s.saves.Unlock()
 		if s.saves.isInSetup {
 			s.saves.isInSetup = false
+			s.commandBegins(s.saves.attempt)
 			watcher.Begin()
-			s.folders["output"].CommandBegins()
 		}
 	case commit.Saved:
 		watcher.Settle(false)

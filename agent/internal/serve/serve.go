@@ -34,16 +34,19 @@ const holderCheck = 50 * time.Millisecond
 // server answers requests about the task's command and its folders.
 type server struct {
 	*task.Attempts
-	root    paths.Root
-	log     *task.Log
-	store   *sealed.Store
-	mesh    *mesh.Mesh
-	folders map[string]*sealed.Folder
-	inputs  sealed.Inputs
-	callers sessions.Set
-	tunnel  tunnel
-	saves   saves
-	holders atomic.Int32 // Open requests for `GET /events?hold=true`.
+	root paths.Root
+	log  *task.Log
+	main *container.Container
+	// addPrivate gives the output the home and temporary folders of `main`, which must be ready.
+	addPrivate func()
+	store      *sealed.Store
+	mesh       *mesh.Mesh
+	folders    map[string]*sealed.Folder
+	inputs     sealed.Inputs
+	callers    sessions.Set
+	tunnel     tunnel
+	saves      saves
+	holders    atomic.Int32 // Open requests for `GET /events?hold=true`.
 
 	lock      sync.Mutex  // Guards the fields below.
 	key       *sealed.Key // nil before the first `POST /open`.
@@ -82,7 +85,7 @@ func Serve(root paths.Root, peers string) error {
 		return err
 	}
 	s := &server{
-		Attempts: task.NewAttempts(root, main, mask, log), root: root, log: log, store: store,
+		Attempts: task.NewAttempts(root, main, mask, log), root: root, log: log, store: store, main: main,
 		mesh: &mesh.Mesh{Port: remote.Port}, warned: map[string]bool{},
 		inputs: sealed.Inputs{Dir: root.Input()}, volumes: map[string]volume{},
 		folders: map[string]*sealed.Folder{
@@ -94,6 +97,8 @@ func Serve(root paths.Root, peers string) error {
 		folder.Spare = root.Parts()
 	}
 	s.Borrowed, s.OnStart, s.OnTerm = s.folders["checkpoint"].BorrowedBytes, s.beginAttempt, s.beforeTerm
+	s.OnEnd = func() { s.reportUnsaved(true) }
+	s.addPrivate = sync.OnceFunc(func() { s.folders["output"].AddPrivate(main.Private...) })
 	s.tunnel.socket = root.DaemonSocket()
 	routes := http.NewServeMux()
 	for pattern, answer := range map[string]handler{

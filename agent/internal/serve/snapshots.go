@@ -61,6 +61,9 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 
 // tellLosses says in the log what a snapshot of the output or the checkpoint lacks.
 func (s *server) tellLosses(state task.State, folder string, maxBytes int64, report sealed.Report) {
+	if paths := report.PrivateLeftOut; len(paths) > 0 {
+		s.warnOnce(fmt.Sprint(state.Attempt, "private"), "%q does not come back: it has too many files, or does not fit into `output.maxSize`.", paths[0])
+	}
 	if subject := fmt.Sprint(state.Attempt, folder); report.LeftOut > 0 && folder == "output" {
 		s.warnOnce(subject, "/output is larger than the %d MiB that are delivered. Its largest files are left out: %d MiB. Raise `output.maxSize`.",
 			maxBytes>>20, (report.LeftOut+1<<20-1)>>20)

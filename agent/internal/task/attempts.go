@@ -61,10 +61,11 @@ type Attempts struct {
 	News      News
 	Traffic   proxy.Traffic
 	// Borrowed returns the bytes of files that take none of the task's storage. OnStart is called just before each attempt,
-	// and OnTerm just before its SIGTERM.
+	// OnTerm just before its SIGTERM, and OnEnd before its end is reported.
 	Borrowed func() int64
 	OnStart  func(Order)
 	OnTerm   func()
+	OnEnd    func()
 
 	hasSaved, isCommitting atomic.Bool
 
@@ -193,15 +194,17 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 		a.lock.Lock()
 		told := a.told
 		a.lock.Unlock()
+		endedAt := time.Now()
 		torchFault := a.container.TorchFault(exitCode)
 		if told == evicted {
 			exitCode = cmp.Or(exitCode, exitTerm) // A daemon that does not know this reason would take 0 for a success.
 		}
+		a.OnEnd()
 		if told == DiskFull {
 			a.container.ClearCaches() // The machine gets its space back before the files are copied.
 		}
 		a.change(func(state *State) {
-			state.Phase, state.EndedAt, state.ExitCode = Ended, time.Now().UnixMilli(), &exitCode
+			state.Phase, state.EndedAt, state.ExitCode = Ended, endedAt.UnixMilli(), &exitCode
 			state.Reason = endReason(exitCode, err != nil, cmp.Or(told, torchFault), kills)
 		})
 	}()

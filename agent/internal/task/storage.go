@@ -58,14 +58,14 @@ func (a *Attempts) awaitFull(ended <-chan struct{}, roomOf func(stats.DiskUse) i
 	var left int64
 	var countedAt, recountAt time.Time
 	pause := storageCheck
-	usedThen, restsUntil := usedBytes(a.root.Output()), time.Now().Add(storageFirstRest)
+	usedThen, restsUntil := UsedBytes(a.root.Output()), time.Now().Add(storageFirstRest)
 	for wasFull := false; ; {
 		select {
 		case <-ended:
 			return stats.DiskUse{}, false
 		case <-time.After(pause):
 		}
-		used, began := usedBytes(a.root.Output()), time.Now()
+		used, began := UsedBytes(a.root.Output()), time.Now()
 		usedThen = min(usedThen, used) // Other pods free space too.
 		excess := used - usedThen - left
 		pause = min(max(storageCheck, time.Duration(-excess/fastBytesPerMs)*time.Millisecond), storageLongCheck)
@@ -89,8 +89,8 @@ func (a *Attempts) awaitFull(ended <-chan struct{}, roomOf func(stats.DiskUse) i
 	}
 }
 
-// usedBytes returns how full the file system of a folder is.
-func usedBytes(folder string) int64 {
+// UsedBytes returns how full the file system of a folder is.
+func UsedBytes(folder string) int64 {
 	var disk syscall.Statfs_t
 	if syscall.Statfs(folder, &disk) != nil {
 		return 0

@@ -14,7 +14,7 @@ import (
 var usualPath = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
 
 const (
-	usualHome = "/tmp"
+	usualHome = "tmp/home"
 	usualName = "task"
 
 	mayWrite = 2 // W_OK of access(2), which package syscall leaves out.
@@ -33,8 +33,10 @@ func MoveIn(root, files string) {
 		os.Chdir(files)
 	}
 	home := os.Getenv("HOME")
-	if home == "" || syscall.Access(home, mayWrite) != nil {
-		home = usualHome
+	// A home of its own lets a restart in another kind of pod tell its files from those of /tmp.
+	if home == "" || home == "/" || home == "/tmp" || syscall.Access(home, mayWrite) != nil {
+		home = filepath.Join(root, usualHome)
+		os.MkdirAll(home, 0o755)
 		os.Setenv("HOME", home)
 	}
 	path := filepath.SplitList(os.Getenv("PATH"))

@@ -29,6 +29,7 @@ func Setup(done, agent string, then func() error, command []string) (exitCode in
 		return exitCode, fmt.Errorf("setup failed, so the command did not start: %w", err)
 	}
 	TakeExports(done)
+	_ = os.Unsetenv(SetupScript)
 	if report != "" {
 		_ = os.Setenv(torchcheck.Variable, report)
 		torchcheck.Offer(agent) // The setup may have exported another PYTHONPATH.

@@ -25,9 +25,9 @@ type statxAnswer struct {
 	_                [164]byte
 }
 
-// isCreatedSince tells whether a file is newer than a time. Its change time does not prove that: a machine that shares an
+// IsCreatedSince tells whether a file is newer than a time. Its change time does not prove that: a machine that shares an
 // image's files by hard links changes it too.
-func isCreatedSince(path string, stat *syscall.Stat_t, since time.Time) bool {
+func IsCreatedSince(path string, stat *syscall.Stat_t, since time.Time) bool {
 	if !time.Unix(stat.Ctim.Unix()).After(since) {
 		return false
 	}

@@ -62,7 +62,7 @@ func (m *DiskMeter) count(top string, since time.Time) (bytes int64) {
 		if entry.IsDir() && (stat.Dev != mount.Sys().(*syscall.Stat_t).Dev || path == agents || slices.Contains(m.volumes, path)) {
 			return filepath.SkipDir
 		}
-		if !linked[stat.Ino] && (since.IsZero() || isCreatedSince(path, stat, since)) {
+		if !linked[stat.Ino] && (since.IsZero() || IsCreatedSince(path, stat, since)) {
 			if stat.Nlink > 1 && !entry.IsDir() {
 				linked[stat.Ino] = true
 			}

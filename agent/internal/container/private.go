@@ -1,0 +1,75 @@
+package container
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/sealed"
+	"dekuper.io/agent/internal/unsaved"
+)
+
+// privateLayout says where the task finds its home and temporary folders. A home of "" is not saved as one.
+type privateLayout struct {
+	Home, Temporary string
+	Saved           []string
+}
+
+func privateLayoutOf(root paths.Root) privateLayout {
+	layout := privateLayout{Temporary: root.Temporary(), Saved: root.Saved()}
+	home, _ := filepath.EvalSymlinks(os.Getenv("HOME"))
+	contains := func(folder string) bool { return strings.HasPrefix(home+"/", strings.TrimSuffix(folder, "/")+"/") }
+	if home != string(root) && contains(string(root)) && !slices.ContainsFunc(layout.Saved, contains) {
+		layout.Home = home
+	}
+	return layout
+}
+
+// send passes both folders as open files. The helper has a file system of its own, and reaches them through these, even after
+// the task's container has died.
+func (l privateLayout) send(conn *net.UnixConn) error {
+	var files [2]*os.File
+	for at, folder := range []string{l.Home, l.Temporary} {
+		file, err := os.Open(folder)
+		if err != nil {
+			file, err = os.Open(os.DevNull)
+		}
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		files[at] = file
+	}
+	return sendFiles(conn, files[0], files[1])
+}
+
+// receivePrivate sets Private.
+func (c *Container) receivePrivate() (err error) {
+	var layout privateLayout
+	if c.folders, err = receiveFiles(c.first); err == nil {
+		err = c.request(Order{Question: askLayout}, diskWithin, &layout)
+	}
+	if err != nil {
+		return err
+	}
+	for at, area := range []*sealed.Area{{Name: "home", Place: layout.Home}, {Name: "tmp", Place: layout.Temporary}} {
+		area.Dir, area.Excluded = fmt.Sprintf("/proc/self/fd/%d", c.folders[at].Fd()), append(layout.Saved, layout.Home)
+		if _, err := os.Stat(area.Dir + "/."); err == nil {
+			c.Private = append(c.Private, area)
+		}
+	}
+	return nil
+}
+
+// Unsaved returns what commands have written into places that no snapshot includes.
+func (c *Container) Unsaved(search unsaved.Search) (places []unsaved.Place, err error) {
+	for _, area := range c.Private {
+		search.Private = append(search.Private, area.Place)
+	}
+	err = c.request(Order{Question: askUnsaved, Search: search}, unsaved.TimeLimit+answerWithin, &places)
+	return places, err
+}

@@ -1,0 +1,185 @@
+// Package unsaved finds what a command has written into places that no snapshot includes, so that it is not lost in silence.
+package unsaved
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"dekuper.io/agent/internal/paths"
+	"dekuper.io/agent/internal/sealed"
+	"dekuper.io/agent/internal/userland/stats"
+)
+
+const (
+	// MinBytes is the size from which a place is named. In the folder where the command starts, any file is.
+	MinBytes = 1 << 20
+	// TimeLimit bounds one search, because an image may hold a whole dataset.
+	TimeLimit = 20 * time.Second
+
+	minCacheBytes = 64 << 20
+	maxPlaces     = 20
+	readOnlyMount = 1 // ST_RDONLY
+)
+
+// Search says what to look for.
+type Search struct {
+	Since time.Time
+	// Private has the folders that snapshots include apart from their caches.
+	Private  []string
+	HasEnded bool
+}
+
+// Place is a file, or the deepest folder that has several.
+type Place struct {
+	Path  string
+	Bytes int64
+
+	minBytes int64
+}
+
+type finder struct {
+	Search
+	root     paths.Root
+	start    string
+	skipped  []string
+	deadline time.Time
+	places   map[string]*Place
+}
+
+// Find must run in the task's container. It returns the largest places first. `written` is the growth of WrittenBytes during the
+// command, which spares a short one the walk through the image.
+func Find(root paths.Root, search Search, written int64) []Place {
+	f := finder{Search: search, root: root, deadline: time.Now().Add(TimeLimit), places: map[string]*Place{}}
+	f.skipped = append(root.Mounts(), root.Output(), root.Checkpoint())
+	for _, name := range []string{"proc", "sys", "dekuper", "etc/hosts"} {
+		f.skipped = append(f.skipped, filepath.Join(string(root), name))
+	}
+	if !search.HasEnded { // Data loaders pass their batches through it.
+		f.skipped = append(f.skipped, filepath.Join(string(root), "dev"))
+	}
+	f.start, _ = syscall.Getwd()
+	isSaved := func(folder string) bool { return isWithin(f.start, folder) || isWithin(folder, f.start) }
+	if slices.ContainsFunc(slices.Concat(root.Saved(), search.Private), isSaved) {
+		f.start = ""
+	}
+	if !search.HasEnded || written >= MinBytes || written == 0 { // 0: the kernel does not count.
+		f.walk(string(root), string(root), MinBytes)
+	} else if f.start != "" {
+		f.walk(f.start, f.start, 1)
+	}
+	var places []Place
+	for _, group := range slices.Sorted(maps.Keys(f.places)) {
+		if place := f.places[group]; place.Bytes >= place.minBytes {
+			places = append(places, *place)
+		}
+	}
+	slices.SortStableFunc(places, func(one, other Place) int { return cmp.Compare(other.Bytes, one.Bytes) })
+	return places[:min(len(places), maxPlaces)]
+}
+
+// walk counts the new files below a folder towards a group.
+func (f *finder) walk(folder, group string, minBytes int64) {
+	for path, entry := range f.entries(folder) {
+		switch {
+		case !entry.IsDir():
+			f.count(path, entry, group, minBytes)
+		case path == f.root.Input() || slices.Contains(f.Private, path):
+			f.walkSaved(path, path)
+		case path == f.start:
+			f.walk(path, path, 1)
+		case minBytes < minCacheBytes && sealed.IsCache(folder, entry.Name()):
+			f.walk(path, path, minCacheBytes)
+		case folder == string(f.root) || minBytes < MinBytes && strings.HasPrefix(entry.Name(), "."):
+			f.walk(path, path, MinBytes)
+		default:
+			f.walk(path, group, minBytes)
+		}
+	}
+}
+
+// walkSaved looks for the folders that the snapshots of `top` leave out.
+func (f *finder) walkSaved(top, folder string) {
+	for path, entry := range f.entries(folder) {
+		isWork := top == f.root.Input()
+		switch {
+		case !entry.IsDir():
+		case slices.Contains(f.Private, path):
+			f.walkSaved(path, path)
+		case isWork && !sealed.IsMadeByTools(entry.Name()):
+			f.walkSaved(top, path)
+		case sealed.IsCache(top, path[len(top)+1:]):
+			f.walk(path, path, minCacheBytes)
+		case isWork:
+			f.walk(path, path, MinBytes)
+		default:
+			f.walkSaved(top, path)
+		}
+	}
+}
+
+func (f *finder) entries(folder string) map[string]os.DirEntry {
+	var mount syscall.Statfs_t
+	if time.Now().After(f.deadline) || syscall.Statfs(folder, &mount) != nil || mount.Flags&readOnlyMount != 0 {
+		return nil
+	}
+	all, _ := os.ReadDir(folder)
+	entries := map[string]os.DirEntry{}
+	for _, entry := range all {
+		name, path := entry.Name(), filepath.Join(folder, entry.Name())
+		if name != "__pycache__" && !strings.HasPrefix(name, ".dekuper") && !slices.Contains(f.skipped, path) {
+			entries[path] = entry
+		}
+	}
+	return entries
+}
+
+func (f *finder) count(path string, entry os.DirEntry, group string, minBytes int64) {
+	info, err := entry.Info()
+	if err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	isRewritten := info.ModTime().After(f.Since) && stat.Mtim == stat.Ctim
+	if !isRewritten && !stats.IsCreatedSince(path, stat, f.Since) {
+		return
+	}
+	place := f.places[group]
+	if place == nil {
+		place = &Place{Path: path, minBytes: minBytes}
+		f.places[group] = place
+	}
+	for place.Bytes += info.Size(); !isWithin(path, place.Path); {
+		place.Path = filepath.Dir(place.Path)
+	}
+}
+
+func isWithin(path, folder string) bool {
+	return strings.HasPrefix(path+"/", strings.TrimSuffix(folder, "/")+"/")
+}
+
+// WrittenBytes returns how much the container's processes have written, by system calls or through mmap. The kernel adds a
+// child's figures to its parent's when it ends.
+func WrittenBytes() (bytes int64) {
+	counters := []string{"/proc/self/io"}
+	if os.Getpid() == 1 {
+		counters, _ = filepath.Glob("/proc/[0-9]*/io")
+	}
+	for _, file := range counters {
+		text, _ := os.ReadFile(file)
+		for line := range strings.Lines(string(text)) {
+			var name string
+			var value int64
+			if _, err := fmt.Sscan(line, &name, &value); err == nil && (name == "wchar:" || name == "write_bytes:") {
+				bytes += value
+			}
+		}
+	}
+	return bytes
+}
