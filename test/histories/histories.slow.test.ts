@@ -24,8 +24,8 @@ const TASK = {
   template: "batch",
   command: `trap 'touch /tmp/told' TERM
 touch /output/starts; n=$(($(wc -l < /output/starts) + 1))
-echo "start $n" >> /output/starts; echo $n > $CHECKPOINT_DIR/n; echo $n > /tmp/start
-until [ -e /tmp/go ]; do sleep 0.3 || true; done; rm /tmp/go /tmp/start`,
+echo "start $n" >> /output/starts; echo $n > $CHECKPOINT_DIR/n; touch /tmp/start-$n
+until [ -e /tmp/go ]; do sleep 0.3 || true; done; rm /tmp/go /tmp/start-$n`,
   grace: "2m",
   rate: 1,
   resources: { memory: "64Mi", storage: "64Mi", duration: "30m" },
@@ -68,7 +68,7 @@ async function openClients(t: TestContext) {
   return {
     ...{ all, phase, agree },
     async running(start: number): Promise<void> {
-      await all((client) => inPod(client, `grep -qx ${start} /tmp/start`));
+      await all((client) => inPod(client, `test -e /tmp/start-${start}`));
       await phase("running");
     },
     async letGo(condition = "true"): Promise<void> {

@@ -1,10 +1,15 @@
 /** A volume, a lost provider and a managed run, on a market that needs neither root nor user namespaces. */
 
 import assert from "node:assert/strict";
-import { globSync } from "node:fs";
+import { globSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { TaskKey } from "@dekuper/protocol";
+import { encryptOutputCopy } from "../../packages/client/src/data/output-copy.ts";
+import { entriesOf } from "../../packages/client/src/data/saved-tree.ts";
+import { readOutputCopy } from "../../packages/client/src/node/output-copy.ts";
+import { resultFiles } from "../../packages/client/src/node/result-files.ts";
 import { drain, loseProvider } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { sharingFault } from "../kit/shared-fault.ts";
@@ -21,6 +26,35 @@ it("a volume reaches the run that replaces its writer at another provider, with 
   await user.untilSaved();
   assert.equal(foundIn(await textOf(user.start("train", trusted, SHOW, "--replace"))), "state=last");
   await old.ended;
+});
+
+it("what a command saves at home comes back in a private folder, and a resume finds it", async () => {
+  const { user } = await network.consumer();
+  const script = `mkdir -p ~/.cache/chat; echo step >> ~/.cache/chat/model; [ -L ~/last ] || ln -s .cache/chat/model ~/last; exit 3`;
+  const file = user.task("home", script, { setup: "echo tool > ~/installed" });
+  assert.match(
+    await user.start("run", file, "--yes", "--wait", "--to", "first").output(3),
+    /private\/home\/\.cache\/chat\/model/,
+  );
+  await user.start("run", file, "--yes", "--wait", "--resume", "--to", "second").output(3);
+  assert.deepEqual(
+    [user.read("second/private/home/last"), user.has("second/private/home/installed")],
+    ["step\nstep\n", false],
+  );
+  assert.equal(statSync(user.path("second/private")).mode & 0o777, 0o700);
+  assert.deepEqual(
+    (await resultFiles(user.path("first"))).map(({ path }) => path.join("/")),
+    ["log"],
+  );
+
+  // This is what replaces the snapshot of a provider that is gone.
+  const copy = await readOutputCopy(user.path("second"));
+  const key = new TaskKey(new Uint8Array(32), copy?.salt ?? "0x");
+  const [tree] = await encryptOutputCopy(key, copy ?? assert.fail(), { workers: 1, isWanted: () => true });
+  assert.deepEqual(
+    entriesOf(tree?.index.shadowed ?? {}).map(({ path }) => path),
+    [".cache/.dekuper/home/.cache/chat/model", ".cache/.dekuper/home/last"],
+  );
 });
 
 describe("when its provider is lost", { concurrency: true }, () => {

@@ -14,6 +14,7 @@ import { formatBytes, plural } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import { displayWidth, padEnd } from "../output/width.ts";
+import { displayPath } from "../running/find-run.ts";
 
 /** Maximum number of files to list on a terminal. */
 const MAX_LISTED_FILES = 20;
@@ -39,6 +40,9 @@ export function resultJson(result: Delivery, { deployment }: Network) {
       },
     }),
     files,
+    ...(result.privateFiles && {
+      privateFiles: { ...result.privateFiles, path: join(outputPath, "../private") },
+    }),
     skipped: skippedJson({ skipped }),
     ...(problem && { problem: problem.toJSON() }),
     ...(result.missing.length > 0 && { missing: result.missing }),
@@ -72,23 +76,24 @@ export function printSkipped(out: Terminal, { skipped }: Pick<DownloadSummary, "
 /** Prints a run's result. `words` describes how the run ended, for when the local record knows more than the provider. */
 export function printResult(out: Terminal, result: Delivery, id: string, words?: string): void {
   const { statement, results, outputPath, logPath, copiedTo, files, missing } = result;
+  const count = files.length + (result.privateFiles?.count ?? 0);
   const facts = { result: { statement }, ended: result.ended };
   const ended = renderForCaller(out.caller, (endKindOf(facts) !== "disk-full" && words) || endMessage(facts));
   printFields(out, [
     ["outcome", statement.outcome === "Success" ? out.paint("green", ended) : out.paint("red", ended)],
-    ["output", `${out.bold(outputPath)}`],
+    ["output", out.bold(displayPath(outputPath))],
     ["snapshot", snapshotPathOf(result)],
-    ["log", logPath],
+    ["log", displayPath(logPath)],
     ["earlier", result.earlierLogsPath],
     [
-      "old save",
+      "previous checkpoint",
       result.earlier && !result.isEarlierPassed ? describeEarlierSave(out, result.earlier, id) : undefined,
     ],
     ["copy", copiedTo],
     ["missing", missing.length > 0 ? `the result of ${plural(missing.length, "provider")}` : undefined],
     [
       "checked",
-      `${plural(files.length, "file")} and the log, as the ${results.length === 1 ? "provider" : "providers"} signed them`,
+      `${count === 0 ? "" : `${plural(count, "file")} and `}the log, as the ${results.length === 1 ? "provider" : "providers"} signed ${count === 0 ? "it" : "them"}`,
     ],
   ]);
   if (result.unconfirmed !== undefined && result.keepsUntil === undefined)
@@ -117,12 +122,20 @@ export function describeEarlierSave(
 }
 
 /** Lists the files of an output, and those that were left out. */
-export function printFiles(out: Terminal, { files, skipped }: DownloadSummary): void {
+export function printFiles(out: Terminal, { files, skipped, privateFiles }: DownloadSummary): void {
   const width = Math.max(0, ...files.slice(0, MAX_LISTED_FILES).map(({ path }) => displayWidth(path)));
   if (files.length > 0) out.line();
   for (const { path, size } of files.slice(0, MAX_LISTED_FILES))
     out.line(`  ${padEnd(path, width)}  ${out.dim(formatBytes(size))}`);
   if (files.length > MAX_LISTED_FILES) out.line(out.dim(`  and ${files.length - MAX_LISTED_FILES} more`));
+  if (privateFiles !== undefined) {
+    const { count, bytes, largest } = privateFiles;
+    const more = count > 1 ? ` and ${plural(count - 1, "more file")}` : "";
+    out.line();
+    out.paragraph(
+      `From the pod's home and temporary folders, next to the output: private/${largest}${more} (${formatBytes(bytes)}).`,
+    );
+  }
   printSkipped(out, { skipped });
   const problem = incompleteResultError({ skipped });
   if (problem === undefined) return;

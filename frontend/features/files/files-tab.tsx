@@ -110,6 +110,13 @@ export function FilesTab({ run, view }: RunSectionProps) {
           {describeSkippedFiles(leftOut.skipped)}.
         </Notice>
       )}
+      {leftOut?.privateFiles && (
+        <p className="muted">
+          The command also wrote {counted(leftOut.privateFiles.count, "file")} (
+          {formatBytes(leftOut.privateFiles.bytes)}) into its home and temporary folders. “Download all” puts
+          them into <code>private/</code> while the provider has them. They may hold credentials.
+        </p>
+      )}
       {heldBack.length > 0 && (
         <Notice tone="warning">The checkpoint lacks {describeSkippedFiles(heldBack)}.</Notice>
       )}

@@ -36,11 +36,15 @@ export function outputSourceOf(
 ): FileSource {
   return async (sink) => {
     const { result, status, sites = [status] } = watch.view;
-    // This browser's copy does not include the last good snapshot, which the provider retains for at least a day.
+    // This browser's copy does not include the last good snapshot or the private files, which the provider retains for at least a day.
     const lacksSnapshot = sites.some(
       (site) => site?.newer?.isAtEnd && Date.now() / 1000 < site.newer.takenAt + 86_400,
     );
-    if (result === undefined || lacksSnapshot)
+    const lacksPrivate =
+      sink.takesPrivate &&
+      result?.privateFiles &&
+      Date.now() / 1000 < (status?.result?.statement.endedAt ?? 0) + 86_400;
+    if (result === undefined || lacksSnapshot || lacksPrivate)
       return (
         (await watch.reader.preview(status, sink, onProgress)) ?? Promise.reject(filesUnavailableError())
       );
@@ -149,6 +153,7 @@ export function streamZip<Result>(source: FileSource, consume: StreamConsumer<Re
   const write = async (): Promise<void> => {
     await source({
       ...NOOP_SINK,
+      takesPrivate: true,
       has: async () => false,
       file,
       link: (name, input) => rest.push({ name, input, mode: SYMLINK_MODE }),

@@ -1,5 +1,6 @@
 import type { EndKind, RunOverview } from "@dekuper/client";
 import {
+  type DownloadSummary,
   describeEnd,
   endKindOf,
   type ListedFile,
@@ -23,6 +24,8 @@ export interface CachedResult {
   readonly skipped: readonly SkippedEntry[];
   /** Number of further entries that the node omitted without listing them. */
   readonly unnamed: number;
+  /** The files of the pods' home and temporary folders. They may hold credentials, so the browser does not cache them. */
+  readonly privateFiles?: DownloadSummary["privateFiles"];
   /** The last status that the node reported. */
   readonly status: RunStatus;
   readonly sites?: RunView["sites"];
@@ -50,7 +53,7 @@ export const historyStore = browserStore<History>("histories");
 export interface RunView extends LiveState {
   readonly log: LogBuffer;
   readonly files: readonly ListedFile[];
-  readonly leftOut?: Pick<CachedResult, "skipped" | "unnamed">;
+  readonly leftOut?: Pick<CachedResult, "skipped" | "unnamed" | "privateFiles">;
   /** The resource usage at the run's current provider. */
   readonly usage?: Usage | undefined;
   /** The metrics that this page has seen. `useFullMetrics` adds those from earlier runs and providers. */

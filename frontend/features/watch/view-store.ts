@@ -13,6 +13,7 @@ import {
   type RunReader,
 } from "@dekuper/client/internal";
 import { isDekuperError, type RunStatus } from "@dekuper/protocol";
+import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { pause } from "../../ui/pause.ts";
 import { legacyEndReasonOf } from "../storage/released-records.ts";
@@ -292,17 +293,20 @@ export class RunViewStore {
       return void this.#update({ isDeleted: true });
     });
     if (delivered === undefined) return;
-    const { skipped, unnamed } = delivered;
+    const { skipped, unnamed, privateFiles } = delivered;
     this.#files = sink.files;
-    this.#update({ files: sink.listing(), leftOut: { skipped, unnamed } });
+    this.#update({ files: sink.listing(), leftOut: { skipped, unnamed, privateFiles } });
     if (status.result)
       await endStatementStore.put(this.#id, { ...status.result.statement, ended: status.ended });
+    // A result whose model lies among the private files counts as delivered only once the user has downloaded it.
+    if ((privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES) return;
     if (!isKept || sink.files.size < sink.listing().length) return;
     const result = {
       files: new Map(sink.files),
       logs: status.workers.map((_, rank) => sink.logBytes(rank)),
       skipped,
       unnamed,
+      privateFiles,
       status,
       sites: this.view.sites,
     };

@@ -146,7 +146,9 @@ export class LeaseActions {
         const savedBy =
           bundle && (await material.treesOf(bundle, secrets)).flatMap((root, place) => (root ? place : []));
         const outputs = await this.outputsOf(saved, secrets);
-        const hasSaved = bundle !== undefined || outputs.some(Boolean);
+        const hasSaved =
+          spec.restartCommand !== undefined &&
+          (bundle !== undefined || (await material.haveSavedWork(outputs, secrets)));
         const inputs = await volumes.keepInputs(record);
         const run = {
           attempt,

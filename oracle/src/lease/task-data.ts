@@ -6,15 +6,18 @@ import {
   type Envelope,
   envelopeOf,
   openBundle,
+  openIndex,
+  openRoot,
   TaskKey,
   type TaskSpec,
 } from "@dekuper/protocol";
+import { hasSavedWork } from "@dekuper/protocol/internal";
 import { hexToBytes } from "viem";
 import type { FollowUpRun, LeaseRecord, LeaseSecrets } from "../journal/leases.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { type ConsumerLease, inputPinPrefix, savedPinPrefixOfKind } from "../store/pins.ts";
 
-/** Gives access to the tasks' encrypted data on the node's disk. The daemon decrypts only task specs and bundle manifests. */
+/** Gives access to the tasks' encrypted data on the node's disk. The daemon decrypts only task specs and manifests. */
 export class TaskDataStore {
   private readonly blobs: Pick<BlobStore, "lacks" | "read" | "add" | "sync">;
 
@@ -71,6 +74,17 @@ export class TaskDataStore {
   async treesOf(bundle: Digest, secrets: LeaseSecrets): Promise<readonly (Digest | undefined)[]> {
     const { workers } = await openBundle(taskKeyFromSecrets(secrets), await this.blobs.read(bundle));
     return workers.map(({ tree }) => tree);
+  }
+
+  /** Tells whether any of these output trees holds more than scratch files. */
+  async haveSavedWork(trees: readonly (Digest | undefined)[], secrets: LeaseSecrets): Promise<boolean> {
+    const [key, read] = [taskKeyFromSecrets(secrets), (name: Digest) => this.blobs.read(name)];
+    for (const tree of trees.filter((one) => one !== undefined)) {
+      const root = await openRoot(key, tree, read);
+      if (root.files > 0 || root.index.length > 1 || hasSavedWork(await openIndex(key, root, read)))
+        return true;
+    }
+    return false;
   }
 }
 

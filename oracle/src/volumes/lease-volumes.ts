@@ -4,14 +4,8 @@
  * a named volume is an error, whereas caches are best effort. See docs/design/volumes.md.
  */
 
-import {
-  CACHES,
-  cacheBytesOf,
-  DekuperError,
-  type LeaseRef,
-  stampOf,
-  type VolumeKey,
-} from "@dekuper/protocol";
+import { cacheBytesOf, DekuperError, type LeaseRef, stampOf, type VolumeKey } from "@dekuper/protocol";
+import { ENVIRONMENT_CACHE, PROJECT_CACHES } from "@dekuper/protocol/internal";
 import type { Clock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type {
@@ -59,7 +53,8 @@ const COPY_COOLDOWN_FACTOR = 10;
 const COPY_STALL_TIMEOUT_MS = 2 * 60_000;
 
 const isNamedVolume = ({ folder }: Pick<VolumeKey, "folder">): boolean => /^volume\/\d$/.test(folder);
-const isCacheVolume = ({ folder }: VolumeKey): boolean => CACHES.some((name) => folder === `cache/${name}`);
+const isCacheVolume = ({ folder }: VolumeKey): boolean =>
+  PROJECT_CACHES.some((name) => folder === `cache/${name}`);
 
 /** Populates the volumes in a lease's pods, and copies the first worker's volumes back to the node. */
 export class LeaseVolumes {
@@ -195,8 +190,9 @@ export class LeaseVolumes {
       if (taken === "failed") continue;
       const { root, size: bytes = 0 } = taken ?? {};
       if (isCacheVolume(volume)) room -= bytes;
-      // Only the final copy of a cache is recorded. Earlier copies just reduce what it has to transfer.
-      if (isCacheVolume(volume) && !isLast) continue;
+      // A download cache may be in use, so earlier copies just reduce what the final one has to transfer. An environment is
+      // complete once setup ends, and a restart or the next trial can take it at once.
+      if (isCacheVolume(volume) && !isLast && folder !== `cache/${ENVIRONMENT_CACHE}`) continue;
       const copies = volumeCopyPinPrefix(lease, id);
       // An unchanged copy is not recorded as a save, unless it is a merge, which must supersede the saves that it merged.
       const isMerge = line?.number === 0 && volume.from?.keys !== undefined;

@@ -161,7 +161,7 @@ describeBeside("the first command of a pod", { concurrency: 2 }, () => {
       resources: { isolation: "container" },
     });
     await runToEnd(own, lease);
-    assert.equal(await logOf(own, lease), "1000 task /tmp\nwritten\n");
+    assert.equal(await logOf(own, lease), "1000 task /tmp/home\nwritten\n");
     assert.deepEqual([...(await folderOf(own, lease)).files.keys()], ["x", "y"]);
   });
 });

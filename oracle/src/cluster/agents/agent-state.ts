@@ -57,6 +57,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "shards",
   "long-grace",
   "split",
+  "private-files",
 ];
 
 /** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */

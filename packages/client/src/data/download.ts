@@ -24,7 +24,7 @@ import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
 import { type ChunkedFile, layoutOf, type SkippedEntry, type WorkerData } from "./layout.ts";
-import { isLocalDiskFull, OUTPUT_PREFIX, type ResultSink } from "./sink.ts";
+import { isLocalDiskFull, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultSink } from "./sink.ts";
 
 /** The bundle of files that one site of a run has written. */
 export interface SiteBundle {
@@ -43,6 +43,10 @@ export interface DownloadSummary {
   readonly unnamed: number;
   /** Files that may be incomplete, because a command had them open for writing during the copy. Omitted if there are none. */
   readonly unfinished?: readonly string[] | undefined;
+  /** What the commands wrote into their home and temporary folders, if anything. `largest` is a path below `private/`. */
+  readonly privateFiles?:
+    | { readonly count: number; readonly bytes: number; readonly largest: string }
+    | undefined;
 }
 
 /**
@@ -102,11 +106,13 @@ export async function download(from: {
   });
   for (const tree of indexes.keys()) if (!trees.has(tree)) indexes.delete(tree);
   data.sort((one, other) => one.rank - other.rank);
-  const { files, shadowed, links, folders, skipped, unnamed } = layoutOf(data);
+  const { files, shadowed, shadowedLinks, links, folders, skipped, unnamed } = layoutOf(data);
   const mostBytes = spec === undefined ? Number.POSITIVE_INFINITY : spec.output.maxBytes * spec.workers;
   requireWithinOutputLimit(distinctBytes(files), mostBytes);
   const missing: ChunkedFile[] = [];
-  const hidden = sink.copy === undefined ? [] : shadowed;
+  const isTaken = (entry: { readonly path: string }): boolean =>
+    sink.copy !== undefined || (sink.takesPrivate === true && isPrivate(entry));
+  const hidden = shadowed.filter(isTaken);
   for (const file of [...files, ...hidden]) if (!(await sink.has(file))) missing.push(file);
   sink.expect?.(distinctBytes(missing));
   const read: ReadPart = (name, memory) => (readers.get(name) ?? throwMissingChunk)(name, memory);
@@ -118,17 +124,28 @@ export async function download(from: {
     onProgress,
   );
   for (const { path, mode, origin } of folders) sink.makeFolder(path, mode, origin);
-  for (const { path, target, origin } of links) sink.link(path, target, origin);
+  for (const { path, target, origin } of [...links, ...shadowedLinks.filter(isTaken)])
+    sink.link(path, target, origin);
   const output = files.filter(({ path }) => path.startsWith(OUTPUT_PREFIX));
   const unfinished = output.flatMap((file) =>
     file.origin?.unfinished ? file.path.slice(OUTPUT_PREFIX.length) : [],
   );
   return {
+    ...summarizePrivate(shadowed.filter(isPrivate)),
     ...(unfinished.length > 0 && { unfinished }),
     files: output.map((file) => ({ path: file.path.slice(OUTPUT_PREFIX.length), size: file.size })),
     skipped,
     unnamed,
   };
+}
+
+const isPrivate = ({ path }: { readonly path: string }): boolean => path.startsWith(PRIVATE_PREFIX);
+
+function summarizePrivate(files: readonly ChunkedFile[]): Pick<DownloadSummary, "privateFiles"> {
+  if (files.length === 0) return {};
+  const { path } = files.reduce((largest, file) => (file.size > largest.size ? file : largest));
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  return { privateFiles: { count: files.length, bytes, largest: path.slice(PRIVATE_PREFIX.length) } };
 }
 
 /** Runs `download` and commits the sink. After a failure, partial data is kept for a retry, unless the disk is full. */

@@ -6,9 +6,10 @@ import {
   type TreeFile,
   type TreeIndex,
 } from "@dekuper/protocol";
+import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
 import { parentsOf } from "../base/paths.ts";
 import type { EntryOrigin } from "./output-copy.ts";
-import { logPath, OUTPUT_PREFIX, type ResultFile, SHADOWED_PREFIX } from "./sink.ts";
+import { logPath, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultFile, SHADOWED_PREFIX } from "./sink.ts";
 
 /** A segment of a file: `length` bytes of the decrypted chunk `name`, starting at `offset`. */
 export interface ChunkRange {
@@ -33,8 +34,9 @@ export interface SkippedEntry {
 /** The output of all workers, with each entry's path in the result. */
 export interface Layout {
   readonly files: ChunkedFile[];
-  /** Working-folder files whose path also exists in /output. They are placed under `SHADOWED_PREFIX`. */
+  /** Files that are restored, but are no ordinary output. They are placed under `SHADOWED_PREFIX` or `PRIVATE_PREFIX`. */
   readonly shadowed: ChunkedFile[];
+  readonly shadowedLinks: Layout["links"];
   readonly links: { readonly path: string; readonly target: string; readonly origin: EntryOrigin }[];
   readonly folders: { readonly path: string; readonly mode: number; readonly origin: EntryOrigin }[];
   readonly skipped: SkippedEntry[];
@@ -54,7 +56,15 @@ export interface WorkerData {
  * conflict with earlier ones, and symlinks that could point outside the output.
  */
 export function layoutOf(workers: readonly WorkerData[]): Layout {
-  const layout: Layout = { files: [], shadowed: [], links: [], folders: [], skipped: [], unnamed: 0 };
+  const layout: Layout = {
+    files: [],
+    shadowed: [],
+    shadowedLinks: [],
+    links: [],
+    folders: [],
+    skipped: [],
+    unnamed: 0,
+  };
   const [places, hidden] = [new UsedPaths(), new UsedPaths()];
   for (const { rank, index, log } of workers) {
     if (log !== undefined) layout.files.push(fileFromRanges(logPath(rank), log.map(wholeChunk)));
@@ -91,9 +101,19 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
           shadowed.get(file.path)?.parts.join() === file.parts.join() && shadowed.delete(file.path);
         layout.files.push(isTwice ? { ...placed, origin: { ...placed.origin, rank, isTwice } } : placed);
       });
+    const hide = (whole: string, add: (placed: string, path: string) => void): void => {
+      const isPrivate = whole.startsWith(PRIVATE_TREE_PREFIX);
+      const path = isPrivate ? whole.slice(PRIVATE_TREE_PREFIX.length) : whole;
+      const placed = (isPrivate ? PRIVATE_PREFIX : SHADOWED_PREFIX) + own + path;
+      if ((!isPrivate || /^(home|tmp)\//.test(path)) && hidden.take(placed, false)) add(placed, path);
+    };
     for (const [path, file] of shadowed)
-      if (hidden.take(own + path, false))
-        layout.shadowed.push(placedFile(SHADOWED_PREFIX + own + path, file));
+      hide(path, (placed) => layout.shadowed.push(placedFile(placed, file)));
+    for (const { path, target, work } of index.shadowed?.links ?? [])
+      hide(path, (placed, below) => {
+        if (staysInside(below, target))
+          layout.shadowedLinks.push({ path: placed, target, origin: originOf(work) });
+      });
     for (const { path, mode, work } of index.folders)
       place(path, (placed) => layout.folders.push({ path: placed, mode, origin: originOf(work) }), true);
     for (const { path, target, work } of index.links)
@@ -101,7 +121,10 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
         place(path, (placed) => layout.links.push({ path: placed, target, origin: originOf(work) }));
       else layout.skipped.push({ path: own + path, reason: "link-outside" });
     for (const { path, reason } of index.skipped)
-      layout.skipped.push({ path: own + printable(path), reason });
+      layout.skipped.push({
+        path: (path.startsWith("/") ? own.replace("/", ":") : own) + printable(path),
+        reason,
+      });
     layout.unnamed += index.unnamed;
   }
   return layout;
@@ -139,6 +162,10 @@ const SKIP_REASON_MESSAGES: Readonly<Record<string, string>> = {
   special: "it is no file, folder or link",
   unreadable: "it could not be read",
   "link-outside": "the link leads outside",
+  "link-to-input": "the link leads to a large input, which you have already",
+  "left-behind": "the command wrote it into a place that does not come back",
+  "no-room": "it did not fit into output.maxSize beside the output",
+  "too-many-files": "it has too many files for the home or temporary folder",
 };
 
 /** Explains why an entry was left out of a result or checkpoint, as a sentence fragment. */

@@ -32,9 +32,11 @@ export interface OutputCopy {
   /** The salt of the key that encrypts the run's data. */
   readonly salt: Hex;
   readonly files: readonly WithOrigin<SourceFile>[];
-  /** Working-folder files whose path also exists in /output. */
+  /** Working-folder files whose path also exists in /output, and those of the home and temporary folders. */
   readonly shadowed: readonly WithOrigin<SourceFile>[];
   readonly links: readonly WithOrigin<TreeIndex["links"][number]>[];
+  /** @internal The links among those. */
+  readonly shadowedLinks?: OutputCopy["links"];
   readonly folders: readonly WithOrigin<TreeIndex["folders"][number]>[];
   /** Files that were changed or deleted locally. `files` omits them, because they differ from what the run wrote. */
   readonly edited: readonly string[];
@@ -60,8 +62,15 @@ export async function encryptOutputCopy(
   const [files, links, folders] = [byRank(copy.files), byRank(copy.links), byRank(copy.folders)];
   const twice = copy.files.filter(({ origin }) => origin?.isTwice);
   const shadowed = byRank([...copy.shadowed, ...twice]);
+  const shadowedLinks = byRank(copy.shadowedLinks ?? []);
   const trees: (SavedTree | undefined)[] = [];
-  for (const rank of new Set([...files.keys(), ...links.keys(), ...folders.keys()])) {
+  for (const rank of new Set([
+    ...files.keys(),
+    ...links.keys(),
+    ...folders.keys(),
+    ...shadowed.keys(),
+    ...shadowedLinks.keys(),
+  ])) {
     if (!isWanted(rank)) continue;
     const hidden = new Set<SourceFile>(shadowed.get(rank)?.map((file) => ({ ...file, work: true })));
     const folder = {
@@ -75,10 +84,17 @@ export async function encryptOutputCopy(
     const all = await openIndex(key, await openRoot(key, root, read), read);
     const filesOf = (isHidden: boolean) =>
       all.files.filter((_, at) => hidden.has(tree.files[at] as SourceFile) === isHidden);
+    const hiddenLinks = (shadowedLinks.get(rank) ?? []).map(({ path, target, work }) => ({
+      path,
+      target,
+      work,
+    }));
     const index = {
       ...all,
       files: filesOf(false),
-      ...(hidden.size > 0 && { shadowed: { files: filesOf(true), links: [], folders: [] } }),
+      ...(hidden.size + hiddenLinks.length > 0 && {
+        shadowed: { files: filesOf(true), links: hiddenLinks, folders: [] },
+      }),
     };
     const sealed = await sealIndex(key, index);
     trees[rank] = {

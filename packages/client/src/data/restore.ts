@@ -14,6 +14,7 @@ import {
   type TreePart,
   workersOfSite,
 } from "@dekuper/protocol";
+import { hasPrivateWork } from "@dekuper/protocol/internal";
 import { bundleOf, type SavedTrees } from "./saved-tree.ts";
 
 /** The saved data that is restored into a task's workers before they start. */
@@ -85,13 +86,19 @@ export const LEGACY_MAX_SAVED_BYTES = 2 ** 39;
 
 /**
  * Sets the node features that a spec requires: `restore` if `isNeeded`, and `large-checkpoints` if `savedBytes`, the
- * amount that one provider receives, calls for it.
+ * amount that one provider receives, calls for it. It needs `private-files` if `outputs` have work in the home folder.
  */
-export function withRestoreFeatures(spec: TaskSpec, isNeeded: boolean, savedBytes = 0): TaskSpec {
+export function withRestoreFeatures(
+  spec: TaskSpec,
+  isNeeded: boolean,
+  savedBytes = 0,
+  outputs: SavedTrees = [],
+): TaskSpec {
   const { needs = [], ...others } = spec;
   const next = [
-    ...needs.filter((feature) => feature !== "restore" && feature !== "large-checkpoints"),
+    ...needs.filter((feature) => !["restore", "large-checkpoints", "private-files"].includes(feature)),
     ...(isNeeded ? ["restore"] : []),
+    ...(isNeeded && outputs.some((tree) => tree && hasPrivateWork(tree.index)) ? ["private-files"] : []),
     ...(savedBytes > LEGACY_MAX_SAVED_BYTES ? ["large-checkpoints"] : []),
   ];
   return next.length > 0 ? { ...others, needs: next } : others;

@@ -6,6 +6,7 @@
 
 import type { Digest } from "@dekuper/protocol";
 import { type DekuperError, isDekuperError } from "@dekuper/protocol";
+import { PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
 import { concatBytes, type Hex } from "viem";
 import type { EntryOrigin, OutputCopy } from "./output-copy.ts";
 import { bytesFile } from "./sources.ts";
@@ -56,6 +57,8 @@ export interface ResultSink {
   preserve?(start?: NewPodStart): Promise<void>;
   /** Returns the current output so that it can be sent to another provider, or undefined if there is none. */
   copy?(): Promise<OutputCopy | undefined>;
+  /** @internal True if the sink gets the files below `private/`, as those with `copy` do. */
+  readonly takesPrivate?: boolean | undefined;
   /** Discards everything since the last `commit`. */
   abort(): Promise<void>;
 }
@@ -118,21 +121,19 @@ export function memorySink(): MemorySink {
         if (path.startsWith(OUTPUT_PREFIX)) files.set(path.slice(OUTPUT_PREFIX.length), bytes);
     },
     copy: async () => {
-      const [output, shadowed] = restartFoldersOf([...shown.keys()]);
-      const filesIn = (folder: string) =>
-        [...shown.values()]
-          .filter(({ path }) => path.startsWith(folder))
-          .map(({ path, bytes, mode, mtime, origin }) => ({
-            ...bytesFile(path.slice(folder.length), bytes),
-            mode,
-            mtime,
-            origin,
-          }));
+      const locate = restartLocatorOf([...shown.keys()]);
+      const filesOf = (isShadowed: boolean) =>
+        [...shown.values()].flatMap(({ path, bytes, mode, mtime, origin }) => {
+          const place = locate(path);
+          return place?.isShadowed === isShadowed
+            ? { ...bytesFile(place.path, bytes), mode, mtime, origin }
+            : [];
+        });
       return (
         salt && {
           salt,
-          files: filesIn(output),
-          shadowed: filesIn(shadowed),
+          files: filesOf(false),
+          shadowed: filesOf(true),
           links: [],
           folders: [],
           edited: [],
@@ -158,21 +159,41 @@ export const SHADOWED_PREFIX = ".dekuper/working/";
 export const SNAPSHOT_PREFIX = "snapshot/";
 const SNAPSHOT_SHADOWED_PREFIX = ".dekuper/snapshot-working/";
 
-/**
- * Given a result's paths, returns the two folders to restart from: the snapshot's if present, or else `OUTPUT_PREFIX` and
- * `SHADOWED_PREFIX`.
- */
-export const restartFoldersOf = (paths: readonly string[]): readonly [string, string] =>
-  paths.some((path) => path.startsWith(SNAPSHOT_PREFIX))
-    ? [SNAPSHOT_PREFIX, SNAPSHOT_SHADOWED_PREFIX]
-    : [OUTPUT_PREFIX, SHADOWED_PREFIX];
+/** Where a result stores what commands wrote into their home and temporary folders. These files may hold credentials. */
+export const PRIVATE_PREFIX = "private/";
+
+/** Where an entry of a result belongs in the workers' trees. The path begins with `worker-1/` and so on for all but the first. */
+interface RestartPlace {
+  readonly path: string;
+  readonly isShadowed: boolean;
+}
+
+/** Given a result's paths, returns a function that locates those to restart from: the snapshot's if present, or else the output's. */
+export function restartLocatorOf(paths: readonly string[]): (path: string) => RestartPlace | undefined {
+  const ofSnapshot = [SNAPSHOT_PREFIX, SNAPSHOT_SHADOWED_PREFIX, PRIVATE_PREFIX + SNAPSHOT_PREFIX] as const;
+  const hasSnapshot = paths.some((path) => path.startsWith(ofSnapshot[0]) || path.startsWith(ofSnapshot[2]));
+  const [output, shadowed, secret] = hasSnapshot
+    ? ofSnapshot
+    : [OUTPUT_PREFIX, SHADOWED_PREFIX, PRIVATE_PREFIX];
+  return (whole) => {
+    const folder = [output, shadowed, secret].find((prefix) => whole.startsWith(prefix));
+    if (folder === undefined) return undefined;
+    const path = whole.slice(folder.length);
+    return {
+      path: folder === secret ? path.replace(/^(worker-\d+\/)?/, `$1${PRIVATE_TREE_PREFIX}`) : path,
+      isShadowed: folder !== output,
+    };
+  };
+}
 
 /** Redirects a download into another folder of a sink. With `hasBegun`, it adds to the version that is already in progress. */
 export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolean): ResultSink {
-  const placed = (path: string): string =>
-    path.startsWith(SHADOWED_PREFIX)
-      ? SNAPSHOT_SHADOWED_PREFIX + path.slice(SHADOWED_PREFIX.length)
-      : folder + path.slice(OUTPUT_PREFIX.length);
+  const placed = (path: string): string => {
+    if (path.startsWith(SHADOWED_PREFIX))
+      return SNAPSHOT_SHADOWED_PREFIX + path.slice(SHADOWED_PREFIX.length);
+    if (path.startsWith(PRIVATE_PREFIX)) return PRIVATE_PREFIX + folder + path.slice(PRIVATE_PREFIX.length);
+    return folder + path.slice(OUTPUT_PREFIX.length);
+  };
   const moved = (file: ResultFile): ResultFile => ({ ...file, path: placed(file.path) });
   return {
     begin: async (salt) => (hasBegun ? undefined : sink.begin(salt)),
@@ -181,6 +202,7 @@ export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolea
     file: (file) => sink.file(moved(file)),
     link: (path, target, origin) => sink.link(placed(path), target, origin),
     makeFolder: (path, mode, origin) => sink.makeFolder(placed(path), mode, origin),
+    takesPrivate: sink.takesPrivate,
     commit: () => sink.commit(),
     abort: () => sink.abort(),
     ...(sink.copy && { copy: async () => sink.copy?.() }),

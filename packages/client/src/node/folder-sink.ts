@@ -29,6 +29,7 @@ import {
   METADATA_FOLDER,
   type NewPodStart,
   OUTPUT_PREFIX,
+  PRIVATE_PREFIX,
   type ResultFile,
   type ResultSink,
   SNAPSHOT_PREFIX,
@@ -208,7 +209,9 @@ export class FolderSink implements ResultSink {
     for (const [path, entry] of start === undefined ? [] : entries) {
       if (entry.kind !== "file" || path.startsWith(METADATA_FOLDER)) continue;
       // A file that the user edited is never restored to the worker, and a log always starts afresh.
-      const isSent = start?.isRestored === true && path.startsWith(OUTPUT_PREFIX);
+      const isSent =
+        start?.isRestored === true &&
+        [OUTPUT_PREFIX, PRIVATE_PREFIX].some((prefix) => path.startsWith(prefix));
       const isBack = isSent && (await this.isInPlace({ ...entry, path }));
       if (!isBack) earlier[path] ??= aside;
     }
@@ -248,8 +251,11 @@ export class FolderSink implements ResultSink {
    * files with either the incoming output or the output already on disk.
    */
   private async cloneOutput(file: ResultFile): Promise<boolean> {
-    if (!file.path.startsWith(SNAPSHOT_PREFIX)) return false;
-    const twin = { ...file, path: OUTPUT_PREFIX + file.path.slice(SNAPSHOT_PREFIX.length) };
+    const [from, to] = file.path.startsWith(PRIVATE_PREFIX)
+      ? [PRIVATE_PREFIX + SNAPSHOT_PREFIX, PRIVATE_PREFIX]
+      : [SNAPSHOT_PREFIX, OUTPUT_PREFIX];
+    if (!file.path.startsWith(from)) return false;
+    const twin = { ...file, path: to + file.path.slice(from.length) };
     const source = (await this.isInPlace(twin)) ? localPathIn(this.folder, twin.path) : this.placeOf(twin);
     const place = this.placeOf(file);
     return copyFile(source, `${place}.part`, constants.COPYFILE_FICLONE)
@@ -298,7 +304,10 @@ export class FolderSink implements ResultSink {
     const [from, to] = [localPathIn(this.folder, path), localPathIn(this.folder, `${folder}/${path}`)];
     // If the target exists, an interrupted commit has already moved the file.
     if ((await tryLstat(from))?.isFile() && (await tryLstat(to)) === undefined) {
-      await mkdir(dirname(to), { recursive: true });
+      await mkdir(dirname(to), {
+        recursive: true,
+        mode: path.startsWith(PRIVATE_PREFIX) ? OWNER_MODE : 0o777,
+      });
       await rename(from, to);
     }
     delete this.state?.earlier?.[path];
@@ -310,7 +319,8 @@ export class FolderSink implements ResultSink {
       if (made.has(parent)) continue;
       const absolute = localPathIn(this.folder, parent);
       const facts = await tryLstat(absolute);
-      if (facts === undefined) await mkdir(absolute);
+      if (facts === undefined)
+        await mkdir(absolute, `${parent}/` === PRIVATE_PREFIX ? OWNER_MODE : undefined);
       else if (!facts.isDirectory()) throwPathConflict(absolute);
       made.add(parent);
     }

@@ -1,7 +1,7 @@
 import { lstat } from "node:fs/promises";
 import { threadSealer } from "@dekuper/protocol/node";
 import type { OutputCopy } from "../data/output-copy.ts";
-import { restartFoldersOf } from "../data/sink.ts";
+import { PRIVATE_PREFIX, restartLocatorOf } from "../data/sink.ts";
 import { isUnchanged, readState } from "./folder-state.ts";
 import { localPathIn } from "./place-in.ts";
 import { sourceFileFromDisk } from "./source-file.ts";
@@ -15,20 +15,23 @@ export async function readOutputCopy(folder: string): Promise<OutputCopy | undef
   const links: OutputCopy["links"][number][] = [];
   const folders: OutputCopy["folders"][number][] = [];
   const edited: string[] = [];
-  const roots = restartFoldersOf(Object.keys(state.entries));
+  const shadowedLinks: typeof links = [];
+  const locate = restartLocatorOf(Object.keys(state.entries));
   for (const [whole, entry] of Object.entries(state.entries)) {
-    const below = roots.find((name) => whole.startsWith(name));
-    if (below === undefined) continue;
-    const path = whole.slice(below.length);
+    const place = locate(whole);
+    if (place === undefined) continue;
+    const { path, isShadowed } = place;
     const { origin } = entry;
-    if (entry.kind === "link") links.push({ path, target: entry.target, origin });
+    if (entry.kind === "link")
+      (isShadowed ? shadowedLinks : links).push({ path, target: entry.target, origin });
     else if (entry.kind === "folder") folders.push({ path, mode: entry.mode, origin });
     else {
       const absolute = localPathIn(folder, whole);
       const facts = await lstat(absolute).catch(() => undefined);
-      if (facts === undefined || !isUnchanged(entry, facts)) edited.push(path);
+      if (facts === undefined || !isUnchanged(entry, facts))
+        edited.push(whole.startsWith(PRIVATE_PREFIX) ? whole : path);
       else
-        (below === roots[0] ? files : shadowed).push({
+        (isShadowed ? shadowed : files).push({
           ...sourceFileFromDisk(absolute, path, facts),
           mode: entry.mode,
           mtime: entry.mtime,
@@ -36,5 +39,5 @@ export async function readOutputCopy(folder: string): Promise<OutputCopy | undef
         });
     }
   }
-  return { salt: state.salt, files, shadowed, links, folders, edited, sealer: threadSealer };
+  return { salt: state.salt, files, shadowed, shadowedLinks, links, folders, edited, sealer: threadSealer };
 }

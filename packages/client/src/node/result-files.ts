@@ -39,13 +39,21 @@ export interface CopiedResult {
 export const isLog = ({ path }: ResultFile): boolean =>
   /^(earlier-|earlier-\d+\/)?logs?(\/|$)/.test(path.join("/"));
 
-/** Lists the files in a result folder. Symlinks are skipped, because buckets cannot store them. */
+/** Matches the files of a pod's home and temporary folders, including those from before a restart. */
+const PRIVATE_PATH = /^(earlier-\d+\/)?private\//;
+
+/** Lists the files in a result folder that may be copied elsewhere. Symlinks are skipped, because buckets cannot store them. */
 export async function resultFiles(folder: string): Promise<readonly ResultFile[]> {
   const files: ResultFile[] = [];
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
     const absolute = join(entry.parentPath, entry.name);
     const path = relative(folder, absolute).split(sep);
-    if (entry.isFile() && path[0] !== METADATA_FOLDER && path[0] !== GIT_IGNORE)
+    if (
+      entry.isFile() &&
+      path[0] !== METADATA_FOLDER &&
+      path[0] !== GIT_IGNORE &&
+      !PRIVATE_PATH.test(path.join("/"))
+    )
       files.push({ absolute, path, size: (await stat(absolute)).size });
   }
   return files;

@@ -48,3 +48,9 @@ export function staysInside(link: string, target: string): boolean {
   }
   return true;
 }
+
+/**
+ * The prefix of a tree's shadowed entries that come from the pod's `home/` and `tmp/`. Readers that do not know it never
+ * deliver those entries, because no result includes the working folder's `.cache`.
+ */
+export const PRIVATE_TREE_PREFIX = ".cache/.dekuper/";

@@ -59,6 +59,8 @@ export const featureWords = {
    * disk space.
    */
   "large-checkpoints": "checkpoints of more than 512 GiB",
+  /** The agent saves and restores what commands write into their home and temporary folders. */
+  "private-files": "restoring the home and temporary folders",
 } as const;
 export type Feature = keyof typeof featureWords;
 

@@ -13,6 +13,9 @@ import { leaseRefSchema, nonNegativeIntSchema, targetRankSchema } from "./run-st
 
 /** The download caches that nodes keep for a project, in order of priority for disk space. */
 export const CACHES = ["uv", "pip", "huggingface"] as const;
+/** The cache in which `dekuper-install` keeps installed environments. */
+export const ENVIRONMENT_CACHE = "environment";
+export const PROJECT_CACHES: readonly string[] = [ENVIRONMENT_CACHE, ...CACHES];
 /** Maximum number of volumes per run, counting named volumes, caches, cached inputs, and kinds that future versions may add. */
 export const MAX_VOLUME_IDS = 4 * MAX_VOLUMES;
 /** Maximum number of chunks in a `reuse` request. */
@@ -46,7 +49,7 @@ const volumeKeySchema = z.object({
   seed: hex32,
   label: encryptedLabelSchema,
   /**
-   * What the volume holds: `inputs` for `start.inputs`, `cache/NAME` for one of `CACHES`, or `volume/N` for the spec's
+   * What the volume holds: `inputs` for `start.inputs`, `cache/NAME` for one of `PROJECT_CACHES`, or `volume/N` for the spec's
    * mount N. Nodes ignore other values.
    */
   folder: z.string().max(64),

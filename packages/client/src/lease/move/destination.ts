@@ -1,6 +1,8 @@
 import { DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { withRestoreFeatures } from "../../data/restore.ts";
+import { openTrees } from "../../data/saved-tree.ts";
+import { taskKeyOf } from "../../model/keys.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { findOffers } from "../order/find.ts";
@@ -30,12 +32,20 @@ export async function prepareDestination(
       hint: "The run stays where it is.",
     });
   const choice = to === undefined ? limits.choice : { ...limits.choice, only: [to] };
+  const source = currentLeaseOf(options);
+  // The node deletes a snapshot once it has newer ones, which must not prevent the move.
+  const outputs =
+    output && source.features?.includes("private-files")
+      ? await openTrees(taskKeyOf(key, spec.salt), output.digest, (name) =>
+          links.get(source.node, name, signal),
+        ).catch(() => [])
+      : [];
   const work = await encryptSpecForOrder(
     key,
-    withRestoreFeatures(spec, true, checkpoint?.size),
+    withRestoreFeatures(spec, true, checkpoint?.size, outputs),
     options.task.prepaid,
   );
-  const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / currentLeaseOf(options).workers;
+  const savedBytes = ((checkpoint?.size ?? 0) + (output?.size ?? 0)) / source.workers;
   const wanted = withStorageFor(
     { ...options.task, ...work, ...limits, choice, restore: undefined },
     savedBytes,

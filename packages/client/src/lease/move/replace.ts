@@ -62,7 +62,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
     const sendsFiles = hasFiles && refusal === undefined;
     const work = await encryptSpecForOrder(
       key,
-      withRestoreFeatures(spec, sendsFiles, checkpointBytesOf(restore)),
+      withRestoreFeatures(spec, sendsFiles, checkpointBytesOf(restore), restore?.outputs),
       task.prepaid,
     );
     const next = withStorageFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));

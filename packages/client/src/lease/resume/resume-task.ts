@@ -1,5 +1,5 @@
 import { DekuperError, formatBytes, formatMiB, type TaskSpec } from "@dekuper/protocol";
-import { msg, setting, subject } from "@dekuper/protocol/internal";
+import { msg, PRIVATE_TREE_PREFIX, setting, subject } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import type { Market } from "../../chain/market.ts";
 import {
@@ -98,6 +98,7 @@ export async function resumeTask(
         withCompatibleTorch({ ...task.spec, after }, saved.run.leases),
         outputs.some(Boolean),
         checkpointBytesOf(saved),
+        outputs,
       ),
       task.prepaid,
     )),
@@ -181,7 +182,11 @@ function requireEnoughStorage({ resources }: TaskSpec, needs: number): void {
   );
 }
 
-const filesOf = (trees: SavedTrees) => trees.flatMap((tree) => tree?.index.files ?? []);
+const filesOf = (trees: SavedTrees) =>
+  trees.flatMap((tree) => [
+    ...(tree?.index.files ?? []),
+    ...(tree?.index.shadowed?.files ?? []).filter(({ path }) => path.startsWith(PRIVATE_TREE_PREFIX)),
+  ]);
 const isUnfinished = ({ reason }: { readonly reason: string }) => reason === "unfinished";
 const isTooLarge = ({ reason }: { readonly reason: string }) => reason === "too-large";
 
