@@ -2,6 +2,7 @@
  * Writes the files that follow from the code. With `--check` it fails if one of them is stale, and names it:
  * `npm run generate [-- --check] [-- FILE...]`.
  */
+
 import { execFileSync } from "node:child_process";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -13,6 +14,7 @@ import { cliPage } from "./generators/cli-page.ts";
 import { currentRevision } from "./generators/current-revision.ts";
 import { errorsPage } from "./generators/errors-page.ts";
 import { type GeneratedFile, pathOf } from "./generators/generated-file.ts";
+import { installerSource } from "./generators/installer-source.ts";
 import { oracleConfigPage } from "./generators/oracle-config-page.ts";
 import { taskFilePage } from "./generators/task-file-page.ts";
 import { taskSchema } from "./generators/task-schema.ts";
@@ -21,6 +23,7 @@ import { whatATaskFindsPage } from "./generators/what-a-task-finds-page.ts";
 const ofContracts = [...abis, currentRevision];
 const files: readonly GeneratedFile[] = [
   ...ofContracts,
+  installerSource,
   errorsPage,
   cliPage,
   chartRights,

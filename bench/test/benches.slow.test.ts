@@ -24,7 +24,8 @@ test("latency times the real dekuper run and kubectl create job", async () => {
 });
 
 test("loop times a run on a kept machine and rsync, and counts what one changed line sends", async () => {
-  const { first, again, ssh } = await bench("loop", "--runs", "1");
+  const { first, again, ssh, setup } = await bench("loop", "--runs", "1");
+  assertMeasured(setup?.stepMs as never, ["first", "second"]);
   for (const figures of [first, again, ssh]) assertMeasured(figures, ["oursMs", "ratio"]);
   assertMeasured(again, ["historyRatio"]);
   assert.ok((again?.sentShare ?? 1) < 0.01);

@@ -30,6 +30,7 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
       REPEATABLE_OPTION,
     ],
     ["--ask-network", "ask again whether this project may reach all hosts"],
+    ["--rebuild", "install the packages again instead of using the cached environment"],
     "Providers:",
     [
       "--only <node>",

@@ -1,7 +1,9 @@
 # yaml-language-server: $schema=../../packages/protocol/task.schema.json
 name: fine-tune
 template: pytorch
-setup: uv pip install --system -r requirements.txt
+setup: |
+  dekuper-install -r requirements.txt
+  . dekuper-activate
 command: python3 tune.py
 inputs:
   - tune.py

@@ -32,7 +32,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     await runLines(readmeExamples().firstScreen, cwd, { ...env, DEKUPER_TASK_FLAGS });
     const [first = ""] = globSync("fine-tune-*", { cwd });
     const logIn = (folder: string) => readFileSync(join(cwd, folder, "log"), "utf8");
-    assert.match(logIn(first), /Downloading transformers/);
+    assert.match(logIn(first), /^Installed \d+ packages/m);
 
     assert.ok(existsSync(join(cwd, first, "output/adapter/adapter_model.safetensors")));
 
@@ -46,7 +46,7 @@ export const testLibraries: typeof testByCommand = (network, servers) => {
     await dekuper("stop", "fine-tune").output();
     await again.ended;
     const log = again.stdout();
-    assert.doesNotMatch(log, /Downloading transformers/);
+    assert.doesNotMatch(log, /^Installing packages/m);
     const [before = [], after = []] = log
       .split(/^resuming from checkpoints\/checkpoint-\d+$/m)
       .map((text) => [...text.matchAll(/^\{'loss': ([\d.]+)/gm)].map(([, loss]) => Number(loss)));

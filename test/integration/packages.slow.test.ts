@@ -1,9 +1,11 @@
 /** Really runs each kind of generated setup, with the real pip, uv, Poetry and micromamba. */
+
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { before, describe, it } from "node:test";
 import { inferTask } from "@dekuper/client";
 import { projectFiles } from "@dekuper/client/node";
+import { withInstaller } from "../../packages/client/src/task/command/installer.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { sized } from "../kit/sizes.ts";
 import { runInImage, unpackImage } from "./packages/image-root.ts";
@@ -12,6 +14,9 @@ interface Case {
   readonly files: Readonly<Record<string, string | Uint8Array>>;
   /** What its author has run at home, such as `uv lock`. */
   readonly before?: string;
+  /** What changes between the two setups, and whether that outdates the cache. */
+  readonly edit?: string;
+  readonly isRebuilt?: boolean;
   readonly command: string;
   readonly log: readonly RegExp[];
 }
@@ -76,6 +81,12 @@ const CASES: Readonly<Record<string, Case>> = {
     command: `python train.py && ${PIP_SEES}`,
     log: [/environment with its own torch/, /^trained #008080 torch 99 /m, /^vision None$/m, SEEN],
   },
+  "a torch that needs an executable stack": {
+    files: { "requirements.txt": "-f wheels\ntorch==1.99\n" },
+    before: OTHER_TORCH.replaceAll("99", "1.99"),
+    command: "printenv GLIBC_TUNABLES",
+    log: [/execstack=2$/m],
+  },
   "a package that needs another torch": {
     files: {
       "train.py": ALONE,
@@ -122,6 +133,39 @@ const CASES: Readonly<Record<string, Case>> = {
     command: "train.py",
     log: [WITH_IMAGE],
   },
+  "an edited library whose example names it, and a dependency that needs its release": {
+    files: {
+      "pyproject.toml": `[project]\nname = "six"\nversion = "0.1"\n[tool.setuptools]\npy-modules = ["six"]${SETUPTOOLS}`,
+      "six.py": "EDIT = 1",
+      "examples/train.py":
+        '# /// script\n# dependencies = ["six", "python-dateutil==2.8.0"]\n# ///\nimport six\nprint("edit", six.EDIT)',
+    },
+    edit: "echo 'EDIT = 2' >six.py",
+    command: "python examples/train.py",
+    log: [/^edit 2$/m],
+  },
+  "a local extension whose build imports torch and another requirement": {
+    files: {
+      "requirements.txt": "./ops\ntorch\nwebcolors\n",
+      "ops/setup.py":
+        'import setuptools, webcolors\nimport importlib.util as u\nu.find_spec("torch") or __import__("torch")\nsetuptools.setup(name="quickops", py_modules=["quickops"])',
+      "ops/quickops.py": "EDIT = 1",
+      "train.py": 'import quickops\nprint("edit", quickops.EDIT)',
+    },
+    edit: "echo 'EDIT = 2' >ops/quickops.py",
+    isRebuilt: true,
+    command: "python train.py",
+    log: [/^edit 2$/m],
+  },
+  "a freeze with packages that only its machine has": {
+    files: {
+      "train.py": TRAIN,
+      "requirements.txt":
+        "webcolors==1.13+local\nsix @ file:///croot/six\nconda==24.1.2\npyobjc-core==10.3.1\npywin32==306\n",
+    },
+    command: "python train.py",
+    log: [WITH_IMAGE, /index lacks conda==24.1.2/, /Skipping pyobjc-core/, /Skipping pywin32/],
+  },
   "uv.lock without torch": {
     files: { ...PACKAGE, "pyproject.toml": project(`dependencies = ["webcolors"]${SETUPTOOLS}`) },
     before: UV_LOCK,
@@ -137,7 +181,7 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     before: `${OTHER_TORCH} && ${UV_LOCK} && echo 3.11 >.python-version`,
     command: `uv run train.py && ${PIP_SEES}`,
-    log: [/uv.lock has its own torch/, /^trained #008080 torch 99 python 3\.11$/m, /^vision None$/m, SEEN],
+    log: [/project has its own torch/, /^trained #008080 torch 99 python 3\.11$/m, /^vision None$/m, SEEN],
   },
   "Poetry's tables": {
     files: { ...PACKAGE, "pyproject.toml": POETRY },
@@ -154,7 +198,7 @@ const CASES: Readonly<Record<string, Case>> = {
     files: {
       "train.py": TRAIN,
       "environment.yml":
-        "channels: [conda-forge]\ndependencies:\n  - appnope=0.1.4=pyhd8ed1ab_1\n  - python=3.13=h4f43103_100\n  - pip:\n      - webcolors\n",
+        "channels: [conda-forge]\ndependencies:\n  - appnope=0.1.4=pyhd8ed1ab_1\n  - vc14_runtime=14.40.33810=hcc2c482_22\n  - python=3.13=h4f43103_100\n  - pip:\n      - webcolors\n",
     },
     command: `torchrun train.py && ${PIP_SEES}`,
     log: [WITH_IMAGE, SEEN],
@@ -181,16 +225,19 @@ describe("a generated setup", { concurrency: 2 }, () => {
     image = await unpackImage();
   });
 
-  for (const [at, [name, { files, before: atHome, command, log }]] of Object.entries(CASES).entries())
+  for (const [at, [name, { files, before: atHome, command, log, edit = "", isRebuilt }]] of Object.entries(
+    CASES,
+  ).entries())
     for (const id of sized([at % 2 === 0 ? 1000 : 0], [0, 1000]))
       it(`installs ${name}, as user ${id}, and leaves nothing in the project`, async () => {
         const folder = scratchFolder(files);
         if (atHome !== undefined) await runInImage(image, folder, id, `${atHome} && rm -rf src/*.egg-info`);
         const sent = filesIn(folder);
         const { file } = await inferTask({ files: projectFiles(folder), command: [command] });
-        // A kept machine runs the setup again if a package file changes.
-        const again = id === 0 ? `(\n${file.setup})\n` : "";
-        const said = await runInImage(image, folder, id, `${again}${file.setup}${file.command}`);
+        // The command runs in the environment that the second setup has taken from the cache.
+        const script = `(\n${file.setup})\n${edit}\n${file.setup}${file.command}`;
+        const said = await runInImage(image, folder, id, withInstaller(script, "torch"));
+        assert.equal(/^Restored the installed packages/m.test(said), !isRebuilt, said);
         for (const line of log) assert.match(said, line);
         assert.deepEqual(filesIn(folder), sent);
       });

@@ -28,6 +28,7 @@ export const WARNING_NOTICES: readonly string[] = [
   "unreadable",
   "draining",
   "began-again",
+  "gpu-unused",
   "disk-full",
   "provider-disk-full",
 ];

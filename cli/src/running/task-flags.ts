@@ -1,3 +1,4 @@
+import { withRebuild } from "@dekuper/client/internal";
 import { readTaskFile } from "@dekuper/client/node";
 import {
   DekuperError,
@@ -27,6 +28,7 @@ export interface TaskFlags extends SettingFlags {
   readonly env?: readonly string[] | undefined;
   readonly duration?: string | undefined;
   readonly keep?: string | undefined;
+  readonly rebuild?: boolean | undefined;
   readonly askNetwork?: boolean | undefined;
 }
 
@@ -70,7 +72,7 @@ export async function withTaskFlags(
 ): Promise<TaskFile | undefined> {
   const flags = taskFlagsOf(context);
   const { env = [], duration, keep } = flags;
-  if (taskFlagsToArgs(flags).length === 0) return known;
+  if (taskFlagsToArgs(flags).length === 0 && !flags.rebuild) return known;
   if (keep !== undefined && keep !== "0" && !isValidKeepDuration(keep))
     throw new DekuperError(
       "USAGE",
@@ -85,6 +87,7 @@ export async function withTaskFlags(
     ...(read.inferred &&
       read.setup &&
       env.some((flag) => PACKAGE_INDEX_VARIABLE.test(flag)) && { network: ["*"] }),
+    ...(flags.rebuild && { setup: withRebuild(read).setup }),
     ...(keep !== undefined && { keep: keep === "0" ? undefined : keep }),
   };
   return duration === undefined ? file : { ...file, resources: { ...file.resources, duration } };

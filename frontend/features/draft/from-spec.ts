@@ -1,3 +1,4 @@
+import { withoutInstaller } from "@dekuper/client/internal";
 import { formatMiB, type Network, needsLinks, type TaskSpec } from "@dekuper/protocol";
 import { stringify } from "yaml";
 import { type Draft, newDraft } from "./draft.ts";
@@ -23,7 +24,7 @@ export function draftOfSpec(spec: TaskSpec, { images }: Pick<Network, "images">)
     name,
     image: Object.keys(images).find((known) => images[known] === spec.image) ?? spec.image,
     login: spec.login && true,
-    setup,
+    setup: withoutInstaller(setup),
     command: command.length === 3 && command[0] === "sh" && command[1] === "-c" ? command[2] : command,
     env: Object.keys(env).length > 0 ? env : undefined,
     inputs: remoteInputs

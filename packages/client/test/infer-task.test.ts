@@ -47,25 +47,6 @@ describe("a command", () => {
       assert.equal((await taskOf(files, line.split(" "))).name, name);
   });
 
-  it("can load a torch that is older than the image's glibc allows", async () => {
-    const setupFor = async (pin: string) => String((await taskOf({ "requirements.txt": pin }, ["ls"])).setup);
-    assert.match(await setupFor("torch==1.12.1"), /^export GLIBC_TUNABLES=/m);
-    assert.doesNotMatch(await setupFor("torch>=1.1"), /GLIBC/);
-  });
-
-  it("installs with pip from the index that it gives to uv", async () => {
-    const { setup } = await taskOf({ "requirements.txt": "a" }, ["ls"]);
-    const line = String(setup)
-      .split("\n")
-      .find((one) => one.includes("UV_DEFAULT_INDEX"));
-    const seen = (env: Record<string, string>) =>
-      `${execFileSync("/bin/sh", ["-ec", `${line}; echo "$PIP_INDEX_URL,$PIP_TRUSTED_HOST"`], { env })}`.trim();
-    assert.equal(seen({ UV_DEFAULT_INDEX: "http://me@a.org:81/x" }), "http://me@a.org:81/x,a.org:81");
-    assert.equal(seen({ UV_DEFAULT_INDEX: "https://a.org/x" }), "https://a.org/x,");
-    assert.equal(seen({ UV_DEFAULT_INDEX: "https://a.org/x", PIP_INDEX_URL: "own" }), "own,");
-    assert.equal(seen({}), ",");
-  });
-
   it("leaves the machine's size to its GPUs", async () => {
     assert.deepEqual((await taskOf({}, ["ls"], { gpu: "8x H100" })).resources, {
       gpu: "8x H100",
@@ -211,7 +192,7 @@ describe("the imports that a project does not list", () => {
     const { setup, inferred } = await taskOf(files, ["train.py"]);
     assert.match(
       String(setup),
-      /^# Installs the imported pandas, sklearn\n.* pandas=pandas sklearn=scikit-learn\)$/ms,
+      /^# Installs the imported pandas, sklearn\n.* --imports pandas --imports sklearn=scikit-learn$/ms,
     );
     assert.deepEqual(
       inferred?.warnings.map(({ message }) => message.split(",")[0]),

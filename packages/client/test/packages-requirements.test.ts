@@ -1,21 +1,23 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { allowsVersion } from "../src/task/project/packages/versions.ts";
 import { type Files, install, required, SETUP } from "./package-projects.ts";
 
-/** Returns the lines that pip gets from a setup's repaired copy. */
+/** Returns the lines that the installer reads from a project's requirements. */
 async function repaired(files: Files): Promise<string[]> {
-  const line = /^(.*) >\/tmp\/requirements\.txt$/m.exec((await install(files)).setup)?.[1] ?? assert.fail();
-  const text = execFileSync("sh", ["-c", line], { cwd: scratchFolder(files), encoding: "utf8" });
-  return text
+  const code =
+    'from requirements import read_groups; print(*read_groups(["requirements.txt"])[0].lines, sep="\\n")';
+  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../python/installer") };
+  return execFileSync("python3", ["-Bc", code], { cwd: scratchFolder(files), env, encoding: "utf8" })
     .trimEnd()
-    .split(/\s*\n/)
-    .filter((one) => /^[^#]/.test(one));
+    .split("\n");
 }
 
-describe("requirements that pip would refuse", () => {
+describe("requirements that pip would refuse", { skip: unless("python") }, () => {
   const TEXT = "# für\nnumpy\ntorch==2.4.0\n";
   const utf16 = (text: string) => Buffer.from(text, "utf16le");
   const utf32 = (text: string) => Buffer.from(Uint32Array.from(text, (one) => one.charCodeAt(0)).buffer);
@@ -43,17 +45,13 @@ describe("requirements that pip would refuse", () => {
 
   it("lose what only their author's machine has, with a warning", async () => {
     const files = {
-      "requirements.txt":
-        "a @ file:///croot/a_1/work\nmkl_fft==1.3\nos\nosqp\n-e ../lib[x]\n-r more.txt\n-r gone.txt\nsklearn==0.0",
-      "more.txt": "pywin32==306\npywin32-ctypes\n./own\nb\u00a0",
+      "requirements.txt": "a @ file:///croot/a_1/work\nos\nosqp\n-e ../lib[x]\n-r more.txt\n-r gone.txt",
+      "more.txt": "pywin32-ctypes\n./own\nb\u00a0",
       "own/setup.py": SETUP,
     };
-    assert.deepEqual(await repaired(files), ["a", "osqp", "scikit-learn", "pywin32-ctypes", "./own", "b"]);
+    assert.deepEqual(await repaired(files), ["a", "osqp", "pywin32-ctypes", "./own", "b"]);
     const { said } = await install(files);
-    assert.match(
-      said,
-      /more.txt names .*: pywin32\.\n.*: mkl_fft, os, \.\.\/lib, 1 more\.\n.*in any version/,
-    );
+    assert.match(said, /: os, \.\.\/lib, gone\.txt\.\n.*in any version/);
   });
 
   it("are read as people have pasted them", async () => {
@@ -73,7 +71,7 @@ describe("requirements that pip would refuse", () => {
     ];
     const { said, setup } = await required(text.join("\n"));
     assert.match(said, /github.com over SSH.*\n.*password for a.example.org.*\n.*--env TOKEN$/);
-    assert.match(setup, /insteadOf ssh:\/\/git@github.com\//);
+    assert.match(setup, /--tool git --https github.com$/m);
     assert.doesNotMatch(said + setup, /sesame/);
   });
 });

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
 import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { mustRepeatSetup } from "../src/lease/order/repeat-setup.ts";
 import { indexHostsOf } from "../src/node/package-index.ts";
 import { projectFiles } from "../src/node/project-files.ts";
 import { inferTask } from "../src/task/project/infer-task.ts";
@@ -63,7 +64,7 @@ describe("the choice among package files", () => {
     [{ "requirements.txt": "numpy=1.26.4=py311_0\n" }, "requirements.txt with micromamba"],
     [
       { "train.py": '# /// script\n# dependencies = ["a"]\n# ///', "requirements.txt": "b" },
-      "the dependencies of train.py",
+      "requirements.txt and the dependencies of train.py",
     ],
     [
       { "a/requirements.txt": "a", "requirements.txt": "b", "setup.py": SETUP },
@@ -129,10 +130,10 @@ describe("the choice among package files", () => {
       "pyproject.toml": extras,
       "train.py": "import a, torch\nfrom b.x import y\ntry:\n    import c",
     };
-    assert.match((await locked("", files)).setup, /^uv sync --inexact --frozen --extra small$/m);
+    assert.match((await locked("", files)).setup, /--project \. --extra small --no-project-install$/m);
     assert.match(
       (await locked("", files, { command: "uv run --extra=cpu train.py" })).setup,
-      /--frozen --extra cpu$/m,
+      /--project \. --extra cpu --no-project-install/,
     );
   });
 });
@@ -176,7 +177,7 @@ describe("the hosts of a setup", () => {
       "wheels/a.whl": "",
     });
     assert.deepEqual(network, []);
-    assert.doesNotMatch(setup, /pip install(?! --no-index)/);
+    assert.match(setup, / --no-index$/m);
   });
 
   it("include those of a lock file, and conda's if the image may lack its Python", async () => {
@@ -265,10 +266,10 @@ describe("a project's torch", () => {
     const { cuda, said, setup } = await locked(uvLock(edges, packages));
     assert.equal(cuda, "12.9");
     assert.match(said, /^uv.lock asks for torch==2.8.0, so setup downloads it/);
-    assert.doesNotMatch(setup, /system-site-packages/);
+    assert.match(setup, /--own-torch/);
     const optional = await locked(uvLock('optional-dependencies = { gpu = [{ name = "timm" }] }', packages));
     assert.deepEqual([optional.cuda, optional.said], [undefined, ""]);
-    assert.match(optional.setup, /system-site-packages/);
+    assert.doesNotMatch(optional.setup, /--own-torch/);
   });
 
   it("is the release for the chosen one of conflicting extras", async () => {
@@ -304,9 +305,37 @@ describe("a project's torch", () => {
     const files = { "requirements.txt": "scipy==1.7.3\nnumpy<1.20", "train.py": "import torch" };
     const { said, setup } = await install(files);
     assert.match(said, /numpy<1.20, which is too old .* Python 3.9/);
-    assert.match(setup, /'python <3.10,3.9.\*'[\s\S]* -r requirements.txt torch$/m);
+    assert.match(setup, /--python '<3.10' --fallback-python 3.9 .* --imports torch$/m);
     assert.equal((await required("numpy<2")).said, "");
   });
+});
+
+it("warns if GPUs are rented for a JAX without CUDA", async () => {
+  for (const text of ["jax", "jax[cpu]\njaxlib"])
+    assert.match((await required(text)).said, /jax without CUDA/);
+  assert.match(
+    (await install({ "train.py": "import jax", "requirements.txt": "flax" })).said,
+    /jax without CUDA/,
+  );
+  for (const text of ["jax[cuda12]", "jax\njax-cuda12-plugin"]) assert.equal((await required(text)).said, "");
+  assert.equal((await required("jax", { gpus: 0 })).said, "");
+});
+
+it("repeats a kept machine's setup only after an edit of something that it has copied or compiled", () => {
+  const repeats = (setup: string, path: string) => {
+    const run = (digest: string) =>
+      ({ spec: { setup }, inputs: { files: { digests: [[path, digest]] } } }) as never;
+    return mustRepeatSetup(run("1"), run("2"));
+  };
+  const setup = "dekuper-install --project . --local ops";
+  assert.deepEqual(
+    ["ops/a.py", "csrc/a.cu", "train.py"].map((path) => repeats(setup, path)),
+    [true, true, false],
+  );
+  assert.deepEqual(
+    ["pip install .", "pip install ./lib[x]", "pip install -e ."].map((line) => repeats(line, "lib/a.py")),
+    [true, true, false],
+  );
 });
 
 describe("unused package files", () => {

@@ -18,7 +18,13 @@ const root = scratchFolder({
 for (const path of scripts) chmodSync(join(root, path), 0o755);
 const files = { ...projectFiles(root), indexHosts: async () => undefined };
 
-const PROGRAMS = [["printf", "%s\\0"], ["print.sh"], ["A=a b", "sh", "print.sh"], ["envs/bin/print"]];
+const PROGRAMS = [
+  ["printf", "%s\\0"],
+  ["print.sh"],
+  ["A=a b", "sh", "print.sh"],
+  ["envs/bin/print"],
+  ["./-print.sh"],
+];
 /** Text that means something to a shell, to YAML or to Dekuper. None of it does harm if a shell executes it. */
 const FRAGMENTS = [
   ..." \t\n\r'\"\\$`*?~#&;|<(){}[]!%=,:@-./\u0001\u007f\u0085\u00a0\u2028\ufeffé“—😀",

@@ -21,7 +21,7 @@ export async function unpackImage(): Promise<string> {
 /** Mounts exist only in this process's namespace, and writes go to a folder of their own. */
 const ENTER = `
 mkdir upper work root && chmod 755 upper && mount -t overlay overlay -o "lowerdir=$IMAGE,upperdir=upper,workdir=work" root
-mkdir -p root/input root/home/user && mount --bind "$PROJECT" root/input && chown -R "$ID" root/input root/home/user
+mkdir -p root/input root/home/user root/dekuper/cache/environment && mount --bind "$PROJECT" root/input && chown -R "$ID" root/dekuper root/input root/home/user
 mount -t proc proc root/proc
 for name in null zero random urandom; do rm -f "root/dev/$name"; touch "root/dev/$name"; mount --bind "/dev/$name" "root/dev/$name"; done
 cp -L /etc/resolv.conf /etc/hosts root/etc/ && cp /etc/ssl/certs/ca-certificates.crt root/etc/ssl/certs/
@@ -32,6 +32,7 @@ exec chroot --userspec "$ID:$ID" root env -i -C /input "$@"`;
 const VARIABLES = [
   "PATH=/usr/local/bin:/usr/bin:/bin",
   "HOME=/home/user",
+  "DEKUPER_CACHES=environment",
   "PIP_BREAK_SYSTEM_PACKAGES=1",
   "PIP_ROOT_USER_ACTION=ignore",
   ...["SSL_CERT_FILE", "PIP_CERT", "REQUESTS_CA_BUNDLE"].map(
@@ -72,6 +73,6 @@ export async function runInImage(
     () => true,
   );
   const text = readFileSync(log, "utf8");
-  if (failed) throw new Error(`${script}\nhas failed:\n${text.slice(-6000)}`);
+  if (failed) throw new Error(`${script.slice(-500)}\nhas failed:\n${text.slice(-6000)}`);
   return text;
 }

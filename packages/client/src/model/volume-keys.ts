@@ -1,5 +1,4 @@
 import {
-  CACHES,
   type Digest,
   type Lineage,
   sealedSalt,
@@ -7,6 +6,7 @@ import {
   tryParseJson,
   type VolumeKey,
 } from "@dekuper/protocol";
+import { PROJECT_CACHES } from "@dekuper/protocol/internal";
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Address, bytesToHex, type Hex, hexToBytes } from "viem";
@@ -73,7 +73,12 @@ export function volumeFoldersOf({
   isCached,
   named,
 }: LeaseVolumes): (VolumeName & { readonly folder: string })[] {
-  const caches = CACHES.map((name) => ({ project, kind: "cache" as const, name, folder: `cache/${name}` }));
+  const caches = PROJECT_CACHES.map((name) => ({
+    project,
+    kind: "cache" as const,
+    name,
+    folder: `cache/${name}`,
+  }));
   return [
     ...named.map(({ name }, at) => ({ project, kind: "named" as const, name, folder: `volume/${at}` })),
     ...(isCached ? [{ ...inputsVolumeOf(project), folder: "inputs" }, ...caches] : []),

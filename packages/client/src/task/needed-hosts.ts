@@ -3,7 +3,8 @@ import type { FoundOffer } from "../model/offer.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 
 /** Matches a package installation, except after `||`, where it may only run if the image lacks the package. */
-const INSTALL_COMMAND = /(?<!\|\| (?:python3? -m )?)\b(?:pip3?|uv) (?:install|download|sync|add)\b/;
+const INSTALL_COMMAND =
+  /(?<!\|\| (?:python3? -m )?)\b(?:(?:pip3?|uv) (?:install|download|sync|add)|dekuper-install)\b/;
 const OFFLINE_FLAGS = /--no-index\b|--offline\b|\b(?:PIP_NO_INDEX|UV_OFFLINE)=/;
 /** Matches an option or variable that sets a package index. An `extra` index is used in addition to the default one. */
 const INDEX_URL_OPTION =

@@ -4,6 +4,7 @@ import { LEGACY_MAX_SAVED_BYTES } from "../data/restore.ts";
 import { volumeWarnings } from "../data/volumes/warnings.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
+import { withoutInstaller } from "./command/installer.ts";
 import { fitWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
@@ -28,7 +29,7 @@ export function describeCommand(task: PreviewTask): string {
 
 /** Formats a task's setup like `describeCommand`. Returns undefined if the task has no setup. */
 export function describeSetup(task: PreviewTask): string | undefined {
-  const text = task.setupText ?? task.spec.setup;
+  const text = task.setupText ?? withoutInstaller(task.spec.setup);
   return text === undefined ? undefined : sanitizeForDisplay(task, text);
 }
 

@@ -49,6 +49,7 @@ import type { TaskWarning } from "../model/task-problems.ts";
 import { invalidFieldError } from "../model/task-problems.ts";
 import { requireDistinctPaths, requireNoOverlap, validateSpec } from "./checks.ts";
 import { type ClientSettings, readClientSettings } from "./client-settings.ts";
+import { withInstaller } from "./command/installer.ts";
 import { scriptSetup } from "./command/interpreter.ts";
 import { missingLauncherWarnings } from "./command/launcher.ts";
 import { type MissingNetwork, missingNetworkOf } from "./command/missing-network.ts";
@@ -201,7 +202,7 @@ export async function prepareTask(
     ...(restartCommand && { restartCommand }),
     ...(file.shards === "own" && { ownShards: true }),
     ...(from.login === undefined ? {} : { login: from.login }),
-    ...(setup === undefined ? {} : { setup: scriptSetup(setup) }),
+    ...(setup === undefined ? {} : { setup: withInstaller(scriptSetup(setup), image) }),
     env: { ...template.env, ...variablesOf(file, from.env, from.envFiles) },
     resources: {
       gpus: gpu.count,

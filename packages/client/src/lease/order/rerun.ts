@@ -22,7 +22,6 @@ import {
   specAsWritten,
   withSize,
 } from "../../model/sizing.ts";
-import { isPackageFile } from "../../task/project/packages/unused-files.ts";
 import { fitToProviders, type PreparedTask } from "../../task/task.ts";
 import { isConnectionFailure } from "../../transport/retries.ts";
 import { REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
@@ -31,6 +30,7 @@ import { sendProject } from "../upload/volumes.ts";
 import { extendRun } from "./extend.ts";
 import { buildStartRequest } from "./hand-over.ts";
 import { recordedInputs } from "./order.ts";
+import { mustRepeatSetup } from "./repeat-setup.ts";
 import type { StartOptions } from "./start-options.ts";
 
 export interface RerunOptions
@@ -185,7 +185,7 @@ export async function rerunCostOf(
   const token = await market.token();
   throw new DekuperError(
     "NOT_ALLOWED",
-    `With this run the kept machine may cost ${formatAmount(atMost, token)} in all, and the budget is ${formatAmount(budget, token)}.`,
+    `With this run the kept machine may cost ${formatAmount(atMost, token)} in total, and the budget is ${formatAmount(budget, token)}.`,
     {
       details: { atMost, budget },
       hint: msg`Raise ${setting("budget")} or lower ${setting("duration")}. After \`dekuper stop\`, the next run has a budget of its own.`,
@@ -198,21 +198,6 @@ async function extendLeaseIfNeeded(options: RerunOptions, lease: OrderedLease): 
   const { seconds, at, extendedSeconds } = await rerunCostOf(options.market, lease, options.task);
   if (seconds > 0) await extendRun({ ...options, seconds, confirm: async () => true, isKept: true });
   return { taskId: lease.taskId, at, extendedSeconds: extendedSeconds + seconds };
-}
-
-/** Checks whether `setup` must run again, because a file that it mentions or that package installers read has changed. */
-function mustRepeatSetup(before: Run, next: Run): boolean {
-  const { setup } = next.spec;
-  const relevant = ({ inputs }: Run) =>
-    JSON.stringify(
-      inputs?.files?.digests.filter(
-        ([path]) =>
-          isPackageFile(path) ||
-          path.endsWith(".python-version") ||
-          setup?.includes(path.split("/").at(-1) ?? path),
-      ),
-    );
-  return setup !== undefined && relevant(before) !== relevant(next);
 }
 
 const cannotReuseError = (refusal: Refusal): DekuperError =>

@@ -33,7 +33,7 @@ const WANDB_OFFLINE_SETTINGS =
   /\bWANDB_(?:MODE\b(?!=online)|DISABLED|BASE_URL)|\bwandb (?:offline|disabled)|\bwandb\.setup\b/;
 
 const INSTALL_COMMAND =
-  /^(?:python[\d.]* -m )?((?:uv )?pip3? (?:install|download)|uv (?:sync|add)|(?:conda|(?:micro)?mamba) (?:install|create|env create)|apt(?:-get)? (?:install|update)|npm (?:install|ci))\b(.*)/;
+  /^(?:python[\d.]* -m )?((?:uv )?pip3? (?:install|download)|dekuper-install|uv (?:sync|add)|(?:conda|(?:micro)?mamba) (?:install|create|env create)|apt(?:-get)? (?:install|update)|npm (?:install|ci))\b(.*)/;
 const OFFLINE_FLAGS =
   /(?:^| )(?:--no-index|--offline|--find-links|-f|--no-build-isolation|--help|--use-local)\b/;
 const DOWNLOAD_COMMAND =

@@ -164,7 +164,7 @@ function startCommandOf(
   const [{ text = "" } = {}] = sources;
   const args = words.slice(1).map((word) => quotedArgument(word, variables));
   const start = (program: string, ...more: string[]): string =>
-    [program, shellQuoted(relativePathFrom(folder, script)), ...more, ...args].join(" ");
+    [program, shellQuoted(relativePathFrom(folder, script).replace(/^-/, "./-")), ...more, ...args].join(" ");
   if (script.endsWith(".sh")) return start(interpreterPrefixFor(text));
   if (script.endsWith(".ipynb")) {
     // Jupyter starts a notebook in its own folder.

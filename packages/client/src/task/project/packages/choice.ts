@@ -1,19 +1,26 @@
 import { folderAndAncestors, joinPaths } from "../../../base/paths.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import { CONDA_FILE, condaRecipe, readCondaFile } from "./conda-recipe.ts";
-import { type PythonProject, parseTomlOrWarn, readInlineMetadata, readPythonProject } from "./declaration.ts";
+import {
+  type DeclaredDependencies,
+  type PythonProject,
+  parseTomlOrWarn,
+  readInlineMetadata,
+  readPythonProject,
+} from "./declaration.ts";
 import { hasUvMember } from "./lock-files.ts";
 import { poetryRecipe, uvRecipe } from "./lock-recipe.ts";
 import { pipRecipe, type RequirementGroup, requirementGroupOf } from "./pip-recipe.ts";
+import { type InstallRecipe, optionFor } from "./recipe.ts";
 import type { PackageUsage } from "./requests.ts";
 import { requirementFilesIn } from "./requirement-files.ts";
-import { INSTALL_UV, type InstallRecipe } from "./setup-script.ts";
-import { readText, valueAt } from "./text.ts";
+import { readText, stringsOf, valueAt } from "./text.ts";
 import { isTorch, requiredCudaVersion } from "./torch.ts";
+import { normalizePackageName } from "./versions.ts";
 
 /**
- * Chooses how to install a project's dependencies. A script's inline metadata takes priority. Otherwise the nearest folder
- * with package files decides. Within that folder, the tool that the command calls wins, followed by uv.lock, poetry.lock,
+ * Chooses how to install a project's dependencies. A script's inline metadata adds to them, unless uv starts the script.
+ * The nearest folder with package files decides. Within that folder, the tool that the command calls wins, followed by uv.lock, poetry.lock,
  * requirements files, environment.yml, and finally the dependencies in the project's metadata.
  */
 export async function chooseRecipe(
@@ -21,28 +28,49 @@ export async function chooseRecipe(
   { folders, script: path }: { readonly folders: readonly string[]; readonly script?: string | undefined },
   warnings: TaskWarning[],
 ): Promise<InstallRecipe> {
-  const runs = (...programs: string[]) => programs.some((one) => wishes.callsOf(one).length > 0);
   const script = path === undefined ? undefined : await readInlineMetadata(wishes.files, path, warnings);
-  if (script !== undefined) {
-    const isByUv = wishes
-      .callsOf("uv")
-      .some((words) => words.includes("run") && !words.some((word) => /^(python|torchrun)/.test(word)));
-    if (!isByUv) return pipRecipe(wishes, [], { script });
-    // uv creates the script's environment when the command starts, and may download a Python build from GitHub.
-    const { requirements, addresses } = script;
-    const pin = requirements.find(isTorch);
-    const torch = pin && { pin, isCertain: true };
-    return {
-      names: ["uv"],
-      lines: [INSTALL_UV],
-      paths: [],
-      addresses,
-      sets: ["github"],
-      torch,
-      cuda: requiredCudaVersion(requirements, []),
-      warnings: [],
-    };
-  }
+  const isByUv = wishes
+    .callsOf("uv")
+    .some((words) => words.includes("run") && !words.some((word) => /^(python|torchrun)/.test(word)));
+  if (script !== undefined && isByUv) return uvScriptRecipe(script, await readPythonProject(wishes, "", []));
+  const recipe = await projectRecipe(wishes, folders, script, warnings);
+  if (script === undefined) return recipe;
+  return {
+    ...recipe,
+    names: [...recipe.names, `the dependencies of ${script.file}`],
+    options: [...recipe.options, ...optionFor("--script", [script.file])],
+    addresses: [...recipe.addresses, ...script.addresses],
+  };
+}
+
+/** uv creates the script's environment when the command starts, and may download a Python build from GitHub. */
+function uvScriptRecipe(
+  { file, requirements, addresses }: DeclaredDependencies,
+  project: PythonProject | undefined,
+): InstallRecipe {
+  const pin = requirements.find(isTorch);
+  const name = normalizePackageName(stringsOf(valueAt(project?.pyproject, "project.name")).join());
+  const message = `${file} names ${name} in its header, so uv takes it from the index unless the header gives a source, as at home. To run your own copy, start the script with python.`;
+  return {
+    names: ["uv"],
+    options: [],
+    paths: [],
+    requirements,
+    addresses,
+    sets: ["github"],
+    torch: pin && { pin, isCertain: true },
+    cuda: requiredCudaVersion(requirements, []),
+    warnings: requirements.some((one) => one.name === name) ? [{ kind: "project-from-index", message }] : [],
+  };
+}
+
+async function projectRecipe(
+  wishes: PackageUsage,
+  folders: readonly string[],
+  script: DeclaredDependencies | undefined,
+  warnings: TaskWarning[],
+): Promise<InstallRecipe> {
+  const runs = (...programs: string[]) => programs.some((one) => wishes.callsOf(one).length > 0);
   const projects: (PythonProject | undefined)[] = [];
   for (const folder of folders) projects.push(await readPythonProject(wishes, folder, warnings));
   const project = projects.find((one) => one !== undefined);
@@ -72,7 +100,7 @@ export async function chooseRecipe(
     if (group) groups.unshift(group);
     if (projects[at]) break;
   }
-  return pipRecipe(wishes, groups, { project });
+  return pipRecipe(wishes, groups, { project, script });
 }
 
 async function lockRecipe(

@@ -1,24 +1,18 @@
 /**
- * Generates the `setup` script that installs a project's Python dependencies in the pod. choice.ts picks a recipe for pip,
- * uv, Poetry or conda. This module adds the steps they all share, and reports the hosts and files that the script needs.
- * Recipes keep the image's torch where they can, because the user pays for the time it takes to download another.
+ * Plans the `setup` that installs a project's Python dependencies. choice.ts picks a recipe for pip, uv, Poetry or conda. This
+ * module turns it into a call of `dekuper-install`, which does the work in the pod, and reports the hosts and files that it needs.
  */
 
-import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
+import { ACTIVATE, INSTALLER } from "../../command/installer.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
-import { allowlistForPackages, isGit, loginWarnings, type PackageUrl, sshHostsOf } from "./addresses.ts";
+import { allowlistForPackages, isGit, loginWarnings, sshHostsOf } from "./addresses.ts";
 import { chooseRecipe } from "./choice.ts";
+import { jaxWarnings } from "./jax.ts";
+import { optionFor } from "./recipe.ts";
 import { detectPackageUsage } from "./requests.ts";
-import {
-  HEADLESS_OPENCV,
-  PIP_INSTALL,
-  preamble,
-  TORCH_CONSTRAINTS_FILE,
-  usesCondaForge,
-} from "./setup-script.ts";
 import { readText } from "./text.ts";
-import { linesForOldTorch, torchWarnings } from "./torch.ts";
+import { torchWarnings } from "./torch.ts";
 import { unlistedImports } from "./unlisted-imports.ts";
 
 /** The information used to decide which packages a task installs. */
@@ -63,27 +57,28 @@ export async function planInstallation(search: InstallationOptions): Promise<Ins
   const warnings: TaskWarning[] = [];
   const recipe = await chooseRecipe(wishes, search, warnings);
   const { addresses, torch, cuda } = recipe;
-  const install = `${PIP_INSTALL} --quiet $user -c ${TORCH_CONSTRAINTS_FILE}`;
   const launcher = wishes.callsOf("accelerate").length > 0 && !recipe.isOffline ? ["accelerate"] : [];
   const modules = new Set(search.sources?.flatMap(({ path }) => path.replace(/\.py$/, "").split("/")));
   const unlisted = await unlistedImports(wishes, recipe, modules);
-  const lines = [
-    ...gitSetupLines(addresses),
-    ...linesForOldTorch(torch?.pin),
-    ...recipe.lines,
-    ...unlisted.lines,
-    ...(recipe.names.length > 0 && !recipe.isOffline ? HEADLESS_OPENCV : []),
-    ...launcher.map((name) => `python3 -m pip show --quiet ${name} 2>/dev/null || ${install} ${name}`),
-    ...(extra.length > 0 ? [`${install} ${extra.map(shellQuoted).join(" ")}`] : []),
+  const tools = ["uv", "poetry"].filter((program) => wishes.callsOf(program).length > 0);
+  const needsGit = addresses.some(isGit);
+  const options = [
+    ...recipe.options,
+    ...unlisted.options,
+    ...optionFor("--imports", launcher),
+    ...optionFor("--package", extra),
+    ...optionFor("--tool", [...tools, ...(needsGit ? ["git"] : [])]),
+    ...optionFor("--https", sshHostsOf(addresses)),
   ];
-  if (lines.length === 0) return { network: [], warnings: [...warnings, ...unlisted.warnings] };
+  if (options.length === 0) return { network: [], warnings: [...warnings, ...unlisted.warnings] };
   const names = [...recipe.names, ...unlisted.names, ...extra];
-  const tools = ["uv", "poetry", ...launcher].filter((program) => wishes.callsOf(program).length > 0);
-  const title = new Intl.ListFormat("en-GB").format(names.length > 0 ? names : tools).replace(/\s/g, " ");
-  const hosts = recipe.isOffline && extra.length === 0 ? [] : await search.indexHosts?.();
-  const sets = [...(recipe.sets ?? []), ...(usesCondaForge(lines) ? ["conda"] : [])];
+  const title = new Intl.ListFormat("en-GB")
+    .format(names.length > 0 ? names : [...tools, ...launcher])
+    .replace(/\s/g, " ");
+  const hosts = recipe.isOffline && extra.length + tools.length === 0 ? [] : await search.indexHosts?.();
+  const sets = [...(recipe.sets ?? []), ...(needsGit ? ["conda"] : [])];
   return {
-    setup: [`# Installs ${title}`, ...preamble(lines), ...lines, ""].join("\n"),
+    setup: [`# Installs ${title}`, [INSTALLER, ...new Set(options)].join(" "), ACTIVATE, ""].join("\n"),
     network: allowlistForPackages(hosts && [...hosts, ...sets], addresses, recipe.isLocked === true),
     paths: [...new Set(recipe.paths)].filter((path) => path !== ""),
     cuda: gpus > 0 && cuda !== "cpu" ? cuda : undefined,
@@ -92,21 +87,8 @@ export async function planInstallation(search: InstallationOptions): Promise<Ins
       ...recipe.warnings,
       ...unlisted.warnings,
       ...(torch ? torchWarnings(torch.pin, { cuda, gpus, isCertain: torch.isCertain }) : []),
+      ...(gpus > 0 ? jaxWarnings(recipe, wishes.imports) : []),
       ...loginWarnings(addresses),
     ],
   };
-}
-
-/** PyTorch images have no git and pods have no SSH key, so these lines install git and rewrite SSH URLs to HTTPS. */
-function gitSetupLines(addresses: readonly PackageUrl[]): string[] {
-  if (!addresses.some(isGit)) return [];
-  return [
-    'command -v git >/dev/null || { conda_install /tmp/git git; export PATH="$PATH:/tmp/git/bin"; }',
-    ...sshHostsOf(addresses).flatMap((host) =>
-      [`ssh://git@${host}/`, `git@${host}:`].map(
-        (start) =>
-          `git config --global --add ${shellQuoted(`url.https://${host}/.insteadOf`)} ${shellQuoted(start)}`,
-      ),
-    ),
-  ];
 }

@@ -1,15 +1,14 @@
 /**
- * Finds and parses pip requirements files. Files from a user's machine often have lines that would fail in a pod, such as
- * Windows-only packages or local `file:///` paths. The reader collects `sed` edits for those lines, and the setup script
- * applies them to a temporary copy, so the user's files are never changed.
+ * Finds and parses pip requirements files, so that the plan knows their hosts, paths and pins. It also warns about the lines that
+ * the installer's requirements.py skips in the pod.
  */
 
 import { folderOf, joinPaths } from "../../../base/paths.ts";
-import { shellQuoted } from "../../../base/shell-syntax.ts";
 import type { TaskWarning } from "../../../model/task-problems.ts";
 import type { ProjectFiles } from "../../inputs/project-files.ts";
 import { type PackageUrl, packageUrlsIn } from "./addresses.ts";
-import { type DecodedFile, readText, resolveInProject } from "./text.ts";
+import { isStdlibModule } from "./import-names.ts";
+import { readText, resolveInProject } from "./text.ts";
 import { type Requirement, requirementsIn } from "./versions.ts";
 
 /** The combined contents of some requirements files and the files they include. */
@@ -25,25 +24,10 @@ export interface RequirementList {
   readonly options: Set<string>;
   /** False if the files list nothing to install. */
   hasPackages: boolean;
-  /** True if the files contain a path relative to pip's working folder. */
-  hasPaths: boolean;
 }
 
-/** A requirements file, and the edits it needs before pip can install it. */
-interface RequirementsFile extends DecodedFile {
-  readonly path: string;
-  readonly isConstraint: boolean;
-  /** Commands for `sed -E`. */
-  readonly edits: ReadonlySet<string>;
-}
-
-/** Packages that `pip freeze` lists on Windows, macOS, Ubuntu or conda, but that pip cannot install in a pod. */
-const PLATFORM_ONLY_PACKAGES =
-  /^(pywin32|pypiwin32|pywinpty|windows-curses|pyobjc.*|tensorflow-(macos|metal|intel)|pkg-resources|python-apt|mkl-(fft|random|service)|(ana)?conda(-.*)?|libmambapy|menuinst|navigator-updater)$/;
-/** Standard library modules that people list by mistake. */
-const STDLIB_NAMES = /^(python|os|sys|re|json|math|time|random|pickle|collections|itertools|glob|copy|csv)$/;
+const FOREIGN_FILE_URL = /^[\w.-]+(\[.*\])?\s*@\s*file:\/\/\//;
 const INCLUDE = /^(?:-([rc])|--(r)equirement|--(c)onstraint)[\s=]*(.+)/;
-const SED_DELETE_INCLUDES = "/^\\s*(-[rc]|--requirement|--constraint)/d";
 /** Invisible characters and colour codes that get copied from web pages and terminals. */
 const INVISIBLE_CHARACTERS = /[\u00a0\u200b\ufeff]|\p{Cc}\[[0-9;]*m/gu;
 /** Matches a version in the style of conda (`name=1.0`) or `pip list` (`name 1.0`). */
@@ -92,9 +76,8 @@ export class RequirementReader {
     warnings: [],
     options: new Set(),
     hasPackages: false,
-    hasPaths: false,
   };
-  private readonly read = new Map<string, RequirementsFile>();
+  private readonly read = new Set<string>();
   private readonly files: ProjectFiles;
   private readonly folder: string;
 
@@ -109,34 +92,31 @@ export class RequirementReader {
     const found = await readText(this.files, path);
     if (found === undefined) return false;
     this.list.paths.push(path);
-    const edits = new Set<string>();
-    this.read.set(path, { ...found, path, isConstraint, edits });
+    this.read.add(path);
     const text = found.text.replace(INVISIBLE_CHARACTERS, "");
-    if (text !== found.text) edits.add("s/\\xc2\\xa0|\\xe2\\x80\\x8b|\\x1b\\[[0-9;]*m//g");
     const lines = text
       .replace(/(^|\s)#.*/g, "")
       .replaceAll("\\\n", " ")
       .split("\n");
     const skipped: string[] = [];
     for (const line of lines.map((one) => one.trim()).filter(Boolean)) {
-      const repair = await this.addLine(line, path, isConstraint);
-      if (repair !== undefined) edits.add(repair.edit);
-      if (repair?.skipped !== undefined) skipped.push(repair.skipped);
+      const named = await this.addLine(line, path, isConstraint);
+      if (named !== undefined) skipped.push(named);
     }
     if (skipped.length > 0) {
       const named = skipped.length > 3 ? [...skipped.slice(0, 3), `${skipped.length - 3} more`] : skipped;
       const message = `Setup skips what ${path} names and pip cannot get in a pod: ${named.join(", ")}.`;
       this.list.warnings.push({ kind: "package-skipped", message });
     }
-    if (edits.has(SED_STRIP_FILE_URL)) {
+    if (lines.some((line) => FOREIGN_FILE_URL.test(line))) {
       const message = `${path} names files of another machine (@ file:///), so setup takes those packages from the index, in any version.`;
       this.list.warnings.push({ kind: "package-unpinned", message });
     }
     return true;
   }
 
-  /** Parses one line. If pip would fail on it, returns the edit that repairs it. */
-  async addLine(line: string, file: string, isConstraint = false): Promise<Repair | undefined> {
+  /** Parses one line. Returns what it names if setup will skip it. */
+  async addLine(line: string, file: string, isConstraint = false): Promise<string | undefined> {
     const { list } = this;
     const [, short, r, c, included] = INCLUDE.exec(line) ?? [];
     const addresses = packageUrlsIn(line, file);
@@ -146,50 +126,37 @@ export class RequirementReader {
       const path = resolveInProject(folderOf(file), included.replace(/^["']|["']$/g, ""));
       const isThere =
         path !== undefined && (await this.addFile(path, isConstraint || (short ?? r ?? c) === "c"));
-      return isThere ? undefined : { edit: SED_DELETE_INCLUDES, skipped: included };
+      return isThere ? undefined : included;
     }
     const links = /^(?:-f|--find-links)[\s=]*(.+)/.exec(line)?.[1];
     if (links !== undefined && addresses.length === 0) {
-      list.hasPaths = true;
       // pip first looks relative to the requirements file.
       const paths = [folderOf(file), this.folder].flatMap((folder) => resolveInProject(folder, links) ?? []);
-      return (await this.addPath(paths)) === undefined ? skipLineRepair(line, links) : undefined;
+      return (await this.addPath(paths)) === undefined ? links : undefined;
     }
     if (NONSTANDARD_PIN.test(line))
-      return (
-        (await this.addLine(line.replace(NONSTANDARD_PIN, "$1==$2"), file, isConstraint)) ?? {
-          edit: "s/^([-_.[:alnum:]]+)( *= *| +)([0-9])/\\1==\\3/",
-        }
-      );
+      return this.addLine(line.replace(NONSTANDARD_PIN, "$1==$2"), file, isConstraint);
     if (/^-(?!e|-editable|r|-requirement)/.test(line)) return undefined;
     const target = line.replace(/^(-e|--editable)[\s=]*/, "");
     const [requirement] = requirementsIn(target, file);
     const name = /^[\w.-]+/.exec(target)?.[0] ?? "";
-    if (
-      requirement &&
-      !target.includes(";") &&
-      [PLATFORM_ONLY_PACKAGES, STDLIB_NAMES].some((names) => names.test(requirement.name))
-    )
-      return { edit: `/^\\s*${escapeForSed(name)}([^-_.[:alnum:]]|$)/d`, skipped: name };
+    if (requirement && !target.includes(";") && (name === "python" || isStdlibModule(name))) return name;
     const isPath =
       addresses.length === 0 && /^([.~/]|file:|[a-z]:\\|[\w.-]+\/)|\.(whl|tar\.gz|zip)$/i.test(target);
-    if (/^[\w.-]+(\[.*\])?\s*@\s*file:\/\/\//.test(target)) {
+    if (FOREIGN_FILE_URL.test(target)) {
       list.requirements.push(...requirementsIn(name, file));
       list.hasPackages = true;
-      return { edit: SED_STRIP_FILE_URL };
+      return undefined;
     }
     if (isPath || (target !== line && addresses.length === 0)) {
       const typed = target.replace(/^file:(\/\/)?|\[.*|\s*;.*|#egg=.*/g, "");
       const path = await this.addPath([resolveInProject(this.folder, typed) ?? []].flat());
-      if (path === undefined) return skipLineRepair(line, typed);
+      if (path === undefined) return typed;
       if ((await this.files.list(path)).length > 0) list.locals.push(path);
-      list.hasPaths = true;
     } else if (requirement) list.requirements.push(requirement);
-    else if (addresses.length === 0 && !target.includes(";"))
-      return skipLineRepair(line, JSON.stringify(line.slice(0, 40)));
+    else if (addresses.length === 0 && !target.includes(";")) return JSON.stringify(line.slice(0, 40));
     list.hasPackages ||= !isConstraint;
-    if (requirement?.name !== "sklearn") return undefined;
-    return { edit: "s/^sklearn([^-_.[:alnum:]].*|$)/scikit-learn/" };
+    return undefined;
   }
 
   /** Records and returns the first of these paths that exists in the project. */
@@ -201,47 +168,4 @@ export class RequirementReader {
     }
     return undefined;
   }
-
-  /**
-   * Returns shell lines that write repaired files under the path prefix `copy`, and the pip arguments that install them.
-   * Returns undefined if no repair is needed.
-   */
-  repaired(copy: string): { readonly lines: string[]; readonly words: string[] } | undefined {
-    const all = [...this.read.values()];
-    if (all.every(({ isForPip, edits }) => isForPip && edits.size === 0)) return undefined;
-    const parts = [false, true].flatMap((isConstraint) => {
-      const own = all.filter((file) => file.isConstraint === isConstraint);
-      if (own.length === 0) return [];
-      const prints = own.map(({ path, encoding }) =>
-        encoding === "UTF-8"
-          ? `cat ${shellQuoted(path)}`
-          : `iconv -f ${encoding} -t UTF-8 ${shellQuoted(path)}`,
-      );
-      const edits = new Set([
-        "s/\\xef\\xbb\\xbf//g",
-        SED_DELETE_INCLUDES,
-        ...own.flatMap(({ edits }) => [...edits]),
-      ]);
-      const print = prints.length === 1 ? prints[0] : `{ ${prints.join("; echo; ")}; }`;
-      const to = isConstraint ? `${copy}-constraints.txt` : `${copy}.txt`;
-      const line = `${print} | ${own.some(({ hasBareReturns }) => hasBareReturns) ? "tr '\\r' '\\n' | " : ""}LC_ALL=C sed -E ${shellQuoted([...edits].join("; "))} >${to}`;
-      return { line, words: [isConstraint ? "-c" : "-r", to] };
-    });
-    return { lines: parts.map(({ line }) => line), words: parts.flatMap(({ words }) => words) };
-  }
 }
-
-interface Repair {
-  readonly edit: string;
-  /** The package or path that the edit leaves out. */
-  readonly skipped?: string;
-}
-
-const SED_STRIP_FILE_URL = "s| *@ *file:///.*||";
-
-const escapeForSed = (text: string): string => text.replace(/[\\.*+?^$(){}|[\]/]/g, "\\$&");
-
-const skipLineRepair = (line: string, skipped: string): Repair => ({
-  edit: `/^\\s*${escapeForSed(line)}\\s*(\\s#|$)/d`,
-  skipped,
-});

@@ -9,26 +9,15 @@ const MAX_BYTES = 16 * 2 ** 20;
 /** A file's decoded text, with line endings normalized to LF. */
 export interface DecodedFile {
   readonly text: string;
-  /** The file's encoding, by its `iconv` name. */
-  readonly encoding: string;
-  /** False if pip cannot read the file's encoding correctly. */
-  readonly isForPip: boolean;
-  /** True if any line ends with a bare CR, which pip understands but `sed` does not. */
-  readonly hasBareReturns: boolean;
 }
 
-/** Decodes a package file, and records what the pod must convert for pip. Invalid UTF-8 is treated as Latin-1. */
+/** Decodes a package file. Invalid UTF-8 is treated as Latin-1. */
 export function decodePackageFile(bytes: Uint8Array): DecodedFile {
-  const { encoding, hasWideMark } = detectEncoding(bytes);
+  const { encoding } = detectEncoding(bytes);
   const decoded = decodeText(bytes);
   const isLatin1 = encoding === "UTF-8" && decoded.includes("\ufffd");
   const text = isLatin1 ? new TextDecoder("latin1").decode(bytes) : decoded;
-  return {
-    text: text.replace(/\r\n?/g, "\n"),
-    hasBareReturns: /\r(?!\n)/.test(text),
-    encoding: isLatin1 ? "LATIN1" : encoding,
-    isForPip: encoding === "UTF-8" ? !isLatin1 : hasWideMark && encoding.startsWith("UTF-16"),
-  };
+  return { text: text.replace(/\r\n?/g, "\n") };
 }
 
 export async function readText(files: ProjectFiles, path: string): Promise<DecodedFile | undefined> {

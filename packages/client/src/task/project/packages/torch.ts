@@ -44,12 +44,6 @@ export function torchPinOf(requirements: readonly Requirement[]): Requirement | 
   );
 }
 
-/** The libraries of torch 1.x need an executable stack, which glibc 2.41 and later refuses by default. */
-export const linesForOldTorch = (pin: Requirement | undefined): string[] =>
-  pin && isTorch(pin) && allowsOnlyOlderThan(pin.versions, "2")
-    ? ["export GLIBC_TUNABLES=glibc.rtld.execstack=2"]
-    : [];
-
 /** Returns the CUDA version that a project's pinned torch or JAX needs, or `cpu`. `indexes` are the package source URLs. */
 export function requiredCudaVersion(
   requirements: readonly Requirement[],

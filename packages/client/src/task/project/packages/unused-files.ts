@@ -17,14 +17,14 @@ export const isPackageFile = (path: string): boolean =>
 const PROJECT_METADATA_FILES = ["pyproject.toml", "setup.py", "setup.cfg"];
 /** Commands that read package files implicitly, each with the files it reads. */
 const IMPLICIT_FILE_READERS: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/\buv (sync|export)\b/, ["uv.lock", ...PROJECT_METADATA_FILES]],
-  [/\bpoetry (install|sync|export)\b/, ["poetry.lock", ...PROJECT_METADATA_FILES]],
+  [/\buv (sync|export)\b| --uv-sync /, ["uv.lock", ...PROJECT_METADATA_FILES]],
+  [/\bpoetry (install|sync|export)\b| --poetry /, ["poetry.lock", ...PROJECT_METADATA_FILES]],
   [/\bpdm (install|sync)\b/, ["pdm.lock", ...PROJECT_METADATA_FILES]],
   [/\bpixi (install|run)\b/, ["pixi.toml", "pixi.lock", ...PROJECT_METADATA_FILES]],
   [/\bpipenv (install|sync)\b/, ["Pipfile", "Pipfile.lock"]],
   [/\b(conda|mamba) env (create|update)\b(?!.*\s(-f|--file))/, ["environment.yml"]],
   [
-    /\binstall\b.*\s(-e|--editable|["']?(\.|\/input|\/workspace)\/?(["'[\s]|$))|^-e |- -e |setup\.py (install|develop)|poetry\.core/m,
+    /\binstall\b.*\s(-e|--editable|--project|--local|["']?(\.|\/input|\/workspace)\/?(["'[\s]|$))|^-e |- -e |setup\.py (install|develop)|poetry\.core/m,
     PROJECT_METADATA_FILES,
   ],
 ];
@@ -47,7 +47,7 @@ export async function unusedPackageFilesOf(
   const near = new Set(["", ...[...named].flatMap(folderAndAncestors)]);
   const used = new Set([...named, ...filesReadImplicitly(text, [...near])]);
   // Without this variable, `uv run` installs the project first.
-  if (/\buv run\b/.test(text) && !text.includes("UV_NO_SYNC"))
+  if (/\buv run\b/.test(text) && !/UV_NO_SYNC| --for-run\b/.test(text))
     for (const path of filesReadImplicitly("uv sync", [...near])) used.add(path);
   const byPath = new Map(candidates.map((file) => [file.path, file]));
   for (const path of used) {

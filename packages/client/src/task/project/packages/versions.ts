@@ -4,6 +4,8 @@ export interface Requirement {
   readonly name: string;
   /** The version constraint, such as `>=2.1,<3`. Empty means any version. */
   readonly versions: string;
+  /** The extras in its brackets, if it has any. */
+  readonly extras?: string;
   /** The file that declares the dependency. */
   readonly file: string;
 }
@@ -11,17 +13,19 @@ export interface Requirement {
 export const normalizePackageName = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, "-");
 
 const REQUIREMENT =
-  /^([a-z0-9][\w.-]*)\s*(?:\[[^\]]*\])?\s*(?:@\s*(\S+)|\(?([<>=!~][^;()]*)\)?)?\s*(?:;(.*))?$/i;
+  /^([a-z0-9][\w.-]*)\s*(?:\[([^\]]*)\])?\s*(?:@\s*(\S+)|\(?([<>=!~][^;()]*)\)?)?\s*(?:;(.*))?$/i;
 
 /** Parses a line such as `torch[extra]>=2.1; sys_platform == "linux"`. Returns `[]` unless it is a requirement for Linux. */
 export function requirementsIn(line: string, file: string): Requirement[] {
-  const [, name, url, versions = "", marker] = REQUIREMENT.exec(line.replace(/\s--\w.*/, "").trim()) ?? [];
+  const [, name, extras, url, versions = "", marker] =
+    REQUIREMENT.exec(line.replace(/\s--\w.*/, "").trim()) ?? [];
   if (name === undefined || !isForLinux(marker)) return [];
   const ofWheel = /\/[^/-]+-(\d[^/-]*)-[^/]*\.whl/.exec(url ?? "")?.[1]?.replace(/%2b/i, "+");
   return [
     {
       name: normalizePackageName(name),
       versions: ofWheel ? `==${ofWheel}` : versions.replace(/\s/g, ""),
+      ...(extras && { extras }),
       file,
     },
   ];
