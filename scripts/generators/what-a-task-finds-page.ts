@@ -18,7 +18,7 @@ export const whatATaskFindsPage: GeneratedFile = {
     const source = "oracle/src/cluster/agents/environment.ts and the pod agent";
     return `${pageHeader("What a task finds", source)}
 Each worker has a pod of its own, which is like a rented machine: your image as it is, with its own shell, tools and user. You can write everywhere, and install what you
-like. Only what you write into the working folder and \`${taskPaths.output}\` comes back.
+like. Not every place [comes back](#what-comes-back).
 
 ## Places
 
@@ -29,11 +29,28 @@ back, so save to \`/output\` there. The log warns if the command writes into it.
 
 ## What comes back
 
-- New and changed files of the working folder, and all of \`${taskPaths.output}\`, while the task runs and at its end. Unchanged inputs do not come back.
+- New and changed files of the working folder, and all of \`${taskPaths.output}\`, while the task runs and at its end. Unchanged inputs come back only if a link in the result leads to them, up to 256 MiB.
 - Folders that tools fill do not come back from the working folder: ${await toolFolders()}.
 - At most \`output.maxSize\` for each worker (by default, all that fits into \`storage\`). \`${taskPaths.output}\` comes first, and small files before large ones. The result lists files that did not fit.
 - Worker 0's files are in \`output/\`, those of worker 1 in \`output/worker-1/\`, and so on.
 - The node takes a last copy of these files and of \`${taskPaths.checkpoint}\` at every end: success, failure, time limit, stop, empty balance, full disk or lack of memory.
+
+## The home and temporary folders
+
+What the command writes into \`~\` or \`/tmp\` comes back in the result's \`private/\`, and a restart or \`--resume\` finds it again:
+
+\`\`\`text
+train-4a3329cc/private/home/.cache/nanochat/checkpoints/model_000003.pt
+train-4a3329cc/private/tmp/eval/scores.json
+\`\`\`
+
+These files can hold credentials. Only you can open that folder, and neither \`output.to\` nor an input \`run://NAME\` gets it. A bucket for \`checkpoints\` has them encrypted, like the rest of a snapshot.
+
+- They get the part of \`output.maxSize\` that the ordinary output leaves. Beyond 100,000 files, the top folder with the most is left out whole, and named.
+- What \`setup\` wrote is not saved. Nor are installed packages, virtual environments, well-known download caches, and any folder with a file \`CACHEDIR.TAG\`.
+- Neither are empty folders, sockets, links that lead elsewhere, and empty files directly in \`~\` or \`/tmp\`, which are locks and flags.
+
+**Put large scratch files into \`/var/tmp\`,** because saving them takes paid time. If the command writes 1 MiB or more into a place that does not come back, or 64 MiB into a cache, the log and the outcome name it.
 
 ## What a new pod finds
 
@@ -106,7 +123,7 @@ const places: readonly (readonly string[])[] = [
     "checkpoints, which the next attempt finds there: [how restarts work](checkpoints.md#restarts)",
   ],
   ["`/dev/shm`", "shared memory: half of the task's memory, or as much as `shm` says"],
-  ["everything else", "writable, and deleted with the pod. All files together must fit into `storage`."],
+  ["everything else", "writable. Apart from [the home and temporary folders](#the-home-and-temporary-folders), it is deleted with the pod. All files together must fit into `storage`."],
 ];
 
 const example = {

@@ -260,7 +260,7 @@ export const taskFileSchema = z
       .boolean("expected true or false")
       .optional()
       .describe(
-        "The provider caches the inputs and the downloads of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
+        "The provider caches the inputs, the installed environment and the downloads of pip, uv and Hugging Face for the project's next run, encrypted. Default: true.",
       ),
     keep: durationSchema(MAX_KEEP_SECONDS, "15m")
       .optional()

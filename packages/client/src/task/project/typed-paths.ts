@@ -90,7 +90,7 @@ export async function resolveCommandPaths(
         warnings.push({ kind: "path-missing", message: `There is no ${value} here. Is it mistyped?` });
       if (isInput && path !== "" && !isKeyPath(path, false)) named.push({ path, isIgnored });
     } else if (files.locate === undefined || POD_PATH.test(value)) continue;
-    else if (isOutput && /^[/~.]/.test(value))
+    else if (isOutput && /^(?!~\/|\/tmp\/)[/~.]/.test(value))
       warnings.push({
         kind: "output-outside",
         message: `${value} lies outside the project, so what is written there does not come back. Use a folder in the project, or /output.`,
