@@ -90,7 +90,10 @@ describe("dekuper run without a terminal, while a run of its name is running", (
     assert.match(stdout, /^second$/m);
     await market.run(["fetch", first, "--to", "swapped"]);
     assert.equal(await readFile("swapped/output/kept", "utf8"), "kept\n");
-    assert.match((await market.run(["show", first])).stdout, /with the command: a new run replaced it\./);
+    assert.match(
+      (await market.run(["show", first])).stdout,
+      /from the command line: a new run replaced it\./,
+    );
   });
 
   it("refuses another machine's run, whose name is longer than the chain's label, and says how to follow it", async () => {

@@ -83,7 +83,7 @@ describe("a script", () => {
   it("that is a notebook runs in its own folder", async () => {
     const { command, setup } = await taskOf({ "nb/a.ipynb": "{}" }, ["nb/a.ipynb", "-p", "lr", "1"]);
     assert.match(String(command), /^papermill nb\/a\.ipynb \/output\/a\.ipynb --cwd nb .* -p lr 1$/);
-    assert.match(String(setup), /papermill ipykernel/);
+    assert.match(String(setup), /--package papermill --package ipykernel/);
   });
 });
 
@@ -175,7 +175,9 @@ describe("the paths that a command names", () => {
       "fit",
       (_, outside) => join(outside, "images"),
       "--out",
-      "/tmp/model",
+      "/data/model",
+      "--log_dir",
+      "/tmp/logs",
       "--save",
       "/output/a",
     );

@@ -100,9 +100,11 @@ describe("wholeStatus", () => {
 });
 
 it("watchRun warns of an unused GPU only once, also across a restart", async (context) => {
-  const unused = { ...running, isGpuUnused: true };
+  // The stop of a silent run would take some of the answers.
+  const printing = { ...running, lastLogAt: Math.floor(Date.now() / 1000) + 3_600 };
+  const unused = { ...printing, isGpuUnused: true };
   const { events } = await watchAnHour(context, [
-    running,
+    printing,
     unused,
     unused,
     { ...unused, attempt: 2 },

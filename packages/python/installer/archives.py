@@ -123,7 +123,7 @@ def save(key: str, rebuild: str | None, environment: Environment, builds: source
             DOWNLOADS.mkdir()
         for count, older in enumerate(newest_first("*.tar"), 2):
             size += older.stat().st_size
-            if count > MAX_ARCHIVES or size > MAX_OLDER_BYTES or key in older.name:
+            if count > MAX_ARCHIVES or size > MAX_OLDER_BYTES or older.name.startswith(f"{image_key()}-{key}"):
                 older.with_suffix(".json").unlink(missing_ok=True)
                 older.unlink()
         run("tar", "-cf", draft, "-C", BASE, ROOT.name, DOWNLOADS.name)
