@@ -25,7 +25,7 @@ describe("a run between two providers", () => {
     await until(async () => (await readFile(log, "utf8")).includes("looking for another provider"));
     assert.equal(await codeOf(await market.task("gap", "echo changed")), "RUN_EXISTS");
     await market.run(["stop", "gap"]);
-    await until(async () => (await readFile(log, "utf8")).includes("The run was stopped"));
+    await until(async () => /\bStopped\./.test(await readFile(log, "utf8")));
   });
 
   it("warns of the balance at the replacement, and refuses a changed task while that runs", async () => {

@@ -130,7 +130,10 @@ describe("the former commands", () => {
       if ("because" in former) continue;
       const { code, stdout } = await market.run([...name.split(" "), "--help"]);
       assert.equal(code, 0, name);
-      assert.ok(stdout.startsWith(`Usage: dekuper ${(former.runs ?? name).split(" -")[0]} `), stdout);
+      assert.ok(
+        stdout.replace(/\|\w+/, "").startsWith(`Usage: dekuper ${(former.runs ?? name).split(" -")[0]} `),
+        stdout,
+      );
       for (const rule of Object.values(former.flags ?? {}))
         if ("flag" in rule) assert.ok(stdout.includes(rule.flag), `${name}: ${rule.flag}`);
     }

@@ -13,6 +13,8 @@ import { resultFiles } from "../../packages/client/src/node/result-files.ts";
 import { drain, loseProvider } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
 import { sharingFault } from "../kit/shared-fault.ts";
+import { HOLD } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
 import { aTraining, COPIED, managedBy, type Shown, UNDISTURBED } from "../managed/training.ts";
 import { foundIn, SHOW, textOf, VolumeUser } from "./volume-user.ts";
 
@@ -55,6 +57,26 @@ it("what a command saves at home comes back in a private folder, and a resume fi
     entriesOf(tree?.index.shadowed ?? {}).map(({ path }) => path),
     [".cache/.dekuper/home/.cache/chat/model", ".cache/.dekuper/home/last"],
   );
+});
+
+it("an installed environment reaches the next run while the first still runs, unless that turns the cache off", async () => {
+  const { user } = await network.consumer();
+  const [only, archive] = [[trusted.operator.address], "/dekuper/cache/environment/archive"];
+  const first = user.start(
+    "run",
+    user.task("first", `echo packages > ${archive}; ${HOLD}`, { only }),
+    "--yes",
+    "--wait",
+  );
+  await until("the provider has it", async () =>
+    /environment/.test(await user.run("volume", "list", "--json")),
+  );
+  const look = (cache: boolean) =>
+    user.run("run", user.task("next", `cat ${archive} || echo none`, { only, cache }), "--wait");
+  assert.match(await look(true), /^packages$/m);
+  assert.match(await look(false), /^none$/m);
+  await user.release("first");
+  await first.output();
 });
 
 describe("when its provider is lost", { concurrency: true }, () => {

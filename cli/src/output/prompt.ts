@@ -26,7 +26,7 @@ export async function confirm(
   }
   if (await askYesOrNo(out, question, signal)) return;
   throw new DekuperError("NOT_ALLOWED", "You did not confirm, so nothing was done.", {
-    hint: "Answer y to continue.",
+    hint: "To continue, run the command again and answer y.",
   });
 }
 

@@ -1,3 +1,4 @@
+import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { useEffect } from "react";
 import type { Hex } from "viem";
 import { Button } from "../../ui/button.tsx";
@@ -30,7 +31,10 @@ export function RerunActions({ run, view, spec, words }: RunSectionProps & { wor
       ? remedyFor(log.tail(failed, SEARCHED_LOG_LINES), status, spec, machines)
       : undefined;
   const cause = (status?.result?.statement.outcome === "NonZeroExit" && log.newest(failed)) || text;
-  const hasSaved = files.length > 0 || [status, ...(sites ?? [])].some((site) => site?.checkpoint);
+  const hasSaved =
+    files.length > 0 ||
+    (view.leftOut?.privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES ||
+    [status, ...(sites ?? [])].some((site) => site?.checkpoint);
   const button = (label: string, change: Parameters<typeof again>[0], isFirst = false) => (
     <Button variant={isFirst ? "primary" : "secondary"} disabled={isBusy} onClick={() => again(change)}>
       {label}

@@ -1,3 +1,4 @@
+import { hasPrivateWork } from "@dekuper/protocol/internal";
 import type { Hex } from "viem";
 import { findSavedWork, type SavedWork, type SavedWorkOptions } from "../lease/resume/find-saved.ts";
 import type { KnownRun } from "../model/run.ts";
@@ -78,7 +79,7 @@ export interface FoundWork {
 
 /**
  * Finds the newest saved work among `runs`, which are sorted newest first. An older checkpoint of the same script beats a
- * newer run that saved only files, because that run did not get far.
+ * newer run that saved only files, because that run did not get far. A few small files in the home folder come last.
  */
 export async function findNewestSavedWork(
   account: Account,
@@ -86,15 +87,21 @@ export async function findNewestSavedWork(
   signal?: AbortSignal,
 ): Promise<FoundWork | undefined> {
   let files: FoundWork | undefined;
+  let scratch: FoundWork | undefined;
   for (const from of runs.slice(0, MAX_SEARCHED_RUNS)) {
     if (files !== undefined && !isSameScript(from, files.from)) continue;
     const saved = await findWorkSavedBy(account, from, { signal });
     if (saved?.checkpoints.flat().some(Boolean)) return { from, saved, passed: files?.from };
-    if (saved?.outputs.some((tree) => tree !== undefined && tree.index.files.length > 0))
+    if (
+      saved?.outputs.some(
+        (tree) => tree !== undefined && (tree.index.files.length > 0 || hasPrivateWork(tree.index)),
+      )
+    )
       files ??= { from, saved };
+    else if (saved?.outputs.some((tree) => tree?.index.shadowed?.files?.length)) scratch ??= { from, saved };
     if (files?.from === from && from.end?.kind === "succeeded") break;
   }
-  return files;
+  return files ?? scratch;
 }
 
 function isSameScript({ record: one }: RunOverview, { record: other }: RunOverview): boolean {

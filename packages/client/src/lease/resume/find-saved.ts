@@ -87,7 +87,10 @@ export async function collectSavedWork(
   const checkpoints = sites.map((at) => at?.checkpoint ?? []);
   if (![...outputs, ...checkpoints.flat()].some(Boolean)) return undefined;
   const checkpointAt = Math.max(...sites.map((at) => at?.takenAt ?? 0));
-  const files = outputs.flatMap((tree) => tree?.index.files ?? []);
+  const files = outputs.flatMap((tree) => [
+    ...(tree?.index.files ?? []),
+    ...(tree?.index.shadowed?.files ?? []),
+  ]);
   return {
     run,
     salt,

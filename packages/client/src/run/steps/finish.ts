@@ -1,4 +1,5 @@
 import { DekuperError, formatBytes, isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
+import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { fetchRun } from "../../data/fetch-result.ts";
@@ -138,7 +139,10 @@ export async function deliver(context: StepContext, folder?: string): Promise<De
           ...endOf(now, { kind: "over", status, words: describeEnd(status) } as RunOverEvent, account.now()),
         };
     // A provider also snapshots an output that has only empty folders, which is nothing to resume from.
-    const saved = { hasCheckpoint: now.saved?.hasCheckpoint ?? false, hasFiles: delivery.files.length > 0 };
+    const saved = {
+      hasCheckpoint: now.saved?.hasCheckpoint ?? false,
+      hasFiles: delivery.files.length > 0 || (delivery.privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES,
+    };
     return { ...now, end, saved, folder: delivery.folder, isDelivered: true, warmUntil: keepsUntil };
   });
   return delivery;
