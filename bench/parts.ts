@@ -18,7 +18,7 @@ export interface Part {
 const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   start: async () => (await import("./start.ts")).measureStart(),
   latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
-  loop: async ({ runs }) => (await import("./loop.ts")).measureLoop(runs),
+  "loop/edit": async ({ runs }) => (await import("./loop.ts")).measureLoop(runs),
   "loop/setup": async ({ runs }) => (await import("./cached-setup.ts")).measureCachedSetup(runs),
   app: async () => (await import("./app.ts")).measureApp(),
   gas: async () => (await import("./gas.ts")).measureGas(),
