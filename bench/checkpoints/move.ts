@@ -60,7 +60,7 @@ export async function measureMove(): Promise<Report> {
 
 /** A shell starts the training again when it has ended, and its checkpoint lies where no snapshot looks. */
 async function ownPause(network: TestMarket): ReturnType<typeof pauseOf> {
-  const command = `export CHECKPOINT_DIR=/tmp/own GLOO_SOCKET_IFNAME=eth0; mkdir $CHECKPOINT_DIR
+  const command = `export CHECKPOINT_DIR=/var/tmp/own GLOO_SOCKET_IFNAME=eth0; mkdir -p $CHECKPOINT_DIR
 while :; do torchrun train.py & echo $! > /tmp/pid; wait; done`;
   await using run = await startTraining(network, { ...TASK, command }, ENV);
   return await pauseOf(run, async () =>
