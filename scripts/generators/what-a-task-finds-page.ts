@@ -123,7 +123,10 @@ const places: readonly (readonly string[])[] = [
     "checkpoints, which the next attempt finds there: [how restarts work](checkpoints.md#restarts)",
   ],
   ["`/dev/shm`", "shared memory: half of the task's memory, or as much as `shm` says"],
-  ["everything else", "writable. Apart from [the home and temporary folders](#the-home-and-temporary-folders), it is deleted with the pod. All files together must fit into `storage`."],
+  [
+    "everything else",
+    "writable. Apart from [the home and temporary folders](#the-home-and-temporary-folders), it is deleted with the pod. All files together must fit into `storage`.",
+  ],
 ];
 
 const example = {
