@@ -12,6 +12,7 @@ import {
   nodeRegistryAbi,
   registryPublicKey,
 } from "@dekuper/protocol";
+import type { NodeHealth } from "@dekuper/protocol/internal";
 import { type Address, type Hex, isAddressEqual, zeroAddress } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
 import type { Clock } from "../chain/clock.ts";
@@ -31,6 +32,7 @@ export interface NodeAnnouncerDeps {
   readonly queue: Pick<TransactionQueue, "submit">;
   readonly peer: Pick<PeerNode, "multiaddrs" | "publishHeartbeat">;
   readonly capacity: Pick<Capacity, "read" | "load">;
+  readonly health: () => NodeHealth;
   readonly settings: () => Omit<OfferSettings, "links" | "revision"> & { readonly owner: Address };
   /** Resolves when it is known what the cluster can offer. */
   readonly tested?: Promise<void> | undefined;
@@ -206,7 +208,8 @@ export class NodeAnnouncer {
         if (maySign()) {
           await capacity.read(signal, MAX_CAPACITY_AGE_MS).catch(() => undefined); // Fall back to the last known capacity.
           const { address: node } = account;
-          await peer.publishHeartbeat({ version: 1, node, instanceId, seq, issuedAt, ...capacity.load() });
+          const state = { ...capacity.load(), health: this.deps.health() };
+          await peer.publishHeartbeat({ version: 1, node, instanceId, seq, issuedAt, ...state });
         }
       } catch (error) {
         log.debug({ error: errorFields(error) }, "heartbeat-not-sent"); // The next heartbeat is due in two seconds.

@@ -62,6 +62,10 @@ export class GpuTests {
     return all.every(({ found }) => found?.state === "failed") ? all[0]?.found?.check : undefined;
   }
 
+  get hasFailures(): boolean {
+    return [...this.known.values()].some(({ found }) => found?.state === "failed");
+  }
+
   get withoutUserNamespaces(): DoctorCheck | undefined {
     return this.withoutUsers.values().next().value;
   }

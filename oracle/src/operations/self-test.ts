@@ -9,7 +9,7 @@ export interface SelfTestDeps extends GpuTestsDeps {
   /** Tests the cluster. Returns undefined if no machine has enough free capacity for the test. */
   readonly test: (signal: AbortSignal) => Promise<ClusterTestResult | undefined>;
   readonly driver: Pick<ClusterDriver, "useUserNamespaces" | "capacity">;
-  readonly health: Pick<Health, "testProblem" | "hints" | "gpuWarnings">;
+  readonly health: Pick<Health, "testProblem" | "hints" | "gpuWarnings" | "hasFailedGpus">;
   readonly clock: Clock;
 }
 
@@ -83,6 +83,7 @@ export class SelfTest {
     health.testProblem = failure ? "test-failed" : this.hasSeenGpus ? undefined : "untested";
     if (failure) health.hints["test-failed"] = `${failure.detail}. ${failure.hint}`;
     health.gpuWarnings = this.gpus.warnings;
+    health.hasFailedGpus = this.gpus.hasFailures;
     const without = this.found?.withoutUserNamespaces ?? this.gpus.withoutUserNamespaces;
     if (this.found?.failure || this.hasUserNamespaces === !without) return;
     this.hasUserNamespaces = !without;

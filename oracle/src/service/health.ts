@@ -1,4 +1,5 @@
 import { isDekuperError, refusalWords } from "@dekuper/protocol";
+import type { NodeHealth } from "@dekuper/protocol/internal";
 import type { Clock } from "../chain/clock.ts";
 import type { Drain } from "./drain.ts";
 
@@ -61,6 +62,8 @@ export class Health {
   gasProblem: GasProblem | undefined;
   testProblem: "untested" | "test-failed" | undefined;
   gpuWarnings: readonly HealthWarning[] = [];
+  /** True if the GPUs of any machine have failed their test. */
+  hasFailedGpus = false;
   drain: Drain | undefined;
   /** More specific advice that overrides the defaults in `SUGGESTED_FIXES`. */
   readonly hints: Partial<Record<NotSellingReason, string>> = {};
@@ -96,6 +99,12 @@ export class Health {
         ? { reason, words: refusalWords({ reason }), hint: this.hints[reason] ?? SUGGESTED_FIXES[reason] }
         : [],
     );
+  }
+
+  /** The state that heartbeats publish. A drain hides faults, because they are expected during maintenance. */
+  get summary(): NodeHealth {
+    if (this.drain !== undefined || this.isRetired || this.isStopping) return "draining";
+    return this.problem !== undefined || this.hasFailedGpus ? "degraded" : "healthy";
   }
 
   /** Marks the disk as full for a while if `error` is `DISK_FULL`. */

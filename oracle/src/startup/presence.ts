@@ -166,6 +166,7 @@ export async function registerAndAnnounce(
     queue,
     peer,
     capacity,
+    health: () => health.summary,
     settings: () => ({
       ...base.settings(),
       ...peer.reachability,

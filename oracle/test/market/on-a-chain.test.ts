@@ -130,6 +130,7 @@ const keepPresent = async (change: { owner?: `0x${string}`; vCpuHour?: bigint } 
     },
     peer: { multiaddrs: ["/ip4/127.0.0.1/tcp/1/p2p/x"], publishHeartbeat: async () => undefined },
     capacity: aNode().capacity,
+    health: () => "healthy",
     settings: () => ({
       owner,
       provider: "Test",

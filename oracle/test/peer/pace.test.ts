@@ -36,6 +36,11 @@ describe("a node's heartbeats", () => {
     assert.ok(sentAt(() => 1_000, restless).length <= 2 * sentAt(() => 1_000).length);
   });
 
+  it("report a change of health at once", () => {
+    const failing = (at: number) => ({ health: at < 10 ? "healthy" : "degraded" }) as const;
+    assert.deepEqual(sentAt(() => 1_000, failing).slice(0, 2), [0, 10]);
+  });
+
   it("keep the interval that they have promised when the market grows", () => {
     assert.deepEqual(sentAt((at) => (at === 0 ? 1 : 1_000)).slice(0, 3), [0, 2, 100]);
   });

@@ -38,3 +38,13 @@ it("a disk without room stops the sale and no lease, with one warning that names
   const hint = "Free some space on the disk of the state folder, or enlarge it.";
   assert.deepEqual(logged, [{ reason: "disk-full", hint }, "selling-again"]);
 });
+
+it("the published health is degraded by any fault, unless the node is draining", () => {
+  const ready = { isRegistered: true, isChainReadable: true, isClusterReachable: true };
+  const summaryOf = (state: Partial<Health>) => Object.assign(new Health(Date), ready, state).summary;
+  assert.equal(summaryOf({}), "healthy");
+  assert.equal(summaryOf({ gasProblem: "no-gas" }), "degraded");
+  assert.equal(summaryOf({ hasFailedGpus: true }), "degraded");
+  assert.equal(summaryOf({ drain: {}, isClusterReachable: false }), "draining");
+  assert.equal(summaryOf({ isRetired: true }), "draining");
+});

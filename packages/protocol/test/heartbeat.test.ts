@@ -6,10 +6,12 @@ import {
   compressedPublicKey,
   decodeHeartbeat,
   encodeHeartbeat,
+  encodePacedHeartbeat,
   type Heartbeat,
   HeartbeatBook,
   heartbeatProblem,
   PRESENCE_TIMEOUT_MS,
+  presentIn,
 } from "../src/index.ts";
 import { deployment } from "./builders.ts";
 
@@ -27,6 +29,14 @@ const heartbeat: Heartbeat = {
 
 describe("a heartbeat", () => {
   it("is read back", () => assert.deepEqual(decodeHeartbeat(encodeHeartbeat(heartbeat)), heartbeat));
+
+  it("carries health only on the paced topic, and accepts a state that a newer release adds", () => {
+    const draining = { ...heartbeat, health: "draining" } as const;
+    assert.deepEqual(decodeHeartbeat(encodePacedHeartbeat(draining)), draining);
+    assert.deepEqual(encodeHeartbeat(draining), encodeHeartbeat(heartbeat));
+    const newer = encodePacedHeartbeat({ ...heartbeat, health: "asleep" as never });
+    assert.equal(decodeHeartbeat(newer)?.health, "unknown");
+  });
 
   it("is refused when it is too large, no JSON, or has a wrong field", () => {
     const wrong = encodeHeartbeat({ ...heartbeat, seq: -1 });
@@ -68,6 +78,14 @@ describe("a book of heartbeats", () => {
   it("blames the node itself if it is not registered, and not a neighbour that passes it on", () => {
     assert.equal(judge(bookOf()), "rejected");
     assert.equal(judge(bookOf(), {}, false), "ignored");
+  });
+
+  it("keeps a node's health when its newest heartbeat came on the legacy topic", () => {
+    const [paced, legacy] = [bookOf(node), bookOf(node)];
+    paced.backfill({ ...heartbeat, health: "degraded" }, issuedAt);
+    judge(legacy, { issuedAt: issuedAt + 2_000, freeGpus: 1 });
+    const newest = presentIn([paced, legacy], issuedAt).get(node)?.heartbeat;
+    assert.deepEqual([newest?.freeGpus, newest?.health], [1, "degraded"]);
   });
 
   it("drops a flood", () => {

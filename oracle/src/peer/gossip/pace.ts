@@ -6,7 +6,7 @@ export class HeartbeatThrottle {
   private earlyAt = Number.NEGATIVE_INFINITY;
 
   /**
-   * Returns the heartbeat, with its interval added, if it is due. A change in load is published early, but only once per
+   * Returns the heartbeat, with its interval added, if it is due. A change in load or health is published early, but only once per
    * interval, so a busy market causes at most twice the traffic of an idle one. `liveNodes` includes this node.
    */
   next(heartbeat: Heartbeat, liveNodes: number): Heartbeat | undefined {
@@ -16,7 +16,7 @@ export class HeartbeatThrottle {
     const since = (at: number) => Math.abs(heartbeat.issuedAt - at);
     if (last !== undefined && last.hasReleasedPeer === heartbeat.hasReleasedPeer) {
       const canWait = since(last.issuedAt) + HEARTBEAT_INTERVAL_MS < Math.min(last.intervalMs, intervalMs);
-      const isNews = last.freeGpus !== heartbeat.freeGpus || last.leases !== heartbeat.leases;
+      const isNews = (["freeGpus", "leases", "health"] as const).some((key) => last[key] !== heartbeat[key]);
       if (canWait && (!isNews || since(this.earlyAt) < intervalMs)) return undefined;
       if (canWait) this.earlyAt = heartbeat.issuedAt;
     }

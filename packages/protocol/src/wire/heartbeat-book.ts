@@ -93,11 +93,17 @@ export class HeartbeatBook {
   }
 }
 
-/** Returns the nodes that are online on any topic, each with its newest heartbeat. */
+/**
+ * Returns the nodes that are online on any topic, each with its newest heartbeat. Heartbeats on the legacy topic carry no
+ * health, so they inherit it from the paced topic, whose book must come first.
+ */
 export function presentIn(books: readonly HeartbeatBook[], nowMs: number): ReadonlyMap<Address, Presence> {
   const present = new Map<Address, Presence>();
   for (const book of books)
-    for (const [node, entry] of book.present(nowMs))
-      if (entry.heartbeat.issuedAt > (present.get(node)?.heartbeat.issuedAt ?? -1)) present.set(node, entry);
+    for (const [node, entry] of book.present(nowMs)) {
+      const { issuedAt = -1, health } = present.get(node)?.heartbeat ?? {};
+      if (entry.heartbeat.issuedAt > issuedAt)
+        present.set(node, health ? { ...entry, heartbeat: { health, ...entry.heartbeat } } : entry);
+    }
   return present;
 }
