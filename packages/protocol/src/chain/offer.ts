@@ -1,7 +1,7 @@
 import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson } from "../base/canonical-json.ts";
-import { address, printable, uint } from "../base/codecs.ts";
+import { address, count, printable, uint } from "../base/codecs.ts";
 import { DekuperError } from "../base/errors.ts";
 import { destinationSchema } from "../task/destinations.ts";
 import { isolationClasses, machineSchema } from "../task/resources.ts";
@@ -12,6 +12,9 @@ export const MAX_OFFER_BYTES = 1024;
 
 /** The maximum number of relays that a node lists in its offer. */
 export const MAX_RELAYS = 2;
+
+/** Marks a node whose owner may preempt runs. A preempted run has `noticeSeconds` to save, and for its files to be copied. */
+export const interruptibleSchema = z.object({ noticeSeconds: count(2 ** 32 - 1) });
 
 const ratesSchema = z.object({ gpuHour: uint(96), vCpuHour: uint(96) });
 
@@ -38,6 +41,8 @@ export const nodeOfferSchema = z.object({
   network: z.array(destinationSchema).optional(),
   /** How the node connects to other providers. If unset, it does not join multi-provider runs. */
   links: linksOfferSchema.optional(),
+  /** Set if the node's owner may preempt runs. Such a node serves only tasks that accept that. */
+  interruptible: interruptibleSchema.optional(),
   /** The nodes that relay connections to this node. Unset if it has an open port. */
   relays: z.array(address).max(MAX_RELAYS).optional(),
   /** How much file data this node relays for others per day, in bytes. Unset if it relays only small amounts. */

@@ -10,6 +10,7 @@ import { z } from "zod";
 import { address, count, hex32, hexBytes, printable, uint, unixSeconds } from "../base/codecs.ts";
 import { MAX_WORKERS } from "../base/units.ts";
 import { extensionSchema } from "../chain/extension.ts";
+import { interruptibleSchema } from "../chain/offer.ts";
 import { MAX_LEASES, orderSchema } from "../chain/order.ts";
 import { quoteSchema } from "../chain/quote.ts";
 import { MAX_SEALED_BYTES } from "../sealed/task-key.ts";
@@ -131,6 +132,8 @@ export const channels = {
       volumes: z.array(hex32).max(MAX_VOLUME_IDS).optional(),
       /** Hosts that the task is likely to contact. The node looks up the ones that the `network` allowlist covers. */
       hosts: destinationsSchema.optional(),
+      /** True if the run may be preempted. An interruptible node refuses all other requests. */
+      acceptsInterruption: z.boolean().optional(),
     }),
     answer: z.union([
       z.object({
@@ -150,6 +153,7 @@ export const channels = {
         volumeSeconds: unixSeconds.optional(),
         /** The requested `hosts` that the task would not be able to reach. Unset if the node does not know. */
         unreachable: z.array(destinationSchema).max(MAX_DESTINATIONS).optional(),
+        interruptible: interruptibleSchema.optional(),
         alive: onlineNodesSchema,
         spareStorageMiB: preferredStorageSchema,
       }),
@@ -170,6 +174,8 @@ export const channels = {
       envelope: envelopeSchema,
       /** The presigned URLs that the previous response asked for. */
       inputLinks: inputLinksSchema.optional(),
+      /** True if the client has chosen an offer that was marked as interruptible. */
+      acceptsInterruption: z.boolean().optional(),
     }),
     answer: z.union([
       z.object({

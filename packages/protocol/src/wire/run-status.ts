@@ -26,6 +26,8 @@ export const refusalSchema = z.object({
   reason: z.string().regex(/^[a-z][a-z0-9-]{0,63}$/),
   needs: printable(128).optional(),
   has: printable(128).optional(),
+  /** With `busy`: the Unix time by which enough running leases reach their limits. Unset if their end would not be enough. */
+  freeAt: unixSeconds.optional(),
 });
 export type Refusal = z.output<typeof refusalSchema>;
 
