@@ -23,6 +23,7 @@ type program struct {
 	outside   outside
 	pushPause time.Duration // Before a file is sent to a bucket again.
 	relay     relay
+	clients   connections
 	in, out   atomic.Int64 // Bytes from and to consumers and other nodes that the daemon has not heard of.
 	relayed   atomic.Int64 // The same for ssh, both ways.
 	counting  atomic.Bool

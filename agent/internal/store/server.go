@@ -17,7 +17,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -36,6 +35,9 @@ type listenRequest struct {
 	Secret []byte
 }
 
+// socketKey finds a request's TCP connection in its context.
+type socketKey struct{}
+
 // listen serves chunks over HTTPS, and relays ssh on the same port.
 func (p *program) listen(_ context.Context, r listenRequest) (any, error) {
 	identity, err := certificateOf(r.Secret)
@@ -48,18 +50,20 @@ func (p *program) listen(_ context.Context, r listenRequest) (any, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	var connections atomic.Int64
 	server := &http.Server{
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) { p.answer(w, request, r.Secret) }),
 		ReadHeaderTimeout: handshakeWithin,
 		IdleTimeout:       silentFor,
 		MaxHeaderBytes:    mostWords,
 		ErrorLog:          log.New(io.Discard, "", 0),
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			socket := conn.(*tls.Conn).NetConn()
+			p.clients.add(socket)
+			return context.WithValue(ctx, socketKey{}, socket)
+		},
 		ConnState: func(conn net.Conn, state http.ConnState) {
 			if state == http.StateClosed {
-				connections.Add(-1)
-			} else if state == http.StateNew && connections.Add(1) > mostConnections {
-				conn.Close()
+				p.clients.remove(conn.(*tls.Conn).NetConn())
 			}
 		},
 	}
@@ -106,6 +110,9 @@ func (p *program) answer(w http.ResponseWriter, r *http.Request, secret []byte) 
 	stream := patient{w, r.Body, http.NewResponseController(w)}
 	stream.wait()
 	bearer, err := ticketOf(r, secret)
+	if err == nil {
+		p.clients.markTicketed(r.Context().Value(socketKey{}).(net.Conn))
+	}
 	var name Name
 	if err == nil && r.Method != http.MethodHead {
 		err = name.UnmarshalText([]byte(strings.TrimPrefix(r.URL.Path, "/parts/")))

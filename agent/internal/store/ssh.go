@@ -48,6 +48,7 @@ func (p *program) divert(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if !isValid {
 		return nil, nil
 	}
+	p.clients.markTicketed(client)
 	defer client.Close() // Before TLS sends its alert.
 	if p.relay.enter(to.Consumer) {
 		defer p.relay.leave(to.Consumer)
