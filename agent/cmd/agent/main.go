@@ -96,10 +96,8 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 	case command == "stats": // `serve` calls it where the task's devices are.
 		return 0, stats.Write(os.Stdout, os.Getenv(unconfined.RootVariable), !slices.Contains(words, "disk=false"))
 	case command == "gpus" && len(words) >= 1: // The same.
-		if len(words) == 2 && words[1] == "rdma" {
-			if err := userland.CheckRDMA(string(root)); err != nil {
-				return 0, err
-			}
+		if err := userland.CheckRDMA(string(root), slices.Contains(words, "rdma")); err != nil {
+			return 0, err
 		}
 		wanted, _ := strconv.Atoi(words[0])
 		return 0, stats.CheckGPUs(string(root), wanted)

@@ -20,8 +20,15 @@ func allowLockedMemory() {
 	}
 }
 
-// CheckRDMA returns why NCCL could not use InfiniBand or RoCE in this container. root is the folder under which /dev lies.
-func CheckRDMA(root string) error {
+// CheckRDMA returns why NCCL could not use InfiniBand or RoCE in this container. If the task has not ordered RDMA, having a device
+// is the error, because it bypasses network policies. root is the folder under which /dev lies.
+func CheckRDMA(root string, isOrdered bool) error {
+	if !isOrdered {
+		if devices, _ := os.ReadDir(filepath.Join(root, "dev", "infiniband")); len(devices) > 0 {
+			return errors.New("it has RDMA devices that were not ordered; the provider must set MOFED_ENABLED=false for NVIDIA's device plugin")
+		}
+		return nil
+	}
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(limitLockedMemory, &limit); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/fstest"
 )
 
 func TestRDMANeedsADeviceAndUnlimitedLockedMemory(t *testing.T) {
@@ -50,5 +51,21 @@ func TestACommandMayLockAllThatTheRuntimeAllows(t *testing.T) {
 	allowLockedMemory()
 	if err := syscall.Getrlimit(limitLockedMemory, &limit); err != nil || limit.Cur != limit.Max {
 		t.Errorf("the limit is %+v: %v", limit, err)
+	}
+}
+
+func TestRDMADevicesAreRefusedUnlessOrdered(t *testing.T) {
+	root := t.TempDir()
+	if err := CheckRDMA(root, false); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.CopyFS(root, fstest.MapFS{"dev/infiniband/uverbs0": {}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckRDMA(root, true); err != nil {
+		t.Fatal(err)
+	}
+	if problem := fmt.Sprint(CheckRDMA(root, false)); !strings.Contains(problem, "not ordered") {
+		t.Fatal(problem)
 	}
 }

@@ -220,7 +220,19 @@ describe("a worker's pod", () => {
 describe("the GPUs of a pod", () => {
   it("are hidden if none were ordered", () => {
     assert.deepEqual(jobOf().main.env, [{ name: "NVIDIA_VISIBLE_DEVICES", value: "void" }]);
-    assert.deepEqual(jobOf(anOrder({ gpus: 1 })).main.env, []);
+  });
+
+  it("come without the other devices that an image can ask NVIDIA's runtime for", () => {
+    assert.deepEqual(
+      jobOf(anOrder({ gpus: 1 })).main.env?.map(({ name, value }) => `${name}=${value}`),
+      [
+        "NVIDIA_MOFED=disabled",
+        "NVIDIA_NVSWITCH=disabled",
+        "NVIDIA_GDS=disabled",
+        "NVIDIA_GDRCOPY=disabled",
+        "NVIDIA_IMEX_CHANNELS=",
+      ],
+    );
   });
 });
 

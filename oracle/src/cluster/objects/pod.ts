@@ -80,6 +80,15 @@ const namedVolumeMounts = (
 /** Hides all GPUs. Otherwise an image with `NVIDIA_VISIBLE_DEVICES=all` would see every GPU (NVIDIA k8s-device-plugin 1605). */
 const HIDE_GPUS_ENV = { name: "NVIDIA_VISIBLE_DEVICES", value: "void" } as const;
 
+/**
+ * Overrides the variables with which an image asks NVIDIA's runtime for more than its GPUs, such as all InfiniBand devices.
+ * The runtime reads them only for a container with GPUs. The agent then checks which devices the container really has.
+ */
+const NO_OTHER_DEVICES_ENV = [
+  ...["MOFED", "NVSWITCH", "GDS", "GDRCOPY"].map((kind) => ({ name: `NVIDIA_${kind}`, value: "disabled" })),
+  { name: "NVIDIA_IMEX_CHANNELS", value: "" },
+];
+
 /** Annotations that keep Cluster Autoscaler and Karpenter from removing a pod's machine. */
 const doNotDisruptAnnotations = {
   "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
@@ -260,7 +269,7 @@ function mainContainer(
     // Start in the input folder, so that `torchrun train.py` works as it does in the task file's folder.
     ...(envelope.inputBytes > 0 || envelope.remoteInputs ? { workingDir: taskPaths.input } : {}),
     env: [
-      ...(envelope.resources.gpus === 0 ? [HIDE_GPUS_ENV] : []),
+      ...(envelope.resources.gpus === 0 ? [HIDE_GPUS_ENV] : NO_OTHER_DEVICES_ENV),
       ...(envelope.mounts ? [{ name: "DEKUPER_VOLUMES", value: envelope.mounts.join(":") }] : []),
     ],
     securityContext: restrictedSecurityContext,
