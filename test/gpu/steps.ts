@@ -1,17 +1,19 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { clusterLayout } from "@dekuper/kubernetes";
 import { type ClusterSettings, readJson } from "../../devnet/kubernetes/src/settings.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
+import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { terminalProgress } from "../../devnet/market/src/progress.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
 import { type LocalProvider, NetworkState } from "../../devnet/market/src/state.ts";
 import { startNetwork } from "../../devnet/market/src/up.ts";
 import type { NodeStatus } from "../../oracle/src/operations/status.ts";
+import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
 import { root } from "../lib/run-suite.ts";
 
 export interface GpuTest {
@@ -34,7 +36,7 @@ export async function testOnGpus({ gpus, image, reportFile, signal }: GpuTest): 
   const folder = mkdtempSync(join(process.env.TMPDIR ?? "/var/tmp", "dkp-gpu-"));
   const [state, progress] = [new NetworkState(join(folder, "market")), terminalProgress()];
   const results = new Map<string, string>(
-    ["market", "self-test", ...CHECKS, "run"].map((name) => [name, "did not run"]),
+    ["market", "self-test", ...CHECKS, "run", "example", "as-user-1000"].map((name) => [name, "did not run"]),
   );
   const sections: string[] = [];
   const env = {
@@ -75,6 +77,7 @@ export async function testOnGpus({ gpus, image, reportFile, signal }: GpuTest): 
     await step("market", async () => {
       await startNetwork({
         ...{ state, progress, signal, providers: 1 },
+        hosts: await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]),
         ...(image === undefined ? { images: ["busybox", "torch"] } : { imageNames: { torch: image } }),
         // The self-test comes later, because a market that fails to start deletes its logs.
         adaptCluster: async (cluster) => ({ ...cluster, isSimulated: true }),
@@ -93,6 +96,16 @@ export async function testOnGpus({ gpus, image, reportFile, signal }: GpuTest): 
       for (const [, name = "", result = ""] of text.matchAll(/check (\S+): (passed|failed|skipped)/g))
         results.set(name, result);
       return isOk;
+    });
+    const runExample = async (to: string): Promise<boolean> => {
+      const flags = ["--gpu", "1", "--env", "STEPS=10", "--rebuild", "--to", to, "--yes"];
+      const { isOk } = await dekuper(["run", join(root, "examples/fine-tune/task.yaml"), ...flags], folder);
+      return isOk && existsSync(join(folder, to, "output/adapter/adapter_model.safetensors"));
+    };
+    await step("example", () => runExample("as-root"));
+    await step("as-user-1000", async () => {
+      await passSelfTest(state, provider, signal, { DEKUPER_ORACLE_USER_NAMESPACES: "false" });
+      return runExample("as-user");
     });
   } catch (error) {
     const { message, hint = "" } = error as Error & { hint?: string };
@@ -134,10 +147,11 @@ async function passSelfTest(
   state: NetworkState,
   provider: LocalProvider,
   signal: AbortSignal,
+  env: Readonly<Record<string, string>> = {},
 ): Promise<boolean> {
   const daemon = state.require().processes.find(({ name }) => name === `${provider.name} daemon`);
   if (daemon !== undefined) await stopProcess(daemon);
-  await startDaemon(state, { ...provider, isSimulated: false }, { signal });
+  await startDaemon(state, { ...provider, isSimulated: false }, { signal, env });
   for (const end = Date.now() + TESTED_MS; Date.now() < end; await sleep(1_000, undefined, { signal })) {
     const { problems, gpus } = (await (
       await fetch(`${provider.statusUrl}/status`, { signal })

@@ -111,7 +111,7 @@ export const EXAMPLES = {
   "Fine-tune": exampleDraft(
     `name: fine-tune
 template: pytorch
-setup: pip install --quiet transformers==4.57.1 peft==0.17.1
+setup: pip install --quiet transformers==4.57.1 peft==0.19.1
 command: python3 tune.py
 inputs:
   - tune.py
