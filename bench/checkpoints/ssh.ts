@@ -62,7 +62,7 @@ export async function measureSsh({ state }: TestMarket, runs = 3): Promise<SshFi
   for (let at = 0; at < 3; at++) writeFileSync(join(cwd, "data", `shard-${at}`), randomBytes(256 * MIB));
 
   const ways = [
-    { ssh: ["ssh", "-F", join(cwd, ".ssh/config")], host: `${TASK.name}.dekuper`, to: "/tmp/copy" },
+    { ssh: ["ssh", "-F", join(cwd, ".ssh/config")], host: `${TASK.name}.dekuper`, to: "/var/tmp/copy" },
     { ...ends.use(await startOpenSsh(join(cwd, "sshd"))), to: join(cwd, "copy") },
   ].map((way) => ({ ...way, times: [] as number[] }));
   for (let turn = 0; turn < runs; turn++)
