@@ -166,6 +166,11 @@ const CASES: Readonly<Record<string, Case>> = {
     command: "python train.py",
     log: [WITH_IMAGE, /index lacks conda==24.1.2/, /Skipping pyobjc-core/, /Skipping pywin32/],
   },
+  "a short list that pins conda itself": {
+    files: { "train.py": TRAIN, "requirements.txt": "webcolors\nconda==24.1.2\n" },
+    command: "python train.py",
+    log: [WITH_IMAGE, /index lacks conda==24.1.2/],
+  },
   "uv.lock without torch": {
     files: { ...PACKAGE, "pyproject.toml": project(`dependencies = ["webcolors"]${SETUPTOOLS}`) },
     before: UV_LOCK,

@@ -20,6 +20,11 @@ BUILD_TOOLS = {
     name: name for name in ["Cython", "ninja", "numpy", "packaging", "pip", "psutil", "pybind11", "torch", "wheel"]
 }
 BUILD_TOOLS["pkg_resources"] = "setuptools<81"
+# Released clients skip these packages of conda, Debian and other systems in any file, so such files must keep working.
+SKIPPED_BY_RELEASES = re.compile(
+    r"(py|pypi)win32|pywinpty|windows-curses|pyobjc.*|tensorflow-(macos|metal|intel)|pkg-resources|python-apt"
+    r"|mkl-(fft|random|service)|(ana)?conda(-.*)?|libmambapy|menuinst|navigator-updater"
+)
 NO_ISOLATION = "--no-build-isolation"
 PRETEND_VERSION = "SETUPTOOLS_SCM_PRETEND_VERSION"
 
@@ -85,7 +90,7 @@ class Installer:
             if name == foreign:
                 self.environment.note(f"Skipping {line}, which does not exist for Linux.")
                 return others
-            if name == missing and (wanted.is_export or line.endswith("==0.0.0")):
+            if name == missing and (wanted.is_export or line.endswith("==0.0.0") or SKIPPED_BY_RELEASES.fullmatch(name)):
                 public = re.sub(r"(==[\w.]+)\+[\w.]+", r"\1", line)
                 action = "it is skipped" if public == line else f"{public} is installed"
                 self.environment.note(f"The index lacks {line}, which another machine has exported, so {action}.")
