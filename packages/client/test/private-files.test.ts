@@ -33,6 +33,10 @@ it("a model at home is saved work and needs a provider that restores it, but a s
   ]);
 });
 
+it("a snapshot that cannot be read needs a provider that restores private files", () => {
+  assert.deepEqual(withRestoreFeatures(aSpec(), true, 0, "unreadable").needs, ["restore", "private-files"]);
+});
+
 it("each worker's private files lie apart from the output, and no link leads out of them", () => {
   const { files, shadowed, shadowedLinks } = layoutOf([
     { rank: 0, index: treeWith(1, "../../../x") },

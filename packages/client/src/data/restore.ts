@@ -86,19 +86,22 @@ export const LEGACY_MAX_SAVED_BYTES = 2 ** 39;
 
 /**
  * Sets the node features that a spec requires: `restore` if `isNeeded`, and `large-checkpoints` if `savedBytes`, the
- * amount that one provider receives, calls for it. It needs `private-files` if `outputs` have work in the home folder.
+ * amount that one provider receives, calls for it. It needs `private-files` if `outputs` have work in the home folder, or
+ * could not be read.
  */
 export function withRestoreFeatures(
   spec: TaskSpec,
   isNeeded: boolean,
   savedBytes = 0,
-  outputs: SavedTrees = [],
+  outputs: SavedTrees | "unreadable" = [],
 ): TaskSpec {
+  const mayHavePrivateWork =
+    outputs === "unreadable" || outputs.some((tree) => tree && hasPrivateWork(tree.index));
   const { needs = [], ...others } = spec;
   const next = [
     ...needs.filter((feature) => !["restore", "large-checkpoints", "private-files"].includes(feature)),
     ...(isNeeded ? ["restore"] : []),
-    ...(isNeeded && outputs.some((tree) => tree && hasPrivateWork(tree.index)) ? ["private-files"] : []),
+    ...(isNeeded && mayHavePrivateWork ? ["private-files"] : []),
     ...(savedBytes > LEGACY_MAX_SAVED_BYTES ? ["large-checkpoints"] : []),
   ];
   return next.length > 0 ? { ...others, needs: next } : others;

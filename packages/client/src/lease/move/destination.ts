@@ -38,7 +38,7 @@ export async function prepareDestination(
     output && source.features?.includes("private-files")
       ? await openTrees(taskKeyOf(key, spec.salt), output.digest, (name) =>
           links.get(source.node, name, signal),
-        ).catch(() => [])
+        ).catch(() => "unreadable" as const)
       : [];
   const work = await encryptSpecForOrder(
     key,
