@@ -19,6 +19,25 @@ export {
   unfundedCostOf,
 } from "./chain/balance.ts";
 export { chainError } from "./chain/errors.ts";
+export { type Activity, type Payment, readActivity } from "./chain/explorer/activity.ts";
+export { type Bill, billsOf, taskCostOf } from "./chain/explorer/bill.ts";
+export type { Coverage, Paged } from "./chain/explorer/log-pages.ts";
+export {
+  describeBill,
+  describeMissingHistory,
+  describeMissingSteps,
+  describePeriod,
+  describeStep,
+  describeTaskState,
+  describeTrackRecord,
+  formatFee,
+  type TaskStateLabel,
+  TRACK_RECORD_CAVEAT,
+} from "./chain/explorer/messages.ts";
+export { type SearchMatch, searchMarket } from "./chain/explorer/search.ts";
+export { type MarketFee, type PublicTask, readMarketFee, readPublicTasks } from "./chain/explorer/state.ts";
+export { foldSteps, readTimeline, type TaskStep, timelineOf } from "./chain/explorer/timeline.ts";
+export { readTrackRecords, type TrackRecord } from "./chain/explorer/track-record.ts";
 export type { MarketFacts } from "./chain/inspect.ts";
 export type { LogStore, ScanOptions } from "./chain/log-cache.ts";
 export { createMarket, type Market } from "./chain/market.ts";
@@ -30,7 +49,7 @@ export {
   transportOf,
   walletClientOf,
 } from "./chain/network-client.ts";
-export type { MarketNode } from "./chain/nodes.ts";
+export { DISPLAY_SAMPLE, type MarketNode } from "./chain/nodes.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
 export type { PaymentLine, Period, Statement, StatementLine } from "./chain/statement.ts";
 export type { CheckpointStore, StoredCheckpoint } from "./data/checkpoint.ts";

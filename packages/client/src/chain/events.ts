@@ -31,11 +31,13 @@ export type TaskCreated = EventOf<typeof taskRegistryAbi, "TaskCreated">;
 /** An event in the life of a lease. */
 export type LeaseEvent = EventOf<
   typeof taskRegistryAbi,
-  "LeaseStarted" | "LeasePaid" | "LeaseClaimed" | "LeaseCompleted" | "LeaseStopped"
+  "LeaseStarted" | "LeasePaid" | "LeaseClaimed" | "LeaseExtended" | "LeaseCompleted" | "LeaseStopped"
 >;
 export type MoneyEvent = EventOf<typeof paymentEscrowAbi, "Deposited" | "Withdrawn">;
 type FeeRecipientChanged = EventOf<typeof taskRegistryAbi, "FeeRecipientChanged">;
 export type MarketEvent = TaskCreated | LeaseEvent | MoneyEvent | FeeRecipientChanged;
+
+export const isLeaseEvent = (event: MarketEvent): event is LeaseEvent => event.name.startsWith("Lease");
 
 const abi = [...taskRegistryAbi, ...paymentEscrowAbi] as const;
 
@@ -50,9 +52,17 @@ export const accountTopic = (account: Address): Hex => pad(account.toLowerCase()
 
 /** Decodes the market's logs. Ignores other logs. */
 export function decodeEvents(logs: readonly DatedLog[]): MarketEvent[] {
+  // Given the whole ABI, viem would hash every event's signature again for each log.
+  const events = new Map(
+    abi.filter((item) => item.type === "event").map((item) => [toEventSelector(item), [item]]),
+  );
   return logs.flatMap(({ block, time, transaction, data, topics }) => {
     try {
-      const { eventName: name, args } = decodeEventLog({ abi, data, topics: topics as [Hex, ...Hex[]] });
+      const { eventName: name, args } = decodeEventLog({
+        abi: events.get(topics[0] ?? "0x") ?? [],
+        data,
+        topics: topics as [Hex, ...Hex[]],
+      });
       return { block: BigInt(block), time, transaction, name, args } as unknown as MarketEvent;
     } catch {
       return [];

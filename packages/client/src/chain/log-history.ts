@@ -1,7 +1,7 @@
 import { taskRegistryAbi } from "@dekuper/protocol";
 import { type Address, type Hex, isAddressEqual, zeroHash } from "viem";
 import { failedTo } from "./errors.ts";
-import { accountTopic, decodeEvents, type LeaseEvent, type MarketEvent, type TaskCreated } from "./events.ts";
+import { accountTopic, decodeEvents, isLeaseEvent, type LeaseEvent, type TaskCreated } from "./events.ts";
 import { readHead } from "./head.ts";
 import type { History } from "./history.ts";
 import { type LeaseState, readLease, readTask } from "./leases.ts";
@@ -112,8 +112,6 @@ function accountLogSelector(account: Address): NonNullable<LogQuery["choose"]> {
     return logs.filter(({ topics }) => subjects.has(topics[1]));
   };
 }
-
-const isLeaseEvent = (event: MarketEvent): event is LeaseEvent => event.name.startsWith("Lease");
 
 /** Summarizes a lease from its events and its current contract `state`. `latest` is its planned end. Times are Unix times. */
 function leaseSummary(

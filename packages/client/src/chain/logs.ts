@@ -65,13 +65,16 @@ export async function* scanLogs(
   }
 }
 
+/** Returns the time of a log's block, which only some RPCs include. */
+export const blockTimestampOf = (log: RpcLog): Hex | null | undefined =>
+  (log as { readonly blockTimestamp?: Hex | null }).blockTimestamp;
+
 /** Adds block timestamps to logs. If the RPC did not include them, each block is fetched once. */
 export async function withTimestamps(
   { client, network }: ChainAccess,
   logs: readonly RpcLog[],
 ): Promise<DatedLog[]> {
-  const dateOf = (log: RpcLog) => (log as { readonly blockTimestamp?: Hex | null }).blockTimestamp;
-  const undated = new Set(logs.filter((log) => !dateOf(log)).map(({ blockNumber }) => blockNumber));
+  const undated = new Set(logs.filter((log) => !blockTimestampOf(log)).map(({ blockNumber }) => blockNumber));
   const read = [...undated].map(async (number) => {
     const block = await client.getBlock({ blockNumber: BigInt(number ?? 0) }).catch((cause) => {
       throw rpcFailure(cause, network);
@@ -82,7 +85,7 @@ export async function withTimestamps(
   return logs.map((log) => ({
     block: Number(log.blockNumber),
     index: Number(log.logIndex),
-    time: times.get(log.blockNumber) ?? Number(dateOf(log)),
+    time: times.get(log.blockNumber) ?? Number(blockTimestampOf(log)),
     transaction: log.transactionHash ?? "0x",
     topics: log.topics,
     data: log.data,

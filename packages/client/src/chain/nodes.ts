@@ -55,7 +55,7 @@ interface SampleSize {
   readonly bestPaid: number;
   readonly others: number;
 }
-const DISPLAY_SAMPLE: SampleSize = { bestPaid: 200, others: 20 };
+export const DISPLAY_SAMPLE: SampleSize = { bestPaid: 200, others: 20 };
 const SEARCH_SAMPLE: SampleSize = { bestPaid: 1_000, others: 4_000 };
 /** Number of nodes to read in full per call. With offers of maximum length, such a call uses 36 million gas. */
 const DETAILS_PAGE_SIZE = 250;
@@ -157,7 +157,11 @@ export class NodeReader implements NodeDirectory {
     const list = this.list();
     this.forgetList();
     const [rows, head] = await list.catch(failedTo("list the nodes", this.network));
-    const nodes = sampleNodes(rows, Number(head.timestamp), sample).map(({ node }) => getAddress(node));
+    return this.some(sampleNodes(rows, Number(head.timestamp), sample).map(({ node }) => getAddress(node)));
+  }
+
+  /** Reads the given nodes, skipping addresses that are not registered. */
+  async some(nodes: readonly Address[]): Promise<MarketNode[]> {
     const pages = Array.from({ length: Math.ceil(nodes.length / DETAILS_PAGE_SIZE) }, (_, page) =>
       this.details(nodes.slice(page * DETAILS_PAGE_SIZE, (page + 1) * DETAILS_PAGE_SIZE)),
     );
