@@ -4,7 +4,7 @@ import { useEffect, useState } from "react";
 import { definePage } from "../features/shell/site-page.ts";
 import { Empty, PageHeader } from "../ui/page.tsx";
 
-const ROUTE = /^\/(submit|account|provide|docs|runs(\/[\w-]+)?)(?=\/?$)/;
+const ROUTE = /^\/(submit|account|provide|docs|network|(tasks|nodes|accounts)\/\w+|runs(\/[\w-]+)?)(?=\/?$)/;
 
 /** A static host has no file for a run, and may not add `.html` to a path. It sends this page, which then opens the right one. */
 function NotFound() {

@@ -65,6 +65,7 @@ export async function startSimulatedNode(
     isForgetful = isReleased,
     slots = 64,
     isBusyFor,
+    health,
     mayStart,
   }: SimulatedOptions = {},
 ) {
@@ -341,6 +342,7 @@ export async function startSimulatedNode(
       issuedAt: Date.now(),
       freeGpus: offer.machines?.[0]?.gpus ?? 0,
       leases: 0,
+      health: health?.(),
     } as const;
     peer.publishHeartbeat(heartbeat).catch(() => undefined); // a beat that fails is missed, as a daemon's would be
   }, HEARTBEAT_INTERVAL_MS);

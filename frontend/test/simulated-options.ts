@@ -1,4 +1,5 @@
 import type { Envelope } from "@dekuper/protocol";
+import type { NodeHealth } from "@dekuper/protocol/internal";
 import { anOffer } from "../../packages/client/test/operator.ts";
 
 export interface SimulatedOptions {
@@ -8,6 +9,8 @@ export interface SimulatedOptions {
   readonly isReleased?: boolean;
   /** Like release 0.2.0, it keeps no notes and no usage, and names no date of deletion. */
   readonly isForgetful?: boolean;
+  /** Returns the health that its next heartbeat reports. */
+  readonly health?: () => NodeHealth;
   /** Runs that it takes at once. */
   readonly slots?: number;
   /** Makes it refuse an offer for now. */

@@ -10,6 +10,7 @@ import { SearchField } from "../../ui/field.tsx";
 import { Card, Cards, Empty, Skeleton } from "../../ui/page.tsx";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
+import { describeSilence } from "../peers/listening.ts";
 import { type PresenceState, usePresence } from "../peers/presence.ts";
 import styles from "./gpu-list.module.css";
 import { advertisedGpuGb, type GpuModel, gpuModelsOf } from "./models.ts";
@@ -66,7 +67,7 @@ export function GpuList() {
       )}
       <p className="muted">
         By the second, at least 1 minute. Prices are for one GPU with one vCPU. You see the whole price before
-        you run.
+        you run, and <Link href="/network">anybody can check every bill</Link>.
       </p>
     </div>
   );
@@ -104,8 +105,7 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
                 key={node.address}
                 node={node}
                 token={token}
-                presence={peers.presence.get(node.address)}
-                hasListened={peers.hasListened}
+                peers={peers}
                 action={
                   <LinkButton size="small" href={form({ only: node.address })}>
                     Use this provider
@@ -132,7 +132,7 @@ function Availability({
   const providers = counted(online, "provider");
   if (!nodes.some(({ offer }) => offer && isReachableFromBrowser(offer)))
     return <Badge>Only with the command</Badge>;
-  if (online === 0) return <Badge>{peers.hasListened ? "Offline" : "Looking"}</Badge>;
+  if (online === 0) return <Badge>{describeSilence(peers)}</Badge>;
   if (model === "") return <Badge tone="good">At {providers}</Badge>;
   if (free === 0) return <Badge tone="warning">All busy at {providers}</Badge>;
   return <Badge tone="good">{`${isFreeExact ? "" : "Up to "}${free} free at ${providers}`}</Badge>;

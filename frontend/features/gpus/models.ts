@@ -15,6 +15,9 @@ export interface GpuModel {
   /** The number of online nodes with this model. `free` is the number of their free GPUs. */
   readonly online: number;
   readonly free: number;
+  /** The number of these GPUs at all nodes, and at those that are online. */
+  readonly gpus: number;
+  readonly onlineGpus: number;
   /** False if `free` is only an upper bound, because a node with several models reports a single count for all of them. */
   readonly isFreeExact: boolean;
   readonly inOneMachine: number;
@@ -78,6 +81,8 @@ export function gpuModelsOf(
       nodes: [...new Map([...heard, ...same].map(({ node }) => [node.address, node])).values()],
       online: byNode.length,
       free: byNode.reduce((sum, entry) => sum + freeAt(entry), 0),
+      gpus: countGpus(same.map(({ machine }) => machine)),
+      onlineGpus: countGpus(heard.map(({ machine }) => machine)),
       isFreeExact: heard.every(({ offer }) =>
         offer.machines.every(({ gpus, gpuModel }) => gpus === 0 || gpuModel === model),
       ),

@@ -1,23 +1,25 @@
 import type { MarketNode } from "@dekuper/client/internal";
 import { formatCost, formatMoney, type Machine, type Presence, type Token } from "@dekuper/protocol";
+import Link from "next/link";
 import type { ReactNode } from "react";
 import { HexText } from "../../ui/address.tsx";
 import { Badge } from "../../ui/badge.tsx";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
+import type { PresenceState } from "../peers/presence.ts";
 import { isolationNames } from "./isolation-names.ts";
 import { formatMbOrGb } from "./models.ts";
 import styles from "./node-card.module.css";
+import { NodeStatus } from "./node-status.tsx";
 
 /** One provider's node with its machines, price and status. */
 export function NodeCard(props: {
   node: MarketNode;
   token: Token | undefined;
-  presence: Presence | undefined;
-  /** Whether this browser has waited long enough for heartbeats to consider a silent node offline. */
-  hasListened: boolean;
+  peers: PresenceState;
   action: ReactNode;
 }) {
-  const { node, token, presence } = props;
+  const { node, token, peers } = props;
+  const presence = peers.presence.get(node.address);
   const { offer } = node;
   const money = (amount: bigint) => (token === undefined ? "…" : formatCost(amount, token));
   const hasGpus = offer?.machines.some(({ gpus }) => gpus > 0) === true;
@@ -25,7 +27,11 @@ export function NodeCard(props: {
     <article className={styles.card} aria-label={offer?.name ?? node.address}>
       <header className={styles.head}>
         <div className={styles.names}>
-          <h3>{offer?.name ?? "No offer"}</h3>
+          <h3>
+            <Link href={`/nodes/${node.address}`} prefetch={false}>
+              {offer?.name || "Unnamed node"}
+            </Link>
+          </h3>
           <p className={styles.place}>
             {offer?.region !== undefined && `${offer.region}, `}
             <HexText value={node.address} label="provider's address" />
@@ -34,7 +40,7 @@ export function NodeCard(props: {
         {offer && !isReachableFromBrowser(offer) ? (
           <Badge>Only with the command</Badge>
         ) : (
-          <PresenceBadge presence={presence} hasListened={props.hasListened} />
+          <NodeStatus node={node} peers={peers} />
         )}
       </header>
       {offer !== undefined && (
@@ -57,9 +63,7 @@ export function NodeCard(props: {
             {hasGpus && <LabelledValue name="GPU hour">{money(offer.rates.gpuHour)}</LabelledValue>}
             <LabelledValue name="vCPU hour">{money(offer.rates.vCpuHour)}</LabelledValue>
             {hasGpus && (
-              <LabelledValue name="GPUs free now">
-                {presence?.heartbeat.freeGpus ?? "Not known"}
-              </LabelledValue>
+              <LabelledValue name="GPUs free now">{presence?.heartbeat.freeGpus ?? "Unknown"}</LabelledValue>
             )}
           </dl>
           <div className={styles.foot}>
@@ -104,5 +108,5 @@ export function PresenceBadge({
       </Badge>
     );
   }
-  return hasListened ? <Badge tone="bad">Offline</Badge> : <Badge tone="info">Looking</Badge>;
+  return hasListened ? <Badge tone="bad">Offline</Badge> : <Badge tone="info">Connecting</Badge>;
 }

@@ -59,7 +59,7 @@ export function Topology({
         </text>
       </svg>
       <figcaption className={styles.caption}>
-        {describeOnlineCount(online, nodes.length, peers.hasListened)}
+        {describeOnlineCount(online, nodes.length, peers.hasListened || peers.isCutOff)}
       </figcaption>
     </figure>
   );
@@ -94,7 +94,7 @@ function positionOnEllipse(index: number, count: number): { x: number; y: number
   };
 }
 
-function describeOnlineCount(online: number, all: number, hasListened: boolean): string {
-  if (online === 0) return hasListened ? "No provider answers" : "Looking for providers";
+function describeOnlineCount(online: number, all: number, hasWaited: boolean): string {
+  if (online === 0) return hasWaited ? "No provider answers" : "Connecting to providers";
   return `${online} of ${all} online`;
 }

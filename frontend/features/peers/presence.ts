@@ -1,32 +1,19 @@
-import { HEARTBEAT_INTERVAL_MS, type Presence } from "@dekuper/protocol";
 import { useEffect, useState } from "react";
-import type { Address } from "viem";
 import { usePeerConnections } from "./links-provider.tsx";
+import { CONNECTING, type PresenceState, REFRESH_INTERVAL_MS, updatePresence } from "./listening.ts";
 
-/** Interval for updating the nodes' status, in milliseconds. */
-const REFRESH_INTERVAL_MS = 1_000;
-/** How long to wait for a node's first heartbeat before considering it offline, in milliseconds. */
-const FIRST_HEARTBEAT_TIMEOUT_MS = 3 * HEARTBEAT_INTERVAL_MS;
-
-export interface PresenceState {
-  /** Whether this browser has waited long enough for heartbeats to consider a silent node offline. */
-  readonly hasListened: boolean;
-  /** Nodes whose heartbeats arrived in the last seconds. */
-  readonly presence: ReadonlyMap<Address, Presence>;
-}
+export type { PresenceState };
 
 /** Determines which nodes are online from the heartbeats that reach this browser. */
 export function usePresence(): PresenceState {
   const links = usePeerConnections();
-  const [view, setView] = useState<PresenceState>({ hasListened: false, presence: new Map() });
+  const [state, setState] = useState(CONNECTING);
   useEffect(() => {
-    const since = Date.now();
-    const timer = setInterval(
-      () =>
-        setView({ hasListened: Date.now() - since > FIRST_HEARTBEAT_TIMEOUT_MS, presence: links.presence() }),
-      REFRESH_INTERVAL_MS,
-    );
+    const timer = setInterval(() => {
+      const presence = links.presence();
+      setState((previous) => updatePresence(previous, presence));
+    }, REFRESH_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [links]);
-  return view;
+  return state;
 }

@@ -5,6 +5,7 @@ import { Snippet } from "../../ui/copy.tsx";
 import { counted } from "../../ui/count.ts";
 import { Facts } from "../../ui/facts.tsx";
 import { Card, Cards } from "../../ui/page.tsx";
+import { ExplorerLink } from "../explorer/links.tsx";
 import { isolationNames } from "../gpus/isolation-names.ts";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { useRunNote } from "../supervisor/use-lineage.ts";
@@ -71,6 +72,14 @@ export function Details({ run, view }: RunSectionProps) {
               "Provider's address",
               run.leases.map(({ node }) => node),
             ),
+            [
+              "Timeline and bill",
+              run.tasks.map(({ taskId }) => (
+                <div key={taskId} className={styles.hex}>
+                  <ExplorerLink kind="task" id={taskId} />
+                </div>
+              )),
+            ],
             ["Ordered", new Date(run.orderedAt * 1000).toLocaleString()],
             ["Longest paid time", formatSeconds(run.order.duration + run.extendedSeconds)],
             ["Paid ahead", formatSeconds(run.order.prepaid)],

@@ -7,6 +7,7 @@ import { ThemeToggle } from "./theme-toggle.tsx";
 
 const NAV_LINKS = [
   ["/", "GPUs"],
+  ["/network", "Network"],
   ["/submit", "New run"],
   ["/runs", "My runs"],
   ["/provide", "Provide"],
@@ -18,7 +19,7 @@ export const HEADER_TOOLS_ID = "tools";
 
 /** The header, navigation and footer around every page. It is prerendered into the static HTML. */
 export function AppShell({ children }: { children: ReactNode }) {
-  const path = useRouter().pathname;
+  const path = useRouter().pathname.replace(/^\/(tasks|nodes|accounts)\//, "/network/");
   const isCurrent = (href: string) => (href === "/" ? path === "/" : path.startsWith(href));
   return (
     <div className={styles.shell}>

@@ -1,5 +1,6 @@
-import { type FoundOffer, sizedSpec, warningsOf } from "@dekuper/client/internal";
+import { type FoundOffer, sizedSpec, TRACK_RECORD_CAVEAT, warningsOf } from "@dekuper/client/internal";
 import { formatCost, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
+import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
@@ -13,6 +14,7 @@ import {
   withGpu,
   withListItems,
 } from "../draft/edit.ts";
+import { TrackRecordLine } from "../explorer/track-record.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
 import styles from "./submit.module.css";
@@ -86,6 +88,7 @@ function Offers({ plan, draft, onChange }: Props) {
   const { output } = sizedSpec(task, offers.slice(0, hires));
   const { network } = task.spec;
   const { gpus, gpuModel } = task.spec.resources;
+  const listed = offers.slice(0, hires + MAX_ALTERNATIVE_OFFERS);
   const canChoose = hires === 1 && offers.length > 1 && isFormEditable(draft);
   return (
     <>
@@ -108,10 +111,11 @@ function Offers({ plan, draft, onChange }: Props) {
       ))}
       <div className="muted">
         <ul className={styles.offers}>
-          {offers.slice(0, hires + MAX_ALTERNATIVE_OFFERS).map((offer, at) => (
+          {listed.map((offer, at) => (
             <li key={offer.node}>
               <OfferSummary
                 {...offer}
+                among={listed.map(({ node }) => node)}
                 token={token}
                 gets={at >= hires ? "" : ["your files", ...secrets].join(", ")}
               />
@@ -127,6 +131,7 @@ function Offers({ plan, draft, onChange }: Props) {
             </li>
           ))}
         </ul>
+        {listed.length > 0 && <p>{TRACK_RECORD_CAVEAT}</p>}
         {declined.length > 0 && (
           <details open={hires === 0 && plan.overBudget === undefined}>
             <summary>{counted(declined.length, "provider")} cannot take it</summary>
@@ -165,15 +170,20 @@ function OfferSummary({
   provider,
   region,
   ratePerHour,
+  gpu,
+  workers,
   hasImage,
+  among,
   token,
   gets,
-}: FoundOffer & { token: Token; gets: string }) {
+}: FoundOffer & { token: Token; gets: string; among: readonly Address[] }) {
   return (
     <p title={node}>
       <strong>{[provider, region].filter(Boolean).join(", ")}</strong>
+      {gpu && `${gpu}${workers > 1 ? " per worker" : ""}, `}
       {formatCost(ratePerHour, token)} an hour. {!hasImage && "Downloads the image first. "}
       {gets && `Gets ${gets}.`}
+      <TrackRecordLine node={node} among={among} />
     </p>
   );
 }

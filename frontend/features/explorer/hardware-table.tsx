@@ -1,0 +1,40 @@
+import { formatCost, type NodeOffer, type Token } from "@dekuper/protocol";
+import { counted } from "../../ui/count.ts";
+import { type Column, Table } from "../../ui/table.tsx";
+import { advertisedGpuGb, formatMbOrGb } from "../gpus/models.ts";
+
+type OfferedMachine = NodeOffer["machines"][number];
+
+/** Lists the kinds of machines that a node offers, with their prices. */
+export function HardwareTable({ offer: { machines, rates }, token }: { offer: NodeOffer; token: Token }) {
+  const columns: Column<OfferedMachine>[] = [
+    { title: "Machine", cell: (machine) => <MachineSummary {...machine} /> },
+    {
+      title: "GPU hour",
+      isNumeric: true,
+      cell: ({ gpus, gpuHour = rates.gpuHour }) => (gpus === 0 ? "–" : formatCost(gpuHour, token)),
+    },
+    { title: "vCPU hour", isNumeric: true, cell: () => formatCost(rates.vCpuHour, token) },
+  ];
+  return <Table label="Machines" columns={columns} rows={machines} keyOf={(_, index) => `${index}`} />;
+}
+
+function MachineSummary(machine: OfferedMachine) {
+  const { gpus, gpuModel, gpuMemoryMiB, cuda } = machine;
+  const details = [
+    counted(machine.vCpus, "vCPU"),
+    `${formatMbOrGb(machine.memoryMiB)} of memory`,
+    `${formatMbOrGb(machine.storageMiB)} of disk`,
+    cuda && `CUDA ${cuda}`,
+    machine.interconnect === "rdma" && "RDMA",
+  ];
+  return (
+    <>
+      <strong>{gpus === 0 ? "No GPU" : `${gpus} × ${gpuModel}`}</strong>{" "}
+      {gpuMemoryMiB ? <span className="muted">{advertisedGpuGb(gpuMemoryMiB)}&nbsp;GB</span> : null}
+      <small>
+        {counted(machine.count, "machine")} with {details.filter(Boolean).join(", ")}
+      </small>
+    </>
+  );
+}

@@ -1,0 +1,22 @@
+import type { MarketNode } from "@dekuper/client/internal";
+import { Badge } from "../../ui/badge.tsx";
+import { isReachableFromBrowser } from "../peers/dialable.ts";
+import { describeSilence, type PresenceState } from "../peers/listening.ts";
+
+/** Shows whether a node is online and healthy, as far as this browser can tell. */
+export function NodeStatus({ node, peers }: { node: MarketNode; peers: PresenceState }) {
+  if (node.isRetired) return <Badge>Retired</Badge>;
+  const heartbeat = peers.presence.get(node.address)?.heartbeat;
+  if (heartbeat?.health === "degraded") return <Badge tone="warning">Degraded</Badge>;
+  if (heartbeat?.health === "draining") return <Badge tone="info">Draining</Badge>;
+  if (heartbeat !== undefined)
+    return (
+      <Badge tone="good" pulse>
+        Online
+      </Badge>
+    );
+  // The heartbeats of a node that browsers cannot dial arrive only if another node forwards them.
+  const isOutOfReach = peers.hasListened && !(node.offer && isReachableFromBrowser(node.offer));
+  const status = isOutOfReach ? "Unknown" : describeSilence(peers);
+  return <Badge tone={status === "Offline" ? "bad" : "neutral"}>{status}</Badge>;
+}

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import type { Presence } from "@dekuper/protocol";
+import { zeroAddress } from "viem";
+import { paymentBarsOf } from "../features/explorer/payment-bars.ts";
+import { CONNECTING, describeSilence, updatePresence } from "../features/peers/listening.ts";
+
+it("a silent node is offline only once the browser has heard other nodes for a while", () => {
+  let state = CONNECTING;
+  const after = (updates: number, hearsAnother: boolean): string => {
+    const presence = new Map(hearsAnother ? [[zeroAddress, {} as Presence]] : []);
+    for (let update = 0; update < updates; update++) state = updatePresence(state, presence);
+    return describeSilence(state);
+  };
+  assert.equal(after(10, false), "Connecting");
+  assert.equal(after(600, false), "Unknown");
+  assert.equal(after(10, true), "Connecting");
+  assert.equal(after(10, true), "Offline");
+  assert.equal(after(1, false), "Connecting", "the browser has lost its own connection");
+});
+
+it("a chart of payments loses none at the edges of its period, whatever that period's length", () => {
+  const from = 1_800_000_123;
+  for (const seconds of [0, 36, 3_600, 86_400, 30 * 86_400]) {
+    const until = from + seconds;
+    const payments = [
+      { time: from, amount: 1n },
+      { time: until, amount: 2n },
+    ];
+    const amounts = paymentBarsOf(payments, { from, until }).bars.map(({ amount }) => amount);
+    assert.match(amounts.join(""), seconds === 0 ? /^3$/ : /^10{10,47}2$/);
+  }
+});
