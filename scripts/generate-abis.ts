@@ -20,6 +20,7 @@ const outputs = [
   { file: "nodeRegistry", source: "NodeRegistry.sol/NodeRegistry", peers: market },
   { file: "taskRegistry", source: "TaskRegistry.sol/TaskRegistry", peers: market },
   { file: "paymentEscrow", source: "PaymentEscrow.sol/PaymentEscrow", peers: market },
+  { file: "allowanceRegistry", source: "AllowanceRegistry.sol/AllowanceRegistry", peers: [] },
   { file: "credits", source: "Credits.sol/Credits", peers: [] },
   { file: "demoDollar", source: "test/DemoDollar.sol/DemoDollar", peers: [] },
 ];

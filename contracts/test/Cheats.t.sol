@@ -12,6 +12,11 @@ interface ICheats {
     /// @return s Second half of the signature.
     function sign(uint256 privateKey, bytes32 digest) external pure returns (uint8 v, bytes32 r, bytes32 s);
 
+    /// @notice Derives an address.
+    /// @param privateKey The account's private key.
+    /// @return account Its address.
+    function addr(uint256 privateKey) external pure returns (address account);
+
     /// @notice Sends the next call as another account.
     /// @param sender The account.
     function prank(address sender) external;

@@ -3,6 +3,8 @@ pragma solidity 0.8.37;
 
 // ERC-2612 has chosen the name DOMAIN_SEPARATOR.
 // solhint-disable func-name-mixedcase
+// USDC reverts with these strings.
+// solhint-disable gas-custom-errors, reason-string
 
 import {ERC20} from "@openzeppelin/contracts/token/ERC20/ERC20.sol";
 import {MessageHashUtils} from "@openzeppelin/contracts/utils/cryptography/MessageHashUtils.sol";
@@ -11,12 +13,15 @@ import {Nonces} from "@openzeppelin/contracts/utils/Nonces.sol";
 
 /// @title A token with the permits of USDC
 /// @notice For tests. It has `version()` 2 and no `eip712Domain()`, and asks accounts with code by ERC-1271. Any account
-/// may mint it.
+/// may mint it, pause it and blacklist others.
 contract UsdcLike is ERC20, Nonces {
     bytes32 private constant DOMAIN_TYPEHASH =
         keccak256("EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)");
     bytes32 private constant PERMIT_TYPEHASH =
         keccak256("Permit(address owner,address spender,uint256 value,uint256 nonce,uint256 deadline)");
+
+    bool private _isPaused;
+    mapping(address account => bool) private _isBlacklisted;
 
     /// @notice The permit has expired, or another account has signed it.
     error InvalidPermit();
@@ -29,6 +34,18 @@ contract UsdcLike is ERC20, Nonces {
     /// @param amount Token base units.
     function mint(address to, uint256 amount) external {
         _mint(to, amount);
+    }
+
+    /// @notice Suspends or resumes all transfers, approvals and permits.
+    /// @param isPaused True to suspend them.
+    function setPaused(bool isPaused) external {
+        _isPaused = isPaused;
+    }
+
+    /// @notice Keeps an account from sending and receiving.
+    /// @param account The account.
+    function blacklist(address account) external {
+        _isBlacklisted[account] = true;
     }
 
     /// @notice Approves by a signature (ERC-2612).
@@ -66,5 +83,16 @@ contract UsdcLike is ERC20, Nonces {
     /// @return Always 6.
     function decimals() public pure override returns (uint8) {
         return 6;
+    }
+
+    function _update(address from, address to, uint256 amount) internal override {
+        require(!_isPaused, "Pausable: paused");
+        require(!_isBlacklisted[from] && !_isBlacklisted[to], "Blacklistable: account is blacklisted");
+        super._update(from, to, amount);
+    }
+
+    function _approve(address owner, address spender, uint256 value, bool emitEvent) internal override {
+        require(!_isPaused, "Pausable: paused");
+        super._approve(owner, spender, value, emitEvent);
     }
 }

@@ -21,7 +21,7 @@ export {
   parseSeconds,
 } from "./base/units.ts";
 /** @internal */
-export { isOpenAllowance, readNumbers, voucherOf } from "./chain/allowance.ts";
+export { isOpenAllowance } from "./chain/allowance.ts";
 /** @internal */
 export {
   type Deployment,
@@ -50,6 +50,8 @@ export {
 export { ownRpcUrls } from "./chain/own-rpcs.ts";
 export { lowestRateOf, type PricedMachine, workerRateOn } from "./chain/price.ts";
 export type { Quote } from "./chain/quote.ts";
+/** @internal */
+export { readNumbers } from "./chain/read-many.ts";
 export {
   isKnownOutcome,
   type KnownOutcome,
@@ -65,6 +67,8 @@ export { rpcFaultOf, rpcWordsOf } from "./chain/rpc-faults.ts";
 /** @internal */
 export { rpcTransport } from "./chain/rpc-transport.ts";
 export type { SigningDomain } from "./chain/typed-data.ts";
+/** @internal */
+export { voucherOf } from "./released/vouchers.ts";
 export type { SourceFile, SourceFolder } from "./sealed/seal-tree.ts";
 export { findCurves } from "./task/curves/libraries.ts";
 export { destinationSets } from "./task/destinations.ts";

@@ -1,5 +1,6 @@
 /** What only Dekuper's own packages need. It may change with any release. */
 
+export { allowanceRegistryAbi } from "./abi/allowanceRegistry.ts";
 export {
   inTaskFile,
   locationPrefix,
@@ -16,6 +17,7 @@ export {
 } from "./base/message.ts";
 export { decodeBlob, decodeText, detectEncoding } from "./base/text.ts";
 export { checksummed, hasWrongChecksum, typedAddress } from "./base/typed-address.ts";
+export { allowanceTypedData, MAX_ALLOWANCE_DEPTH } from "./chain/allowance.ts";
 export {
   chainName,
   chainNameAndId,
@@ -40,6 +42,7 @@ export {
   readFees,
   readGasPrices,
 } from "./chain/gas.ts";
+export { readMany, readNumbersOrZeros } from "./chain/read-many.ts";
 export { PRIVATE_TREE_PREFIX } from "./sealed/path.ts";
 export { hasPrivateWork, hasSavedWork, MIN_PRIVATE_WORK_BYTES } from "./sealed/private-files.ts";
 export type { FolderMetadata } from "./sealed/seal-tree.ts";

@@ -1,73 +1,59 @@
-/**
- * Lets anyone verify that an account is an allowance (a sub-account) of another account, and that it is still open. The
- * market's contracts know nothing about allowances, so both facts are recorded in the token's state. See
- * docs/design/allowances.md.
- */
-import {
-  type Address,
-  type ContractFunctionParameters,
-  encodeAbiParameters,
-  getAddress,
-  keccak256,
-  numberToHex,
-  type PublicClient,
-  slice,
-} from "viem";
-import { demoDollarAbi } from "../abi/demoDollar.ts";
+/** The messages that AllowanceRegistry accepts, and the rule by which providers admit allowances. See docs/design/allowances.md. */
+import { type Address, isAddressEqual, type PublicClient, zeroAddress } from "viem";
+import { allowanceRegistryAbi } from "../abi/allowanceRegistry.ts";
+import { hasOpenVoucher } from "../released/vouchers.ts";
 import type { Deployment } from "./deployment.ts";
 
-/** Calldata per multicall batch, in bytes. A deployless call can return only 24 KiB, which is about 150 numbers. */
-const MULTICALL_BATCH_BYTES = 3_600;
-const ADDRESS_SPACE_SIZE = 2n ** 160n;
+/** How many levels below an account are admitted and listed. The managed run of a lab member's CI job is at level three. */
+export const MAX_ALLOWANCE_DEPTH = 4;
 
-/** Reads many numbers from contracts, about a hundred with each `eth_call`. Throws viem's errors. */
-export async function readNumbers(
-  client: PublicClient,
-  contracts: readonly ContractFunctionParameters[],
-  blockNumber?: bigint,
-): Promise<bigint[]> {
-  if (contracts.length === 0) return [];
-  const how = {
-    deployless: true,
-    allowFailure: false,
-    batchSize: MULTICALL_BATCH_BYTES,
-    blockNumber,
-  } as const;
-  return (await client.multicall({ contracts, ...how })) as bigint[];
+const types = {
+  Open: [
+    { name: "parent", type: "address" },
+    { name: "position", type: "uint256" },
+    { name: "hiddenName", type: "bytes32" },
+  ],
+  Close: [{ name: "account", type: "address" }],
+  FormerKey: [
+    { name: "position", type: "uint256" },
+    { name: "account", type: "address" },
+    { name: "hiddenRoot", type: "bytes32" },
+  ],
+} as const;
+
+interface AllowanceTypedData {
+  readonly domain: { name: string; version: string; chainId: number; verifyingContract: Address };
+  readonly types: typeof types;
+}
+
+/** Returns the EIP-712 domain and types of a registry. */
+export function allowanceTypedData(chainId: number, registry: Address): AllowanceTypedData {
+  return { domain: { name: "Dekuper", version: "1", chainId, verifyingContract: registry }, types };
 }
 
 /**
- * Returns the marker address through which a parent account vouches for an allowance. It is a hash, so nobody has its key.
- * The token amount that the parent approves for it encodes the address of the "closer", an account whose first permit
- * closes the allowance permanently.
+ * Tells whether `account` descends from one of `parents` through allowances that are all open. In a market without the
+ * registry, only a direct parent counts. Throws viem's errors.
  */
-export function voucherOf({ taskRegistry }: Pick<Deployment, "taskRegistry">, allowance: Address): Address {
-  const types = [{ type: "string" }, { type: "address" }, { type: "address" }] as const;
-  const hash = keccak256(encodeAbiParameters(types, ["dekuper allowance", taskRegistry, allowance]));
-  return getAddress(slice(hash, 12));
-}
-
-/** Tells whether `account` is an allowance of one of `parents` and has not been closed. Throws viem's errors. */
 export async function isOpenAllowance(
   client: PublicClient,
-  deployment: Pick<Deployment, "taskRegistry" | "token">,
+  deployment: Pick<Deployment, "taskRegistry" | "token" | "allowanceRegistry">,
   account: Address,
   parents: readonly Address[],
 ): Promise<boolean> {
-  const token = { address: deployment.token, abi: demoDollarAbi } as const;
-  const voucher = voucherOf(deployment, account);
-  const approvals = await readNumbers(
-    client,
-    parents.map((parent) => ({ ...token, functionName: "allowance", args: [parent, voucher] })),
-  );
-  const closers = approvals.filter((value) => value > 0n && value < ADDRESS_SPACE_SIZE);
-  const permits = await readNumbers(
-    client,
-    closers.map((closer) => ({
-      ...token,
-      functionName: "nonces",
-      args: [numberToHex(closer, { size: 20 })],
-    })),
-  );
-  return permits.includes(0n);
+  if (deployment.allowanceRegistry === undefined) return hasOpenVoucher(client, deployment, account, parents);
+  const registry = { address: deployment.allowanceRegistry, abi: allowanceRegistryAbi } as const;
+  let child: Address = account;
+  for (let depth = 0; depth < MAX_ALLOWANCE_DEPTH; depth++) {
+    const [parent, isClosed] = await client.readContract({
+      ...registry,
+      functionName: "records",
+      args: [child],
+    });
+    if (isClosed) return false;
+    if (parent === zeroAddress) return hasOpenVoucher(client, deployment, child, parents);
+    if (parents.some((listed) => isAddressEqual(listed, parent))) return true;
+    child = parent;
+  }
+  return false;
 }

@@ -13,6 +13,8 @@ export const deploymentSchema = z.object({
   taskRegistry: typedAddress,
   paymentEscrow: typedAddress,
   token: typedAddress,
+  /** Unset in a market that was founded without one, until its founder adds it. */
+  allowanceRegistry: typedAddress.optional(),
   /** The number and hash of the block that deployed the contracts. A different hash at that height means a different chain. */
   deploymentBlock: z.int().nonnegative(),
   deploymentBlockHash: hex32,

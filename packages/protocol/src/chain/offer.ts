@@ -47,6 +47,8 @@ export const nodeOfferSchema = z.object({
   relays: z.array(address).max(MAX_RELAYS).optional(),
   /** How much file data this node relays for others per day, in bytes. Unset if it relays only small amounts. */
   relayBytesPerDay: z.int().min(0).optional(),
+  /** True if the node reads the market's AllowanceRegistry, so that allowances need no voucher there. */
+  readsAllowances: z.boolean().optional(),
 });
 export type NodeOffer = z.output<typeof nodeOfferSchema>;
 
