@@ -13,7 +13,7 @@ import {
   rpcWordsOf,
 } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
-import { BaseError, createPublicClient } from "viem";
+import { type Address, BaseError, createPublicClient } from "viem";
 import { shellQuote } from "../cli/src/invocation.ts";
 import { keyFromFlagOrEnv } from "../cli/src/keys.ts";
 import { printMarket } from "../cli/src/market/join.ts";
@@ -22,13 +22,19 @@ import { exitCodeOf, printError, toDekuperError } from "../cli/src/output/errors
 import { printFields } from "../cli/src/output/table.ts";
 import { Terminal } from "../cli/src/output/terminal.ts";
 import { namesOf } from "./founding/chain.ts";
-import { creationsOf } from "./founding/creation-gas.ts";
+import { creationOf } from "./founding/creation-gas.ts";
 import { DEFAULT_CUDA, DEFAULT_IMAGES } from "./founding/default-images.ts";
 import { FoundingGas } from "./founding/founding-gas.ts";
-import { build, ignite, type MarketTerms } from "./founding/ignite.ts";
+import {
+  build,
+  type Ignition,
+  ignite,
+  igniteAllowanceRegistry,
+  type MarketTerms,
+} from "./founding/ignite.ts";
 import { type Founding, readFounding, usage } from "./founding/options.ts";
 import { Signer } from "./founding/signer.ts";
-import { writeVerification } from "./founding/verification.ts";
+import { addVerification, writeVerification } from "./founding/verification.ts";
 
 const { env } = process;
 const cwd = env.INIT_CWD ?? process.cwd();
@@ -46,12 +52,16 @@ async function found(wish: Founding): Promise<void> {
   const file = join(folder, "network.json");
   const before = existsSync(file) ? await readNetworkFile(file) : undefined;
   const rpcUrls = wish.rpcUrls.length > 0 ? [...wish.rpcUrls] : (before?.network.rpcUrls ?? []);
+  if (before === undefined && wish.addsAllowanceRegistry)
+    throw usage(
+      `${relative(cwd, file)} does not exist. Correct --name, or put the market's network file there.`,
+    );
   if (rpcUrls.length === 0)
     throw usage(
       `${relative(cwd, folder) || "."} has no market yet. Correct --name, or give --rpc-url to found one.`,
     );
   const own = ownRpcUrls(env) ?? rpcUrls;
-  const deployment = before?.network.deployment ?? (await deploy(wish, own));
+  const deployment = before?.network.deployment ?? (await deployMarket(wish, own));
   const chain = namesOf(deployment.chainId, wish.chain, before?.network.chain);
   const providers = [...new Set([...(before?.network.providers ?? []), ...wish.providers])];
   const images = { ...(before?.network.images ?? DEFAULT_IMAGES), ...wish.images };
@@ -72,11 +82,23 @@ async function found(wish: Founding): Promise<void> {
   const market = createMarket({ network: { ...network, rpcUrls: own } });
   const facts = await market.inspect();
   requireTerms(wish, facts);
+  const isAdding = wish.addsAllowanceRegistry && deployment.allowanceRegistry === undefined;
+  if (isAdding) {
+    await market.requireRevision(2, "have allowances");
+    network.deployment = {
+      ...deployment,
+      allowanceRegistry: await deploy(wish, own, allowanceRegistryPlan()),
+    };
+  }
+  const { allowanceRegistry } = network.deployment;
   if (before === undefined) await writeVerification(join(folder, "verification"), deployment, facts);
+  if (allowanceRegistry !== undefined && (before === undefined || isAdding))
+    await addVerification(join(folder, "verification"), [["AllowanceRegistry", allowanceRegistry, "0x"]]);
   await mkdir(folder, { recursive: true });
   await writeFile(file, `${JSON.stringify({ ...before?.content, ...network }, null, 2)}\n`);
   const typed = (path: string) => relative(cwd, path);
-  if (before !== undefined) out.note("The market exists, so nothing was deployed.");
+  if (isAdding) out.note("Added the allowance registry. Providers restart their daemons with the new file.");
+  else if (before !== undefined) out.note("The market exists, so nothing was deployed.");
   printMarket(out, network, facts);
   out.line();
   printFields(out, [
@@ -96,10 +118,45 @@ async function found(wish: Founding): Promise<void> {
   out.line(`  dekuper market join ${shellQuote(typed(file))}`);
 }
 
-async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deployment> {
+/** What one run of Ignition deploys. */
+interface DeploymentPlan<Result> {
+  /** Names the action in errors. */
+  readonly what: string;
+  /** The folder of its journal is this name and the chain's id. */
+  readonly journal: string;
+  /** The contracts that each transaction creates. */
+  readonly transactions: readonly (readonly string[])[];
+  ignite(run: Ignition): Promise<Result>;
+}
+
+function allowanceRegistryPlan(): DeploymentPlan<Address> {
+  const transactions = [["AllowanceRegistry"]];
+  return {
+    what: "add the allowance registry",
+    journal: "allowances",
+    transactions,
+    ignite: igniteAllowanceRegistry,
+  };
+}
+
+function deployMarket(wish: Founding, rpcUrls: readonly string[]): Promise<Deployment> {
   const { token, feeBps = token === "Credits" ? 0 : 100 } = wish.terms;
   if (token === undefined)
     throw usage("Give --token ADDRESS of the payment token, or --credits for a new one.");
+  const market = [["TaskRegistry", "NodeRegistry", "PaymentEscrow"], ["AllowanceRegistry"]];
+  return deploy(wish, rpcUrls, {
+    what: "found a market",
+    journal: "chain",
+    transactions: token.startsWith("0x") ? market : [[token], ...market],
+    ignite: (run) => ignite({ ...wish.terms, feeBps, ...run }),
+  });
+}
+
+async function deploy<Result>(
+  wish: Founding,
+  rpcUrls: readonly string[],
+  plan: DeploymentPlan<Result>,
+): Promise<Result> {
   const key = await keyOf(wish);
   const { address } = key.account;
   const transport = rpcTransport(rpcUrls, { timeoutMs: 15_000, patienceMs: 30_000, tries: 2 });
@@ -111,10 +168,15 @@ async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deplo
   if (wish.isLocal && !LOCAL_CHAIN_IDS.has(chainId))
     throw usage(`--local needs a development chain, not chain ${chainId}.`);
   const named = { chain: namesOf(chainId, wish.chain), deployment: { chainId } };
-  const folder = join(wish.folder, "deployments", `chain-${chainId}`);
+  const folder = join(wish.folder, "deployments", `${plan.journal}-${chainId}`);
   await build();
-  const budget = new FoundingGas(client, address, named, await creationsOf(token));
-  if (!existsSync(folder)) await budget.requireCoinForAll().catch(unread);
+  const budget = new FoundingGas(
+    client,
+    address,
+    named,
+    await Promise.all(plan.transactions.map(creationOf)),
+  );
+  if (!existsSync(folder)) await budget.requireCoinForAll(plan.what).catch(unread);
   out.note(`Deploying on ${chainNameAndId(named)} as ${address}.`);
   const provider = new Signer(client, key.account, folder, budget);
   const run = {
@@ -126,7 +188,7 @@ async function deploy(wish: Founding, rpcUrls: readonly string[]): Promise<Deplo
   };
   try {
     await provider.recover();
-    return await ignite({ ...wish.terms, feeBps, ...run });
+    return await plan.ignite(run);
   } catch (cause) {
     if (cause instanceof DekuperError) throw cause;
     const words = cause instanceof BaseError ? rpcWordsOf(cause) : (cause as Error).message;

@@ -18,7 +18,9 @@ export const marketModule = (token = "DemoDollar") =>
     ]);
     const nodeRegistry = m.contractAt("NodeRegistry", m.staticCall(taskRegistry, "nodes"));
     const paymentEscrow = m.contractAt("PaymentEscrow", m.staticCall(taskRegistry, "escrow"));
-    return { token: paymentToken, taskRegistry, nodeRegistry, paymentEscrow };
+    // One transaction at a time, so that an interrupted deployment has at most one to recover.
+    const allowanceRegistry = m.contract("AllowanceRegistry", [], { after: [nodeRegistry, paymentEscrow] });
+    return { token: paymentToken, taskRegistry, nodeRegistry, paymentEscrow, allowanceRegistry };
   });
 
 export default marketModule();

@@ -13,15 +13,11 @@ export interface Creation {
 /** Bytes of code whose price the RPC estimates. Under Amsterdam's rules they take 6.5 million gas. */
 const SAMPLE_BYTES = 4_096;
 
-/** Returns the transactions of a market, in their order. `token`: as `marketModule` takes it. The contracts must be compiled. */
-export async function creationsOf(token: string): Promise<Creation[]> {
-  const creationOf = async (...names: string[]): Promise<Creation> => {
-    const artifacts = await Promise.all(names.map((name) => hre.artifacts.readArtifact(name)));
-    const sizes = artifacts.map(({ deployedBytecode }) => size(deployedBytecode as Hex));
-    return { code: artifacts[0]?.bytecode as Hex, sizes };
-  };
-  const market = await creationOf("TaskRegistry", "NodeRegistry", "PaymentEscrow");
-  return token.startsWith("0x") ? [market] : [await creationOf(token), market];
+/** Describes the transaction that deploys the first contract, whose constructor creates the others. They must be compiled. */
+export async function creationOf(names: readonly string[]): Promise<Creation> {
+  const artifacts = await Promise.all(names.map((name) => hre.artifacts.readArtifact(name)));
+  const sizes = artifacts.map(({ deployedBytecode }) => size(deployedBytecode as Hex));
+  return { code: artifacts[0]?.bytecode as Hex, sizes };
 }
 
 /** Adds up the chain's estimates for the parts of a creation: its data, its accounts and its code. The sum is a little too high. */

@@ -20,15 +20,15 @@ export class FoundingGas {
     this.creations = creations;
   }
 
-  /** Throws `INSUFFICIENT_GAS` unless the founder can pay for the whole market, even if the fee doubles. */
-  async requireCoinForAll(): Promise<void> {
+  /** Throws `INSUFFICIENT_GAS` unless the founder can pay for all creations, even if the fee doubles. */
+  async requireCoinForAll(what: string): Promise<void> {
     const { client } = this;
     const costs = this.creations.map(async (creation) => {
       const [gas, fees] = await Promise.all([this.inParts(creation), readFees(client, creation.code)]);
       return 2n * coinSpentOn(gas, fees);
     });
     const needs = (await Promise.all(costs)).reduce((sum, cost) => sum + cost);
-    await this.require(needs, "found a market");
+    await this.require(needs, what);
   }
 
   /** Throws `INSUFFICIENT_GAS` unless the founder can send a transaction whose gas may cost `wei`. */

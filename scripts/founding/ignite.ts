@@ -15,10 +15,12 @@ import {
   deploy,
   type EIP1193Provider,
   listTransactions,
+  type SuccessfulDeploymentResult,
 } from "@nomicfoundation/ignition-core";
 import hre from "hardhat";
-import { type Address, createPublicClient, custom, type Hex, type PublicClient } from "viem";
+import { type Address, createPublicClient, custom, getAddress, type Hex, type PublicClient } from "viem";
 import { areContractsCompiled } from "../../devnet/market/src/artifacts.ts";
+import allowancesModule from "../../ignition/modules/Allowances.ts";
 import { marketModule } from "../../ignition/modules/Market.ts";
 
 /** What a market is made of. Only the fee's recipient can change afterwards. */
@@ -47,21 +49,15 @@ export async function ignite(wish: Ignition): Promise<Deployment> {
   const { token, feeRecipient, feeBps, provider, folder } = wish;
   const client = createPublicClient({ transport: custom(provider, { retryCount: 0 }) });
   if (token?.startsWith("0x")) await checkToken(client, token as Address, wish.tokenSetting);
-  await build();
-  const artifactResolver = new HardhatArtifactResolver(hre.artifacts);
-  const result = await deploy({
-    ...{ provider, artifactResolver, accounts: [wish.founder], deploymentDir: folder },
+  const result = await deployModule(wish, {
     ignitionModule: marketModule(token),
     deploymentParameters: {
       Market: { ...(feeRecipient && { feeRecipient }), ...(feeBps !== undefined && { feeBps }) },
     },
-    config: wish.isQuiet ? { requiredConfirmations: 1, blockPollingInterval: 50 } : {},
   });
-  if (result.type !== DeploymentResultType.SUCCESSFUL_DEPLOYMENT)
-    throw new Error(errorDeploymentResultToExceptionMessage(result));
   const addressOf = (name: string) => result.contracts[`Market#${name}`]?.address;
   const taskRegistry = addressOf("TaskRegistry");
-  const transactions = await listTransactions(folder, artifactResolver);
+  const transactions = await listTransactions(folder, new HardhatArtifactResolver(hre.artifacts));
   // After a higher fee, there are several transactions for the same contract. One is mined.
   const hashes = transactions
     .filter(({ address }) => address === taskRegistry)
@@ -77,9 +73,36 @@ export async function ignite(wish: Ignition): Promise<Deployment> {
     taskRegistry,
     paymentEscrow: addressOf("PaymentEscrow"),
     token: addressOf("Token") ?? addressOf(token ?? "DemoDollar"),
+    allowanceRegistry: addressOf("AllowanceRegistry"),
     deploymentBlock: Number(receipt?.blockNumber),
     deploymentBlockHash: receipt?.blockHash,
   });
+}
+
+/** Deploys an allowance registry for an existing market, and returns its address. */
+export async function igniteAllowanceRegistry(run: Ignition): Promise<Address> {
+  const { contracts } = await deployModule(run, {
+    ignitionModule: allowancesModule,
+    deploymentParameters: {},
+  });
+  return getAddress(contracts["Allowances#AllowanceRegistry"]?.address ?? "");
+}
+
+async function deployModule(
+  { provider, founder, folder, isQuiet }: Ignition,
+  module: Pick<Parameters<typeof deploy>[0], "ignitionModule" | "deploymentParameters">,
+): Promise<SuccessfulDeploymentResult> {
+  await build();
+  const result = await deploy({
+    ...module,
+    provider,
+    artifactResolver: new HardhatArtifactResolver(hre.artifacts),
+    accounts: [founder],
+    deploymentDir: folder,
+    config: isQuiet ? { requiredConfirmations: 1, blockPollingInterval: 50 } : {},
+  });
+  if (result.type === DeploymentResultType.SUCCESSFUL_DEPLOYMENT) return result;
+  throw new Error(errorDeploymentResultToExceptionMessage(result));
 }
 
 /** Fails with a clear error, where the contracts would only revert. */

@@ -18,6 +18,7 @@ export interface Founding {
   /** What the founder calls the chain, in place of what viem knows. */
   readonly chain: Partial<NonNullable<Network["chain"]>>;
   readonly keyFile: string | undefined;
+  readonly addsAllowanceRegistry: boolean;
   readonly terms: MarketTerms;
   readonly images: Readonly<Record<string, string>>;
   /** The Helm chart that was built with the images. */
@@ -34,7 +35,7 @@ const collect = (value: string, before: readonly string[] = []) => [...before, v
 export function readFounding(args: readonly string[], cwd: string): Founding {
   const options = new Command("npm run deploy --")
     .description(
-      "Founds a market, and writes its network file. The same command goes on after a failure. Later it deploys nothing, and only adds providers and images to the file.",
+      "Founds a market, and writes its network file. The same command goes on after a failure. Later it only adds providers, images or the allowance registry.",
     )
     .requiredOption("--name <name>", "the market's name")
     .option("--rpc-url <url>", "RPC for the network file, which all members see; can be repeated", collect)
@@ -50,6 +51,7 @@ export function readFounding(args: readonly string[], cwd: string): Founding {
       collect,
     )
     .option("--provider <node>", "close the market to all but these nodes; can be repeated", collect)
+    .option("--add-allowance-registry", "deploy that contract for an existing market that has none")
     .option("--chain-name <name>", "what messages and wallets call the chain (default: its known name)")
     .option("--coin <symbol>", "the coin that pays for its gas, such as ETH (default: its known coin)")
     .option("--explorer <url>", "its block explorer (default: its known explorer)")
@@ -72,6 +74,7 @@ export function readFounding(args: readonly string[], cwd: string): Founding {
     rpcUrls: (options.rpcUrl ?? []).map(readUrl),
     chain: readChain(options.chainName, options.coin, options.explorer),
     keyFile: options.key && resolve(cwd, options.key),
+    addsAllowanceRegistry: options.addAllowanceRegistry === true,
     terms: { token, feeRecipient, feeBps: options.fee === undefined ? undefined : readFee(options.fee) },
     images: {
       ...(options.images && marketImages(resolve(cwd, options.images))),

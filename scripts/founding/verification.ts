@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { MarketFacts } from "@dekuper/client";
@@ -30,8 +31,18 @@ export async function writeVerification(
     ["PaymentEscrow", paymentEscrow, encode("address", [token])],
     ...(issuer === undefined ? [] : [["Credits", token, "0x"] as const]),
   ] as const;
+  await addVerification(folder, contracts);
+}
+
+/** Adds contracts to the folder, and keeps the others that it describes. */
+export async function addVerification(
+  folder: string,
+  contracts: readonly (readonly [name: string, address: Address, constructorArguments: Hex])[],
+): Promise<void> {
   await mkdir(folder, { recursive: true });
-  const list: Verification[] = [];
+  const file = join(folder, "contracts.json");
+  const before: Verification[] = existsSync(file) ? JSON.parse(await readFile(file, "utf8")) : [];
+  const list = before.filter(({ contract }) => !contracts.some(([name]) => contract.endsWith(`:${name}`)));
   for (const [name, address, constructorArguments] of contracts) {
     const { buildInfoId = "", inputSourceName } = await hre.artifacts.readArtifact(name);
     const build = JSON.parse(
@@ -42,5 +53,5 @@ export async function writeVerification(
     const compiler = `v${build.solcLongVersion.replace(/(\+commit\.\w+).*/, "$1")}`;
     list.push({ address, contract: `${inputSourceName}:${name}`, compiler, input, constructorArguments });
   }
-  await writeFile(join(folder, "contracts.json"), `${JSON.stringify(list, null, 2)}\n`);
+  await writeFile(file, `${JSON.stringify(list, null, 2)}\n`);
 }

@@ -1,7 +1,7 @@
 /** `npm run deploy` on geth. */
 
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -9,6 +9,7 @@ import { createMarket, parseNetwork } from "@dekuper/client";
 import { getContractAddress, parseEther } from "viem";
 import { RULES } from "../../devnet/market/src/geth.ts";
 import { freshAccount } from "../../devnet/market/src/state.ts";
+import { withoutRegistry } from "../../packages/client/test/allowance-fixture.ts";
 import { chargeL1Fee, deployMarket, startTestChain } from "../../packages/client/test/chain.ts";
 import { startPublicRpc } from "../../packages/client/test/public-rpc.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
@@ -67,7 +68,7 @@ describe("npm run deploy", { concurrency: 2 }, () => {
       assert.equal(again.code, 0, again.said);
       const market = createMarket({ network: network() });
       assert.equal(network().deployment.token, getContractAddress({ from: address, nonce: 0n }));
-      assert.equal(await market.publicClient.getTransactionCount({ address }), 2);
+      assert.equal(await market.publicClient.getTransactionCount({ address }), 3);
       assert.partialDeepStrictEqual(await market.inspect(), {
         issuer: address,
         feeBps: 0,
@@ -99,12 +100,30 @@ describe("npm run deploy", { concurrency: 2 }, () => {
       assert.ok(gas < (gasUsed * 5n) / 4n, `the limit was ${gas} for ${gasUsed}`);
     });
 
+  it("adds the allowance registry to an existing market once, with any key", async (t) => {
+    const chain = await startTestChain();
+    t.after(() => chain.stop());
+    const { address, folder, deploy, read, network } = await aFounder(0n);
+    const add = async () => (await deploy(["--add-allowance-registry"])).said;
+    assert.match(await add(), /does\s+not\s+exist/);
+    writeFileSync(join(folder, "network.json"), JSON.stringify(withoutRegistry(chain.network)));
+    const before = network().deployment;
+    await chain.control.setBalance({ address, value: parseEther("1") });
+    assert.match(await add(), /Added the allowance registry/);
+    assert.match(await add(), /nothing was deployed/);
+    const allowanceRegistry = getContractAddress({ from: address, nonce: 0n });
+    assert.deepEqual(network().deployment, { ...before, allowanceRegistry });
+    assert.partialDeepStrictEqual(JSON.parse(read("verification/contracts.json")), [
+      { address: allowanceRegistry },
+    ]);
+  });
+
   it("asks for a rollup's L1 fee too", async (t) => {
     const rollup = await startTestChain();
     t.after(() => rollup.stop());
     await chargeL1Fee(rollup, parseEther("1"));
     const { said } = await (await aFounder(0n)).deploy(["--rpc-url", rollup.rpcUrl, "--credits"]);
-    assert.match(said, /needs 4.1 ETH/);
+    assert.match(said, /needs 6.1 ETH/);
   });
 
   it("founds a market with a given token, whose sources compile to what it has sent, and keeps its terms", async () => {
@@ -125,7 +144,7 @@ describe("npm run deploy", { concurrency: 2 }, () => {
     assert.deepEqual(Object.keys(network().images), ["busybox", "torch"]);
 
     const [tasks, ...others] = JSON.parse(read("verification/contracts.json")) as Verification[];
-    assert.equal(others.length, 2);
+    assert.equal(others.length, 3);
     const solc = createRequire(import.meta.url)("solc");
     assert.ok(tasks && `v${solc.version()}`.startsWith(tasks.compiler));
     const [source = "", name = ""] = tasks.contract.split(":");

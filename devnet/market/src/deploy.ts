@@ -19,7 +19,7 @@ const MOST_OUTPUT = 2 ** 26;
 const FEE_BPS = 100;
 
 /**
- * Deploys the market with a demo token, as `ignition/modules/Market.ts` does. It sends the two transactions itself, because
+ * Deploys the market with a demo token, as `ignition/modules/Market.ts` does. It sends the three transactions itself, because
  * Hardhat takes seconds to start.
  */
 export async function deployMarket(options: {
@@ -45,6 +45,7 @@ export async function deployMarket(options: {
   try {
     const token = await deploy("contracts/test/DemoDollar.sol", []);
     const tasks = await deploy("contracts/TaskRegistry.sol", [token.address, account.address, FEE_BPS]);
+    const allowances = await deploy("contracts/AllowanceRegistry.sol", []);
     const registry = { address: tasks.address, abi: taskRegistryAbi } as const;
     return deploymentSchema.parse({
       chainId: await client.getChainId(),
@@ -52,6 +53,7 @@ export async function deployMarket(options: {
       taskRegistry: tasks.address,
       paymentEscrow: await client.readContract({ ...registry, functionName: "escrow" }),
       token: token.address,
+      allowanceRegistry: allowances.address,
       deploymentBlock: Number(tasks.blockNumber),
       deploymentBlockHash: tasks.blockHash,
     });
