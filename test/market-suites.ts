@@ -127,8 +127,14 @@ export const marketSuites: readonly Suite[] = [
       needs: [...realPods, "releases"],
       inputs: [...network, "test/integration"],
     },
-    // It installs its one release itself.
-    { newest: { tier: "ci", needs: [...realPods, "git-history"] } },
+    // These install their one release themselves.
+    {
+      allowances: {
+        needs: [...isolatedLightPods, "git-history"],
+        inputs: [...network, "test/managed", "test/releases"],
+      },
+      newest: { tier: "ci", needs: [...realPods, "git-history"] },
+    },
   ),
   eachFile(
     {
@@ -137,7 +143,11 @@ export const marketSuites: readonly Suite[] = [
       needs: [...realPods, "geth"],
       inputs: [...network, "test/packages", "scripts"],
     },
-    { deploy: { needs: ["contracts", "geth"] }, gas: { needs: ["contracts", "geth"] } },
+    {
+      allowances: { needs: ["contracts", "geth"] },
+      deploy: { needs: ["contracts", "geth"] },
+      gas: { needs: ["contracts", "geth"] },
+    },
   ),
   eachFile(
     {
@@ -168,12 +178,15 @@ export const marketSuites: readonly Suite[] = [
     inputs: withApp,
   }),
   eachFile({ group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods, inputs: network }),
-  eachFile({
-    group: "managed",
-    files: ["test/managed/*.test.ts"],
-    needs: [...realPods, "python"],
-    inputs: network,
-  }),
+  eachFile(
+    {
+      group: "managed",
+      files: ["test/managed/*.test.ts"],
+      needs: [...realPods, "python"],
+      inputs: network,
+    },
+    { lab: { needs: lightPods } },
+  ),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods, inputs: [...withApp, "bench"] },
     { benches: { needs: [...realPods, "chromium"] }, "runs-list": { needs: ["contracts", "chromium"] } },

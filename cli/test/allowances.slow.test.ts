@@ -128,6 +128,15 @@ describe("dekuper allowance", () => {
     assert.match((await holder.run("run", await market.task("more", "true"))).stderr, /has been closed/);
   });
 
+  it("advises closing the allowance of a managed run whose launch died after funding", async () => {
+    const parent = await parentMachine();
+    await parent.give("managed.0123abcd", "5");
+    assert.match(
+      await parent.sees("allowance", "list"),
+      /has not started.*dekuper allowance close managed\.0123abcd/s,
+    );
+  });
+
   it("writes a key again, tops up with the same line, and gives nothing if the file holds something else", async () => {
     const parent = await parentMachine();
     const file = await parent.give("ci", "1");

@@ -113,6 +113,7 @@ describe("dekuper market", () => {
       [onBase, /serves chain 31337/],
       [{ name: "../../key" }, /cannot be called/],
       [{ deployment: { ...deployment, paymentEscrow: deployment.token } }, /is no paymentEscrow/],
+      [{ deployment: { ...deployment, allowanceRegistry: deployment.token } }, /is no allowanceRegistry/],
     ] as const)
       assert.match((await joinWith(change)).stderr, words);
     assert.match(
@@ -120,6 +121,13 @@ describe("dekuper market", () => {
       /without https/,
     );
     assert.deepEqual((await run(["market", "list", "--json"])).json(), []);
+  });
+
+  it("takes a file that adds the allowance registry, but none that drops it", async () => {
+    const { joinWith } = aUser();
+    const older = { deployment: { ...fixture.market.network.deployment, allowanceRegistry: undefined } };
+    assert.deepEqual([(await joinWith(older)).code, (await joinWith({})).code], [0, 0]);
+    assert.match((await joinWith(older)).stderr, /lacks the allowance registry/);
   });
 
   it("lets the founder alone issue credits, into a member's balance", async () => {

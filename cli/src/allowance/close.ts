@@ -6,15 +6,18 @@ export const close: Handler<{ now?: boolean }> = async (context, [name = ""], { 
   const { dekuper, token } = await context.session();
   context.progress.step(`closing ${name}`);
   const closed = await dekuper.allowances.close(name, { now, by: "command", signal: context.signal });
-  const { stopped, amount, locked, address } = closed;
+  const { stopped, amount, locked, address, refundProblem } = closed;
   return {
     json: closed,
     print: (out) => {
       const stops = stopped > 0 ? ` Stopped ${plural(stopped, "run")}.` : "";
       out.paragraph(`${closed.name} is closed.${stops} ${formatAmount(amount, token)} came back.`);
       if (locked === 0n) return out.next("dekuper allowance list");
+      if (refundProblem !== undefined) out.paragraph(refundProblem, "yellow");
       out.paragraph(
-        `${formatCost(locked, token)} stay locked for providers. What they have not claimed in a day, this fetches:`,
+        refundProblem !== undefined
+          ? `Billing has ended, but ${formatCost(locked, token)} could not come back. When the token allows transfers again, run:`
+          : `${formatCost(locked, token)} stay locked for providers. What they have not claimed in a day, this fetches:`,
       );
       out.next(`dekuper allowance close ${address}`);
     },

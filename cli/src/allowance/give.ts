@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Allowance, writeKeyFile } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { ADVISED_ORDERS } from "@dekuper/protocol/internal";
 import { readAmount } from "../arguments.ts";
 import { shellQuote } from "../invocation.ts";
 import { formatAmount, formatCost } from "../output/format.ts";
@@ -11,7 +12,7 @@ import { allowanceJson } from "./list.ts";
 
 /** `dekuper allowance give NAME [AMOUNT]`: creates an allowance or adds to its balance. */
 export const give: Handler<{ export?: string }> = async (context, [name = "", text = ""], options) => {
-  const { dekuper, token } = await context.session();
+  const { dekuper, market, token } = await context.session();
   const amount = text === "" ? 0n : readAmount(text, token);
   const namesakes = (await dekuper.allowances.list()).filter((one) => one.name === name);
   const before = namesakes.findLast(({ isClosed }) => !isClosed);
@@ -34,6 +35,14 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
       cause,
     });
   }
+  // The money has moved, so a failed read must not make the user give again.
+  const isLowOnGas = await Promise.all([
+    market.funds(allowance.address),
+    market.coinFor(ADVISED_ORDERS / 2),
+  ]).then(
+    ([{ coin }, enough]) => coin < enough,
+    () => false,
+  );
   return {
     json: { ...allowanceJson(allowance), amount, isNew: before === undefined, file },
     print: (out) => {
@@ -41,6 +50,10 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
       out.paragraph(`${gave} has ${formatCost(allowance.left, token)} left.`);
       if (before === undefined && namesakes.length > 0)
         out.paragraph("It has a new key. The closed one gets nothing.");
+      if (isLowOnGas)
+        out.paragraph(
+          `Its share of your gas pays for only a few runs. Once your account has more, \`dekuper allowance give ${name}\` refills it.`,
+        );
       if (options.export === undefined) return out.next(before ? "dekuper allowance list" : again);
       out.paragraph(`Anyone with ${options.export} can spend or withdraw that money. Its holder runs:`);
       out.line(`  DEKUPER_KEY=${shellQuote(options.export)} dekuper run train.py`);

@@ -3,11 +3,13 @@ import { formatCost, shortAddress } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
 import type { Handler } from "../run.ts";
 
-type AllowanceJson = Omit<Allowance, "key" | "runs" | "isSettled"> & ReturnType<typeof activeOrdersOf>;
+type AllowanceJson = Omit<Allowance, "key" | "runs" | "isSettled" | "children" | "ledger"> &
+  ReturnType<typeof activeOrdersOf>;
 
 /** Returns an allowance's `--json` output, without its private key. See docs/guides/allowances.md for the fields. */
-export function allowanceJson({ key: _, runs, isSettled: __, ...allowance }: Allowance): AllowanceJson {
-  return { ...allowance, ...activeOrdersOf({ runs }) };
+export function allowanceJson(allowance: Allowance): AllowanceJson {
+  const { name, address, isClosed, isOfFormerKey, left, spent } = allowance;
+  return { name, address, isClosed, isOfFormerKey, left, spent, ...activeOrdersOf(allowance) };
 }
 
 /** `dekuper allowance list`: shows each allowance's balance, spending and active runs. */
@@ -15,6 +17,7 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
   const { dekuper, token } = await context.session();
   const found = await dekuper.allowances.list();
   const shown = found.filter(({ isSettled }) => all || !isSettled).map(allowanceJson);
+  const unlaunched = await dekuper.allowances.findUnlaunched(found);
   return {
     json: shown,
     print: (out) => {
@@ -47,13 +50,15 @@ export const list: Handler<{ all?: boolean }> = async (context, _, { all = false
       );
       const exposed = shown.find(({ isClosed, isOfFormerKey }) => isOfFormerKey && !isClosed);
       const owing = shown.find(({ isClosed, left }) => isClosed && left > 0n);
-      const due = exposed ?? owing;
+      const due = exposed ?? unlaunched ?? owing;
       if (due === undefined) return out.next("dekuper account statement --by-run");
       out.line();
       out.paragraph(
         exposed
           ? `Whoever has your former key can spend what ${due.name} has. Close it, and give it again.`
-          : `Money has come back to ${due.name} since it was closed.`,
+          : unlaunched
+            ? `${due.name} was funded for a managed run that has not started. Unless a machine is still launching it, close it to take back ${formatCost(due.left, token)}.`
+            : `${due.name} is closed, but still has money. Close it again to collect that.`,
       );
       // If another allowance has reused the name, the suggested command must identify this one by address.
       const isGivenAgain = shown.some(({ name, address }) => name === due.name && address !== due.address);

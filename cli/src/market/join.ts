@@ -99,8 +99,18 @@ export function validateMarketName(name: string): string {
 
 /** Throws if a network file changes the chain or contract of an already joined market, which would redirect deposits. */
 function requireSameMarket(known: Network, { deployment }: Network, file: string, name: string): void {
-  const { chainId, taskRegistry } = known.deployment;
-  if (chainId === deployment.chainId && taskRegistry === deployment.taskRegistry) return;
+  const { chainId, taskRegistry, allowanceRegistry = deployment.allowanceRegistry } = known.deployment;
+  if (chainId === deployment.chainId && taskRegistry === deployment.taskRegistry) {
+    if (allowanceRegistry === deployment.allowanceRegistry) return;
+    throw new DekuperError(
+      "USAGE",
+      `This file lacks the allowance registry of ${name}, so it would hide your allowances.`,
+      {
+        details: { path: file },
+        hint: `Ask the founder for a file that names ${allowanceRegistry}.`,
+      },
+    );
+  }
   throw new DekuperError("USAGE", `You have joined another market called ${name}.`, {
     details: { path: file },
     hint: "Give this one another name with --name.",

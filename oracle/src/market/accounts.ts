@@ -9,7 +9,7 @@ import type { DiskAllocator } from "../store/disk-capacity.ts";
 const CACHE_TTL_MS = 3_000;
 const MAX_CACHE_ENTRIES = 1_024;
 
-type ContractAddresses = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "token">;
+type ContractAddresses = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "token" | "allowanceRegistry">;
 
 /** Reads consumers' escrow balances, and checks which account an allowance belongs to. */
 export class Accounts {
@@ -38,7 +38,7 @@ export class Accounts {
   }
 
   /**
-   * Tells whether an account is on the `consumers` allowlist, or is an open allowance of an account that is. Without an
+   * Tells whether an account is on the `consumers` allowlist, or descends from such an account through open allowances. Without an
    * allowlist, every account is served. Throws `RPC_UNAVAILABLE`.
    */
   async isServed(consumer: Address, consumers: readonly Address[] | undefined): Promise<boolean> {

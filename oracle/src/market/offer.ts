@@ -27,6 +27,8 @@ export interface OfferSettings {
   readonly links?: LinksOffer | undefined;
   /** The revision of the contracts. Default: 1. */
   readonly revision?: number;
+  /** True if the node's network file names an allowance registry. */
+  readonly readsAllowances?: boolean;
 }
 
 const MAX_ADDRESSES = 8;
@@ -70,6 +72,7 @@ export function buildEncodedOffer(
     ...(network.join() === "*" ? {} : { network: [...network] }),
     ...(relays.length > 0 && { relays: [...relays] }),
     ...(relay !== undefined && relay.filesPerDay > 0 && { relayBytesPerDay: relay.filesPerDay }),
+    ...(settings.readsAllowances && { readsAllowances: true }),
   };
   return encodeWithinLimit(
     links === undefined ? offer : { ...offer, links: roundBandwidth(links) },

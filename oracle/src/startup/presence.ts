@@ -172,6 +172,7 @@ export async function registerAndAnnounce(
       ...peer.reachability,
       network: egressAllowlistOf(config.internet),
       isLocalNetwork: network.local,
+      readsAllowances: network.deployment.allowanceRegistry !== undefined,
     }),
     tested: selfTest?.first,
     payments: () => base.ledger.payments,

@@ -82,7 +82,7 @@ describe("a node that lists its consumers", () => {
     assert.deepEqual([...new Set(cluster.made)], [`${taskId}:0`]);
   });
 
-  it("serves and extends an allowance of a listed account until it is closed, but none that it gives", async (t) => {
+  it("serves a listed account's allowance, and those that it gives, until it is closed", async (t) => {
     const listed = await startConsumer(t);
     const { node, cluster } = await startOracle(t, { config: { consumers: [listed.address] } });
     const { network } = listed.market;
@@ -96,11 +96,11 @@ describe("a node that lists its consumers", () => {
     const { order, spec } = await friend.task();
     const request = { order, index: 0, envelope: envelopeOf(spec) };
     const refusal = { refused: { reason: "not-served" } };
-    assert.deepEqual(await friend.links.ask(node, "prepare", request), refusal);
-    const taskId = await member.run(node);
+    assert.equal((await listed.market.node(node)).offer?.readsAllowances, true);
+    const taskId = await friend.run(node);
     await until("the command runs", () => cluster.running === 1);
     const { endsAt = 0 } = (await member.market.lease(taskId)) ?? {};
-    const extend = () => member.links.ask(node, "extend", { taskId, index: 0, endsAt: endsAt + 60 });
+    const extend = () => friend.links.ask(node, "extend", { taskId, index: 0, endsAt: endsAt + 60 });
     await until("the node extends", async () => "extension" in (await extend()));
     await returnAllowance(member, listed.address);
     await until("the node refuses", async () => isDeepStrictEqual(await extend(), refusal));

@@ -3,7 +3,7 @@
  * They keep working, and this list never grows. A symbol that has been renamed since is exported under its released name.
  */
 
-export { type Allowance, activeOrdersOf as runningOf } from "./account/allowance-reader.ts";
+export { type Allowance, activeOrdersOf as runningOf } from "./account/allowance.ts";
 export { returnAllowance } from "./account/allowance-return.ts";
 export type { ClosedAllowance } from "./account/allowances.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";

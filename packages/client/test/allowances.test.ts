@@ -2,14 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Deployment, hideName, voucherOf, worth } from "@dekuper/protocol";
 import { bytesToHex, type Hex, numberToHex } from "viem";
-import {
-  allowanceKeyOf,
-  closingKeyOf,
-  decryptEntry,
-  deriveRootSecret,
-  encryptEntry,
-  listKeyOf,
-} from "../src/account/allowance-keys.ts";
+import { defaultGasOf } from "../src/account/allowance-gas.ts";
+import { deriveRootSecret, encryptName, masked } from "../src/account/allowance-keys.ts";
+import { registeredKeyOf } from "../src/account/allowance-registry.ts";
+import { allowanceKeyOf, closingKeyOf, listKeyOf } from "../src/account/released-allowances.ts";
 import { findIn, type RunSummary, spendingCsv, spendingKeyOf, spendingOf } from "../src/index.ts";
 import { type ConsumerOrders, overviewsOf } from "../src/run/overview.ts";
 
@@ -26,7 +22,8 @@ describe("the keys of allowances", () => {
       [
         ...keys.map(({ account }) => account.address),
         voucherOf(market, first.account.address),
-        numberToHex(encryptEntry(root, "names", 0, new TextEncoder().encode("ci"))),
+        numberToHex(BigInt(encryptName(root, "names 0", "ci"))),
+        registeredKeyOf({ parent: { root }, position: 0 }, "ci").account.address,
       ],
       [
         "0x8A8146BFDe1D9Ddb100Ab8585896b61eCE90DA9a",
@@ -35,6 +32,7 @@ describe("the keys of allowances", () => {
         "0xCa296820BC620B88D9c409321d309e84B45a9850",
         "0xe1301ADD77f40722c93B5b30d879c53677c66638",
         "0x3677320b9cdde8c8fe23a2ca59f3d5bcb980fad4cfa1b886a05e7820671c21b",
+        "0xc5134f2e9fCFeedE407dfAd61194ec6FDeD063Ba",
       ],
     );
   });
@@ -51,10 +49,16 @@ describe("the keys of allowances", () => {
   });
 
   it("hide that two entries are equal", () => {
-    const [first = 0n, second] = [0, 1].map((at) => encryptEntry(root, "roots", at, root));
-    assert.notEqual(first, second);
-    assert.deepEqual(decryptEntry(root, "roots", 0, first), root);
+    const first = masked(root, "roots 0", root);
+    assert.notDeepEqual(first, masked(root, "roots 1", root));
+    assert.deepEqual(masked(root, "roots 0", first), root);
   });
+});
+
+it("an allowance is filled up to a fifth of its parent's gas, within 4 to 20 orders, but never with more than half", () => {
+  const sent = (parent: bigint, held = 0n) => defaultGasOf({ parent, held, advised: 20n });
+  assert.deepEqual([sent(1_000n), sent(50n), sent(10n), sent(6n)], [20n, 10n, 4n, 3n]);
+  assert.deepEqual([sent(1_000n, 15n), sent(20n, 15n)], [5n, 0n]);
 });
 
 let orders = 0;

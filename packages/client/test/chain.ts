@@ -184,6 +184,7 @@ export async function deployMarket(
     taskRegistry: tasks.address,
     paymentEscrow,
     token: token.address,
+    ...(!isReleased && { allowanceRegistry: (await deploy("AllowanceRegistry", [])).address }),
     deploymentBlock: Number(tasks.blockNumber),
     deploymentBlockHash: tasks.blockHash,
   };

@@ -1,6 +1,6 @@
 /**
  * Key derivation for allowances. An account's key yields one root secret per market, and the root yields every allowance's
- * key, the keys that own the on-chain lists, and the masks that encrypt the lists' entries. So the account's key is enough
+ * key and the masks that encrypt what the chain stores about them. So the account's key is enough
  * to recover all of its allowances. Derivation is one-way (HKDF): an allowance's holder cannot compute the parent's key or
  * a sibling's.
  */
@@ -8,18 +8,15 @@
 import type { Deployment } from "@dekuper/protocol";
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToBigInt, hexToBytes, numberToBytes } from "viem";
+import { bytesToHex, type Hex, hexToBytes } from "viem";
 import { type SpendingKey, spendingKeyOf } from "../model/keys.ts";
 
-/** Size of a derived secret, and of an entry in an on-chain list. */
+/** Size of a derived secret, and of an encrypted name. */
 export const WORD_BYTES = 32;
 const textEncoder = new TextEncoder();
 
 /** The secret from which all allowances of one key in one market are derived. It does not reveal that key. */
 export type RootSecret = Uint8Array;
-
-/** Each root has two on-chain lists: the names of its allowances, and the roots of the account's former keys. */
-export type ListKind = "names" | "roots";
 
 const derive = (secret: Uint8Array, purpose: string, salt?: Uint8Array): Uint8Array =>
   hkdf(sha256, secret, salt, textEncoder.encode(`dekuper allowance ${purpose}`), WORD_BYTES);
@@ -28,9 +25,12 @@ export function deriveRootSecret(key: SpendingKey, { chainId, taskRegistry }: De
   return derive(key.reveal(), `root ${chainId}`, hexToBytes(taskRegistry));
 }
 
-/** Derives the key of the allowance at a zero-based position. The address takes a millisecond, so it is computed lazily. */
-export function allowanceKeyOf(root: RootSecret, position: number): SpendingKey {
-  const secret = derive(root, `key ${position}`);
+/** Identifies a root without revealing it. */
+export const idOfRoot = (root: RootSecret): string => bytesToHex(derive(root, "id").subarray(0, 12));
+
+/** Derives a key. Its address takes a millisecond, so it is computed lazily. */
+export function deriveKey(from: Uint8Array, purpose: string): SpendingKey {
+  const secret = derive(from, purpose);
   let key: SpendingKey | undefined;
   return {
     get account() {
@@ -41,25 +41,12 @@ export function allowanceKeyOf(root: RootSecret, position: number): SpendingKey 
   };
 }
 
-/** Derives the key whose first permit marks an allowance as closed. Only the holder and the parent can derive it. */
-export const closingKeyOf = (allowance: SpendingKey): SpendingKey =>
-  spendingKeyOf(derive(allowance.reveal(), "closer"));
+/** Encrypts or decrypts up to 32 bytes with a one-time pad, so each `label` may hide only one value. Pads with zeros. */
+export const masked = (root: RootSecret, label: string, bytes: Uint8Array): Uint8Array =>
+  derive(root, `mask of ${label}`).map((byte, at) => byte ^ (bytes[at] ?? 0));
 
-/** Derives the key that owns an on-chain list. This key never holds tokens or coin. */
-export const listKeyOf = (root: RootSecret, kind: ListKind): SpendingKey =>
-  spendingKeyOf(derive(root, `list of ${kind}`));
+export const encryptName = (root: RootSecret, label: string, name: string): Hex =>
+  bytesToHex(masked(root, label, textEncoder.encode(name)));
 
-const maskOf = (root: RootSecret, kind: ListKind, position: number): bigint =>
-  bytesToBigInt(derive(root, `mask of ${kind} ${position}`));
-
-/** Encrypts up to 32 bytes for one position of a list. */
-export function encryptEntry(root: RootSecret, kind: ListKind, position: number, bytes: Uint8Array): bigint {
-  const word = new Uint8Array(WORD_BYTES);
-  word.set(bytes);
-  return bytesToBigInt(word) ^ maskOf(root, kind, position);
-}
-
-/** Decrypts a list entry. The result is zero-padded to 32 bytes. */
-export function decryptEntry(root: RootSecret, kind: ListKind, position: number, entry: bigint): Uint8Array {
-  return numberToBytes(entry ^ maskOf(root, kind, position), { size: WORD_BYTES });
-}
+export const decryptName = (root: RootSecret, label: string, hidden: Hex): string =>
+  new TextDecoder().decode(masked(root, label, hexToBytes(hidden))).replace(/\0+$/, "");

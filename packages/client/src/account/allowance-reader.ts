@@ -1,166 +1,166 @@
-import { paymentEscrowAbi, readNumbers, tryParseJson } from "@dekuper/protocol";
-import { type Address, type Hex, toHex } from "viem";
+import { demoDollarAbi, paymentEscrowAbi, readNumbers, tryParseJson } from "@dekuper/protocol";
+import { readNumbersOrZeros } from "@dekuper/protocol/internal";
+import { type Hex, toHex } from "viem";
 import { hasBlock, restoreRunSummary, type StoredRun, stringifyWithBigints } from "../chain/ended-runs.ts";
 import { failedTo } from "../chain/errors.ts";
 import { readHead } from "../chain/head.ts";
 import type { LogStore } from "../chain/log-cache.ts";
 import type { Market } from "../chain/market.ts";
-import { costSoFarOf, isOver, lockedForRuns, type RunSummary } from "../chain/runs.ts";
+import { isOver, type RunSummary } from "../chain/runs.ts";
+import { senderOf } from "../chain/send.ts";
 import { readRunsOfConsumers } from "../chain/task-book.ts";
-import type { SpendingKey } from "../model/keys.ts";
-import { allowanceKeyOf, closingKeyOf, decryptEntry, listKeyOf, type RootSecret } from "./allowance-keys.ts";
-import { entryCall, readListLength, senderOf, tokenContractOf } from "./allowance-lists.ts";
-
-/** A sub-account with its own balance, whose key is derived from its parent's key. Amounts are in token base units. */
-export interface Allowance {
-  readonly name: string;
-  readonly address: Address;
-  /** The key to give to the allowance's holder. See `writeKeyFile`. */
-  readonly key: SpendingKey;
-  /** Closing is permanent, but the name can be reused for a new allowance with a new key. */
-  readonly isClosed: boolean;
-  /** True if it was created by a key that the account has since replaced. Such an allowance cannot be topped up. */
-  readonly isOfFormerKey: boolean;
-  /** The amount left to spend, including money that is prepaid but not yet used. */
-  readonly left: bigint;
-  /** What its runs have cost so far. */
-  readonly spent: bigint;
-  /** The allowance's orders, newest first. */
-  readonly runs: readonly RunSummary[];
-  /** @internal True if the allowance is closed and empty, and all its runs have ended. */
-  readonly isSettled: boolean;
-}
-
-/** Returns how many of an allowance's orders are being billed, and their total price in token base units per hour. */
-export function activeOrdersOf({ runs }: Pick<Allowance, "runs">): { running: number; ratePerHour: bigint } {
-  const leases = runs.flatMap((run) => run.leases).filter(({ state }) => state === "running");
-  return {
-    running: new Set(leases.map(({ taskId }) => taskId)).size,
-    ratePerHour: leases.reduce((sum, { ratePerHour }) => sum + ratePerHour, 0n),
-  };
-}
-
-export const ALLOWANCE_NAME = /^[a-z0-9][a-z0-9._-]{0,31}$/;
+import { type Allowance, allowanceOf } from "./allowance.ts";
+import { deriveRootSecret, idOfRoot, type RootSecret, WORD_BYTES } from "./allowance-keys.ts";
+import type { Ledger, LedgerEntry, Parent, Slot } from "./allowance-ledger.ts";
+import { ledgersOf } from "./allowance-ledgers.ts";
 
 /** Number of allowances per page. A page is read at a single block. */
 const PAGE_SIZE = 100;
 /** Up to this many orders per allowance are read with the page. An allowance with more needs a separate request. */
 const MAX_BATCHED_RUNS = 4;
 
-/** An allowance's on-chain data. */
-interface AllowanceData<Run = RunSummary> {
-  readonly entry: Hex;
-  readonly address: Address;
-  readonly runs: readonly Run[];
+/** Where an allowance is recorded. `id` names that place in the cache. */
+interface Location extends Slot {
+  readonly ledger: Ledger;
+  readonly id: string;
 }
 
-/** A root's settled allowances, keyed by position, and the block at which they were read. */
+/** An allowance's on-chain data. */
+interface AllowanceData<Run = RunSummary> extends LedgerEntry {
+  readonly runs: readonly Run[];
+  /** How many allowances its holder has created in each ledger. */
+  readonly childCounts: readonly number[];
+  /** Its unlocked money, and the chain's time. Unset once it is closed and empty, and its runs are over. */
+  readonly live?: { readonly free: bigint; readonly now: number };
+}
+
+/** The allowances that can no longer change, and the block at which they were read. */
 interface SettledCache<Run = RunSummary> {
   readonly version: 1;
   readonly block: { readonly number: Hex; readonly hash: Hex };
-  readonly at: Readonly<Record<number, AllowanceData<Run>>>;
+  readonly at: Readonly<Record<string, AllowanceData<Run>>>;
 }
 
-/** Reads the allowances of one root. Settled allowances are cached, so the RPC is only asked about the others. */
+/**
+ * Reads an account's tree of allowances, one level at a time, so a lab of thirty takes as many requests as a lab of three.
+ * Settled allowances are cached, so the RPC is only asked about the others.
+ */
 export class AllowanceReader {
-  readonly root: RootSecret;
-  readonly names: SpendingKey;
   readonly #market: Market;
-  readonly #isOfFormerKey: boolean;
+  readonly #ledgers: readonly Ledger[];
+  readonly #rootId: string;
   readonly #store: LogStore | undefined;
   #settled: SettledCache | undefined;
 
-  constructor(market: Market, root: RootSecret, isOfFormerKey: boolean, store?: LogStore) {
+  /** `root` belongs to the account's current key. */
+  constructor(market: Market, root: RootSecret, store?: LogStore) {
     this.#market = market;
-    this.root = root;
-    this.#isOfFormerKey = isOfFormerKey;
+    this.#ledgers = ledgersOf(market);
+    this.#rootId = idOfRoot(root);
     this.#store = store;
-    this.names = listKeyOf(root, "names");
   }
 
-  /** Returns all allowances, indexed by position. */
-  async read(): Promise<Allowance[]> {
-    const market = this.#market;
-    const length = await readListLength(market, this.names);
-    if (length === 0) return [];
-    const name = `allowances-${this.names.account.address.toLowerCase()}`;
-    this.#settled ??= decodeCache(await this.#store?.load(name).catch(() => undefined));
-    const failed = failedTo("read the allowances", market.network);
-    const stored = this.#settled;
-    const isValid = stored !== undefined && (await hasBlock(senderOf(market), stored.block).catch(failed));
-    const known = isValid ? stored.at : {};
-    const all = Array.from({ length }, (_, at) => known[at] && this.#allowanceOf(at, known[at]));
-    const missing = all.flatMap((one, at) => (one === undefined ? at : []));
-    const news: Record<number, AllowanceData> = {};
-    let block: SettledCache["block"] | undefined;
-    try {
-      for (let first = 0; first < missing.length; first += PAGE_SIZE) {
-        const page = await this.#readPage(missing.slice(first, first + PAGE_SIZE)).catch(failed);
-        block = page.block;
-        for (const { position, facts, allowance } of page.found) {
-          all[position] = allowance;
-          if (allowance.isSettled) news[position] = facts;
-        }
-      }
-    } finally {
-      if (block !== undefined && Object.keys(news).length > 0) {
-        this.#settled = { version: 1, block, at: { ...known, ...news } };
-        await this.#store?.save(name, stringifyWithBigints(this.#settled)).catch(() => undefined); // a failed save only slows the next read
-      }
-    }
-    return all as Allowance[];
-  }
-
-  async #readPage(positions: readonly number[]) {
-    const market = this.#market;
-    const access = senderOf(market);
-    const token = tokenContractOf(market);
-    const escrow = { address: market.network.deployment.paymentEscrow, abi: paymentEscrowAbi } as const;
-    const keys = positions.map((position) => allowanceKeyOf(this.root, position));
-    const addresses = keys.map(({ account }) => account.address);
-    const calls = keys.flatMap((key, at) => [
-      entryCall(market, this.names, positions[at] as number),
-      { ...token, functionName: "nonces", args: [closingKeyOf(key).account.address] },
-      { ...escrow, functionName: "balanceOf", args: [key.account.address] },
-      { ...token, functionName: "balanceOf", args: [key.account.address] },
-    ]);
-    const head = await readHead(access);
-    const [numbers, firstRuns] = await Promise.all([
-      readNumbers(access.client, calls, head.number),
-      readRunsOfConsumers(access, addresses, MAX_BATCHED_RUNS, head.number),
-    ]);
-    const found = positions.map(async (position, at) => {
-      const [entry = 0n, permits = 0n, free = 0n, tokens = 0n] = numbers.slice(4 * at, 4 * at + 4);
-      const [address, first] = [addresses[at] as Address, firstRuns[at]];
-      const runs = first?.reverse() ?? (await market.runs(address));
-      const facts = { entry: toHex(entry), address, runs };
-      const state = { isClosed: permits > 0n, free: free + tokens, now: Number(head.timestamp) };
-      return { position, facts, allowance: this.#allowanceOf(position, facts, state) };
+  /** Returns the allowances of each parent in turn, oldest first, with their descendants down to level `depth`. */
+  async read(parents: readonly Parent[], depth: number): Promise<Allowance[]> {
+    const lists = parents.map(async (parent) => {
+      const counts = await Promise.all(this.#ledgers.map((ledger) => ledger.count([parent])));
+      return this.#locationsOf(parent, counts.flat());
     });
-    return { block: { number: toHex(head.number), hash: head.hash }, found: await Promise.all(found) };
+    const locations = (await Promise.all(lists)).flat();
+    if (locations.length === 0) return [];
+    const failed = failedTo("read the allowances", this.#market.network);
+    const name = `allowances-${this.#rootId}`;
+    this.#settled ??= decodeCache(await this.#store?.load(name).catch(() => undefined));
+    if (this.#settled && !(await hasBlock(senderOf(this.#market), this.#settled.block).catch(failed)))
+      this.#settled = undefined;
+    const before = this.#settled;
+    try {
+      return [...(await this.#readLevel(locations, depth).catch(failed)).values()];
+    } finally {
+      if (this.#settled !== undefined && this.#settled !== before)
+        await this.#store?.save(name, stringifyWithBigints(this.#settled)).catch(() => undefined); // a failed save only slows the next read
+    }
   }
 
-  #allowanceOf(
-    position: number,
-    { entry, address, runs }: AllowanceData,
-    { isClosed, free, now } = { isClosed: true, free: 0n, now: 0 },
-  ): Allowance {
-    const bytes = decryptEntry(this.root, "names", position, BigInt(entry));
-    const name = new TextDecoder().decode(bytes).replace(/\0+$/, "");
-    const spent = runs.reduce((sum, run) => sum + costSoFarOf(run, now), 0n);
-    const paid = runs.reduce((sum, run) => sum + run.paid, 0n);
-    return {
-      // Anyone who holds a former key can overwrite its entries, so the name must be validated.
-      name: ALLOWANCE_NAME.test(name) ? name : address.slice(0, 10).toLowerCase(),
-      address,
-      key: allowanceKeyOf(this.root, position),
-      isClosed,
-      isOfFormerKey: this.#isOfFormerKey,
-      left: free + lockedForRuns(runs) + paid - spent,
-      spent,
-      runs,
-      isSettled: isClosed && free === 0n && runs.every(isOver),
-    };
+  async #readLevel(locations: readonly Location[], depth: number): Promise<Map<Location, Allowance>> {
+    if (locations.length === 0 || depth === 0) return new Map();
+    const found = new Map(locations.map((location) => [location, this.#settled?.at[location.id]]));
+    const missing = locations.filter((location) => found.get(location) === undefined);
+    for (const [ledger, own] of Map.groupBy(missing, (location) => location.ledger))
+      for (let first = 0; first < own.length; first += PAGE_SIZE)
+        for (const row of await this.#readPage(ledger, own.slice(first, first + PAGE_SIZE)))
+          found.set(...row);
+    const rows = [...found].flatMap(([location, data]) => {
+      if (data === undefined) return [];
+      const hasChildren = data.childCounts.some((count) => count > 0);
+      const below = hasChildren ? this.#locationsOf(this.#asParent(location, data), data.childCounts) : [];
+      return { location, data, below };
+    });
+    const next = await this.#readLevel(
+      rows.flatMap(({ below }) => below),
+      depth - 1,
+    );
+    return new Map(
+      rows.map(({ location, data, below }) => {
+        const { ledger, id } = location;
+        const { address, isClosed, runs, live = { free: 0n, now: 0 } } = data;
+        const children = below.flatMap((child) => next.get(child) ?? []);
+        const origin = { ledger: ledger.kind, isOfFormerKey: !id.startsWith(this.#rootId) };
+        const facts = { ...ledger.reveal(location, data), ...origin, address, isClosed, runs, children };
+        return [location, allowanceOf(facts, live)];
+      }),
+    );
+  }
+
+  /** Reads some allowances of one ledger, and caches the settled ones. */
+  async #readPage(ledger: Ledger, locations: readonly Location[]): Promise<[Location, AllowanceData][]> {
+    const access = senderOf(this.#market);
+    const { paymentEscrow, token } = access.network.deployment;
+    const head = await readHead(access);
+    const entries = (await ledger.read(locations, head.number)).flatMap((entry, at) =>
+      entry === undefined ? [] : { entry, location: locations[at] as Location },
+    );
+    const addresses = entries.map(({ entry }) => entry.address);
+    const holders = entries.map(({ location, entry }) => this.#asParent(location, entry));
+    const calls = addresses.map((address) => ({ functionName: "balanceOf", args: [address] }));
+    const inEscrow = calls.map((call) => ({ ...call, address: paymentEscrow, abi: paymentEscrowAbi }));
+    const inWallet = calls.map((call) => ({ ...call, address: token, abi: demoDollarAbi }));
+    const [balances, tokens, firstRuns, ...counts] = await Promise.all([
+      readNumbers(access.client, inEscrow, head.number),
+      readNumbersOrZeros(access.client, inWallet, head.number),
+      readRunsOfConsumers(access, addresses, MAX_BATCHED_RUNS, head.number),
+      ...this.#ledgers.map((one) => one.count(holders, head.number)),
+    ]);
+    const reading = entries.map(async ({ location, entry }, at): Promise<[Location, AllowanceData]> => {
+      const runs = firstRuns[at]?.reverse() ?? (await this.#market.runs(entry.address));
+      const data = { ...entry, runs, childCounts: counts.map((ofLedger) => ofLedger[at] ?? 0) };
+      const live = { free: (balances[at] ?? 0n) + (tokens[at] ?? 0n), now: Number(head.timestamp) };
+      return [location, entry.isClosed && live.free === 0n && runs.every(isOver) ? data : { ...data, live }];
+    });
+    const page = await Promise.all(reading);
+    const settled = page.flatMap(([{ id }, data]) => (data.live ? [] : [[id, data] as const]));
+    if (settled.length > 0) {
+      const block = { number: toHex(head.number), hash: head.hash };
+      this.#settled = { version: 1, block, at: { ...this.#settled?.at, ...Object.fromEntries(settled) } };
+    }
+    return page;
+  }
+
+  #locationsOf(parent: Parent, counts: readonly number[]): Location[] {
+    const rootId = idOfRoot(parent.root);
+    return this.#ledgers.flatMap((ledger, at) =>
+      Array.from({ length: counts[at] ?? 0 }, (_, position) => ({
+        ledger,
+        parent,
+        position,
+        id: `${rootId} ${ledger.kind} ${position}`,
+      })),
+    );
+  }
+
+  #asParent(location: Location, entry: LedgerEntry): Parent {
+    const { key } = location.ledger.reveal(location, entry);
+    return { root: deriveRootSecret(key, this.#market.network.deployment), address: entry.address };
   }
 }
 
@@ -168,9 +168,15 @@ function decodeCache(text = ""): SettledCache | undefined {
   const stored = tryParseJson<SettledCache<StoredRun>>(text);
   if (stored?.version !== 1 || typeof stored.block?.number !== "string") return undefined;
   try {
-    const at = Object.entries(stored.at).map(([position, { entry, address, runs }]) => [
-      position,
-      { entry: toHex(BigInt(entry)), address, runs: runs.map(restoreRunSummary) },
+    const at = Object.entries(stored.at).map(([id, data]): [string, AllowanceData] => [
+      id,
+      {
+        address: data.address,
+        hiddenName: toHex(BigInt(data.hiddenName), { size: WORD_BYTES }),
+        isClosed: true,
+        runs: data.runs.map(restoreRunSummary),
+        childCounts: data.childCounts.map(Number),
+      },
     ]);
     return { ...stored, at: Object.fromEntries(at) };
   } catch {

@@ -1,26 +1,16 @@
 import { DekuperError, MIN_SECONDS } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readCommitments } from "../chain/balance.ts";
-import type { Market } from "../chain/market.ts";
-import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer } from "../transport/signer.ts";
-import { closingKeyOf } from "./allowance-keys.ts";
-import { appendToList, readListLength } from "./allowance-lists.ts";
+import { isMarkedClosed, markClosed } from "./allowance-ledgers.ts";
 import { type MovedBalance, moveBalance, sendAllCoin } from "./move-balance.ts";
-
-/** Permanently marks an allowance as closed. Does nothing if it already is. `payer` pays the gas. */
-export async function markClosed(payer: Market, allowance: SpendingKey): Promise<void> {
-  const closer = closingKeyOf(allowance);
-  if ((await readListLength(payer, closer)) === 0)
-    await appendToList(payer, "close the allowance", closer, 0, 0n);
-}
 
 /**
  * Returns the error to show when a key has no money because it is a closed allowance. Returns undefined for any other key,
  * or if the chain cannot be read.
  */
 export async function closedAllowanceError({ key, market }: Signer): Promise<DekuperError | undefined> {
-  if ((await readListLength(market, closingKeyOf(key)).catch(() => 0)) === 0) return undefined;
+  if (!(await isMarkedClosed(market, key).catch(() => false))) return undefined;
   return new DekuperError("NOT_ALLOWED", "This key is an allowance that has been closed.", {
     details: { account: key.account.address },
     hint: "Whoever gave it can make a new key, with `dekuper allowance give NAME AMOUNT --export FILE`.",

@@ -5,31 +5,26 @@
  * to find them.
  */
 
-import { DekuperError, formatAmount, inParallel } from "@dekuper/protocol";
-import { ADVISED_ORDERS, endedBecause, formatCoin, formatCoinNeeded } from "@dekuper/protocol/internal";
-import { type Address, bytesToHex } from "viem";
+import { DekuperError, formatAmount } from "@dekuper/protocol";
+import { ADVISED_ORDERS, lacksCoin, MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol/internal";
+import type { Address } from "viem";
 import type { LogStore } from "../chain/log-cache.ts";
-import { isOver, lockedForRuns } from "../chain/runs.ts";
-import { stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer, transferToAccount } from "../transport/signer.ts";
 import {
-  decryptEntry,
-  deriveRootSecret,
-  encryptEntry,
-  listKeyOf,
-  type RootSecret,
-} from "./allowance-keys.ts";
-import { appendToList, readList, readListLength, vouchFor } from "./allowance-lists.ts";
-import { ALLOWANCE_NAME, type Allowance, AllowanceReader } from "./allowance-reader.ts";
-import { markClosed, returnAllowance } from "./allowance-return.ts";
-
-/** A holder can order again with the money that a stop frees. Each round of stops can cost the parent gas, hence the limit. */
-const MAX_CLOSING_ROUNDS = 3;
-/** A holder can create allowances too. Closing each one costs the parent gas, so one call closes at most this many. */
-const MAX_NESTED_ALLOWANCES = 100;
-/** Kept low, because concurrent transactions of one key compete for nonces, and each gives up after ten attempts. */
-const MAX_PARALLEL_STOPS = 4;
+  ALLOWANCE_NAME,
+  type Allowance,
+  controllerOrdersOf,
+  isManagedName,
+  withDescendants,
+} from "./allowance.ts";
+import { type CloseOptions, Closing, type ClosingResult } from "./allowance-closing.ts";
+import { defaultGasOf } from "./allowance-gas.ts";
+import { deriveRootSecret, idOfRoot } from "./allowance-keys.ts";
+import type { Ledger, Parent } from "./allowance-ledger.ts";
+import { ledgersOf } from "./allowance-ledgers.ts";
+import { AllowanceReader } from "./allowance-reader.ts";
+import { vouchFor } from "./released-allowances.ts";
 
 /** What an account needs to act on behalf of its allowances. */
 export interface AllowanceAccess {
@@ -50,32 +45,18 @@ interface ParentAccount extends AllowanceAccess {
 export interface GiveOptions {
   /** Treats the amount as a total that includes past spending, and adds only the difference. A repeated call never pays twice. */
   readonly isTotal?: boolean | undefined;
+  /** @internal The gas that the allowance must hold afterwards, in wei, in place of the default share. */
+  readonly coin?: bigint | undefined;
 }
 
-export interface CloseOptions {
-  /** True to end billing immediately. The runs' latest output is lost. */
-  readonly now?: boolean | undefined;
-  /** @internal Who stopped the runs, as shown in their status. */
-  readonly by?: string | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** The result of closing an allowance. `amount` and `locked` are in token base units, `coin` is in wei. */
-export interface ClosedAllowance extends Pick<Allowance, "name" | "address"> {
-  /** Number of orders that were stopped. */
-  readonly stopped: number;
-  /** The amount returned to the parent. */
-  readonly amount: bigint;
-  readonly coin: bigint;
-  /** Money that providers have not settled yet, or that is tied up in new orders. Close again later to collect what remains. */
-  readonly locked: bigint;
-}
+/** The result of closing an allowance. */
+export interface ClosedAllowance extends Pick<Allowance, "name" | "address">, ClosingResult {}
 
 /** Lists, funds and closes an account's allowances, using only the account's key and the chain. */
 export class Allowances {
   readonly #parent: ParentAccount;
-  readonly #readers = new Map<string, AllowanceReader>();
   readonly #signers = new Map<Address, Signer>();
+  #reader: AllowanceReader | undefined;
   #found = new Map<Address, Allowance>();
 
   /** @internal */
@@ -86,15 +67,13 @@ export class Allowances {
   /** Returns all allowances, including closed ones and those of former keys. Each key's allowances are listed oldest first. */
   async list(): Promise<Allowance[]> {
     await this.#parent.check();
-    const read = (roots: readonly RootSecret[]) =>
-      Promise.all(roots.map((root) => this.#readerOf(root).read()));
-    const known = this.#parent.signers.map(({ key }) => this.#rootOf(key)).reverse();
+    const known = this.#ownKeys();
     const [inherited, own] = await Promise.all([
-      this.#linkedRoots().then((roots) => read(rootsExcept(roots, known))),
-      read(known),
+      this.#forgottenKeys().then((keys) => this.#read(keys)),
+      this.#read(known),
     ]);
-    const all = [...inherited, ...own].flat();
-    this.#found = new Map(all.map((one) => [one.address, one]));
+    const all = [...inherited, ...own];
+    this.#found = new Map(withDescendants(all).map((one) => [one.address, one]));
     return all;
   }
 
@@ -106,7 +85,7 @@ export class Allowances {
    * const { key } = await dekuper.allowances.give("ci", 200_000_000n);
    * await writeFile("ci.key", writeKeyFile(key), { mode: 0o600 });
    */
-  async give(name: string, amount: bigint, { isTotal = false }: GiveOptions = {}): Promise<Allowance> {
+  async give(name: string, amount: bigint, { isTotal = false, coin }: GiveOptions = {}): Promise<Allowance> {
     if (!ALLOWANCE_NAME.test(name))
       throw new DekuperError("USAGE", `${JSON.stringify(name)} cannot be the name of an allowance.`, {
         hint: "Take up to 32 small letters, digits, dots, hyphens and underscores. Begin with a letter or a digit.",
@@ -120,13 +99,13 @@ export class Allowances {
       const before = await this.#openOne(name);
       const has = isTotal && before !== undefined ? before.left + before.spent : 0n;
       const missing = amount > has ? amount - has : 0n;
-      const coin = await this.#requireFunds(missing, before?.address);
-      const { key, address } = before ?? (await this.#create(name));
-      await vouchFor(this.#parent.signers[0], key);
-      await transferToAccount(current.market, address, missing, coin);
+      const gas = await this.#requireFunds(missing, before?.address, coin);
+      const { key, address, ledger = "registry" } = before ?? (await this.#create(name));
+      await vouchFor(current, key, ledger);
+      await transferToAccount(current.market, address, missing, gas);
       const after = (await this.list()).find((one) => one.address === address) as Allowance;
       if (!after.isClosed) return after;
-      await this.#closeOne(after, {});
+      await this.#close([after], {});
       throw new DekuperError("WRONG_STATE", `The allowance ${name} was closed meanwhile.`, {
         hint: "The money has come back. Giving it again makes a new key.",
       });
@@ -138,7 +117,8 @@ export class Allowances {
   /**
    * Permanently closes the allowance with this name or address, stops its runs, and takes back its tokens and coin.
    * Allowances that its holder created, such as those of managed runs, are closed too. Safe to repeat: another call also
-   * collects any money that has been refunded to the closed allowance since.
+   * collects any money that has been refunded to the closed allowance since. Billing ends even if the token refuses the
+   * refund: see `refundProblem`.
    */
   async close(name: string, options: CloseOptions = {}): Promise<ClosedAllowance> {
     const called = (await this.list()).filter(
@@ -149,27 +129,8 @@ export class Allowances {
       throw new DekuperError("NOT_FOUND", `You have no allowance called ${name}.`, {
         hint: "`dekuper allowance list` shows them.",
       });
-    const total = {
-      name: newest.name,
-      address: newest.address,
-      stopped: 0,
-      amount: 0n,
-      coin: 0n,
-      locked: 0n,
-    };
     const due = called.filter((other) => !other.isSettled || other === newest).reverse();
-    const most = due.length + MAX_NESTED_ALLOWANCES;
-    for (const [at, one] of due.entries()) {
-      if (at >= most) {
-        total.locked += one.left;
-        continue;
-      }
-      const closed = await this.#closeOne(one, options);
-      total.stopped += closed.stopped;
-      for (const part of ["amount", "coin", "locked"] as const) total[part] += closed[part];
-      due.push(...(await this.#givenOn(one)));
-    }
-    return total;
+    return { name: newest.name, address: newest.address, ...(await this.#close(due, options)) };
   }
 
   /**
@@ -179,26 +140,49 @@ export class Allowances {
   async handOver(next: SpendingKey): Promise<void> {
     const { signers } = this.#parent;
     const { market } = signers[0];
-    const own = this.#rootOf(next);
-    const list = listKeyOf(own, "roots");
-    const roots = [...(await this.#linkedRoots()), ...signers.map(({ key }) => this.#rootOf(key))];
-    for (const root of rootsExcept(roots, [own])) {
-      if ((await readListLength(market, listKeyOf(root, "names"))) === 0) continue;
-      for (;;) {
-        const noted = await this.#rootsOf(own);
-        if (rootsExcept([root], noted).length === 0) break;
-        // The key with the most coin pays: a thief may have emptied the old key, and the new one may be unfunded.
-        const payers = await Promise.all(
-          [...signers, this.#signerOf(next)].map(async (one) => ({
-            one,
-            ...(await market.funds(addressOf(one))),
-          })),
-        );
-        const { one: payer } = payers.reduce((most, other) => (other.coin > most.coin ? other : most));
-        const entry = encryptEntry(own, "roots", noted.length, root);
-        await appendToList(payer.market, "hand the allowances over", list, noted.length, entry);
+    // The key with the most gas pays: a thief may have emptied the old key, and the new one may be unfunded.
+    const payers = await Promise.all(
+      [...signers, this.#signerOf(next)].map(async (one) => ({
+        one,
+        ...(await market.funds(addressOf(one))),
+      })),
+    );
+    const { one: payer } = payers.reduce((most, other) => (other.coin > most.coin ? other : most));
+    const formerKeys = parentsExcept(
+      [...(await this.#forgottenKeys()), ...this.#ownKeys()],
+      [this.#asParent(next)],
+    );
+    for (const ledger of ledgersOf(payer.market))
+      for (const former of formerKeys) {
+        if ((await ledger.count([former])).includes(0)) continue;
+        for (;;) {
+          const noted = await ledger.formerKeysOf(next);
+          if (parentsExcept([former], noted).length === 0) break;
+          await ledger.addFormerKey(next, noted.length, former).catch(async (error: unknown) => {
+            if ((await ledger.formerKeysOf(next)).length <= noted.length) throw error;
+          });
+        }
       }
+  }
+
+  /** @internal Returns the first of these allowances that was funded for a managed run, but has no controller and no run. */
+  async findUnlaunched(allowances: readonly Allowance[]): Promise<Allowance | undefined> {
+    for (const one of allowances) {
+      if (!isManagedName(one.name) || one.isClosed || one.left === 0n || one.runs.length > 0) continue;
+      const orders = await Promise.all(
+        this.#parent.signers.map((signer) => controllerOrdersOf(signer, [one])),
+      );
+      if (!orders.flat().some(({ state }) => state === "running")) return one;
     }
+    return undefined;
+  }
+
+  /** @internal If `address` is a nested allowance, returns the signer of the allowance whose holder created it. */
+  signerAbove(address: Address): Signer | undefined {
+    const above = [...this.#found.values()].find(({ children }) =>
+      children?.some((one) => one.address === address),
+    );
+    return above && this.#signerOf(above.key);
   }
 
   /** @internal Returns the signer of an allowance that an earlier `list` or `give` call found. */
@@ -222,11 +206,11 @@ export class Allowances {
     });
   }
 
-  /** Throws unless the account can afford the transfer. Returns the coin to send for gas, at most half of the account's. */
-  async #requireFunds(amount: bigint, address: Address | undefined): Promise<bigint> {
+  /** Throws unless the account can afford the transfer. Returns the gas to send, in wei. */
+  async #requireFunds(amount: bigint, address?: Address, wanted?: bigint): Promise<bigint> {
     const [current] = this.#parent.signers;
     const { market } = current;
-    const [own, theirs, wanted, least, token] = await Promise.all([
+    const [own, theirs, advised, least, token] = await Promise.all([
       market.funds(addressOf(current)),
       address && market.funds(address),
       market.coinFor(ADVISED_ORDERS),
@@ -241,90 +225,70 @@ export class Allowances {
         { details: { account: own.address, has, needs: amount } },
       );
     const held = theirs?.coin ?? 0n;
-    const spare = own.coin / 2n;
-    const coin = held >= wanted ? 0n : wanted - held < spare ? wanted - held : spare;
-    if (held + coin >= least) return coin;
-    throw new DekuperError(
-      "INSUFFICIENT_GAS",
-      `Your account has ${formatCoin(own.coin, market.network)}; it and the allowance need ${formatCoinNeeded(least, market.network)} each.`,
-      { details: { account: own.address, has: own.coin, needs: 2n * least } },
-    );
+    const lacks = (needs: bigint): DekuperError =>
+      lacksCoin(market.network, "supply the allowance with gas", {
+        account: own.address,
+        has: own.coin,
+        needs,
+      });
+    if (wanted === undefined) {
+      const gas = defaultGasOf({ parent: own.coin, held, advised });
+      if (held + gas < least) throw lacks(2n * least);
+      return gas;
+    }
+    if (held >= wanted) return 0n;
+    if (own.coin < wanted - held + least) throw lacks(wanted - held + least);
+    return wanted - held;
   }
 
   /** Creates an allowance. Loops because another machine may take the next position first, possibly with the same name. */
   async #create(name: string): Promise<Allowance> {
     const [{ key, market }] = this.#parent.signers;
-    const reader = this.#readerOf(this.#rootOf(key));
-    for (let own = await reader.read(); ; own = await reader.read()) {
-      const open = own.findLast((one) => one.name === name && !one.isClosed);
+    const [parent, ledger] = [this.#asParent(key), ledgersOf(market).at(-1) as Ledger];
+    const count = async (): Promise<number> => (await ledger.count([parent]))[0] ?? 0;
+    for (;;) {
+      const position = await count();
+      const open = (await this.#read([parent], 1)).findLast((one) => one.name === name && !one.isClosed);
       if (open !== undefined) return open;
-      const entry = encryptEntry(reader.root, "names", own.length, new TextEncoder().encode(name));
-      await appendToList(market, "make the allowance", reader.names, own.length, entry);
-    }
-  }
-
-  async #closeOne(
-    { key, address }: Allowance,
-    options: CloseOptions,
-  ): Promise<Omit<ClosedAllowance, "name" | "address">> {
-    const { now, by = "program", signal } = options;
-    const [current] = this.#parent.signers;
-    const parent = addressOf(current);
-    const holder = this.#signerOf(key);
-    const { market } = holder;
-    await markClosed(current.market, key);
-    const stopped = new Set<string>();
-    let amount = 0n;
-    for (let round = 0; ; round++) {
-      const [runs, funds] = await Promise.all([market.runs(address), market.funds(address)]);
-      const running = runs.filter(({ state, taskId }) => state === "running" && !stopped.has(taskId));
-      const gas = await market.coinFor(running.length + 1);
-      const hasWork = funds.free + funds.tokens > 0n || !runs.every(isOver);
-      if (hasWork && funds.coin < gas) await transferToAccount(current.market, address, 0n, gas - funds.coin);
-      if (running.length === 0 || round === MAX_CLOSING_ROUNDS) break;
-      await transferToAccount(market, parent, funds.free + funds.tokens, 0n);
-      amount += funds.free + funds.tokens;
-      const why = endedBecause("requested", by);
-      await inParallel(running, now ? MAX_PARALLEL_STOPS : running.length, ({ leases, taskId }) => {
-        stopped.add(taskId);
-        const run = { leases: leases.filter(({ state }) => state === "running") };
-        return stopRun({ ...holder, run, now, why, signal });
+      await ledger.add({ parent, position }, name).catch(async (error: unknown) => {
+        if ((await count()) <= position) throw error;
       });
     }
-    const moved = await returnAllowance(holder, parent);
-    const locked = moved.kept + lockedForRuns(await market.runs(address));
-    return { stopped: stopped.size, amount: amount + moved.amount, coin: moved.coin, locked };
   }
 
-  /** Returns the allowances that this allowance's holder created, and that still have money or an unfinished run. */
-  async #givenOn({ key }: Allowance): Promise<Allowance[]> {
-    const given = await this.#readerOf(this.#rootOf(key)).read();
-    return given.filter(({ left, runs }) => left > 0n || !runs.every(isOver));
+  #close(targets: readonly Allowance[], options: CloseOptions): Promise<ClosingResult> {
+    const signerOf = (key: SpendingKey): Signer => this.#signerOf(key);
+    const childrenOf = (keys: readonly SpendingKey[], depth: number): Promise<Allowance[]> =>
+      this.#read(
+        keys.map((key) => this.#asParent(key)),
+        depth,
+      );
+    return new Closing({ signers: this.#parent.signers, signerOf, childrenOf }, targets, options).run();
   }
 
-  /** Returns the roots that the account's keys inherited from former keys through `handOver`. */
-  async #linkedRoots(): Promise<RootSecret[]> {
-    const lists = this.#parent.signers.map(({ key }) => this.#rootsOf(this.#rootOf(key)));
-    return (await Promise.all(lists)).flat();
-  }
-
-  async #rootsOf(root: RootSecret): Promise<RootSecret[]> {
-    const entries = await readList(this.#parent.signers[0].market, listKeyOf(root, "roots"));
-    return entries.map((entry, position) => decryptEntry(root, "roots", position, entry));
-  }
-
-  #rootOf(key: SpendingKey): RootSecret {
-    return deriveRootSecret(key, this.#parent.signers[0].market.network.deployment);
-  }
-
-  #readerOf(root: RootSecret): AllowanceReader {
+  #read(parents: readonly Parent[], depth = MAX_ALLOWANCE_DEPTH): Promise<Allowance[]> {
     const [{ key, market }] = this.#parent.signers;
-    const name = bytesToHex(root);
-    const reader =
-      this.#readers.get(name) ??
-      new AllowanceReader(market, root, name !== bytesToHex(this.#rootOf(key)), this.#parent.store);
-    this.#readers.set(name, reader);
-    return reader;
+    this.#reader ??= new AllowanceReader(market, this.#asParent(key).root, this.#parent.store);
+    return this.#reader.read(parents, depth);
+  }
+
+  /** Returns the keys that this machine has, oldest first. */
+  #ownKeys(): Parent[] {
+    return this.#parent.signers.map(({ key }) => this.#asParent(key)).reverse();
+  }
+
+  /** Returns the former keys that this machine knows only through `handOver`. */
+  async #forgottenKeys(): Promise<Parent[]> {
+    const { signers } = this.#parent;
+    const lists = ledgersOf(signers[0].market).flatMap((ledger) =>
+      signers.map(({ key }) => ledger.formerKeysOf(key)),
+    );
+    return parentsExcept((await Promise.all(lists)).flat(), this.#ownKeys());
+  }
+
+  #asParent(key: SpendingKey): Parent {
+    const { deployment } = this.#parent.signers[0].market.network;
+    return { root: deriveRootSecret(key, deployment), address: key.account.address };
   }
 
   #signerOf(key: SpendingKey): Signer {
@@ -334,9 +298,9 @@ export class Allowances {
   }
 }
 
-/** Returns the distinct roots that are not in `others`. */
-function rootsExcept(roots: readonly RootSecret[], others: readonly RootSecret[]): RootSecret[] {
-  const unique = new Map(roots.map((root) => [bytesToHex(root), root]));
-  for (const other of others) unique.delete(bytesToHex(other));
+/** Returns the distinct parents that are not in `others`. Of duplicates, the last is kept. */
+function parentsExcept(parents: readonly Parent[], others: readonly Parent[]): Parent[] {
+  const unique = new Map(parents.map((parent) => [idOfRoot(parent.root), parent]));
+  for (const { root } of others) unique.delete(idOfRoot(root));
   return [...unique.values()];
 }

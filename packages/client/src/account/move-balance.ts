@@ -1,11 +1,10 @@
-import { isDekuperError } from "@dekuper/protocol";
+import { gasLimitOf, isDekuperError } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { readCommitments, unfundedCostOf } from "../chain/balance.ts";
 import { chainError } from "../chain/errors.ts";
 import type { Market } from "../chain/market.ts";
 import { chainOf } from "../chain/network-client.ts";
-import { requireWallet, waitUntilMined } from "../chain/send.ts";
-import { senderOf } from "./allowance-lists.ts";
+import { requireWallet, senderOf, waitUntilMined } from "../chain/send.ts";
 
 /** The result of moving a balance to another account. `amount` and `kept` are in token base units, `coin` is in wei. */
 export interface MovedBalance {
@@ -40,11 +39,12 @@ export async function sendAllCoin(market: Market, to: Address): Promise<bigint> 
   const wallet = requireWallet(market, what);
   const { address } = wallet.account;
   const failed = (cause: unknown) => Promise.reject(chainError(cause, what, network));
-  const [coin, price, gas] = await Promise.all([
-    client.getBalance({ address }),
-    client.getGasPrice(),
-    client.estimateGas({ to }),
-  ]).catch(failed);
+  const [coin, price] = await Promise.all([client.getBalance({ address }), client.getGasPrice()]).catch(
+    failed,
+  );
+  if (coin === 0n) return 0n;
+  // Under Amsterdam's rules, a transfer with a value costs more than one without.
+  const gas = gasLimitOf(await client.estimateGas({ account: address, to, value: 1n }).catch(failed));
   // Rollups charge a data fee on top of the gas price, so double the reserve until the transfer succeeds.
   for (let fee = 2n * gas * price + 1n; 2n * fee < coin; fee *= 2n) {
     try {

@@ -1,7 +1,9 @@
 import { DekuperError, type Network } from "@dekuper/protocol";
 import { chainNameAndId } from "@dekuper/protocol/internal";
-import { type PublicClient, toHex } from "viem";
+import { type Address, type PublicClient, toHex } from "viem";
 import { isRpcRefusal, rpcFailure, rpcOrigin } from "./errors.ts";
+
+const CONTRACTS = ["nodeRegistry", "taskRegistry", "paymentEscrow", "token", "allowanceRegistry"] as const;
 
 /**
  * Checks that the RPC serves the market that the network file names. Throws `RPC_UNAVAILABLE`,
@@ -9,7 +11,7 @@ import { isRpcRefusal, rpcFailure, rpcOrigin } from "./errors.ts";
  */
 export async function checkNetwork(client: PublicClient, network: Network): Promise<void> {
   const { deployment } = network;
-  const contracts = ["nodeRegistry", "taskRegistry", "paymentEscrow", "token"] as const;
+  const contracts = CONTRACTS.filter((name) => deployment[name] !== undefined);
   const failed = (cause: unknown): never => {
     throw rpcFailure(cause, network);
   };
@@ -20,7 +22,7 @@ export async function checkNetwork(client: PublicClient, network: Network): Prom
         if (isRpcRefusal(cause)) return null; // the RPC has pruned the block
         throw cause;
       }),
-    ...contracts.map((name) => client.getCode({ address: deployment[name] })),
+    ...contracts.map((name) => client.getCode({ address: deployment[name] as Address })),
   ]);
   reading.catch(() => undefined); // report a wrong chain id first, since it would explain this error
   const chainId = await client.getChainId().catch(failed);

@@ -17,7 +17,7 @@ import {
   TOKEN_DECIMALS,
   taskRegistryAbi,
 } from "@dekuper/protocol";
-import { chainNameAndId, coinSymbol } from "@dekuper/protocol/internal";
+import { allowanceRegistryAbi, chainNameAndId, coinSymbol } from "@dekuper/protocol/internal";
 import {
   type Abi,
   BaseError,
@@ -31,7 +31,7 @@ import {
 } from "viem";
 
 /** Holds the errors of the market's contracts and its token. The registry's ABI includes those of the other two contracts. */
-const abi: Abi = [...taskRegistryAbi, ...demoDollarAbi, ...creditsAbi];
+const abi: Abi = [...taskRegistryAbi, ...allowanceRegistryAbi, ...demoDollarAbi, ...creditsAbi];
 
 type MessageBuilder = (values: ErrorDetails) => string;
 
@@ -57,6 +57,9 @@ const REVERT_MESSAGES: Readonly<Record<string, readonly [ErrorCode, MessageBuild
     (v) =>
       `the market may take ${formatBareAmount(v.allowance)} of the token, ${formatBareAmount(v.needed)} are needed`,
   ],
+  AccountClosed: ["NOT_ALLOWED", (v) => `${v.account} is an allowance that has been closed`],
+  // A token's `require`, such as "Pausable: paused". Its text is untrusted.
+  Error: ["TRANSACTION_REVERTED", (v) => String(v.message).replace(/\p{C}/gu, "").slice(0, 200)],
   AccountMissing: ["USAGE", () => "nobody could withdraw from the zero address"],
   LeaseNotRunning: ["WRONG_STATE", () => "it is stopped, or its time or its money has run out"],
   NotFeeRecipient: ["NOT_ALLOWED", (v) => `${v.caller} does not receive the market's fee`],

@@ -15,7 +15,7 @@ import {
 import { type Address, BlockNotFoundError, getContractAddress, type Hex, isAddressEqual } from "viem";
 import { readToken, type TokenInfo } from "./account.ts";
 import { checkNetwork } from "./check.ts";
-import { currentRevision } from "./current-revision.ts";
+import { allowanceRegistryFingerprint, currentRevision } from "./current-revision.ts";
 import { failedTo, isRpcRefusal } from "./errors.ts";
 import { hashOfCode, type KnownRevision } from "./fingerprint.ts";
 import type { ChainAccess } from "./logs.ts";
@@ -46,7 +46,9 @@ export async function inspectMarket(access: ChainAccess): Promise<MarketFacts> {
   const { client, network } = access;
   await checkNetwork(client, network);
   const known = await revisionOf(access).catch(failedTo("read the contracts", network));
-  await checkContractReferences(access).catch(failedTo("read the contracts", network));
+  await Promise.all([checkContractReferences(access), checkAllowanceRegistry(access)]).catch(
+    failedTo("read the contracts", network),
+  );
   const tasks = { address: network.deployment.taskRegistry, abi: taskRegistryAbi } as const;
   const credits = { address: network.deployment.token, abi: creditsAbi } as const;
   const [token, issuer, feeBps, feeRecipient, isCreationChecked] = await Promise.all([
@@ -72,6 +74,18 @@ async function revisionOf({ client, network }: ChainAccess): Promise<KnownRevisi
   if (found !== undefined) return found;
   const name = revisions.map(strangerIn).find((one) => one !== "taskRegistry") ?? "taskRegistry";
   throw mismatchError(`the code at ${network.deployment[name]} is no ${name} that this release knows`, name);
+}
+
+/** Its creation is not checked: it holds no money, and clients ignore entries whose key they cannot derive. */
+async function checkAllowanceRegistry({ client, network }: ChainAccess): Promise<void> {
+  const address = network.deployment.allowanceRegistry;
+  const { hash, immutables } = allowanceRegistryFingerprint;
+  if (address === undefined || hashOfCode((await client.getCode({ address })) ?? "0x", immutables) === hash)
+    return;
+  throw mismatchError(
+    `the code at ${address} is no allowanceRegistry that this release knows`,
+    "allowanceRegistry",
+  );
 }
 
 async function checkContractReferences({ client, network: { deployment } }: ChainAccess): Promise<void> {

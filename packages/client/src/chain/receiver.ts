@@ -8,9 +8,10 @@ export function receiverProblem({ deployment }: Pick<Network, "deployment">, to:
     [deployment.paymentEscrow, "the market's escrow contract"],
     [deployment.taskRegistry, "the market's task registry"],
     [deployment.nodeRegistry, "the market's node registry"],
+    [deployment.allowanceRegistry, "the market's allowance registry"],
     [zeroAddress, "the zero address"],
   ] as const;
-  const [, name] = deadEnds.find(([address]) => address.toLowerCase() === to.toLowerCase()) ?? [];
+  const [, name] = deadEnds.find(([address]) => address?.toLowerCase() === to.toLowerCase()) ?? [];
   return name && `That is ${name}. Money that is sent there is lost.`;
 }
 

@@ -17,6 +17,7 @@ import {
   type Hex,
   NonceTooLowError,
   type PublicClient,
+  type SignedAuthorization,
   type TransactionReceipt,
 } from "viem";
 import { estimateMaxPriorityFeePerGas, getBlock, getTransactionCount } from "viem/actions";
@@ -49,6 +50,11 @@ export interface Sender {
   readonly client: PublicClient;
   readonly network: Network;
   readonly wallet: MarketWallet | undefined;
+}
+
+/** Returns a market's clients. */
+export function senderOf(market: Omit<Sender, "client"> & { readonly publicClient: PublicClient }): Sender {
+  return { client: market.publicClient, network: market.network, wallet: market.wallet };
 }
 
 type WriteFunctionName<abi extends Abi> = ContractFunctionName<abi, "nonpayable" | "payable">;
@@ -115,6 +121,29 @@ export function prepareSend<const abi extends Abi, name extends WriteFunctionNam
       throw await transactionError(sender, what, cause, { estimated, value: call.value });
     }
   };
+}
+
+/** Like `send`, for a local key's plain transfer of `value` wei, which may carry EIP-7702 authorizations. */
+export async function sendTransfer(
+  sender: Sender,
+  what: string,
+  transfer: { to: Address; value: bigint; authorizationList?: SignedAuthorization[] },
+): Promise<SentTransaction> {
+  const { client, network } = sender;
+  const wallet = requireWallet(sender, what);
+  const { account } = wallet;
+  try {
+    const gas =
+      gasLimitOf(await client.estimateGas({ ...transfer, account: account.address })) + nextGasJitter();
+    const request = { ...transfer, gas, account, chain: chainOf(network) };
+    return await confirmReceipt(
+      sender,
+      what,
+      await sendWithNonceRetry({ client, wallet }, what, request, {}),
+    );
+  } catch (cause) {
+    throw await transactionError(sender, what, cause, transfer);
+  }
 }
 
 /** Like `chainError`, but if the account is short of coin, the error gives its address and the amount. `value` is in wei. */

@@ -7,7 +7,7 @@
 
 import { DekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Allowance } from "../account/allowance-reader.ts";
+import { type Allowance, withDescendants } from "../account/allowance.ts";
 import { type AllowanceAccess, Allowances } from "../account/allowances.ts";
 import { unixSecondsOf } from "../base/clock.ts";
 import type { FundingNeed } from "../chain/balance.ts";
@@ -75,7 +75,9 @@ export class Account {
   of(consumer: Address): Account {
     const signer = this.allowances?.signerAt(consumer);
     if (signer === undefined || this.controllers.allowances.at(consumer)) return this;
-    const account = new Account(this.host, [signer]);
+    // The controller of a member's managed run answers only to the member's key.
+    const member = this.allowances?.signerAbove(consumer);
+    const account = new Account(this.host, member ? [signer, member] : [signer]);
     account.checkedBy(this);
     return account;
   }
@@ -188,13 +190,15 @@ export class Account {
     const ordered = [
       ...own,
       ...allowances
-        .filter(({ address }) => !own.some(({ consumer }) => consumer === address))
-        .map(({ key, address, name, runs }) => ({
-          key,
-          consumer: address,
-          allowance: name,
-          tasks: runs,
-        })),
+        .flatMap((top) =>
+          withDescendants([top]).map(({ key, address, runs }) => ({
+            key,
+            consumer: address,
+            allowance: top.name,
+            tasks: runs,
+          })),
+        )
+        .filter((one) => !own.some(({ consumer }) => consumer === one.consumer)),
     ];
     const consumers = new Set(ordered.map(({ consumer }) => consumer));
     const records = stored.filter(({ consumer }) => consumers.has(consumer));

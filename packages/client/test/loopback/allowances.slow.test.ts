@@ -1,85 +1,48 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { CLAIM_SECONDS, isOpenAllowance, type Network, taskIdOf } from "@dekuper/protocol";
-import { type Address, bytesToHex, parseEther } from "viem";
-import {
-  allowanceKeyOf,
-  closingKeyOf,
-  deriveRootSecret,
-  encryptEntry,
-  listKeyOf,
-} from "../../src/account/allowance-keys.ts";
-import { appendToList } from "../../src/account/allowance-lists.ts";
+import { CLAIM_SECONDS, demoDollarAbi, isOpenAllowance, type Network, voucherOf } from "@dekuper/protocol";
+import { MAX_ALLOWANCE_DEPTH } from "@dekuper/protocol/internal";
+import { type Address, parseEther } from "viem";
+import { activeOrdersOf } from "../../src/account/allowance.ts";
+import { deriveRootSecret } from "../../src/account/allowance-keys.ts";
+import { registeredKeyOf, registryOf } from "../../src/account/allowance-registry.ts";
 import { closedAllowanceError } from "../../src/account/allowance-return.ts";
-import { Allowances } from "../../src/account/allowances.ts";
 import {
-  createMarket,
-  type Links,
   type LogStore,
   moveBalance,
   newSpendingKey,
   returnAllowance,
   type SpendingKey,
-  walletClientOf,
 } from "../../src/index.ts";
 import type { Signer } from "../../src/transport/signer.ts";
+import {
+  DOLLAR,
+  type Machine,
+  openAllowances,
+  prepareOrder,
+  withoutRegistry,
+  word,
+} from "../allowance-fixture.ts";
 import { deployMarket, startTestChain, testChainAt } from "../chain.ts";
-import { type Operator, registerNode } from "../operator.ts";
+import { anOffer, type Operator, registerNode } from "../operator.ts";
 import { startPublicRpc } from "../public-rpc.ts";
-
-const DOLLAR = 1_000_000n;
-/** No node answers. */
-const links = {
-  ask: () => Promise.reject(new Error("away")),
-  stop: async () => undefined,
-} as unknown as Links;
-const word = () => bytesToHex(crypto.getRandomValues(new Uint8Array(32)));
 
 describe("allowances on a chain", () => {
   let chain: Awaited<ReturnType<typeof startTestChain>>;
   let node: Operator;
+  let released: Network;
   before(async () => {
     chain = await startTestChain("test/UsdcLike");
-    node = await registerNode(chain, chain.deployer.address);
+    released = withoutRegistry(chain.network);
+    node = await registerNode(chain, chain.deployer.address, anOffer({ readsAllowances: true }));
   });
   after(() => chain.stop());
 
-  interface Machine {
-    readonly network?: Network;
-    readonly store?: LogStore;
-    /** Its process dies when it has sent so many transactions. */
-    readonly diesAfter?: number;
-  }
-
-  /** Opens an account as a process does that has only these keys. */
-  function open(keys: readonly SpendingKey[], { network = chain.network, store, diesAfter }: Machine = {}) {
-    let sent = 0;
-    const signerOf = (key: SpendingKey): Signer => {
-      const real = walletClientOf(network, key.account);
-      const sendTransaction = (request: never) =>
-        sent++ >= (diesAfter ?? sent) ? Promise.reject(new Error("killed")) : real.sendTransaction(request);
-      const wallet = { ...real, sendTransaction } as typeof real;
-      return { key, links, market: createMarket({ network, wallet }) };
-    };
-    const signers = keys.map(signerOf) as [Signer];
-    const lock = async () => () => undefined;
-    return Object.assign(new Allowances({ signers, signerOf, store, lock, check: async () => undefined }), {
-      holder: signerOf,
-    });
-  }
-
+  const open = (keys: readonly SpendingKey[], machine: Partial<Machine> = {}) =>
+    openAllowances(keys, { network: chain.network, ...machine });
   const holderOf = (key: SpendingKey): Signer => open([key]).holder(key);
   const fundsOf = (address: Address) => chain.deployer.market.funds(address);
-
-  /** Prepares an order of ten hours, of which one is prepaid. */
-  async function orderOf(key: SpendingKey, ratePerHour: bigint) {
-    const order = { specDigest: word(), label: word(), duration: 36_000, prepaid: 3_600 };
-    const quote = await node.quote(
-      taskIdOf(chain.network.deployment, key.account.address, order),
-      ratePerHour,
-    );
-    return () => holderOf(key).market.createTask(order, [quote]);
-  }
+  const orderOf = (key: SpendingKey, ratePerHour: bigint) => prepareOrder(node, key, ratePerHour);
 
   it("moves money and coin to a key that a new machine finds with its name, and adds to it", async () => {
     const parent = await chain.account({ balance: 100, wallet: 500 });
@@ -142,7 +105,7 @@ describe("allowances on a chain", () => {
       assert.ok(
         await isOpenAllowance(publicClient, network.deployment, only?.address ?? "0x", [parent.address]),
       );
-      if (first !== undefined) return assert.equal(diesAfter, 4);
+      if (first !== undefined) return assert.equal(diesAfter, 3);
     }
   });
 
@@ -165,7 +128,7 @@ describe("allowances on a chain", () => {
         { isSettled: true, left: 0n, spent: paid },
       ]);
       assert.ok((await fundsOf(address)).coin < (await parent.market.coinFor(1)) / 4n);
-      if (first !== undefined) return assert.ok(first.stopped === 1 && diesAfter >= 7);
+      if (first !== undefined) return assert.ok(first.stopped === 1 && diesAfter >= 5);
     }
   });
 
@@ -184,13 +147,20 @@ describe("allowances on a chain", () => {
     const managed = await open([ci.key]).give("managed.0123abcd", 5n * DOLLAR);
     const { taskId } = await (await orderOf(managed.key, DOLLAR))();
     await chain.pass(600);
+    const [listed = assert.fail(), ...others] = await open([parent.key]).list();
+    assert.deepEqual(
+      [listed.left + listed.spent, activeOrdersOf(listed).running, others],
+      [8n * DOLLAR, 1, []],
+    );
     assert.equal(await closedAllowanceError(holderOf(ci.key)), undefined);
     assert.equal((await open([parent.key]).close("ci", { now: true })).stopped, 1);
     await node.complete(taskId);
     assert.equal((await open([parent.key]).close("ci")).locked, 0n);
     const { paid } = await parent.market.run(taskId);
     assert.equal((await fundsOf(parent.address)).free, 10n * DOLLAR - paid);
-    assert.partialDeepStrictEqual(await open([ci.key]).list(), [{ isSettled: true, spent: paid }]);
+    const cached = open([parent.key]);
+    for (const allowances of [open([ci.key]), cached, cached])
+      assert.partialDeepStrictEqual(await allowances.list(), [{ isSettled: true, spent: paid }]);
     assert.equal((await closedAllowanceError(holderOf(ci.key)))?.code, "NOT_ALLOWED");
   });
 
@@ -209,14 +179,12 @@ describe("allowances on a chain", () => {
     assert.partialDeepStrictEqual(await allowances.list(), [{ isSettled: true }, { isClosed: false }]);
   });
 
-  it("never refills a closed key, whatever its holder writes, and gives the name a new one", async () => {
+  it("never refills a closed key, lets it give nothing, and gives the name a new one", async () => {
     const parent = await chain.account({ balance: 10 });
     const leaked = await open([parent.key]).give("ci", 3n * DOLLAR);
     await open([parent.key]).close("ci");
     await chain.control.setBalance({ address: leaked.address, value: parseEther("1") });
-    assert.ok(
-      await appendToList(holderOf(leaked.key).market, "open it again", closingKeyOf(leaked.key), 1, 1n),
-    );
+    await assert.rejects(open([leaked.key]).give("more", 0n), /an allowance that has been closed/);
     const next = await open([parent.key]).give("ci", 2n * DOLLAR);
     assert.notEqual(next.address, leaked.address);
     assert.deepEqual([(await fundsOf(leaked.address)).free, next.left], [0n, 2n * DOLLAR]);
@@ -254,6 +222,7 @@ describe("allowances on a chain", () => {
     const first = await chain.account({ balance: 10 });
     const [second, third] = [newSpendingKey(), newSpendingKey()];
     const ci = await open([first.key]).give("ci", 3n * DOLLAR);
+    await open([first.key], { network: released }).give("old", 0n);
     await moveBalance(first.market, second.account.address);
     await chain.control.setBalance({ address: first.address, value: 0n }); // a thief has taken the rest
     await open([first.key]).handOver(second);
@@ -264,6 +233,7 @@ describe("allowances on a chain", () => {
 
     const allowances = open([third]);
     assert.partialDeepStrictEqual(await allowances.list(), [
+      { name: "old", isOfFormerKey: true },
       { name: "ci", address: ci.address, isOfFormerKey: true },
       { name: "ada", isOfFormerKey: true },
     ]);
@@ -271,11 +241,11 @@ describe("allowances on a chain", () => {
     assert.equal((await allowances.close("ci")).amount, 3n * DOLLAR);
     const next = await allowances.give("ci", DOLLAR);
     assert.ok(next.address !== ci.address && !next.isOfFormerKey);
-    assert.equal((await open([first.key]).list()).length, 1, "an old key finds no later allowance");
+    assert.equal((await open([first.key]).list()).length, 2, "an old key finds no later allowance");
     assert.equal((await fundsOf(third.account.address)).free, 7n * DOLLAR);
   });
 
-  it("are vouched for by their own parent only, and only while they are open", async () => {
+  it("are admitted through their ancestors only, and only while all between are open", async () => {
     const [parent, stranger] = [await chain.account({ balance: 5 }), await chain.account({ balance: 5 })];
     const isAdmitted = (account: Address) =>
       isOpenAllowance(parent.market.publicClient, chain.network.deployment, account, [
@@ -288,23 +258,86 @@ describe("allowances on a chain", () => {
     await parent.market.withdraw(DOLLAR);
     await parent.market.deposit(DOLLAR, { to: stranger.address });
     const accounts = [child, grandchild, strange, stranger].map(({ address }) => address);
-    assert.deepEqual(await Promise.all(accounts.map(isAdmitted)), [true, false, false, false]);
-    await open([parent.key]).close("ada");
-    assert.equal(await isAdmitted(child.address), false);
+    assert.deepEqual(await Promise.all(accounts.map(isAdmitted)), [true, true, false, false]);
+    let deepest = grandchild;
+    for (let depth = 3; depth <= MAX_ALLOWANCE_DEPTH + 1; depth++) {
+      await chain.control.setBalance({ address: deepest.address, value: parseEther("1") });
+      deepest = await open([deepest.key]).give("deeper", 0n);
+      assert.equal(await isAdmitted(deepest.address), depth <= MAX_ALLOWANCE_DEPTH);
+    }
+    await returnAllowance(holderOf(child.key), parent.address);
+    assert.deepEqual(await Promise.all(accounts.map(isAdmitted)), [false, false, false, false]);
+  });
+
+  it("stay listed, funded and admitted after their market gets the registry", async () => {
+    const { key, address, market } = await chain.account({ balance: 5 });
+    const old = await open([key], { network: released }).give("ada", DOLLAR);
+    await open([key]).give("ben", DOLLAR);
+    await open([key]).give("ada", DOLLAR);
+    const nested = await open([old.key]).give("ci", DOLLAR);
+    assert.partialDeepStrictEqual(await open([key]).list(), [
+      { address: old.address, left: 2n * DOLLAR },
+      { name: "ben" },
+    ]);
+    for (const one of [old, nested])
+      assert.ok(await isOpenAllowance(market.publicClient, chain.network.deployment, one.address, [address]));
+  });
+
+  it("get a voucher of one base unit only if a provider does not read the registry", async (t) => {
+    const { key, address, market } = await chain.account();
+    const voucher = async () => {
+      const given = await open([key]).give("ci", 0n);
+      const token = { address: released.deployment.token, abi: demoDollarAbi };
+      const args = [address, voucherOf(released.deployment, given.address)] as const;
+      return [
+        await market.publicClient.readContract({ ...token, functionName: "allowance", args }),
+        await isOpenAllowance(market.publicClient, released.deployment, given.address, [address]),
+      ];
+    };
+    assert.deepEqual(await voucher(), [0n, false]);
+    await node.announce(anOffer());
+    t.after(() => node.announce(anOffer({ readsAllowances: true })));
+    assert.deepEqual(await voucher(), [1n, true]);
+  });
+
+  it("never give two names one key, even if the chain drops a block", async () => {
+    const { key } = await chain.account();
+    const id = await chain.control.snapshot();
+    const lost = await open([key]).give("ada", 0n);
+    await chain.control.revert({ id });
+    assert.notEqual((await open([key]).give("ben", 0n)).address, lost.address);
+  });
+
+  it("skip an entry whose key the parent cannot derive", async () => {
+    const { key, address, market } = await chain.account();
+    await registryOf(market)?.add({ parent: { address, root: new Uint8Array(32) }, position: 0 }, "foreign");
+    await open([key]).give("ci", 0n);
+    assert.deepEqual(
+      (await open([key]).list()).map(({ name }) => name),
+      ["ci"],
+    );
+  });
+
+  it("get exactly the gas that the caller names, once", async () => {
+    const { key } = await chain.account();
+    const give = (coin: string) => open([key]).give("ci", 0n, { coin: parseEther(coin) });
+    await assert.rejects(give("1"), { code: "INSUFFICIENT_GAS" });
+    await give("0.7");
+    assert.equal((await fundsOf((await give("0.7")).address)).coin, parseEther("0.7"));
   });
 
   it("cost a few requests for a hundred closed ones, none once they are known, and are read again after a reorg", async (t) => {
     const parent = await chain.account({ balance: 5 });
     const root = deriveRootSecret(parent.key, chain.network.deployment);
-    const names = listKeyOf(root, "names");
+    const registry = registryOf(parent.market) ?? assert.fail();
     const count = 110;
-    for (let at = 0; at < count; at++) {
-      const entry = encryptEntry(root, "names", at, new TextEncoder().encode(`run-${at}`));
-      await appendToList(parent.market, "make it", names, at, entry);
-    }
+    const slots = Array.from({ length: count }, (_, position) => ({
+      parent: { root, address: parent.address },
+      position,
+    }));
+    for (const slot of slots) await registry.add(slot, `run-${slot.position}`);
     const snapshot = await chain.control.snapshot();
-    for (let at = 0; at < count; at++)
-      await appendToList(parent.market, "close it", closingKeyOf(allowanceKeyOf(root, at)), 0, 0n);
+    for (const slot of slots) await registry.close(registeredKeyOf(slot, `run-${slot.position}`));
     const rpc = await startPublicRpc(t, chain.rpcUrl, { logBlocks: 0, stateBlocks: 4 });
     const texts = new Map<string, string>();
     const store: LogStore = {
@@ -321,9 +354,9 @@ describe("allowances on a chain", () => {
     };
     const found = await listed();
     assert.equal(found.filter(({ name, isClosed }, at) => name === `run-${at}` && isClosed).length, count);
-    assert.ok(rpc.asked.length <= 12, rpc.asked.join());
+    assert.ok(rpc.asked.length <= 19, rpc.asked.join());
     assert.deepEqual(await listed(), found);
-    assert.equal(rpc.asked.length, 3);
+    assert.equal(rpc.asked.length, 5);
     for (const name of texts.keys()) texts.set(name, '{"version":1,"block":{"number":"0x1"},"at":{"0":3}}');
     assert.deepEqual(await listed(), found, "a damaged file is left aside");
     await chain.control.revert({ id: snapshot });
@@ -331,15 +364,21 @@ describe("allowances on a chain", () => {
     assert.equal((await listed()).filter(({ isClosed }) => !isClosed).length, count);
   });
 
-  it("are refused with the cause where the contracts are those of 0.1.0, or the token has no permits", async () => {
+  it("are refused with the cause where the contracts are those of 0.1.0, or there are neither permits nor a registry", async () => {
     for (const [token, isReleased, message] of [
       ["test/DemoDollar", true, /too old to have allowances/],
       ["test/hostile/FreezingToken", false, /no permits/],
     ] as const) {
-      const network = await deployMarket(chain.rpcUrl, token, { isReleased });
+      const whole = await deployMarket(chain.rpcUrl, token, { isReleased });
+      const network = withoutRegistry(whole);
       const { key } = testChainAt(network).deployer;
       assert.deepEqual(await open([key], { network }).list(), []);
       await assert.rejects(open([key], { network }).give("ci", 0n), { code: "VERSION_UNSUPPORTED", message });
+      if (isReleased) continue;
+      const allowances = open([key], { network: whole });
+      for (const name of ["ada", "ben"]) await allowances.give(name, 0n);
+      await allowances.close("ada");
+      assert.partialDeepStrictEqual(await allowances.list(), [{ isClosed: true }, { isClosed: false }]);
     }
   });
 });

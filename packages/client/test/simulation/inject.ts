@@ -41,17 +41,18 @@ export async function injectCheapCryptography(isManaged: boolean): Promise<void>
   if (isManaged) inject("viem/accounts", { privateKeyToAccount });
 }
 
-/** Allowances keep their rules, and get a model in place of the token's permits and the chain's gas. */
+/** Allowances keep their rules, and get a model in place of the registry and the chain's gas. */
 export async function injectModelledAllowances(): Promise<void> {
-  const { appendToList, readListLength, readList, AllowanceReader } = await import(
+  const { ledgersOf, isMarkedClosed, markClosed, AllowanceReader } = await import(
     "./managed/allowance-stand-ins.ts"
   );
-  inject(inPackages("client/src/account/allowance-lists.ts"), {
-    appendToList,
-    readListLength,
-    readList,
-    vouchFor: async () => undefined,
+  const nothing = async (): Promise<void> => undefined;
+  inject(inPackages("client/src/account/allowance-ledgers.ts"), { ledgersOf, isMarkedClosed, markClosed });
+  inject(inPackages("client/src/account/released-allowances.ts"), {
+    vouchFor: nothing,
+    revokeVoucher: nothing,
   });
+  inject(inPackages("client/src/account/allowance-gas.ts"), { prepareKey: nothing });
   inject(inPackages("client/src/account/allowance-reader.ts"), { AllowanceReader });
   inject(inPackages("client/src/account/move-balance.ts"), { sendAllCoin: async () => 0n });
 }

@@ -6,8 +6,7 @@ import type { RunRecord } from "../record.ts";
 /** How long after a controller's end its last order may still be mined: a quote's lifetime, plus a margin for clock skew. */
 export const ORDER_IN_FLIGHT_SECONDS = QUOTE_SECONDS + 60;
 
-/** Matches the name shared by a managed run's allowance and its controller's order. Task names cannot contain the dot. */
-export const isManagedName = (name: string): boolean => /^managed\.[0-9a-f]{8}$/.test(name);
+export { isManagedName } from "../../account/allowance.ts";
 
 export const newManagedName = (): string => `managed.${crypto.randomUUID().slice(0, 8)}`;
 

@@ -8,7 +8,7 @@
 
 import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Allowance } from "../../account/allowance-reader.ts";
+import type { Allowance } from "../../account/allowance.ts";
 import { timeoutSignal } from "../../base/clock.ts";
 import { type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";

@@ -1,6 +1,6 @@
 import { CLAIM_SECONDS, isDekuperError } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import type { Allowance } from "../../account/allowance-reader.ts";
+import type { Allowance } from "../../account/allowance.ts";
 import type { Allowances } from "../../account/allowances.ts";
 import { moveBalance } from "../../account/move-balance.ts";
 import type { RunSummary } from "../../chain/runs.ts";

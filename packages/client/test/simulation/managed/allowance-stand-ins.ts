@@ -1,75 +1,61 @@
-/** Stands in for what reads and writes the token's lists: see `injectModelledAllowances`. */
+/** Stands in for the allowance registry and its reader: see `injectModelledAllowances`. */
 import { isDekuperError } from "@dekuper/protocol";
-import {
-  allowanceKeyOf,
-  closingKeyOf,
-  decryptEntry,
-  listKeyOf,
-  type RootSecret,
-} from "../../../src/account/allowance-keys.ts";
-import type { Allowance } from "../../../src/account/allowance-reader.ts";
+import { type Address, hexToString, numberToHex, stringToHex } from "viem";
+import { type Allowance, allowanceOf } from "../../../src/account/allowance.ts";
+import type { Ledger, Parent } from "../../../src/account/allowance-ledger.ts";
+import { registeredKeyOf } from "../../../src/account/allowance-registry.ts";
 import type { Market } from "../../../src/chain/market.ts";
-import { costSoFarOf, isOver, lockedForRuns } from "../../../src/chain/runs.ts";
 import type { SpendingKey } from "../../../src/model/keys.ts";
 import type { Lists } from "../market.ts";
 
 type Chain = Market & { readonly lists: Lists };
 
-export const readList = ({ lists }: Chain, { account }: SpendingKey) => lists.entriesOf(account.address);
-export const readListLength = async (chain: Chain, list: SpendingKey) => (await readList(chain, list)).length;
+const namesOf = ({ address = "0x" }: Parent): Address => `${address} names`;
+const marksOf = ({ account }: SpendingKey): Address => `${account.address} closed`;
 
-export async function appendToList(
-  chain: Chain,
-  _what: string,
-  list: SpendingKey,
-  position: number,
-  value: bigint,
-): Promise<boolean> {
-  try {
-    await chain.lists.append(list.account.address, position, value);
-    return true;
-  } catch (error) {
-    if (isDekuperError(error) && (await readListLength(chain, list)) > position) return false;
-    throw error;
-  }
+export const ledgersOf = ({ lists }: Chain): Partial<Ledger>[] => [
+  {
+    count: (parents) => Promise.all(parents.map(async (one) => (await lists.entriesOf(namesOf(one))).length)),
+    add: async ({ parent, position }, name) =>
+      void (await lists.append(namesOf(parent), position, BigInt(stringToHex(name)))),
+    formerKeysOf: async () => [],
+  },
+];
+
+export const isMarkedClosed = async ({ lists }: Chain, key: SpendingKey): Promise<boolean> =>
+  (await lists.entriesOf(marksOf(key))).length > 0;
+
+export async function markClosed(chain: Chain, key: SpendingKey): Promise<void> {
+  if (await isMarkedClosed(chain, key)) return;
+  await chain.lists.append(marksOf(key), 0, 0n).catch(async (error: unknown) => {
+    if (!isDekuperError(error) || !(await isMarkedClosed(chain, key))) throw error;
+  });
 }
 
 export class AllowanceReader {
-  readonly root: RootSecret;
-  readonly names: SpendingKey;
   readonly #chain: Chain;
 
-  constructor(chain: Chain, root: RootSecret) {
-    [this.#chain, this.root, this.names] = [chain, root, listKeyOf(root, "names")];
+  constructor(chain: Chain) {
+    this.#chain = chain;
   }
 
-  async read(): Promise<Allowance[]> {
-    const [chain, root] = [this.#chain, this.root];
-    const read = (await readList(chain, this.names)).map(async (entry, position): Promise<Allowance> => {
-      const key = allowanceKeyOf(root, position);
+  async read(parents: readonly Parent[]): Promise<Allowance[]> {
+    return (await Promise.all(parents.map((parent) => this.#readOf(parent)))).flat();
+  }
+
+  async #readOf(parent: Parent): Promise<Allowance[]> {
+    const chain = this.#chain;
+    const read = (await chain.lists.entriesOf(namesOf(parent))).map(async (entry, position) => {
+      const name = hexToString(numberToHex(entry));
+      const key = registeredKeyOf({ parent, position }, name);
       const { address } = key.account;
-      const [closings, { free, tokens }, runs] = await Promise.all([
-        readListLength(chain, closingKeyOf(key)),
+      const [isClosed, { free, tokens }, runs] = await Promise.all([
+        isMarkedClosed(chain, key),
         chain.funds(address),
         chain.runs(address),
       ]);
-      const name = Buffer.from(decryptEntry(root, "names", position, entry))
-        .toString()
-        .replace(/\0+$/, "");
-      const spent = runs.reduce((sum, run) => sum + costSoFarOf(run, Math.floor(Date.now() / 1000)), 0n);
-      const left = runs.reduce((sum, { paid }) => sum + paid, free + tokens + lockedForRuns(runs) - spent);
-      const isSettled = closings > 0 && free + tokens === 0n && runs.every(isOver);
-      return {
-        name,
-        address,
-        key,
-        isClosed: closings > 0,
-        isOfFormerKey: false,
-        left,
-        spent,
-        runs,
-        isSettled,
-      };
+      const facts = { name, address, key, isClosed, isOfFormerKey: false, runs };
+      return allowanceOf(facts, { free: free + tokens, now: Math.floor(Date.now() / 1000) });
     });
     return Promise.all(read);
   }

@@ -1,0 +1,32 @@
+/** A light market's providers serve only listed accounts, so these runs also show that they admit nested allowances. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
+import { aTraining, managedBy } from "./training.ts";
+
+it("a lab lists, reads, stops and accounts for a member's managed run", async () => {
+  await using network = await TestMarket.open({ mode: "light", images: ["busybox", "dekuper"] });
+  const { user: lab, path, funds } = await aTraining(network, "train", { env: { HOLD: "1" } });
+  const before = await funds();
+  await lab.json("allowance", "give", "ada", "50", "--export", "ada.key");
+  const ada = lab.otherMachine().with({ env: { DEKUPER_KEY: lab.path("ada.key") } });
+  await ada.json("run", path, ...managedBy(network.provider(1)), "--detach");
+  await ada.untilLogged("train", /step 10/);
+
+  const listed = async () =>
+    (await lab.json<[{ running: number; spent: string }]>("allowance", "list", "--all"))[0];
+  assert.equal((await listed()).running, 2);
+  assert.match(await lab.run("logs", "ada/train"), /step 10/);
+  await lab.json("stop", "ada/train", "--now");
+  await until("the controller ends, with no replacement", async () => (await listed()).running === 0, {
+    intervalMs: 3_000,
+  });
+
+  await until("the last claim", async () => (await lab.json("allowance", "close", "ada")).locked === "0");
+  const cost = `${before - (await funds())}`;
+  assert.equal((await listed()).spent, cost);
+  assert.partialDeepStrictEqual(await lab.json("account", "statement", "--by-run"), {
+    spending: [{ allowance: "ada", cost, runs: [{ name: "train" }] }],
+  });
+});

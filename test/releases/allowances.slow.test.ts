@@ -1,0 +1,87 @@
+/** Allowances and managed runs of release 0.3.0, in a market that has the registry. */
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { startLightCluster, stopLightCluster } from "@dekuper/light-cluster";
+import type { ClusterSettings } from "../../devnet/light/src/settings.ts";
+import { TestMarket } from "../kit/market.ts";
+import { until } from "../kit/until.ts";
+import { aTraining, managedBy, type Shown } from "../managed/training.ts";
+import { whyMissing } from "./history.ts";
+import { releases } from "./releases.ts";
+import { checkout, type Version, versionOf } from "./version.ts";
+
+const release = releases.find(({ version }) => version === "0.3.0") ?? assert.fail();
+
+/** Restarts a light cluster with a release's installation as its `dekuper` image. */
+async function useControllerOf({ folder, command }: Version, clusterDir: string): Promise<void> {
+  mkdirSync(join(folder, "bin"), { recursive: true });
+  if (!existsSync(join(folder, "bin/dekuper"))) symlinkSync(command, join(folder, "bin/dekuper"));
+  const settings: ClusterSettings = JSON.parse(readFileSync(join(clusterDir, "light.json"), "utf8"));
+  const images = settings.images.map((image) => (image.name === "dekuper" ? { ...image, folder } : image));
+  await stopLightCluster(clusterDir);
+  await startLightCluster(clusterDir, { ...settings, images });
+}
+
+describe("allowances of release 0.3.0 and the checkout", { skip: await whyMissing(release) }, () => {
+  let released: Version;
+  let network: TestMarket;
+  before(async () => {
+    released = await versionOf(release);
+    network = await TestMarket.open({
+      mode: "light",
+      images: ["busybox", "dekuper"],
+      adaptCluster: async (cluster) => {
+        if (cluster.provider === "provider1") return { ...cluster, command: released.command };
+        if (cluster.light && cluster.clusterDir) await useControllerOf(released, cluster.clusterDir);
+        return cluster;
+      },
+    });
+  });
+  after(() => network?.[Symbol.asyncDispose]());
+
+  it("the checkout lists, stops and refunds an allowance and a managed run that the release made", async () => {
+    const { user, path, funds } = await aTraining(network, "nightly", { env: { HOLD: "1" } });
+    const [start, key] = [await funds(), user.path("ci.key")];
+    user.command = released.command;
+    await user.json("allowance", "give", "ci", "5", "--export", key);
+    const holder = user.otherMachine().with({ env: { DEKUPER_KEY: key } });
+    const job = holder.start("run", holder.task("check", "echo $((6 * 7)) begun; sleep 600"), "--yes");
+    await user.json("run", path, ...managedBy(network.provider(1)), "--detach");
+    await Promise.all([job.until(/42 begun/), user.untilLogged("nightly", /step 10/)]);
+
+    user.command = checkout.command;
+    assert.partialDeepStrictEqual(await user.json("allowance", "list"), [
+      { name: "ci", running: 1 },
+      { running: 1 },
+    ]);
+    const listed = await user.otherMachine().json<Shown[]>("list");
+    assert.deepEqual(listed.map(({ name, phase }) => `${name} ${phase}`).sort(), [
+      "check running",
+      "nightly running",
+    ]);
+    await user.json("stop", "nightly");
+    assert.partialDeepStrictEqual(await user.json("allowance", "close", "ci"), { stopped: 1 });
+    const isRefunded = async (): Promise<boolean> => {
+      const cost = (await user.json<Shown[]>("list")).reduce((sum, run) => sum + BigInt(run.cost), 0n);
+      return (await funds()) === start - cost;
+    };
+    await until("all that was not spent is back", isRefunded, { intervalMs: 2_000 });
+
+    user.command = released.command;
+    assert.partialDeepStrictEqual(await user.json("allowance", "list", "--all"), [
+      { name: "ci", isClosed: true },
+    ]);
+  });
+
+  it("the release's command and daemon accept an allowance that the checkout has registered", async () => {
+    const { user } = await network.consumer();
+    await user.json("allowance", "give", "ada", "5", "--export", "ada.key");
+    const holder = user.otherMachine().with({ env: { DEKUPER_KEY: user.path("ada.key") } });
+    holder.command = released.command;
+    const only = ["--only", network.provider(0).operator.address];
+    assert.match(await holder.run("run", holder.task("sum", "echo $((6 * 7))"), ...only), /^42$/m);
+    assert.partialDeepStrictEqual(await user.json("list"), [{ name: "sum", allowance: "ada" }]);
+  });
+});
