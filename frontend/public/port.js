@@ -1,10 +1,31 @@
-// Shows the page that a worker serves at the path after the `#`. It replaces what loads anything, so that each request goes to the app
-// around this frame: see features/notebook/serve-frame.ts.
-(() => {
-  // Only a sandbox has this origin. In the app's own, a worker's scripts could read the key.
-  if (self.origin !== "null" || parent === self) return;
+// Shows the page that a worker serves at the path after the `#`, in an inner `srcdoc` frame. Wallet extensions identify a frame by its
+// URL even if it is sandboxed, so a worker's scripts must never run in this document, whose URL is the app's.
 
-  const start = new URL(location.hash.slice(1), location.href);
+// Only a sandbox has this origin. In the app's own, a worker's scripts could read the key.
+if (self.origin === "null" && parent !== self)
+  addEventListener("DOMContentLoaded", () => {
+    const address = JSON.stringify(new URL(location.hash.slice(1), location.href)).replaceAll("<", "%3C");
+    // The frame inherits the sandbox, which gives it an origin of its own, and the policy, which lets it navigate to no host.
+    const frame = document.createElement("iframe");
+    frame.title = document.title;
+    frame.srcdoc = `<!doctype html><html lang="en"><script>(${showWorkerPage})(${address})</script>`;
+    document.body.append(frame);
+  });
+
+/**
+ * Runs in the inner frame, so it can use nothing else of this file. It replaces what loads anything, so that each request goes to the
+ * app: see features/notebook/serve-frame.ts.
+ * @param {string} startAddress
+ */
+function showWorkerPage(startAddress) {
+  const start = new URL(startAddress);
+  const app = parent.parent;
+  document.head.append(Object.assign(document.createElement("base"), { href: start.href }));
+
+  // Browsers deny this frame `navigator.clipboard`, but have no policy for the older API. SECURITY.md says what remains.
+  const execCommand = document.execCommand.bind(document);
+  Document.prototype.execCommand = (command, showsUi, value) =>
+    (command === "insertText" || command === "selectAll") && execCommand(command, showsUi, value);
 
   /**
    * Returns the path of an address at the worker, or undefined for any other address.
@@ -24,7 +45,7 @@
   function ask(message, onAnswer) {
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = ({ data }) => onAnswer(data);
-    parent.postMessage(message, "*", [port2]);
+    app.postMessage(message, "*", [port2]);
     return port1;
   }
 
@@ -185,12 +206,14 @@
       if (node instanceof HTMLStyleElement) void loadFonts(node);
   }).observe(document.head, { childList: true });
 
-  // A link to the worker would leave this page, so it downloads.
+  // A link to the worker would leave this page, so it downloads, or scrolls to its heading.
   addEventListener("click", async (event) => {
-    const link = event.target instanceof Element ? event.target.closest("a[href]:not([href^='#'])") : null;
+    const link = event.target instanceof Element ? event.target.closest("a[href]") : null;
     if (!(link instanceof HTMLAnchorElement) || event.defaultPrevented || pathOf(link.href) === undefined)
       return;
     event.preventDefault();
+    if (link.getAttribute("href")?.startsWith("#"))
+      return document.getElementById(decodeURIComponent(link.hash.slice(1)))?.scrollIntoView();
     const download = link.download || decodeURIComponent(link.pathname.replace(/.*\//, ""));
     Object.assign(document.createElement("a"), { download, href: await blobAddressOf(link.href) }).click();
   });
@@ -229,4 +252,4 @@
     } while (loading.length > 0);
     dispatchEvent(new Event("load"));
   });
-})();
+}

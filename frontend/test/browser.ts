@@ -36,21 +36,19 @@ const DISABLED_FEATURES = [
 /** Longest wait for anything on a page, in milliseconds. */
 const WAIT_MS = 300_000;
 
+export const CHROMIUM_FLAGS: readonly string[] = [
+  "--no-sandbox",
+  "--disable-gpu",
+  "--disable-quic",
+  "--no-first-run",
+  "--disable-background-networking",
+  "--disable-component-update",
+  "--disable-sync",
+  `--disable-features=${DISABLED_FEATURES.join(",")}`,
+];
+
 export function launchBrowser(executablePath = CHROMIUM, args: readonly string[] = []): Promise<Browser> {
-  return chromium.launch({
-    executablePath,
-    args: [
-      "--no-sandbox",
-      "--disable-gpu",
-      "--disable-quic",
-      "--no-first-run",
-      "--disable-background-networking",
-      "--disable-component-update",
-      "--disable-sync",
-      `--disable-features=${DISABLED_FEATURES.join(",")}`,
-      ...args,
-    ],
-  });
+  return chromium.launch({ executablePath, args: [...CHROMIUM_FLAGS, ...args] });
 }
 
 /** Starts a profile without data. It shows no animations, because a browser without a GPU spends a processor on them. */

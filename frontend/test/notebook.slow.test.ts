@@ -44,7 +44,7 @@ describe("the example Notebook, with the real JupyterLab", () => {
       "--LabApp.news_url=None --LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate --LabApp.extension_manager=readonly";
     await field(page, "Command").fill(`${command.replace("8888", `${await freePort()}`)} ${offline}`);
     await runDraft(page, "Local test account");
-    const frame = page.getByTitle("JupyterLab", { exact: true });
+    const frame = page.getByTitle("JupyterLab", { exact: true }).contentFrame().locator("iframe");
     await frame.waitFor();
     lab = (await (await frame.elementHandle())?.contentFrame()) as Frame;
     await lab.locator(".jp-DirListing-item", { hasText: "train.ipynb" }).dblclick();
@@ -63,8 +63,8 @@ describe("the example Notebook, with the real JupyterLab", () => {
   it("gives the worker's scripts neither the app's storage, nor its page, nor the network", async () => {
     assert.match(await page.evaluate("Object.keys(localStorage).join()"), /dekuper\.key/);
     const failures = await lab.evaluate(`Promise.all([
-      () => parent.localStorage,
-      () => parent.document,
+      () => top.localStorage,
+      () => top.document,
       () => indexedDB.open("dekuper"),
       () => new Promise((loaded, refused) => {
         const request = Object.assign(new XMLHttpRequest(), { onload: loaded });
@@ -79,7 +79,7 @@ describe("the example Notebook, with the real JupyterLab", () => {
   it("does nothing outside of its sandbox", async () => {
     await using plain = await page.context().newPage();
     await plain.goto(`${market.url}/port.html#/lab`);
-    assert.match(await plain.evaluate("String(fetch)"), /native code/);
+    assert.equal(plain.frames().length, 1);
   });
 
   it("downloads a file from JupyterLab, and has it under Files after the stop", async () => {

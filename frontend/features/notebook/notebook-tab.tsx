@@ -86,7 +86,6 @@ function Notebook({
         className={styles.frame}
         title="JupyterLab"
         sandbox={IFRAME_SANDBOX}
-        allow="clipboard-write *"
         hidden={state !== "open"}
         src={state === "open" ? "/port.html#/lab" : undefined}
       />

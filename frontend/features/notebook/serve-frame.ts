@@ -11,6 +11,10 @@ export const IFRAME_SANDBOX = "allow-scripts allow-forms allow-modals allow-down
 /** Maximum number of open WebSockets. A node allows each consumer a few dozen streams, and logs and shells need some too. */
 const MAX_SOCKETS = 24;
 
+/** Returns the window of the worker's page, which `port.html` nests in a frame of its own. */
+export const workerPageOf = ({ contentWindow }: HTMLIFrameElement): Window | undefined =>
+  contentWindow?.length ? contentWindow[0] : undefined;
+
 /** Relays an iframe's requests to the worker until `signal` aborts. Each request carries a `MessagePort` for the replies. */
 export function relayFrameRequests(
   frame: HTMLIFrameElement,
@@ -30,7 +34,7 @@ export function relayFrameRequests(
     await relaySocket(http, path, [asked.protocols].flat().map(String), channel).finally(() => sockets--);
   };
   const onMessage = ({ source, data, ports: [channel] }: MessageEvent): void => {
-    if (source !== frame.contentWindow || channel === undefined) return;
+    if (source !== workerPageOf(frame) || channel === undefined) return;
     void answer(Object(data), channel)
       .catch((error: Error) => channel.postMessage({ error: error.message }))
       .finally(() => channel.close());
