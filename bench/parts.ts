@@ -30,6 +30,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
   "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),
+  "data/receipts": async ({ rounds }) => (await import("./data/receipts.ts")).measureReceipts(rounds),
   "data/first-line": async ({ runs }) => (await import("./latency.ts")).measureFirstLine(runs),
   nat: async () => (await import("./nat.ts")).measureNat(),
   "across/link": async ({ rounds }) => (await import("./across/link.ts")).measureLink(rounds),

@@ -26,6 +26,8 @@ type Folder struct {
 	steady   bool
 	isVolume bool
 	work     string // The working folder. Snapshots include what commands wrote there. "": none.
+	// hasManifest is set for the output, of which any snapshot may become the result.
+	hasManifest bool
 	// Spare is a folder on the same disk for copies of files that a program rewrites while they are read. "": such a snapshot is void.
 	Spare string
 	// private has a Folder for each Area of an output. Such a Folder has only `work`, which is `filled` when the command begins.
@@ -65,7 +67,7 @@ func NewVolume(dir string) *Folder {
 
 // NewOutput makes a Folder whose snapshots also include files that commands wrote into `work`, the folder of their inputs.
 func NewOutput(dir, work string) *Folder {
-	f := &Folder{dir: dir, work: work}
+	f := &Folder{dir: dir, work: work, hasManifest: true}
 	f.WorkIsFilled()
 	return f
 }
@@ -124,7 +126,7 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	s := newSnapshot(key, out, wish.Have, f.parts)
-	s.withSums = wish.Stamp != ""
+	s.withSums, s.withManifest = wish.Stamp != "", f.hasManifest
 	found, err := f.takeListing(wish)
 	if err != nil {
 		return Report{}, err

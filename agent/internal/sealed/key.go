@@ -65,20 +65,28 @@ func NewKey(seed, salt []byte) (*Key, error) {
 func (k *Key) Seal(plain []byte) (name string, part []byte) {
 	buffer := make([]byte, headBytes+len(plain), headBytes+len(plain)+tagBytes)
 	copy(buffer[headBytes:], plain)
-	return k.sealInPlace(buffer)
+	return k.sealInPlace(buffer, nil)
 }
 
 // sealInPlace seals the plain bytes that follow room for the head. The buffer's capacity has room for the tag.
-func (k *Key) sealInPlace(buffer []byte) (name string, part []byte) {
+//
+// The label follows from digests, the SHA-256 of each of the content's pieces. With nil, the content is one piece.
+func (k *Key) sealInPlace(buffer, digests []byte) (name string, part []byte) {
 	head, plain := buffer[:headBytes], buffer[headBytes:]
-	digest := sha256.Sum256(plain)
-	label := hmac.New(sha256.New, k.labels)
-	label.Write(digest[:])
+	if digests == nil {
+		digests = pieceDigests(plain, []int64{int64(len(plain))})
+	}
 	head[0] = version
 	copy(head[1:], k.salt)
-	copy(head[1+keyBytes:], label.Sum(nil))
+	copy(head[1+keyBytes:], k.label(digests))
 	part = k.data.Seal(head, nonce(head), plain, head)
 	return nameOf(sha256.Sum256(part)), part
+}
+
+func (k *Key) label(of []byte) []byte {
+	label := hmac.New(sha256.New, k.labels)
+	label.Write(of)
+	return label.Sum(nil)
 }
 
 // Open decrypts a part in place. It fails if another key sealed the part, or if a byte was changed.

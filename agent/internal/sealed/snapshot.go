@@ -50,6 +50,7 @@ type sealedPart struct {
 	size    int      // Sealed bytes.
 	lengths []int64  // How much of each piece was there; -1 if it cannot be read.
 	sums    []uint64 // Of the pieces, in a volume.
+	digests []byte   // Of the pieces, in an output.
 	bytes   []byte   // nil: the receiver has it.
 	isHole  bool     // The bytes belong to all holes of this length.
 	isKnown bool     // It is that of the last snapshot, and was not read.
@@ -70,6 +71,7 @@ type snapshot struct {
 	numbers       map[string]int64
 	sizes         map[string]int // Sealed bytes.
 	withSums      bool
+	withManifest  bool
 }
 
 func newSnapshot(key *Key, out io.Writer, have []string, before map[identity]sealedPart) *snapshot {
@@ -110,6 +112,7 @@ func (s *snapshot) sendContents(ctx context.Context, files []*treeFile) error {
 			length := part.lengths[at]
 			if length > 0 {
 				piece.file.Parts = append(piece.file.Parts, [3]int64{number, offset, length})
+				piece.file.addDigest(part, at)
 				offset += length
 			}
 			piece.file.content.add(part, at)
@@ -166,6 +169,16 @@ func (s *snapshot) sendIndex(found *tree) (name string, err error) {
 		}
 		root.Index = append(root.Index, name)
 	}
+	var digests []byte
+	if s.withManifest {
+		root.Manifest, digests = manifestOf(s.key, found, root.Index)
+	}
+	for plain := range slices.Chunk(digests, MaxPart) {
+		if err := send(plain); err != nil {
+			return "", err
+		}
+		root.Manifest.Digests = append(root.Manifest.Digests, name)
+	}
 	err = send(encode(root))
 	return name, err
 }
@@ -221,7 +234,10 @@ func (s *snapshot) seal(pieces []piece) sealedPart {
 		part.lengths[at] = int64(length)
 		plain = buffer[:len(plain)+length]
 	}
-	part.name, part.bytes = s.key.sealInPlace(plain)
+	if s.withManifest {
+		part.digests = pieceDigests(plain[headBytes:], part.lengths)
+	}
+	part.name, part.bytes = s.key.sealInPlace(plain, part.digests)
 	part.size = len(part.bytes)
 	if s.has[part.name] {
 		buffers.Put(buffer)
@@ -237,7 +253,9 @@ func (s *snapshot) hole(length int64) sealedPart {
 	part, found := s.holes[length]
 	if !found {
 		part = sealedPart{lengths: []int64{length}, isHole: true}
-		part.name, part.bytes = s.key.Seal(make([]byte, length))
+		zeros := make([]byte, headBytes+length, headBytes+length+tagBytes)
+		part.digests = pieceDigests(zeros[headBytes:], part.lengths)
+		part.name, part.bytes = s.key.sealInPlace(zeros, part.digests)
 		part.size = len(part.bytes)
 		if s.has[part.name] {
 			part.bytes = nil

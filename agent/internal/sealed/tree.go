@@ -95,6 +95,7 @@ type treeFile struct {
 	unreadable bool
 	listed     stamp
 	content    contentSum
+	digests    []byte     // Of its pieces, for the manifest.
 	wasRead    bool       // False if all its parts are those of the last snapshot.
 	sample     uint32     // See savedCopy.
 	isBulk     bool       // See markBulk.
@@ -141,6 +142,8 @@ type treeRoot struct {
 	Index   []string `json:"index"`
 	Files   int      `json:"files"`
 	Size    int64    `json:"size"`
+	// Manifest is set for an output.
+	Manifest *manifest `json:"manifest,omitempty"`
 }
 
 func encode(value any) []byte {

@@ -20,6 +20,8 @@ type vectors struct {
 	Salt  string       `json:"salt"`
 	Parts []partVector `json:"parts"`
 	Tree  treeVector   `json:"tree"`
+	// Output has all chunks of an output with a manifest, the root last. It lacks that of its 8 MiB of zeros.
+	Output []string `json:"output"`
 }
 
 // partVector has the plain bytes: `plain`, repeated until they have `length` bytes.
@@ -70,6 +72,7 @@ func TestPartsAndTreesAreThoseOfTheSharedVectors(t *testing.T) {
 		}
 	}
 	want.Tree = treeOfVectors(t, key)
+	want.Output = outputOfVectors(t, key)
 	if *update {
 		text, _ := json.MarshalIndent(want, "", "  ")
 		must(t, os.WriteFile(vectorsFile, append(text, '\n'), 0o644))
@@ -81,6 +84,23 @@ func TestPartsAndTreesAreThoseOfTheSharedVectors(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the vectors are\n%+v\nbut this code makes\n%+v", got, want)
 	}
+}
+
+func outputOfVectors(t *testing.T, key *Key) (chunks []string) {
+	b := newBox(t)
+	b.key = key
+	b.write("a/b.txt", "hello\n")
+	b.write("größe.txt", "12")
+	b.write("empty", "")
+	b.write("large", string(make([]byte, MaxPart))+"end")
+	b.link("latest", "a/b.txt")
+	for _, name := range b.snapshot(NewOutput(b.dir, t.TempDir()), 1<<30).tree {
+		chunk, err := os.ReadFile(b.store.path(name))
+		if must(t, err); len(chunk) < MaxPart {
+			chunks = append(chunks, toHex(chunk))
+		}
+	}
+	return chunks
 }
 
 func treeOfVectors(t *testing.T, key *Key) treeVector {

@@ -41,8 +41,15 @@ export async function storeAndSignResult(
     return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEvictionNotice(log, envelope) : log };
   };
   const pin = `${resultPinPrefix(record, record.round?.number)}logs`;
-  const delivery = await storeResultBundle(taskKeyFromSecrets(key), envelope.workers, resultOf, (...part) =>
-    blobs.put(pin, ...part),
+  const delivery = await storeResultBundle(
+    taskKeyFromSecrets(key),
+    envelope.workers,
+    resultOf,
+    (...part) => blobs.put(pin, ...part),
+    {
+      share: { site: record.site ?? 0, providers: envelope.providers ?? 1 },
+      read: (name) => blobs.read(name),
+    },
   );
   await blobs.sync(pin);
   const result = await signResult({ ...record, inputs: key.inputs }, run, delivery, deps);

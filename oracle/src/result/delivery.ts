@@ -1,4 +1,14 @@
-import { type Bundle, type Digest, MAX_PART_BYTES, sealBundle, type TaskKey } from "@dekuper/protocol";
+import {
+  type Bundle,
+  type Digest,
+  MAX_PART_BYTES,
+  openRoot,
+  type ReadPart,
+  type SealedPart,
+  sealBundle,
+  type TaskKey,
+} from "@dekuper/protocol";
+import { filesRoot, manifestRoot, type ResultShare, sealBundleWithRoot } from "@dekuper/protocol/internal";
 import type { StoredTree } from "../journal/leases.ts";
 
 /** The output and log of one worker. */
@@ -17,6 +27,12 @@ export interface ResultBundle {
   readonly size: number;
 }
 
+/** What a bundle needs to commit to its plaintext files, so that the consumer can get a receipt. */
+export interface ReceiptSource {
+  readonly share: ResultShare;
+  readonly read: ReadPart;
+}
+
 /**
  * Encrypts the logs, and stores one bundle that lists them and the outputs. `resultOf` is called for each rank in order,
  * starting at 0.
@@ -26,6 +42,7 @@ export async function storeResultBundle(
   workers: number,
   resultOf: (rank: number) => Promise<WorkerResult>,
   put: (name: Digest, bytes: Uint8Array) => Promise<void>,
+  receipt?: ReceiptSource,
 ): Promise<ResultBundle> {
   const entries: Bundle["workers"] = [];
   let size = 0;
@@ -44,9 +61,28 @@ export async function storeResultBundle(
       ...(names.length === 0 ? {} : { log: names }),
     });
   }
-  const { name, bytes } = await sealBundle(key, entries);
+  const { name, bytes } =
+    (receipt && (await sealForReceipt(key, entries, receipt))) ?? (await sealBundle(key, entries));
   await put(name, bytes);
   return { digest: name, size: size + bytes.length };
+}
+
+/** Reads only the trees' roots. Returns undefined if one has no manifest, as from an older pod agent, or is unreadable. */
+async function sealForReceipt(
+  key: TaskKey,
+  workers: Bundle["workers"],
+  { share, read }: ReceiptSource,
+): Promise<SealedPart | undefined> {
+  const roots: Digest[] = [];
+  for (const { tree } of workers) {
+    const root =
+      tree === undefined
+        ? manifestRoot([])
+        : (await openRoot(key, tree, read).catch(() => undefined))?.manifest?.root;
+    if (root === undefined) return undefined;
+    roots.push(root);
+  }
+  return sealBundleWithRoot(key, { version: 1, workers, share }, filesRoot(share, roots));
 }
 
 /** Regroups a byte stream into full-size chunks. Only the last chunk may be smaller. */

@@ -16,7 +16,7 @@ export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcom
   return run.exitCode === 0 ? "Success" : "NonZeroExit";
 }
 
-/** Creates the receipt (statement) for a run's result, and signs it with the operator key. */
+/** Creates the statement for a run's result, and signs it with the operator key. */
 export async function signResult(
   {
     taskId,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Digest, MAX_PART_BYTES, openBundle, TaskKey } from "@dekuper/protocol";
+import { deliveryProofOf, filesRoot, manifestRoot, provenRoot } from "@dekuper/protocol/internal";
 import { storeResultBundle } from "../../src/result/delivery.ts";
 import { outcomeOf } from "../../src/result/statement.ts";
 import { aRun, bytes32 } from "../journal/builders.ts";
@@ -27,6 +28,30 @@ describe("a delivery", () => {
     const parts = await Promise.all(logs.map((name) => key.open(stored.get(name) ?? assert.fail())));
     assert.ok(Buffer.concat(parts).equals(log));
     assert.equal(size, 100 + [...stored.values()].reduce((sum, { length }) => sum + length, 0));
+  });
+
+  it("commits to its workers' manifests, unless an older agent has made none", async () => {
+    const share = { site: 1, providers: 2 };
+    const deliver = async (manifest?: object) => {
+      const root = await key.seal(
+        Buffer.from(JSON.stringify({ version: 1, index: [bytes32(1)], files: 0, size: 0, manifest })),
+      );
+      const stored: Uint8Array[] = [];
+      const { digest } = await storeResultBundle(
+        key,
+        2,
+        async (rank) => ({ tree: rank === 0 ? { root: root.name, size: 1 } : null, log: [] }),
+        async (_, bytes) => void stored.push(bytes),
+        { share, read: async () => root.bytes },
+      );
+      const [bundle = assert.fail()] = stored;
+      return (await openBundle(key, bundle)).share && provenRoot(digest, deliveryProofOf(bundle));
+    };
+    assert.equal(
+      await deliver({ root: bytes32(2), seed: bytes32(3), digests: [] }),
+      filesRoot(share, [bytes32(2), manifestRoot([])]),
+    );
+    assert.equal(await deliver(), undefined);
   });
 });
 

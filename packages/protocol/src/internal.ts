@@ -43,6 +43,24 @@ export {
   readGasPrices,
 } from "./chain/gas.ts";
 export { readMany, readNumbersOrZeros } from "./chain/read-many.ts";
+export {
+  type DeliveryProof,
+  deliveryProofOf,
+  provenRoot,
+  sealBundleWithRoot,
+} from "./receipt/delivery-proof.ts";
+export {
+  contentDigest,
+  filesRoot,
+  leafOf,
+  type ManifestEntry,
+  manifestRoot,
+  openManifest,
+  type ResultShare,
+  symlinkContent,
+} from "./receipt/manifest.ts";
+export { IN_TOTO_STATEMENT, type ReceiptSubject, receiptSchema } from "./receipt/schema.ts";
+export { parseLongJson } from "./sealed/long-json.ts";
 export { PRIVATE_TREE_PREFIX } from "./sealed/path.ts";
 export { hasPrivateWork, hasSavedWork, MIN_PRIVATE_WORK_BYTES } from "./sealed/private-files.ts";
 export type { FolderMetadata } from "./sealed/seal-tree.ts";

@@ -159,6 +159,14 @@ export const catalogue = {
     "The result is not what the node signed",
     "Keep the files as evidence, and do not use this node again.",
   ),
+  RECEIPT_MISSING: errorEntry(
+    "The files have no receipt",
+    "Ask the run's owner for receipt.json. Once the run has ended, `dekuper fetch` writes it, or says why it cannot.",
+  ),
+  RECEIPT_INVALID: errorEntry(
+    "The receipt is damaged or forged",
+    "Do not trust these files. Ask the run's owner for the original receipt.json.",
+  ),
   RESULT_INCOMPLETE: errorEntry(
     "Files of the result were left out",
     msg`Raise ${inTaskFile("`output.maxSize` in the task file")}, or remove it: by default, all that fits into ${setting("storage")} comes back.`,

@@ -1,5 +1,5 @@
 /**
- * The receipt that a node signs when a run ends. It ties the outcome to the digests of the image, the spec, the inputs and
+ * The statement that a node signs when a run ends. It ties the outcome to the digests of the image, the spec, the inputs and
  * the outputs, so that a consumer can verify every downloaded byte against the chain.
  */
 
@@ -34,7 +34,7 @@ export function isKnownOutcome(outcome: string): outcome is KnownOutcome {
 }
 
 /**
- * A node's receipt for a finished run. The chain stores its digest as the lease's `result`, so parsing must preserve
+ * A node's statement about a finished run. The chain stores its digest as the lease's `result`, so parsing must preserve
  * unknown fields and outcomes.
  */
 export const resultStatementSchema = passthroughObject({

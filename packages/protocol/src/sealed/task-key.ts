@@ -62,7 +62,15 @@ export class TaskKey {
   }
 
   /** Encrypts one chunk of at most `MAX_PART_BYTES`. */
-  async seal(plain: Uint8Array): Promise<SealedPart> {
+  seal(plain: Uint8Array): Promise<SealedPart> {
+    return this.sealAs(undefined, plain);
+  }
+
+  /**
+   * @internal Like `seal`, but derives the label from `identity` if there is one. Never release two different chunks with
+   * the same identity: they share a nonce.
+   */
+  async sealAs(identity: Uint8Array | undefined, plain: Uint8Array): Promise<SealedPart> {
     if (plain.length > MAX_PART_BYTES)
       throw new DekuperError(
         "INTERNAL",
@@ -70,7 +78,9 @@ export class TaskKey {
       );
     const { data, labels } = await this.subkeys();
     const digest = await hashOf(plain);
-    const label = new Uint8Array(await crypto.subtle.sign("HMAC", labels, toUnsharedBytes(digest)));
+    const label = new Uint8Array(
+      await crypto.subtle.sign("HMAC", labels, toUnsharedBytes(identity ?? digest)),
+    );
     const head = Uint8Array.of(CHUNK_FORMAT_VERSION, ...hexToBytes(this.salt), ...label);
     const sealed = await crypto.subtle.encrypt(
       { name: "AES-GCM", iv: label.slice(0, NONCE_BYTES), additionalData: head },
@@ -147,7 +157,7 @@ async function chunkDigest(bytes: Uint8Array): Promise<Digest> {
 
 /** Node's crypto module, if available. WebCrypto copies its input first, which takes as long as the operation itself. */
 const nodeCrypto = globalThis.process?.getBuiltinModule?.("node:crypto");
-async function hashOf(bytes: Uint8Array): Promise<Uint8Array> {
+export async function hashOf(bytes: Uint8Array): Promise<Uint8Array> {
   if (nodeCrypto !== undefined) return nodeCrypto.createHash("sha256").update(bytes).digest();
   return new Uint8Array(await crypto.subtle.digest("SHA-256", toUnsharedBytes(bytes)));
 }

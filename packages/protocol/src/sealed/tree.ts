@@ -10,6 +10,7 @@ import { count, hex32 } from "../base/codecs.ts";
 import type { Digest } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
 import { MAX_WORKERS } from "../base/units.ts";
+import { MAX_LEASES } from "../chain/order.ts";
 import { newerThanThis } from "../wire/features.ts";
 import { MAX_INDEX_CHUNKS, MAX_TREE_ENTRIES } from "./limits.ts";
 import { parseLongJson } from "./long-json.ts";
@@ -105,11 +106,16 @@ const rootSchema = z.object({
   /** The number of files. `size` is their total plaintext size in bytes. */
   files: count(2 ** 53 - 1),
   size: byteCountSchema,
+  /** For an output, what a receipt needs: see `openManifest`. Restoring the tree does not need the chunks of `digests`. */
+  manifest: z.object({ root: hex32, seed: hex32, digests: z.array(hex32).max(MAX_INDEX_CHUNKS) }).optional(),
 });
 export type TreeRoot = z.output<typeof rootSchema>;
 
 /** Maximum number of chunks in a worker's log, of which nodes retain 65 MiB. */
 const MAX_LOG_CHUNKS = 16;
+
+/** A provider's position among those of its run. */
+export const resultShareSchema = z.object({ site: count(MAX_LEASES - 1), providers: count(MAX_LEASES) });
 
 const bundleSchema = z.object({
   version: z.literal(1),
@@ -117,6 +123,8 @@ const bundleSchema = z.object({
   workers: z
     .array(z.object({ tree: hex32.optional(), log: z.array(hex32).max(MAX_LOG_CHUNKS).optional() }))
     .max(MAX_WORKERS),
+  /** Set for a result that commits to its workers' manifests: see `sealBundleWithRoot`. */
+  share: resultShareSchema.optional(),
 });
 /** The data of all workers of a run: a result, the output so far, or a checkpoint. */
 export type Bundle = z.output<typeof bundleSchema>;

@@ -1,0 +1,103 @@
+package sealed
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"strings"
+)
+
+// A manifest commits to the plain content of an output's delivered files and links, so that a receipt can prove them to somebody
+// who lacks the task's key. docs/receipts.md has the format, and packages/protocol/src/receipt/manifest.ts reads it.
+//
+// No content is hashed for it: the digests are those from which the chunks' labels are derived. They are stored beside the index,
+// so only a client that writes a receipt downloads them.
+type manifest struct {
+	Root    string   `json:"root"`    // The hash of the sorted leaves.
+	Seed    string   `json:"seed"`    // The AES-CTR key whose stream gives each leaf its salt.
+	Digests []string `json:"digests"` // The chunks that hold the files' digests, in the order of the index.
+}
+
+const leafSaltBytes = 16
+
+// manifestOf returns a tree's manifest, and the digests that the caller must store for it. indexNames are the chunks of the index.
+// It returns nil if a file has no digest.
+func manifestOf(key *Key, index *tree, indexNames []string) (found *manifest, digests []byte) {
+	seed := key.label([]byte("manifest" + strings.Join(indexNames, "")))
+	leaves := make([][sha256.Size]byte, 0, len(index.Files)+len(index.Links))
+	salts := keyStream(seed, leafSaltBytes*cap(leaves))
+	var entry []byte
+	add := func(kind byte, size int64, digest [sha256.Size]byte, path string) {
+		entry = append(append(entry[:0], salts[leafSaltBytes*len(leaves):][:leafSaltBytes]...), kind)
+		entry = append(append(binary.BigEndian.AppendUint64(entry, uint64(size)), digest[:]...), path...)
+		leaves = append(leaves, sha256.Sum256(entry))
+	}
+	digests = make([]byte, 0, sha256.Size*len(index.Files))
+	for _, file := range index.Files {
+		digest, ok := file.digest()
+		if !ok {
+			return nil, nil
+		}
+		digests = append(digests, digest[:]...)
+		add('f', file.Size, digest, file.Path)
+	}
+	for _, link := range index.Links {
+		target := []byte(string([]rune(link.Target))) // As in the index, where JSON replaces invalid UTF-8.
+		add('l', int64(len(target)), sha256.Sum256(target), link.Path)
+	}
+	slices.SortFunc(leaves, func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) })
+	root := sha256.New()
+	for at := range leaves {
+		root.Write(leaves[at][:])
+	}
+	return &manifest{Root: nameOf([sha256.Size]byte(root.Sum(nil))), Seed: nameOf([sha256.Size]byte(seed)), Digests: []string{}}, digests
+}
+
+// digest returns the SHA-256 of a file of at most one chunk, and otherwise that of its chunks' digests. It fails for a file that
+// shrank and grew again while it was read, because a verifier would cut that one elsewhere.
+func (f *treeFile) digest() (digest [sha256.Size]byte, ok bool) {
+	isShort := func(piece [3]int64) bool { return piece[2] != MaxPart }
+	switch count := len(f.Parts); {
+	case len(f.digests) != count*sha256.Size || count > 1 && slices.ContainsFunc(f.Parts[:count-1], isShort):
+		return digest, false
+	case count == 1:
+		return [sha256.Size]byte(f.digests), true
+	}
+	return sha256.Sum256(f.digests), true
+}
+
+// addDigest records the digest of a file's next piece, which has this position in its chunk.
+func (f *treeFile) addDigest(part sealedPart, at int) {
+	if part.digests == nil {
+		return
+	}
+	if digest := slices.Clip(part.digests[at*sha256.Size:][:sha256.Size]); f.digests == nil {
+		f.digests = digest // Most files have one piece, and there may be millions.
+	} else {
+		f.digests = append(f.digests, digest...)
+	}
+}
+
+// pieceDigests returns the SHA-256 of each piece of a chunk, end to end. An unreadable piece counts as empty.
+func pieceDigests(plain []byte, lengths []int64) []byte {
+	digests := make([]byte, 0, sha256.Size*len(lengths))
+	for _, length := range lengths {
+		length = max(0, length)
+		digest := sha256.Sum256(plain[:length])
+		digests, plain = append(digests, digest[:]...), plain[length:]
+	}
+	return digests
+}
+
+func keyStream(seed []byte, length int) []byte {
+	block, err := aes.NewCipher(seed)
+	if err != nil {
+		panic(err) // a label has the size of an AES key
+	}
+	stream := make([]byte, length)
+	cipher.NewCTR(block, make([]byte, aes.BlockSize)).XORKeyStream(stream, stream)
+	return stream
+}

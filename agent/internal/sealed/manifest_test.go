@@ -1,0 +1,132 @@
+package sealed
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func (b *box) manifest(root string) *manifest {
+	plain, err := b.store.open(b.key, root)
+	must(b.t, err)
+	var decoded treeRoot
+	must(b.t, decode(plain, &decoded))
+	return decoded.Manifest
+}
+
+// requireDigests compares a tree's stored digests with the files on disk.
+func (b *box) requireDigests(root string) {
+	b.t.Helper()
+	var want []byte
+	for _, file := range b.index(root).Files {
+		content, err := os.ReadFile(b.path(file.Path))
+		must(b.t, err)
+		digest := sha256.Sum256(content)
+		if len(content) > MaxPart {
+			var blocks []byte
+			for block := range slices.Chunk(content, MaxPart) {
+				digest = sha256.Sum256(block)
+				blocks = append(blocks, digest[:]...)
+			}
+			digest = sha256.Sum256(blocks)
+		}
+		want = append(want, digest[:]...)
+	}
+	got, _, err := b.store.join(b.key, b.manifest(root).Digests...)
+	if must(b.t, err); len(want) == 0 || !bytes.Equal(got, want) {
+		b.t.Errorf("the digests are %x, expected %x", got, want)
+	}
+}
+
+func TestAManifestHasTheDigestsOfFilesThatWereNotReadAgain(t *testing.T) {
+	b := newBox(t)
+	b.writeAll("a b sparse")
+	b.write("empty", "")
+	b.write("one-chunk", strings.Repeat("x", MaxPart))
+	must(t, os.Truncate(b.path("sparse"), 2*MaxPart+5))
+	output := NewOutput(b.dir, t.TempDir())
+	first := b.snapshot(output, 1<<30)
+	b.requireDigests(first.root)
+	if same := b.snapshot(output, 1<<30, first.tree...); same.root != first.root || len(same.names) > 0 {
+		t.Errorf("an unchanged output sent %v", same.names)
+	}
+	b.rewrite("b", "changed")
+	second := b.snapshot(output, 1<<30, first.tree...)
+	b.requireDigests(second.root)
+	if before, after := b.manifest(first.root), b.manifest(second.root); before.Seed == after.Seed || before.Root == after.Root {
+		t.Error("two results share their salts or their root")
+	}
+}
+
+func TestCheckpointsAndVolumesHaveNoManifest(t *testing.T) {
+	b := newBox(t)
+	b.writeAll("a b")
+	for _, folder := range []*Folder{NewFolder(b.dir, true), NewVolume(b.dir)} {
+		if found := b.manifest(b.snapshot(folder, 1<<30).root); found != nil {
+			t.Errorf("got %+v", found)
+		}
+	}
+}
+
+func TestATreeHasNoManifestIfAFileWasShortInTheMiddle(t *testing.T) {
+	file := &treeFile{Parts: [][3]int64{{0, 0, 5}, {1, 0, 5}}, digests: make([]byte, 2*sha256.Size)}
+	if found, _ := manifestOf(newBox(t).key, &tree{Files: []*treeFile{file}}, nil); found != nil {
+		t.Errorf("got %+v", found)
+	}
+}
+
+// frameNames discards a snapshot's chunks, and collects their names.
+type frameNames []string
+
+func (f *frameNames) Write(written []byte) (int, error) {
+	if len(written) == sha256.Size+4 {
+		*f = append(*f, toHex(written[:sha256.Size]))
+	}
+	return len(written), nil
+}
+
+func cpuSeconds() float64 {
+	var usage syscall.Rusage
+	syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
+}
+
+// BenchmarkManifest compares the CPU time of snapshots with a manifest and without, in turns. `npm run bench -- data/receipts` runs it.
+func BenchmarkManifest(b *testing.B) {
+	for _, shape := range []struct{ files, size int }{{1, 256 << 20}, {1_000, 256 << 10}, {200_000, 1 << 10}} {
+		b.Run(fmt.Sprintf("%dx%d", shape.files, shape.size), func(b *testing.B) {
+			box, content := newBox(b), make([]byte, shape.size)
+			for number := range shape.files {
+				for at := 0; at < len(content); at += MaxPart {
+					binary.BigEndian.PutUint64(content[at:], uint64(number+at))
+				}
+				box.write(fmt.Sprintf("shard-%03d/sample-%06d.bin", number/1000, number), string(content))
+			}
+			first, next, order := map[bool]float64{}, map[bool]float64{}, []bool{false, true}
+			for b.Loop() {
+				for _, hasManifest := range order {
+					output := NewOutput(box.dir, b.TempDir())
+					output.hasManifest = hasManifest
+					var sent frameNames
+					for _, seconds := range []map[bool]float64{first, next} {
+						runtime.GC()
+						began := cpuSeconds()
+						_, err := output.Snapshot(b.Context(), box.key, &sent, Wish{MaxBytes: 1 << 40, Have: sent})
+						must(b, err)
+						seconds[hasManifest] += cpuSeconds() - began
+					}
+				}
+				slices.Reverse(order)
+			}
+			b.ReportMetric(first[true]/first[false], "first-ratio")
+			b.ReportMetric(next[true]/next[false], "next-ratio")
+		})
+	}
+}
