@@ -104,6 +104,7 @@ export const marketSuites: readonly Suite[] = [
     },
     {
       "light-market": { needs: lightPods },
+      receipts: { needs: lightPods },
       failures: { tier: "ci" },
       "gpu-report": { needs: [...realPods, "program:docker-registry"] },
       torch: { tier: "ci" },

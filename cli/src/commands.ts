@@ -159,6 +159,26 @@ export const runCommands: readonly CommandDefinition[] = [
     load: async () => (await import("./consumer/fetch.ts")).fetch,
   },
   {
+    usage: "verify [path]",
+    about: "check a result, or one of its files, against its receipt and the chain (default: this folder)",
+    summary: "check that files are what a provider signed",
+    examples: [
+      "dekuper verify ./result",
+      "dekuper verify result/output/model.pt --extract model.receipt.json",
+      "dekuper verify model.pt --receipt model.receipt.json",
+    ],
+    options: [
+      ["--receipt <file>", "the receipt (default: receipt.json of the result, or beside the path)"],
+      [
+        "--strict",
+        "also fail on warnings, such as an added file or a result that the chain has not recorded",
+      ],
+      ["--extract <file>", "write a receipt that reveals only the verified files"],
+    ],
+    more: "It needs no key, and works after the provider is gone. A receipt proves who signed the files and was paid, not that the computation was right.",
+    load: async () => (await import("./consumer/verify.ts")).verify,
+  },
+  {
     usage: "stop [runs...]",
     about: "end runs or a sweep, and keep what they have written",
     options: [

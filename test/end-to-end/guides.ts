@@ -17,6 +17,7 @@ export const slowGuides: readonly string[] = ["data.md", "sweeps.md"];
 export const quickGuides: readonly string[] = readdirSync(folder).filter(
   (name) =>
     ![...tutorial, ...slowGuides].includes(name) &&
+    name !== "verify-a-result.md" && // `integration/receipts` follows it
     name !== "app.md" && // `frontend/test/pods` clicks through it
     !["found-a-market.md", "next-run.md", "notebooks.md", "your-tools.md"].includes(name), // `test/provider` and `test/cases` follow these
 );

@@ -28,6 +28,8 @@ export function resultJson(result: Delivery, { deployment }: Network) {
     outputPath,
     logPath,
     ...(result.earlierLogsPath && { earlierLogsPath: result.earlierLogsPath }),
+    ...(result.receiptPath && { receiptPath: result.receiptPath }),
+    ...(result.receiptProblem && { receiptProblem: result.receiptProblem }),
     ...(copiedTo && { copiedTo }),
     ...(result.isLogWithheld && { logWithheld: true }),
     ...(result.ended && { ended: result.ended }),
@@ -84,6 +86,7 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
     ["output", out.bold(displayPath(outputPath))],
     ["snapshot", snapshotPathOf(result)],
     ["log", displayPath(logPath)],
+    ["receipt", describeReceipt(result)],
     ["earlier", result.earlierLogsPath],
     [
       "previous checkpoint",
@@ -109,6 +112,11 @@ export function printResult(out: Terminal, result: Delivery, id: string, words?:
   if (result.isLogWithheld)
     out.paragraph("The copy is public, so the log was excluded. To copy it too: output.publicLog.", "yellow");
   printFiles(out, result);
+}
+
+function describeReceipt({ receiptPath, receiptProblem }: Delivery): string | undefined {
+  if (receiptPath === undefined) return receiptProblem && `none: ${receiptProblem}`;
+  return displayPath(receiptPath) + (receiptProblem ? `\nincomplete: ${receiptProblem}` : "");
 }
 
 /** Describes the snapshot from before a restart, which stays at the provider, and how to fetch it. */

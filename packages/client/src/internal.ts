@@ -58,12 +58,32 @@ export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { SkippedEntry } from "./data/layout.ts";
 export { describeSkippedFile } from "./data/layout.ts";
+export { type FileSelection, scopeOfCopy, WHOLE_OUTPUT } from "./data/receipt/compare.ts";
+export { decodeReceipt, encodeReceipt } from "./data/receipt/in-toto.ts";
+export { type Receipt, revealOnly } from "./data/receipt/receipt.ts";
+export {
+  CHAIN_RECORD_MESSAGES,
+  describeLooseFiles,
+  describeSignedOutcome,
+  missingReceiptError,
+  RECEIPT_DISCLAIMER,
+  type Verdict,
+  verdictOf,
+} from "./data/receipt/verdict.ts";
+export {
+  type BilledLease,
+  chainRecordOf,
+  type Verification,
+  type VerifiedResult,
+  verifyFiles,
+} from "./data/receipt/verify.ts";
 export {
   type ByteSink,
   logPath,
   type MemorySink,
   memorySink,
   OUTPUT_PREFIX,
+  RECEIPT_PATH,
   type ResultFile,
   type ResultSink,
 } from "./data/sink.ts";

@@ -101,7 +101,7 @@ describe("a result in a repository", () => {
   async function deliver(folder: string): Promise<void> {
     const sink = await folderSink(folder);
     await sink.begin(zeroHash);
-    for (const path of ["log", "logs/worker-1", "output/model.pt"])
+    for (const path of ["log", "logs/worker-1", "output/model.pt", "private/home/token", "receipt.json"])
       await (await sink.file({ path, content: zeroHash, size: 0, mode: 0o644, mtime: 0 } as never)).close();
     await sink.commit();
   }

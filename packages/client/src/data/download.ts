@@ -17,13 +17,14 @@ import {
   type TaskKey,
   type TaskSpec,
   type TreeIndex,
+  type TreeRoot,
   workersOfSite,
 } from "@dekuper/protocol";
 import { PARALLEL_TRANSFERS, readAhead } from "../base/prefetch.ts";
 import { type SpendingKey, taskKeyOf } from "../model/keys.ts";
 import type { DecryptChunk } from "../transport/chunk-connections.ts";
 import { saltOf } from "./checkpoint.ts";
-import { type ChunkedFile, layoutOf, type SkippedEntry, type WorkerData } from "./layout.ts";
+import { type ChunkedFile, type Layout, layoutOf, type SkippedEntry, type WorkerData } from "./layout.ts";
 import { isLocalDiskFull, OUTPUT_PREFIX, PRIVATE_PREFIX, type ResultSink } from "./sink.ts";
 
 /** The bundle of files that one site of a run has written. */
@@ -31,6 +32,21 @@ export interface SiteBundle {
   readonly bundle: Digest;
   /** Downloads a chunk from the site's node and verifies it. */
   readonly read: ReadPart;
+}
+
+/** What a download knows before it reads any file. */
+export interface DownloadListing {
+  readonly taskKey: TaskKey;
+  /** `list` is the site's encrypted bundle. */
+  readonly bundles: readonly { readonly site: number; readonly list: Uint8Array; readonly read: ReadPart }[];
+  /** The workers' trees by digest. One whose index an earlier download has cached lacks its `root`. */
+  readonly trees: ReadonlyMap<Digest, OpenedTree>;
+  readonly layout: Layout;
+}
+
+interface OpenedTree {
+  readonly root?: TreeRoot;
+  readonly index: TreeIndex;
 }
 
 /** A summary of the files in a downloaded result. */
@@ -68,6 +84,8 @@ export async function download(from: {
   readonly indexes?: Map<Digest, TreeIndex> | undefined;
   /** Called with the bytes downloaded so far and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  /** @internal Called before the first file is written. */
+  readonly onListed?: ((listing: DownloadListing) => void) | undefined;
 }): Promise<DownloadSummary> {
   const { key, open, bundles, sink, hasLogs, spec, onProgress } = from;
   const { indexes = new Map<Digest, TreeIndex>() } = from;
@@ -78,7 +96,7 @@ export async function download(from: {
   const taskKey = taskKeyOf(key, salt);
   await sink.begin(salt);
   const readers = new Map<Digest, ReadPart>();
-  const trees = new Set<Digest>();
+  const trees = new Map<Digest, OpenedTree>();
   const data: WorkerData[] = [];
   await inParallel(sealed, PARALLEL_TRANSFERS, async ({ site, read, list }) => {
     const { workers } = await openBundle(taskKey, list);
@@ -95,10 +113,11 @@ export async function download(from: {
         const rank = site * each + place;
         for (const name of log ?? []) readers.set(name, read);
         if (tree === undefined) return void data.push({ rank, log });
-        const index =
-          indexes.get(tree) ?? (await openIndex(taskKey, await openRoot(taskKey, tree, read), read));
+        const cached = indexes.get(tree);
+        const opened = trees.get(tree) ?? (cached ? { index: cached } : await readTree(taskKey, tree, read));
+        const { index } = opened;
         indexes.set(tree, index);
-        trees.add(tree);
+        trees.set(tree, opened);
         for (const name of index.parts) readers.set(name, read);
         data.push({ rank, log, index });
       },
@@ -106,9 +125,11 @@ export async function download(from: {
   });
   for (const tree of indexes.keys()) if (!trees.has(tree)) indexes.delete(tree);
   data.sort((one, other) => one.rank - other.rank);
-  const { files, shadowed, shadowedLinks, links, folders, skipped, unnamed } = layoutOf(data);
+  const layout = layoutOf(data);
+  const { files, shadowed, shadowedLinks, links, folders, skipped, unnamed } = layout;
   const mostBytes = spec === undefined ? Number.POSITIVE_INFINITY : spec.output.maxBytes * spec.workers;
   requireWithinOutputLimit(distinctBytes(files), mostBytes);
+  from.onListed?.({ taskKey, bundles: sealed, trees, layout });
   const missing: ChunkedFile[] = [];
   const isTaken = (entry: { readonly path: string }): boolean =>
     sink.copy !== undefined || (sink.takesPrivate === true && isPrivate(entry));
@@ -137,6 +158,11 @@ export async function download(from: {
     skipped,
     unnamed,
   };
+}
+
+async function readTree(taskKey: TaskKey, tree: Digest, read: ReadPart): Promise<OpenedTree> {
+  const root = await openRoot(taskKey, tree, read);
+  return { root, index: await openIndex(taskKey, root, read) };
 }
 
 const isPrivate = ({ path }: { readonly path: string }): boolean => path.startsWith(PRIVATE_PREFIX);

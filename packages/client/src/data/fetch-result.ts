@@ -19,6 +19,7 @@ import { decidingResultOf } from "../model/whole-status.ts";
 import type { PeerConnections } from "../transport/connections.ts";
 import { isConnectionFailure } from "../transport/retries.ts";
 import { type DownloadSummary, download } from "./download.ts";
+import { type IssuedReceipt, issueReceipt, writeReceipt } from "./receipt/issue.ts";
 import { type ResultSink, SNAPSHOT_PREFIX, subfolderSink } from "./sink.ts";
 
 /** One provider's signed statement about its share of a run. */
@@ -55,6 +56,10 @@ export interface FetchedRun extends DownloadSummary, SignedResult {
     | undefined;
   /** @internal True if the run did resume from the snapshot in `earlier`. */
   readonly isEarlierPassed?: boolean | undefined;
+  /** @internal True if the sink got a receipt. */
+  readonly hasReceipt?: boolean | undefined;
+  /** Why the result folder has no receipt, or one that lacks a provider's files. */
+  readonly receiptProblem?: string | undefined;
 }
 
 type Result = NonNullable<RunStatus["result"]>;
@@ -80,7 +85,7 @@ export async function fetchRun(options: {
   readonly links: Pick<PeerConnections, "ask" | "get" | "openPart">;
   readonly key: SpendingKey;
   /** If the run includes its spec, the spec's size limit is enforced on the result. */
-  readonly run: RunRef & Partial<Pick<Run, "spec" | "specDigest" | "inputs" | "round">>;
+  readonly run: RunRef & Partial<Pick<Run, "spec" | "specDigest" | "inputs" | "round" | "former">>;
   readonly sink: ResultSink;
   /**
    * Skips the acknowledgement, so that providers keep the result for the full period. Set this unless the sink stores all
@@ -99,6 +104,7 @@ export async function fetchRun(options: {
     const found = await signedResults(market, links, run, until);
     const read = (node: Address) => (name: Digest, memory?: Uint8Array) =>
       links.get(node, name, until, memory);
+    let issuing: Promise<IssuedReceipt> = Promise.resolve({});
     downloading = download({
       key,
       sink,
@@ -112,12 +118,20 @@ export async function fetchRun(options: {
       hasLogs: true,
       open: links.openPart,
       onProgress,
+      onListed: (listing) => {
+        if (!sink.takesReceipt) return;
+        const signed = new Map(found.map(({ site, result }) => [site, result]));
+        issuing = issueReceipt(market.network.deployment, signed, listing, run.former);
+        issuing.catch(() => undefined); // it is awaited after the files
+      },
     });
     const onChain = found.map(({ lease, result, ...rest }) =>
       checkOnChain(market, lease, result, until, rest),
     );
     const [delivered, ...confirmed] = await Promise.all([downloading, ...onChain]);
     const unconfirmed = found.flatMap(({ lease }, at) => (confirmed[at] ? [] : [lease.node]));
+    const { receipt, problem: receiptProblem } = await issuing;
+    if (receipt !== undefined) await writeReceipt(receipt, sink);
     const behind = found.filter(({ status }) => status.newer?.isAtEnd);
     const hasOutput = behind.some(
       ({ status: { output, newer } }) => output && output.digest !== newer?.output?.digest,
@@ -155,6 +169,8 @@ export async function fetchRun(options: {
       results,
       missing: missing.map(({ node }) => node),
       ...(unconfirmed.length > 0 && { unconfirmed }),
+      ...(receipt && { hasReceipt: true }),
+      ...(receiptProblem && { receiptProblem }),
       ...(ended && { ended }),
       ...(keepsUntil && { keepsUntil }),
       ...(round && { round }),

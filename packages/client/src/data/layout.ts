@@ -69,7 +69,7 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
   for (const { rank, index, log } of workers) {
     if (log !== undefined) layout.files.push(fileFromRanges(logPath(rank), log.map(wholeChunk)));
     if (index === undefined) continue;
-    const own = rank === 0 ? "" : `worker-${rank}/`;
+    const own = workerFolder(rank);
     const place = (path: string, add: (placed: string) => void, isFolder = false) => {
       if (places.take(own + path, isFolder)) add(OUTPUT_PREFIX + own + path);
       else layout.skipped.push({ path: own + path, reason: "name" });
@@ -130,8 +130,11 @@ export function layoutOf(workers: readonly WorkerData[]): Layout {
   return layout;
 }
 
-/** Replaces control characters in the name of a skipped entry, because they could manipulate a terminal. */
-const printable = (name: string) => name.replace(/\p{Cc}/gu, "?");
+/** Returns the prefix of a worker's paths within the output. */
+export const workerFolder = (rank: number): string => (rank === 0 ? "" : `worker-${rank}/`);
+
+/** Replaces control characters in a file's name, because they could manipulate a terminal. */
+export const printable = (name: string): string => name.replace(/\p{Cc}/gu, "?");
 
 const wholeChunk = (name: Digest): ChunkRange => ({ name, offset: 0 });
 

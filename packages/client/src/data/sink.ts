@@ -59,6 +59,8 @@ export interface ResultSink {
   copy?(): Promise<OutputCopy | undefined>;
   /** @internal True if the sink gets the files below `private/`, as those with `copy` do. */
   readonly takesPrivate?: boolean | undefined;
+  /** @internal True if the sink gets the receipt of a signed result, as the file `RECEIPT_PATH`. */
+  readonly takesReceipt?: boolean | undefined;
   /** Discards everything since the last `commit`. */
   abort(): Promise<void>;
 }
@@ -79,6 +81,8 @@ export interface MemorySink extends ResultSink {
   readonly files: ReadonlyMap<string, Uint8Array<ArrayBuffer>>;
   /** Returns the log of a worker, by default worker 0. */
   logBytes(rank?: number): Uint8Array<ArrayBuffer>;
+  /** @internal Returns the receipt, if the sink has taken one. */
+  receiptBytes?(): Uint8Array<ArrayBuffer> | undefined;
 }
 
 interface BufferedFile extends ResultFile {
@@ -93,6 +97,7 @@ export function memorySink(): MemorySink {
   return {
     files,
     logBytes: (rank = 0) => shown.get(logPath(rank))?.bytes ?? new Uint8Array(),
+    receiptBytes: () => shown.get(RECEIPT_PATH)?.bytes,
     begin: async (begun) => {
       salt = begun;
       next = new Map();
@@ -148,6 +153,9 @@ export function memorySink(): MemorySink {
 
 /** The folder of a result that holds what the workers wrote to /output. */
 export const OUTPUT_PREFIX = "output/";
+
+/** Where a result stores its receipt: beside the output, so that no file of the task can have this path. */
+export const RECEIPT_PATH = "receipt.json";
 
 /**
  * Where a result stores working-folder files that differ from the file at the same path in /output. Only sinks that

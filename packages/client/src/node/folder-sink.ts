@@ -30,6 +30,7 @@ import {
   type NewPodStart,
   OUTPUT_PREFIX,
   PRIVATE_PREFIX,
+  RECEIPT_PATH,
   type ResultFile,
   type ResultSink,
   SNAPSHOT_PREFIX,
@@ -78,10 +79,12 @@ const STATE_ENTRY_BYTES = 512;
 /** A sink that writes a result into a folder. */
 export class FolderSink implements ResultSink {
   /**
-   * The absolute path of the result folder. It contains `output/` and `log`, plus `logs/` if there are several workers,
+   * The absolute path of the result folder. It contains `output/`, `log` and `receipt.json`, plus `logs/` if there are several workers,
    * and `earlier-1/` after a restart from scratch.
    */
   readonly folder: string;
+  /** @internal */
+  readonly takesReceipt: boolean = true;
   private readonly incoming: string;
   private readonly isReplaced: boolean;
   private state: FolderState | undefined;
@@ -203,7 +206,10 @@ export class FolderSink implements ResultSink {
     if (start !== undefined && this.starts.includes(start.id)) return;
     if (start !== undefined) this.starts.push(start.id);
     if (this.state === undefined) return;
-    const entries = Object.entries(this.state.entries).filter(([, { kind }]) => kind !== "link");
+    // A receipt must not outlive the version that it describes.
+    const entries = Object.entries(this.state.entries).filter(
+      ([path, { kind }]) => kind !== "link" && path !== RECEIPT_PATH,
+    );
     const earlier = { ...this.state.earlier };
     const aside = await this.freeName(new Set(Object.values(earlier)));
     for (const [path, entry] of start === undefined ? [] : entries) {
@@ -279,6 +285,7 @@ export class FolderSink implements ResultSink {
     const known = this.state?.entries[path];
     const isNew = !(await this.isInPlace(file));
     if (isNew) await this.setAside(path);
+    if (path === RECEIPT_PATH && known === undefined) await this.spareUsersFile(path);
     if (isNew)
       await rename(this.placeOf(file), absolute).catch((cause) => throwPathConflict(absolute, cause));
     if (isNew || known?.kind !== "file" || known.mode !== mode || known.mtime !== mtime) {
@@ -311,6 +318,14 @@ export class FolderSink implements ResultSink {
       await rename(from, to);
     }
     delete this.state?.earlier?.[path];
+  }
+
+  /** Moves a file that the user has put at this path into a new `earlier-N` folder. */
+  private async spareUsersFile(path: string): Promise<void> {
+    if ((await tryLstat(join(this.folder, path))) === undefined) return;
+    const aside = join(this.folder, await this.freeName(new Set(Object.values(this.state?.earlier ?? {}))));
+    await mkdir(aside);
+    await rename(join(this.folder, path), join(aside, path));
   }
 
   /** Creates the parent folders of a path. None of them may be a symlink, which could lead anywhere. */

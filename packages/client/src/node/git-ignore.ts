@@ -1,7 +1,7 @@
 /** Keeps a result out of `git status`, with a .gitignore in its own folder. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { METADATA_FOLDER } from "../data/sink.ts";
+import { METADATA_FOLDER, PRIVATE_PREFIX, RECEIPT_PATH } from "../data/sink.ts";
 import { findGitRoot } from "./inputs/git-settings.ts";
 
 export const GIT_IGNORE = ".gitignore";
@@ -16,7 +16,7 @@ const RELEASED_RULES = `# The result of a run of Dekuper. To commit it, delete t
 /earlier-*/
 `;
 /** The rules match only a result's own files, so git still shows anything that the user adds to the folder. */
-const RULES = `${RELEASED_RULES}/snapshot/\n`;
+const RULES = `${RELEASED_RULES}/snapshot/\n/${PRIVATE_PREFIX}\n/${RECEIPT_PATH}\n`;
 
 /** Writes a .gitignore into a result folder, unless the folder is outside a repository or already has one. */
 export async function hideFromGit(folder: string): Promise<void> {

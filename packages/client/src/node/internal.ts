@@ -10,6 +10,7 @@ export { backgroundSupervisorsIn } from "./host/locks.ts";
 export type { LocalCopy } from "./local-copies.ts";
 export { logFolder } from "./log-folder.ts";
 export { isSharedFolder, projectRootOf } from "./project-root.ts";
+export { openWithReceipt } from "./receipt-files.ts";
 export { readRecord, tryReadRecord, writeRecord } from "./record-file.ts";
 export { metricsOnDisk } from "./saved-output.ts";
 export { readSettingsFile } from "./settings-file.ts";

@@ -81,6 +81,8 @@ export interface Delivery extends FetchedRun {
   readonly folder: string;
   readonly outputPath: string;
   readonly logPath: string;
+  /** The receipt, with which `dekuper verify` checks the output without a key. */
+  readonly receiptPath?: string | undefined;
   /** The folder with the logs from the providers that the run moved away from. */
   readonly earlierLogsPath?: string | undefined;
   /** Address of the copy at the task's `output.to`. */

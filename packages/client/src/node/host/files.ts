@@ -4,6 +4,7 @@ import { DekuperError } from "@dekuper/protocol";
 import { msg, option } from "@dekuper/protocol/internal";
 import { threadSealer } from "@dekuper/protocol/node";
 import type { Hex } from "viem";
+import { RECEIPT_PATH } from "../../data/sink.ts";
 import type { HostFiles, RecordStore } from "../../run/host.ts";
 import { type RunRecord, runOf } from "../../run/record.ts";
 import { loadSelectedRecords } from "../../run/record-heads.ts";
@@ -145,6 +146,7 @@ export function createDiskFiles(state: string, store: RecordStore, env: Env): Ho
         outputPath: join(folder, "output"),
         logPath: join(folder, "log"),
         earlierLogsPath,
+        ...(fetched.hasReceipt && { receiptPath: join(folder, RECEIPT_PATH) }),
       };
       const copiedTo = task?.copyTo && `${task.copyTo}/${resultNameOf(record)}`;
       if (!copiedTo || record.isDelivered) return { ...fetched, ...paths, copiedTo };

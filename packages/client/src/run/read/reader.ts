@@ -11,7 +11,7 @@ import type { RunNote } from "@dekuper/protocol/internal";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { DownloadSummary } from "../../data/download.ts";
-import { fetchRun } from "../../data/fetch-result.ts";
+import { type FetchedRun, fetchRun } from "../../data/fetch-result.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
 import type { ResultSink } from "../../data/sink.ts";
 import { fetchLastOutput } from "../../lease/resume/fetch-last-output.ts";
@@ -174,7 +174,7 @@ export class RunReader {
     status: RunStatus | undefined,
     sink: ResultSink,
     onProgress?: (done: number, total: number) => void,
-  ): Promise<DownloadSummary | undefined> {
+  ): Promise<(DownloadSummary & Pick<FetchedRun, "receiptProblem">) | undefined> {
     const options = {
       ...this.access,
       run: await this.current(),

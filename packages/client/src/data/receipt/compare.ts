@@ -1,0 +1,166 @@
+/** Compares files on a disk or in a browser with the entries of a receipt. */
+
+import { inParallel, type SourceFile } from "@dekuper/protocol";
+import { contentDigest } from "@dekuper/protocol/internal";
+import { baseNameOf, parentsOf } from "../../base/paths.ts";
+import { OUTPUT_PREFIX } from "../sink.ts";
+import { type Receipt, type SignedEntry, signedEntries } from "./receipt.ts";
+
+const PARALLEL_READS = 4;
+/** As many symlinks as Linux follows in one path. */
+const MAX_SYMLINK_HOPS = 40;
+
+type LocalFile = Pick<SourceFile, "path" | "size" | "read">;
+/** A file, a symlink, or something without content, such as a pipe. */
+export type LocalEntry = (LocalFile | { readonly path: string }) & { readonly target?: string | undefined };
+
+/** The files to verify. */
+export interface FileSelection {
+  /**
+   * The file or folder of the result that `entries` must be, such as `output`. Their paths then begin with it. Without it,
+   * they are loose files, which are recognised by their content.
+   */
+  readonly scope?: string | undefined;
+  readonly entries: readonly LocalEntry[];
+}
+
+export interface FileComparison {
+  /** `signedAs` is the name in the receipt, which differs for a loose file, and for a copy in place of a symlink. */
+  readonly verified: { readonly path: string; readonly size: number; readonly signedAs: string }[];
+  readonly changed: { readonly path: string; readonly cause: string }[];
+  readonly missing: string[];
+  /** Files that the receipt does not list. */
+  readonly unsigned: string[];
+  /** Buckets and browsers drop symlinks, so these do not count as missing. */
+  readonly absentSymlinks: string[];
+}
+
+export interface CompareOptions {
+  /** Called with the bytes read so far and the total. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+type SignedByName = ReadonlyMap<string, SignedEntry>;
+
+export const WHOLE_OUTPUT = OUTPUT_PREFIX.slice(0, -1);
+
+export async function compareFiles(
+  receipt: Receipt,
+  { scope, entries }: FileSelection,
+  options: CompareOptions = {},
+): Promise<FileComparison> {
+  const all = [...signedEntries(receipt)];
+  const signed = new Map(all.map((entry) => [entry.name, entry]));
+  const digestOf = meteredDigest(entries, options);
+  const found: FileComparison = { verified: [], changed: [], missing: [], unsigned: [], absentSymlinks: [] };
+  await inParallel(entries, PARALLEL_READS, async (local) => {
+    const { path } = local;
+    const digest = lazily(() => digestOf(local as LocalFile));
+    const expected = scope === undefined ? await recognise(local, all, digest) : locate(local, signed);
+    if (expected === undefined) return void found.unsigned.push(path);
+    const cause = await differenceOf(local, expected, digest);
+    if (cause !== undefined) found.changed.push({ path, cause });
+    else
+      found.verified.push({
+        path,
+        size: expected.target === undefined ? expected.size : 0,
+        signedAs: expected.name,
+      });
+  });
+  const present = new Set(entries.map(({ path }) => path));
+  const folders = new Set(entries.flatMap(({ path }) => parentsOf(path)));
+  for (const { name, target } of all) {
+    if (scope === undefined || !`${name}/`.startsWith(`${scope}/`) || present.has(name)) continue;
+    if (target === undefined) found.missing.push(name);
+    else if (!folders.has(name)) found.absentSymlinks.push(name);
+  }
+  for (const list of [found.verified, found.changed])
+    list.sort((one, other) => (one.path < other.path ? -1 : 1));
+  found.unsigned.sort();
+  return found;
+}
+
+/** Returns the folder of the result that a folder is a copy of: the one that has most of its `paths`, preferably of its name. */
+export function scopeOfCopy(receipt: Receipt, folderName: string, paths: readonly string[]): string {
+  const own = new Set(paths);
+  const scores = new Map<string, number>();
+  for (const { name } of signedEntries(receipt))
+    for (const folder of parentsOf(name))
+      if (own.has(name.slice(folder.length + 1)))
+        scores.set(folder, (scores.get(folder) ?? (baseNameOf(folder) === folderName ? 0.5 : 0)) + 1);
+  return (
+    [...scores].sort(([one, left], [other, right]) => right - left || one.length - other.length)[0]?.[0] ??
+    WHOLE_OUTPUT
+  );
+}
+
+/** Finds the entry for a path of the result. */
+function locate({ path, target }: LocalEntry, signed: SignedByName): SignedEntry | undefined {
+  return target === undefined ? (followSymlinks(path, signed) ?? signed.get(path)) : signed.get(path);
+}
+
+/** Finds the entry for a loose file: the best one of its name, or else, as it may have been renamed, one with its content. */
+async function recognise(
+  local: LocalEntry,
+  all: readonly SignedEntry[],
+  digest: () => Promise<string>,
+): Promise<SignedEntry | undefined> {
+  const files = all.filter(({ target }) => target === undefined);
+  const namesakes = files.filter(({ name }) => baseNameOf(name) === baseNameOf(local.path));
+  for (const entry of namesakes.length > 0 ? namesakes : files)
+    if ("size" in local && entry.size === local.size && entry.digest === (await digest())) return entry;
+  return namesakes[0];
+}
+
+async function differenceOf(
+  local: LocalEntry,
+  signed: SignedEntry,
+  digest: () => Promise<string>,
+): Promise<string | undefined> {
+  if (signed.target !== undefined)
+    return local.target === signed.target ? undefined : `it is not the signed symlink to ${signed.target}`;
+  if (!("read" in local)) return "it is not a regular file";
+  if (local.size !== signed.size)
+    return `it has ${local.size.toLocaleString("en")} bytes instead of ${signed.size.toLocaleString("en")}`;
+  return (await digest()) === signed.digest ? undefined : "its content differs";
+}
+
+/** Returns the signed file that a path leads to. Many tools copy a symlink's target in its place. */
+function followSymlinks(path: string, signed: SignedByName): SignedEntry | undefined {
+  const resolved: string[] = [];
+  const rest = path.split("/");
+  for (let hops = 0; rest.length > 0; ) {
+    const name = rest.shift() as string;
+    const target = signed.get([...resolved, name].join("/"))?.target;
+    if (target !== undefined && ++hops > MAX_SYMLINK_HOPS) return undefined;
+    if (target !== undefined) rest.unshift(...target.split("/"));
+    else if (name === "..") resolved.pop();
+    else if (name !== "." && name !== "") resolved.push(name);
+  }
+  return signed.get(resolved.join("/"));
+}
+
+function meteredDigest(
+  entries: readonly LocalEntry[],
+  { onProgress, signal }: CompareOptions,
+): (file: LocalFile) => Promise<string> {
+  const total = entries.reduce((sum, entry) => sum + ("size" in entry ? entry.size : 0), 0);
+  let done = 0;
+  return (file) =>
+    contentDigest({
+      size: file.size,
+      read: async (offset, length) => {
+        signal?.throwIfAborted();
+        const bytes = await file.read(offset, length);
+        done += length;
+        onProgress?.(done, total);
+        return bytes;
+      },
+    });
+}
+
+function lazily<Value>(compute: () => Promise<Value>): () => Promise<Value> {
+  let value: Promise<Value> | undefined;
+  return () => (value ??= compute());
+}

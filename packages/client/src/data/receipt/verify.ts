@@ -1,0 +1,160 @@
+/**
+ * Verifies files against a receipt, and the receipt against the chain. It needs no key and contacts no provider. Nothing in
+ * a receipt is trusted: the signer, the payer, the times of billing and the price all come from the chain.
+ */
+
+import {
+  DekuperError,
+  inParallel,
+  isDekuperError,
+  type LeaseRef,
+  type ResultStatement,
+  resultDigest,
+  resultSigner,
+} from "@dekuper/protocol";
+import { type Address, isAddressEqual } from "viem";
+import type { Market } from "../../chain/market.ts";
+import { isOver, type LeaseSummary } from "../../chain/runs.ts";
+import { type CompareOptions, compareFiles, type FileComparison, type FileSelection } from "./compare.ts";
+import { matchesStatement, type Receipt, type ReceiptResult } from "./receipt.ts";
+
+const PARALLEL_CALLS = 4;
+
+/**
+ * What the chain says of a signed result.
+ * - `recorded`: it has this result's digest
+ * - `pending`: the lease is still open, as on a kept machine
+ * - `other`: the lease ended with another result, as after a later run on a kept machine
+ * - `none`: the lease ended without a result
+ */
+export type ChainRecord = "recorded" | "pending" | "other" | "none";
+
+/** A lease as the chain has it. Amounts are in token base units, and times are Unix times. */
+export interface BilledLease
+  extends Pick<LeaseSummary, "taskId" | "index" | "node" | "ratePerHour" | "paid" | "endedAt"> {
+  /** The name that the node gives itself today. Anybody can take any name. */
+  readonly provider: string | undefined;
+  readonly payer: Address;
+  readonly orderedAt: number;
+}
+
+export interface VerifiedResult extends BilledLease {
+  readonly statement: ResultStatement;
+  readonly record: ChainRecord;
+}
+
+export interface Verification extends FileComparison {
+  readonly results: readonly VerifiedResult[];
+  /** The leases before a move. They exist, but only the payer says that they belong to this run. */
+  readonly earlierLeases: readonly BilledLease[];
+  /** The folder of the result that was verified, such as `output`. Undefined for single files. */
+  readonly folder: string | undefined;
+  /** The number of signed entries that the receipt does not reveal. */
+  readonly withheld: number;
+  /** The number of the run's providers whose result the receipt lacks. */
+  readonly absentProviders: number;
+}
+
+type ChainReader = Pick<Market, "network" | "run" | "node">;
+
+/** Throws `RECEIPT_INVALID` for a forged receipt, and `NETWORK_MISMATCH`. Files that differ are no error: see `verdictOf`. */
+export async function verifyFiles(
+  market: ChainReader,
+  receipt: Receipt,
+  selection: FileSelection,
+  options?: CompareOptions,
+): Promise<Verification> {
+  requireSameMarket(market, receipt);
+  const results = await mapInParallel(receipt.results, (result) => verifyResult(market, result));
+  const earlier = await mapInParallel(receipt.earlierLeases, (lease) => readLease(market, lease));
+  const { scope, entries } = selection;
+  return {
+    ...(await compareFiles(receipt, selection, options)),
+    results,
+    earlierLeases: earlier.flatMap((lease) => lease?.billed ?? []),
+    folder: entries[0]?.path === scope ? undefined : scope,
+    withheld: receipt.results
+      .flatMap(({ workers }) => workers)
+      .reduce((sum, { withheld }) => sum + withheld.length, 0),
+    absentProviders: Math.max(...receipt.results.map(({ providers }) => providers)) - results.length,
+  };
+}
+
+export function chainRecordOf(
+  lease: Pick<LeaseSummary, "state" | "result">,
+  statement: ResultStatement,
+): ChainRecord {
+  if (lease.result !== undefined) return lease.result === resultDigest(statement) ? "recorded" : "other";
+  return isOver(lease) ? "none" : "pending";
+}
+
+function requireSameMarket(
+  { network: { deployment } }: ChainReader,
+  { chainId, taskRegistry }: Receipt,
+): void {
+  if (chainId === deployment.chainId && isAddressEqual(taskRegistry, deployment.taskRegistry)) return;
+  throw new DekuperError(
+    "NETWORK_MISMATCH",
+    `The receipt is of another market: registry ${taskRegistry} on chain ${chainId}.`,
+    {
+      hint: "Verify it in that market's app, or with its network file. Get either from a source that you trust.",
+    },
+  );
+}
+
+async function verifyResult(market: ChainReader, result: ReceiptResult): Promise<VerifiedResult> {
+  const { statement, signature } = result;
+  const found = await readLease(market, statement);
+  if (found === undefined)
+    throw forgedError(`the chain has no lease ${statement.index} of task ${statement.taskId}`);
+  const { lease, billed } = found;
+  const signer = await resultSigner(market.network.deployment, statement, signature);
+  if (signer === undefined || !isAddressEqual(signer, lease.node))
+    throw forgedError(`the task's provider, ${lease.node}, has not signed this statement`);
+  if (!matchesStatement(result))
+    throw forgedError("its list of files is not the one that the provider signed");
+  return { ...billed, statement, record: chainRecordOf(lease, statement) };
+}
+
+async function readLease(
+  market: ChainReader,
+  { taskId, index }: LeaseRef,
+): Promise<{ readonly lease: LeaseSummary; readonly billed: BilledLease } | undefined> {
+  const run = await market.run(taskId).catch(ignoreNotFound);
+  const lease = run?.leases[index];
+  if (run === undefined || lease === undefined) return undefined;
+  const { node, ratePerHour, paid, endedAt } = lease;
+  const provider = (await market.node(node).catch(() => undefined))?.offer?.name;
+  return {
+    lease,
+    billed: {
+      taskId,
+      index,
+      node,
+      provider,
+      payer: run.consumer,
+      orderedAt: run.orderedAt,
+      endedAt,
+      ratePerHour,
+      paid,
+    },
+  };
+}
+
+function ignoreNotFound(error: unknown): undefined {
+  if (!isDekuperError(error, "NOT_FOUND")) throw error;
+}
+
+async function mapInParallel<Item, Result>(
+  items: readonly Item[],
+  map: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  await inParallel(items.entries(), PARALLEL_CALLS, async ([at, item]) => {
+    results[at] = await map(item);
+  });
+  return results;
+}
+
+const forgedError = (cause: string): DekuperError =>
+  new DekuperError("RECEIPT_INVALID", `The receipt is not genuine: ${cause}.`);
