@@ -51,7 +51,7 @@ module.exports = {
     ),
     ...layers(
       "frontend/features",
-      "storage network key market wallet draft peers watch workers supervisor gpus notebook files charts account shell explorer provide order submit run runs".split(
+      "storage network key market wallet draft verify peers watch workers supervisor gpus notebook files charts account shell explorer provide order submit run runs".split(
         " ",
       ),
     ),

@@ -8,9 +8,11 @@ import {
   sealTree,
   type TaskKey,
 } from "@dekuper/protocol";
+import type { ResultShare } from "@dekuper/protocol/internal";
 import { storeResultBundle } from "../../oracle/src/result/delivery.ts";
 import type { BlobStore } from "../../oracle/src/store/blob-store.ts";
 import { openTree } from "../../oracle/test/trees.ts";
+import { addManifest } from "../../packages/client/test/manifest-builder.ts";
 import type { SimulatedWorker, WorkerFiles } from "./simulated-run.ts";
 
 /** The names of a lease's data, as `start` gives them. */
@@ -56,6 +58,7 @@ export async function sealFolders(
   store: PartStore,
   limits: Parameters<typeof storeOutput>[2],
   logOf: (rank: number) => AsyncIterable<Uint8Array>,
+  share?: ResultShare,
 ) {
   let hasFiles = false;
   const resultOf = async (rank: number) => {
@@ -63,7 +66,9 @@ export async function sealFolders(
     hasFiles ||= tree !== null;
     return { tree, log: what === "delivery" ? logOf(rank) : [] };
   };
-  return { ...(await storeResultBundle(store.key, workers.length, resultOf, store.put)), hasFiles };
+  const receipt =
+    what === "delivery" && share ? { share, read: (name: Digest) => store.blobs.read(name) } : undefined;
+  return { ...(await storeResultBundle(store.key, workers.length, resultOf, store.put, receipt)), hasFiles };
 }
 
 const listed = (folder: string) => readInputs({ inputs: [{ from: "." }] } as never, folder);
@@ -112,5 +117,5 @@ async function storeFolder(
   if ([index.files, index.links, index.folders, skipped].every(({ length }) => length === 0)) return null;
   const { root, parts } = await sealIndex(key, index);
   for (const { name, bytes } of parts) await put(name, bytes);
-  return { root, size: tree.size };
+  return { root: await addManifest(key, root, read, put), size: tree.size };
 }

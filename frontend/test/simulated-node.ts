@@ -230,8 +230,13 @@ export async function startSimulatedNode(
     await put(specName, await blobStore.read(specName));
     const limits = { maxBytes: spec.output.maxBytes, marksWork: !isReleased };
     const seal = (what: Sealed) =>
-      sealFolders(what, workers, { key, blobs: blobStore, put }, limits, (rank) =>
-        logStore.whole({ taskId, index, rank }),
+      sealFolders(
+        what,
+        workers,
+        { key, blobs: blobStore, put },
+        limits,
+        (rank) => logStore.whole({ taskId, index, rank }),
+        isReleased ? undefined : { site: siteOf(spec, index), providers: spec.providers ?? 1 },
       );
     let sealedFiles = "";
     const snapshot = async () => {

@@ -33,8 +33,8 @@ export async function unfold(page: Page): Promise<void> {
 }
 
 /** Drops a folder of this machine on the form, as the file manager does. The page gets a handle for it. */
-export async function dropFolder(page: Page, folder: string): Promise<void> {
-  const { x = 0, y = 0 } = (await page.getByText("or drop them here").boundingBox()) ?? {};
+export async function dropFolder(page: Page, folder: string, onText = "or drop them here"): Promise<void> {
+  const { x = 0, y = 0 } = (await page.getByText(onText).boundingBox()) ?? {};
   const session = await page.context().newCDPSession(page);
   const data = { items: [], files: [folder], dragOperationsMask: 1 };
   for (const type of ["dragEnter", "dragOver", "drop"] as const)

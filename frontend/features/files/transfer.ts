@@ -8,6 +8,7 @@ import {
   type ByteSink,
   logPath,
   OUTPUT_PREFIX,
+  RECEIPT_PATH,
   type ResultFile,
   type ResultSink,
 } from "@dekuper/client/internal";
@@ -52,6 +53,7 @@ export function outputSourceOf(
     for (const [path, bytes] of [
       ...files,
       ...result.logs.map((bytes, rank) => [logPath(rank), bytes] as const),
+      ...(result.receipt ? [[RECEIPT_PATH, result.receipt] as const] : []),
     ]) {
       const file = { path, mode: 0o644, mtime: 0, content: zeroHash };
       const to = (await sink.has(file)) ? undefined : await sink.file(file);
@@ -154,6 +156,7 @@ export function streamZip<Result>(source: FileSource, consume: StreamConsumer<Re
     await source({
       ...NOOP_SINK,
       takesPrivate: true,
+      takesReceipt: true,
       has: async () => false,
       file,
       link: (name, input) => rest.push({ name, input, mode: SYMLINK_MODE }),

@@ -11,6 +11,7 @@ import { Title } from "../../ui/title.tsx";
 import { useNow } from "../../ui/use-now.ts";
 import { LowBalanceNotice } from "../account/short-balance.tsx";
 import { ResultDownload } from "../files/result.tsx";
+import { SignatureCheck } from "../files/signature-check.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { useCommitments } from "../market/market-queries.ts";
 import { useProviderNames } from "../market/use-provider-names.ts";
@@ -92,6 +93,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
         {view.notice !== undefined && <Notice tone="warning">{view.notice}</Notice>}
         {view.error !== undefined && <ErrorNotice error={view.error} onRetry={() => watch?.follow()} />}
         {isMine && !words.isLive && <ResultDownload {...shown} isMain={!words.hasFailed} now={now} />}
+        {isMine && <SignatureCheck {...shown} />}
         {isMine && !words.isLive && <RerunActions {...shown} words={words} />}
       </Card>
     </>

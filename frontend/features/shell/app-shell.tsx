@@ -54,7 +54,10 @@ export function AppShell({ children }: { children: ReactNode }) {
         {children}
       </main>
       <footer className={styles.footer}>
-        <p>This page talks to the chain's RPC and to the providers. It has no server of its own.</p>
+        <p>
+          This page talks to the chain's RPC and to the providers. It has no server of its own.{" "}
+          <Link href="/verify">Verify a result</Link>
+        </p>
       </footer>
     </div>
   );

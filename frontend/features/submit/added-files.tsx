@@ -8,9 +8,9 @@ import { withoutFile } from "../draft/add-files.ts";
 import { allFilesOf, type Draft, type DraftSource, firstPathSegment, sourceOf } from "../draft/draft.ts";
 import { excludedPathsOf } from "../draft/load.ts";
 import type { PickedItem } from "../draft/picked.ts";
+import { FilePicker } from "../draft/picker.tsx";
 import { editedPathsOf, rereadSources, withoutEdit, withoutSource } from "../draft/sources.ts";
 import styles from "./files-editor.module.css";
-import { FilePicker } from "./picker.tsx";
 import type { DraftUpdate } from "./use-draft.ts";
 
 const MAX_SHOWN_ROWS = 100;

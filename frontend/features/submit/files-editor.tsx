@@ -7,12 +7,12 @@ import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { SelectField } from "../../ui/field.tsx";
 import { entryPointsOf, withEntryPoint, withoutFile, withPickedFiles } from "../draft/add-files.ts";
 import { sourceOf, TASK_FILE } from "../draft/draft.ts";
+import { readDroppedItems } from "../draft/dropped.ts";
 import { interactiveKindOfDraft, lacksScript } from "../draft/edit.ts";
 import type { PickedItem } from "../draft/picked.ts";
+import { FilePicker } from "../draft/picker.tsx";
 import { AddedFiles } from "./added-files.tsx";
-import { readDroppedItems } from "./dropped.ts";
 import styles from "./files-editor.module.css";
-import { FilePicker } from "./picker.tsx";
 import type { DraftEditorProps, DraftUpdate } from "./use-draft.ts";
 
 const CodeEditor = dynamic(async () => (await import("../../ui/code-editor.tsx")).CodeEditor);

@@ -26,6 +26,9 @@ export interface CachedResult {
   readonly unnamed: number;
   /** The files of the pods' home and temporary folders. They may hold credentials, so the browser does not cache them. */
   readonly privateFiles?: DownloadSummary["privateFiles"];
+  /** The receipt, if the providers signed the files' digests. */
+  readonly receipt?: Uint8Array | undefined;
+  readonly receiptProblem?: string | undefined;
   /** The last status that the node reported. */
   readonly status: RunStatus;
   readonly sites?: RunView["sites"];
@@ -66,6 +69,10 @@ export interface RunView extends LiveState {
   readonly doing?: string | undefined;
   readonly end?: EndSummary | undefined;
   readonly result?: CachedResult | undefined;
+  /** True once this browser has checked the result against its providers' signatures. */
+  readonly isSignatureChecked?: boolean;
+  /** Why the download has no receipt, or an incomplete one. */
+  readonly receiptProblem?: string | undefined;
   /** True if this tab holds the data that a replacement provider would need. */
   readonly canReplace?: boolean;
   /** True if the provider has deleted the run's files. */

@@ -287,15 +287,16 @@ export class RunViewStore {
     const isKept =
       (status.keepsUntil === undefined ? isHarmless : run.spec !== undefined) &&
       (status.result?.deliveryBytes ?? Number.POSITIVE_INFINITY) <= MAX_CACHED_RESULT_BYTES;
-    const sink = listingSink(() => isKept);
+    const sink = { ...listingSink(() => isKept), takesReceipt: true };
     const delivered = await this.reader.preview(status, sink).catch((error: unknown) => {
       if (!isDekuperError(error, "BLOB_NOT_FOUND") || !mayBeDeleted(sites, now())) throw error;
       return void this.#update({ isDeleted: true });
     });
     if (delivered === undefined) return;
-    const { skipped, unnamed, privateFiles } = delivered;
+    const { skipped, unnamed, privateFiles, receiptProblem } = delivered;
     this.#files = sink.files;
     this.#update({ files: sink.listing(), leftOut: { skipped, unnamed, privateFiles } });
+    this.#update({ isSignatureChecked: status.result !== undefined, receiptProblem });
     if (status.result)
       await endStatementStore.put(this.#id, { ...status.result.statement, ended: status.ended });
     // A result whose model lies among the private files counts as delivered only once the user has downloaded it.
@@ -307,6 +308,8 @@ export class RunViewStore {
       skipped,
       unnamed,
       privateFiles,
+      receipt: sink.receiptBytes?.(),
+      receiptProblem,
       status,
       sites: this.view.sites,
     };
@@ -321,6 +324,7 @@ export class RunViewStore {
     this.#files = result.files;
     const files = [...result.files].map(([path, { length }]) => ({ path, size: length }));
     this.#update({ result, status: result.status, sites: result.sites, files, leftOut: result });
+    this.#update({ isSignatureChecked: true, receiptProblem: result.receiptProblem });
   }
 
   #update(change: Partial<RunView>): void {

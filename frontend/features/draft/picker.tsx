@@ -1,6 +1,6 @@
 import type { MouseEvent } from "react";
-import { type PickedItem, pickedItemFromHandle, pickedItemsFromFiles } from "../draft/picked.ts";
-import styles from "./files-editor.module.css";
+import { type PickedItem, pickedItemFromHandle, pickedItemsFromFiles } from "./picked.ts";
+import styles from "./picker.module.css";
 
 /** The file pickers of the File System Access API, which Firefox and Safari do not support. */
 interface HandlePickers {

@@ -1,5 +1,5 @@
 import type { PickedFile } from "@dekuper/client";
-import { type PickedItem, pickedItemFromHandle, pickedItemsFromFiles } from "../draft/picked.ts";
+import { type PickedItem, pickedItemFromHandle, pickedItemsFromFiles } from "./picked.ts";
 
 type DropItemWithHandle = DataTransferItem & { getAsFileSystemHandle?(): Promise<FileSystemHandle | null> };
 

@@ -1,0 +1,33 @@
+import { CHAIN_RECORD_MESSAGES, chainRecordOf } from "@dekuper/client/internal";
+import Link from "next/link";
+import { Badge } from "../../ui/badge.tsx";
+import { useProviderNames } from "../market/use-provider-names.ts";
+import type { RunSectionProps } from "../watch/run-view.ts";
+
+/** Tells the payer that this browser has checked the result's signatures, and whether the chain records the result. */
+export function SignatureCheck({ run, view }: RunSectionProps) {
+  const signed = (view.sites ?? [view.status]).flatMap((site) => {
+    const { statement } = site?.result ?? {};
+    const lease = run.leases.find(
+      ({ taskId, index }) => taskId === statement?.taskId && index === statement.index,
+    );
+    return statement && lease ? { ...lease, record: chainRecordOf(lease, statement) } : [];
+  });
+  const names = useProviderNames({ leases: signed });
+  if (!view.isSignatureChecked || signed.length === 0) return null;
+  const record = signed.find((lease) => lease.record !== "recorded")?.record ?? "recorded";
+  const hasReceipt =
+    view.files.length > 0 && (view.result === undefined || view.result.receipt !== undefined);
+  return (
+    <p className="muted">
+      <Badge tone="good">Signature checked</Badge> The result of {names} is {CHAIN_RECORD_MESSAGES[record]}.{" "}
+      {view.receiptProblem !== undefined
+        ? `The download has no complete receipt: ${view.receiptProblem}.`
+        : hasReceipt && (
+            <>
+              With the receipt in the download, anybody can <Link href="/verify">verify its files</Link>.
+            </>
+          )}
+    </p>
+  );
+}

@@ -1,0 +1,99 @@
+import {
+  type BilledLease,
+  CHAIN_RECORD_MESSAGES,
+  describeLooseFiles,
+  describeSignedOutcome,
+  RECEIPT_DISCLAIMER,
+  type Verification,
+  type VerifiedResult,
+  verdictOf,
+} from "@dekuper/client/internal";
+import { formatCost } from "@dekuper/protocol";
+import Link from "next/link";
+import { HexText } from "../../ui/address.tsx";
+import { Facts } from "../../ui/facts.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { Card } from "../../ui/page.tsx";
+import { shortHex } from "../../ui/short-hex.ts";
+import { usePaymentToken } from "../market/market-queries.ts";
+
+const formatTime = (seconds: number): string =>
+  new Date(seconds * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+
+const leaseKey = ({ taskId, index }: BilledLease): string => `${taskId}/${index}`;
+
+/** Shows the verdict, and for files that have passed, who signed them and was paid. */
+export function VerificationReport({ found }: { found: Verification }) {
+  const { isVerified, headline, problems, warnings } = verdictOf(found);
+  const passedTone = warnings.length > 0 ? "warning" : found.verified.length > 0 ? "good" : "info";
+  return (
+    <>
+      <Notice tone={isVerified ? passedTone : "bad"}>
+        <p>
+          <strong>{headline}</strong>
+        </p>
+        {[...problems, ...warnings, ...describeLooseFiles(found)].map((line) => (
+          <p key={line}>{line}</p>
+        ))}
+      </Notice>
+      {isVerified && (
+        <>
+          {found.results.map((result) => (
+            <SignedResult key={leaseKey(result)} result={result} />
+          ))}
+          {found.earlierLeases.map((lease) => (
+            <p key={leaseKey(lease)}>
+              The payer says that the run also had task <TaskLink lease={lease} /> at{" "}
+              <Provider lease={lease} />, which was paid <Cost amount={lease.paid} />.
+            </p>
+          ))}
+          <p className="muted">{RECEIPT_DISCLAIMER}</p>
+        </>
+      )}
+    </>
+  );
+}
+
+function SignedResult({ result }: { result: VerifiedResult }) {
+  const { payer, statement, record, orderedAt, endedAt, paid, ratePerHour } = result;
+  return (
+    <Card>
+      <Facts
+        facts={[
+          ["Task", <TaskLink key="task" lease={result} />],
+          ["Provider", <Provider key="provider" lease={result} />],
+          ["Payer", <HexText key="payer" value={payer} label="payer's address" />],
+          ["Outcome", describeSignedOutcome(statement)],
+          ["Result", CHAIN_RECORD_MESSAGES[record]],
+          [
+            "Billed",
+            `from ${formatTime(orderedAt)}${endedAt === undefined ? "" : ` to ${formatTime(endedAt)}`}`,
+          ],
+          [
+            record === "pending" ? "Paid so far" : "Paid",
+            <span key="paid">
+              <Cost amount={paid} />, at <Cost amount={ratePerHour} /> an hour
+            </span>,
+          ],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function TaskLink({ lease }: { lease: BilledLease }) {
+  return <Link href={`/runs/${lease.taskId}`}>{shortHex(lease.taskId)}</Link>;
+}
+
+function Provider({ lease }: { lease: BilledLease }) {
+  return (
+    <span>
+      {lease.provider} <HexText value={lease.node} label="provider's address" />
+    </span>
+  );
+}
+
+function Cost({ amount }: { amount: bigint }) {
+  const token = usePaymentToken();
+  return token ? formatCost(amount, token) : "…";
+}

@@ -1,0 +1,91 @@
+/** Works out which of the dropped items is the receipt, and what must be compared with it. */
+
+import { blobFile } from "@dekuper/client";
+import {
+  decodeReceipt,
+  type FileSelection,
+  logPath,
+  missingReceiptError,
+  RECEIPT_PATH,
+  type Receipt,
+  scopeOfCopy,
+  WHOLE_OUTPUT,
+} from "@dekuper/client/internal";
+import { DekuperError, type SourceFile } from "@dekuper/protocol";
+import { type PickedItem, topLevelEntriesOf } from "../draft/picked.ts";
+
+interface FoundReceipt {
+  readonly item: PickedItem;
+  readonly receipt: Receipt;
+}
+
+const isFolder = ({ content }: PickedItem): boolean => typeof content === "object";
+const isOutput = (item: PickedItem): boolean => isFolder(item) && item.name === WHOLE_OUTPUT;
+
+/**
+ * Accepts a result folder, its contents, or a receipt with either loose files or one folder of the output. Returns undefined
+ * while the receipt is still to come. Throws `RECEIPT_MISSING`, `RECEIPT_INVALID` or `USAGE`.
+ */
+export async function selectDropped(
+  items: readonly PickedItem[],
+): Promise<{ readonly receipt: Receipt; readonly selection: FileSelection } | undefined> {
+  const loose = await findReceipt(
+    items.filter(
+      ({ name }) => /receipt.*\.json$/i.test(name) || (items.length <= 2 && name.endsWith(".json")),
+    ),
+  );
+  const rest = items.filter((item) => item !== loose?.item);
+  const folder = rest.find(isFolder);
+  const isContents = folder === undefined || rest.some(isOutput);
+  if (!isContents && rest.length > 1)
+    throw new DekuperError("USAGE", "Only one folder can be verified at a time, without other files.", {
+      hint: "Start over, and drop the whole result folder.",
+    });
+  const inside = isContents ? rest : await childrenOf(folder);
+  const found = loose ?? (await findReceipt(inside.filter(({ name }) => name === RECEIPT_PATH)));
+  const output = inside.find(isOutput);
+  const names = inside.map(({ name }) => name);
+  if (found === undefined) {
+    if (output === undefined || (isContents && rest.length === 1)) return undefined;
+    throw missingReceiptError(names);
+  }
+  const { receipt } = found;
+  // Archives and buckets drop an empty `output`.
+  if (output !== undefined || (loose === undefined && names.includes(logPath(0))))
+    return { receipt, selection: { scope: WHOLE_OUTPUT, entries: await filesOf(output ? [output] : []) } };
+  const files = await filesOf(inside.filter((item) => item !== found.item));
+  if (folder === undefined) return { receipt, selection: { entries: files } };
+  const scope = scopeOfCopy(
+    receipt,
+    folder.name,
+    files.map(({ path }) => path),
+  );
+  return {
+    receipt,
+    selection: { scope, entries: files.map((file) => ({ ...file, path: `${scope}/${file.path}` })) },
+  };
+}
+
+async function findReceipt(candidates: readonly PickedItem[]): Promise<FoundReceipt | undefined> {
+  for (const item of candidates) {
+    if (typeof item.content === "object") continue;
+    const receipt = decodeReceipt(new Uint8Array(await (await item.content()).arrayBuffer()));
+    if (receipt !== undefined) return { item, receipt };
+  }
+  return undefined;
+}
+
+const childrenOf = async (folder: PickedItem): Promise<PickedItem[]> =>
+  (await topLevelEntriesOf(folder)).map(([name, content]) => ({ name, content }));
+
+async function filesOf(
+  items: readonly PickedItem[],
+  prefix = "",
+  found: SourceFile[] = [],
+): Promise<SourceFile[]> {
+  for (const item of items)
+    if (typeof item.content === "object")
+      await filesOf(await childrenOf(item), `${prefix}${item.name}/`, found);
+    else found.push(blobFile(prefix + item.name, await item.content()));
+  return found;
+}

@@ -1,0 +1,79 @@
+import { type DragEvent, useState } from "react";
+import type { Hex } from "viem";
+import { Button } from "../../ui/button.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { readDroppedItems } from "../draft/dropped.ts";
+import type { PickedItem } from "../draft/picked.ts";
+import { FilePicker } from "../draft/picker.tsx";
+import { VerificationReport } from "./report.tsx";
+import { useVerification } from "./use-verification.ts";
+import styles from "./verify.module.css";
+
+const MAX_NAMED_ITEMS = 5;
+
+/** Verifies dropped files in the browser, without a key or an upload. On a task's page, `taskId` rejects other tasks' receipts. */
+export function VerifyFiles({ taskId }: { taskId?: Hex }) {
+  const [items, setItems] = useState<readonly PickedItem[]>([]);
+  const [pickError, setPickError] = useState<unknown>();
+  const [isDragging, setIsDragging] = useState(false);
+  const state = useVerification(items, taskId);
+  const add = (picked: Promise<PickedItem[]>): void => {
+    setPickError(undefined);
+    picked.then((added) => setItems((before) => withAdded(before, added)), setPickError);
+  };
+  const onDrag = (event: DragEvent): void => {
+    event.preventDefault();
+    setIsDragging(event.type === "dragover");
+    if (event.type === "drop") add(readDroppedItems(event.dataTransfer));
+  };
+  const names = items.slice(0, MAX_NAMED_ITEMS).map(({ name }) => name);
+  return (
+    <div className={`stack ${styles.verify}`}>
+      <section
+        className={styles.zone}
+        aria-label="Files to verify"
+        data-dragging={isDragging}
+        onDragOver={onDrag}
+        onDragLeave={onDrag}
+        onDrop={onDrag}
+      >
+        <p>
+          Drop a result folder here, or a file with its <code>receipt.json</code>.
+        </p>
+        <div className={styles.actions}>
+          <FilePicker label="Choose a folder" isFolder onPick={add} />
+          <FilePicker label="Choose files" isFolder={false} onPick={add} />
+          {items.length > 0 && (
+            <Button size="small" onClick={() => setItems([])}>
+              Start over
+            </Button>
+          )}
+        </div>
+        <p className="muted">
+          {names.join(", ") || "Your browser reads the files. Nothing is uploaded."}
+          {items.length > names.length && ` and ${items.length - names.length} more`}
+        </p>
+      </section>
+      <div role="status" className="stack">
+        {state.kind === "reading" && <p className="muted">Checking: {state.percent} %</p>}
+        {state.kind === "needs-receipt" && (
+          <Notice tone="info">
+            Now add the result's <code>receipt.json</code>, which is next to its <code>output</code> folder.
+            If the result is a ZIP archive, unpack it first.
+          </Notice>
+        )}
+        {state.kind === "done" && <VerificationReport found={state.found} />}
+      </div>
+      {state.kind === "failed" && <ErrorNotice error={state.error} onRetry={() => setItems([...items])} />}
+      {pickError !== undefined && <ErrorNotice error={pickError} />}
+    </div>
+  );
+}
+
+/** A receipt and its files may come one after the other. A new folder replaces all but a receipt that is waiting alone. */
+function withAdded(before: readonly PickedItem[], added: readonly PickedItem[]): readonly PickedItem[] {
+  const isWaiting = before.length === 1 && before[0]?.name.endsWith(".json");
+  if (!isWaiting && added.some(({ content }) => typeof content === "object")) return added;
+  return [...new Map([...before, ...added].map((item) => [item.name, item])).values()];
+}

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { it } from "node:test";
+import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
+import { launchBrowser, looksRight, newProfile } from "./browser.ts";
+import { serveDapp } from "./dapp-server.ts";
+import { startLocalMarket } from "./local-market.ts";
+import { startSimulatedNode } from "./simulated-node.ts";
+import { button, download, dropFolder, orderRun } from "./task-path.ts";
+import { injectWallet } from "./test-wallet.ts";
+
+it("a result from the app is verified by a visitor, after its provider has gone", async (t) => {
+  await using running = new AsyncDisposableStack();
+  const market = running.adopt(await startLocalMarket(), (one) => one.stop());
+  const { url } = running.adopt(await serveDapp(market.network), (one) => one.stop());
+  const browser = running.use(await launchBrowser());
+  const result = join(scratchFolder(), "result");
+  const model = join(result, "output/model.pt");
+
+  await t.test("the payer is told that the signature was checked, and downloads the receipt", async (t) => {
+    const node = await startSimulatedNode(market);
+    t.after(() => node.stop());
+    await using context = await newProfile(browser);
+    await injectWallet(context, {
+      network: market.network,
+      key: await market.newAccount(1_000_000_000n),
+      batches: true,
+    });
+    const page = await context.newPage();
+    await orderRun(page, url, {
+      script: "echo weights > /output/model.pt; echo x > '/output/<b>x'",
+      wallet: "Browser wallet",
+    });
+    await page.getByText(/Signature checked.*recorded on the chain.*verify its files/).waitFor();
+    await looksRight(page, "signature-checked");
+    execFileSync("python3", ["-m", "zipfile", "-e", await download(page, /^Download the result/), result]);
+  });
+
+  const page = await (await newProfile(browser)).newPage();
+  const sent: string[] = [];
+  page.on("request", (request) => sent.push(request.url() + request.postData()));
+
+  await t.test("a dropped folder passes, and nothing of it is uploaded", async () => {
+    await page.goto(url);
+    await page.getByRole("contentinfo").getByRole("link", { name: "Verify a result" }).click();
+    await dropFolder(page, result, "Drop a result folder here");
+    await page.getByText(/^Verified: 2 files in output\//).waitFor();
+    await page.getByText("recorded on the chain", { exact: true }).waitFor();
+    await looksRight(page, "verified", { isThorough: true });
+    assert.doesNotMatch(sent.join(), /weights|model\.pt/);
+  });
+
+  await t.test("a single file waits for its receipt", async () => {
+    await button(page, "Start over").click();
+    await page.getByLabel("Choose files").setInputFiles(model);
+    await page.getByText("Now add the result's").waitFor();
+    await page.getByLabel("Choose files").setInputFiles(join(result, "receipt.json"));
+    await page.getByText("model.pt is the signed output/model.pt.").waitFor();
+  });
+
+  await t.test("a changed byte fails, and the file's name stays text", async () => {
+    await writeFile(join(result, "output/<b>x"), "y\n");
+    await dropFolder(page, result, "Drop a result folder here");
+    await page.getByText("output/<b>x was changed: its content differs.").waitFor();
+    await looksRight(page, "not-verified");
+  });
+});
