@@ -73,7 +73,13 @@ cd /output; head -c 9000000 /dev/urandom > large; ln -s large latest; echo mine 
 
   it("calls a kept machine's results signed only, also one that has an earlier result as its input", async () => {
     const { user } = await network.consumer();
-    await user.run("run", user.task("kept", "echo 1 > one", { keep: "5m" }), "--to", "first");
+    user.write({ data: "1" }); // A machine is reused only if both runs have inputs, or neither.
+    await user.run(
+      "run",
+      user.task("kept", "cp data one", { keep: "5m", inputs: ["data"] }),
+      "--to",
+      "first",
+    );
     const again = user.task("kept", "cp -r first /output/copy", { keep: "5m", inputs: ["first"] });
     assert.equal((await user.json("run", again, "--to", "second")).round, 2);
     const [outer, inner] = [await verify(user, "second"), await verify(user, "second/output/copy")];
