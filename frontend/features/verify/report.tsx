@@ -82,7 +82,7 @@ function SignedResult({ result }: { result: VerifiedResult }) {
 }
 
 function TaskLink({ lease }: { lease: BilledLease }) {
-  return <Link href={`/runs/${lease.taskId}`}>{shortHex(lease.taskId)}</Link>;
+  return <Link href={`/tasks/${lease.taskId}`}>{shortHex(lease.taskId)}</Link>;
 }
 
 function Provider({ lease }: { lease: BilledLease }) {
