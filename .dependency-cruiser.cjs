@@ -45,7 +45,7 @@ module.exports = {
     ...layers(`${client}/src/lease`, "upload order resume watch move".split(" ")),
     ...layers(
       "oracle/src",
-      "journal sales result config chain cluster store plan peer service progress volumes downloads state market mesh doctor lease operations bucket startup".split(
+      "journal sales result config chain cluster store plan peer service progress volumes downloads state market mesh doctor lease operations owner bucket startup".split(
         " ",
       ),
     ),

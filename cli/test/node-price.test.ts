@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { loadConfig, readDrain } from "@dekuper/node";
+import { loadConfig, readConsolePrices, readDrain, writeConsolePrices } from "@dekuper/node";
 import { freePort } from "../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { runHere } from "../../test/kit/in-process.ts";
@@ -54,6 +54,24 @@ describe("dekuper node price", () => {
     assert.match(stdout, /asks 1\.4 an hour for a100 80GB\+, 2\.5 for other GPUs and 0\.02 a vCPU hour/);
     assert.deepEqual(loadConfig(config, {}).rates.gpus, { "a100 80GB+": 1_400_000n });
     assert.match((await price("--model", "H100")).stderr, /needs a model and a price/);
+  });
+
+  it("shows the console's prices, builds on them, and drops them with --reset", async () => {
+    const { config, price } = aNode();
+    const load = () => loadConfig(config, {});
+    await mkdir(load().stateDir);
+    const setInConsole = () => writeConsolePrices(load(), { gpuHour: 3_000_000n, vCpuHour: 50_000n });
+    setInConsole();
+    assert.match((await price()).stdout, /asks 3 a GPU hour.*in the app.*returns\sto\s2\s/s);
+    const text = await readFile(config, "utf8");
+    assert.match((await price("--reset", "--yes")).stdout, /asks 2 a GPU hour/);
+    assert.deepEqual([readConsolePrices(load()), await readFile(config, "utf8")], [undefined, text]);
+    setInConsole();
+    await price("--cpu-rate", "0.02", "--yes");
+    assert.deepEqual(
+      [readConsolePrices(load()), load().rates],
+      [undefined, { gpuHour: 3_000_000n, vCpuHour: 20_000n }],
+    );
   });
 
   it("asks before it changes the price, so without a terminal --yes is needed", async () => {

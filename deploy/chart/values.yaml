@@ -3,6 +3,7 @@ network: ""
 # The address that receives the pay. Keep its key away from the cluster.
 owner: ""
 # Tokens per hour, such as { gpuHour: "2.00", vCpuHour: "0.05", gpus: { H100: "2.50" } }.
+# Prices set in the app hold until you change this value.
 rates: {}
 
 # Your name, as consumers see it. Default: the release's name.

@@ -181,6 +181,7 @@ export async function startSimulatedNode(
     ...historyAnswers(({ taskId }, { consumer }) => leaseOf(taskId, consumer), isForgetful, counts),
     ...{ copy: lacking, link: lacking, pause: lacking, saving: lacking, ssh: lacking },
     ...{ grant: lacking, pull: lacking, probe: lacking, ping: lacking },
+    ...{ inspect: lacking, earnings: lacking, control: lacking },
   };
 
   async function run(

@@ -13,6 +13,8 @@ export { USUAL_TARGETS } from "./doctor/targets.ts";
 export type { LeaseStatus, NodeStatus } from "./operations/status.ts";
 export { type OracleHandle, type OracleOptions, runOracle } from "./oracle.ts";
 export { type Earning, readEarnings, readRequests } from "./sales/reports.ts";
+/** @internal */
+export { readConsolePrices, writeConsolePrices } from "./service/console-prices.ts";
 export { type Drain, readDrain, writeDrain } from "./service/drain.ts";
 /** @internal */
 export { nodeAddressOf, statusUrlOf } from "./service/start.ts";

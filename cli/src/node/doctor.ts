@@ -17,7 +17,9 @@ interface Options {
 
 /** `dekuper node doctor`: checks that the node's cluster, or the cluster in `--kubeconfig`, can run tasks safely. */
 export const doctor: Handler<Options> = async (context, _, options) => {
-  const { checkNode, loadConfig, networkOf, runDoctor, USUAL_TARGETS } = await import("@dekuper/node");
+  const { checkNode, loadConfig, networkOf, readConsolePrices, runDoctor, USUAL_TARGETS } = await import(
+    "@dekuper/node"
+  );
   const isNew = options.config === DEFAULT_CONFIG_PATH && !existsSync(options.config);
   const kubeconfig = isNew ? kubeconfigOf(context, options.kubeconfig) : options.kubeconfig;
   const config = kubeconfig === undefined ? loadConfig(options.config, context.env) : undefined;
@@ -29,6 +31,7 @@ export const doctor: Handler<Options> = async (context, _, options) => {
   const torchImage = config && network?.images.torch;
   const found = await runDoctor({
     ...cluster,
+    ...(config && { rates: readConsolePrices(config) ?? config.rates }),
     torchImage,
     targets: { metadata, outside },
     signal: context.signal,

@@ -1,7 +1,7 @@
 import type { TokenInfo } from "@dekuper/client/internal";
 import type { Earning } from "@dekuper/node";
-import { DekuperError, isDekuperError, toCsv } from "@dekuper/protocol";
-import { formatUnits } from "viem";
+import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { earningsCsv, groupEarnings, sumEarnings } from "@dekuper/protocol/internal";
 import { type DateRangeFlags, readDateRange } from "../arguments.ts";
 import { formatAmount, formatMoney } from "../output/format.ts";
 import { printTable } from "../output/table.ts";
@@ -62,39 +62,13 @@ export const earnings: Handler<Options> = async (context, _, options) => {
   };
 };
 
-function sumEarnings(lines: readonly Earning[]): Pick<Earning, "gpuSeconds" | "earned" | "fee"> {
-  return {
-    gpuSeconds: lines.reduce((sum, { gpuSeconds }) => sum + gpuSeconds, 0),
-    earned: lines.reduce((sum, { earned }) => sum + earned, 0n),
-    fee: lines.reduce((sum, { fee }) => sum + fee, 0n),
-  };
-}
-
-function groupEarnings(lines: readonly Earning[], groups: readonly GroupByField[]) {
-  const namesOf = (line: Earning) => groups.map((group) => line[group]);
-  const sets = [...Map.groupBy(lines, (line) => namesOf(line).join()).values()];
-  return sets.map((set) => ({ names: set.slice(0, 1).flatMap(namesOf), ...sumEarnings(set) }));
-}
-
-function earningsCsv(
-  lines: readonly Earning[],
-  groups: readonly GroupByField[],
-  { decimals, symbol }: TokenInfo,
-): string {
-  const rows = groupEarnings(lines, groups).map(({ names, gpuSeconds, earned, fee }) => [
-    ...names,
-    ...[gpuSeconds, formatUnits(earned, decimals), formatUnits(fee, decimals), symbol],
-  ]);
-  return toCsv([[...groups, "gpu_seconds", "earned", "fee", "token"], ...rows]);
-}
-
 function printEarningsTable(
   out: Terminal,
   lines: readonly Earning[],
   group: GroupByField,
   token: TokenInfo,
 ): void {
-  const sums = groupEarnings(lines, [group]);
+  const sums = groupEarnings(lines, [group]).map((sum) => ({ ...sum, name: sum[group] }));
   if (group !== "day") sums.sort((one, other) => Number(other.earned - one.earned));
   printTable(
     out,
@@ -104,8 +78,8 @@ function printEarningsTable(
       { title: "EARNED", right: true },
       { title: "FEE", right: true, spare: 2 },
     ],
-    [...sums, { names: ["total"], ...sumEarnings(lines) }].map(({ names, gpuSeconds, earned, fee }) => [
-      ...names,
+    [...sums, { name: "total", ...sumEarnings(lines) }].map(({ name, gpuSeconds, earned, fee }) => [
+      name,
       ...[(gpuSeconds / 3600).toFixed(2), formatMoney(earned, token), formatMoney(fee, token)],
     ]),
   );

@@ -1,7 +1,7 @@
 import { join, relative, resolve } from "node:path";
 import type { ClusterCapacity } from "@dekuper/node";
 import { DekuperError } from "@dekuper/protocol";
-import { chainName, coinSymbol } from "@dekuper/protocol/internal";
+import { chainName, coinSymbol, decimalPrices } from "@dekuper/protocol/internal";
 import { readAddress } from "../arguments.ts";
 import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
@@ -12,7 +12,7 @@ import type { Handler } from "../run.ts";
 import { refuseToOverwrite, writeFileAtomically } from "../write-whole.ts";
 import { agentImageOf, kubeconfigOf, measureCluster } from "./cluster.ts";
 import { createKey } from "./key.ts";
-import { describeRates, ratesForConfig, readRate } from "./rates.ts";
+import { describeRates, readRate } from "./rates.ts";
 
 interface Options {
   readonly dir: string;
@@ -49,7 +49,7 @@ export const init: Handler<Options> = async (context, _, options) => {
   const node = await createKey(files);
   const text = configText({
     ...answers,
-    rates: ratesForConfig(answers.rates),
+    rates: decimalPrices(answers.rates),
     network,
     // These paths are relative to the configuration file, so that the folder can be moved.
     stateDir: "state",
@@ -60,7 +60,7 @@ export const init: Handler<Options> = async (context, _, options) => {
   });
   writeFileAtomically(files.config, text);
   return {
-    json: { node, owner: answers.owner, rates: ratesForConfig(answers.rates), ...files, capacity },
+    json: { node, owner: answers.owner, rates: decimalPrices(answers.rates), ...files, capacity },
     print: (out) => {
       const [largest] = capacity.machines;
       printFields(out, [

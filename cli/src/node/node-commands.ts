@@ -43,6 +43,7 @@ export const nodeCommands: readonly CommandDefinition[] = [
       ["--gpu-rate <amount>", "price of a GPU for an hour"],
       ["--model <gpu>", "with --gpu-rate: only for this model, such as H100"],
       ["--cpu-rate <amount>", "price of a vCPU for an hour"],
+      ["--reset", "drop the prices that the owner set in the app, and use the configured ones"],
     ],
     load: async () => (await import("./price.ts")).price,
   },

@@ -1,42 +1,56 @@
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { DekuperError, parseGpu } from "@dekuper/protocol";
-import { decodeText } from "@dekuper/protocol/internal";
+import { decimalPrices, decodeText } from "@dekuper/protocol/internal";
 import { parseDocument } from "yaml";
 import { shellQuote } from "../invocation.ts";
 import type { Handler } from "../run.ts";
 import { writeFileAtomically } from "../write-whole.ts";
 import { helmReleaseOf } from "./own-node.ts";
-import { describeRates, ratesForConfig, readRate } from "./rates.ts";
+import { describeRates, readRate } from "./rates.ts";
 
 interface Options {
   readonly config: string;
   readonly model?: string;
   readonly gpuRate?: string;
   readonly cpuRate?: string;
+  readonly reset?: boolean;
 }
 
 /** `dekuper node price`: shows the node's rates, or changes them in the configuration file, which a running daemon reloads. */
-export const price: Handler<Options> = async (context, _, { config: path, model, gpuRate, cpuRate }) => {
-  const { loadConfig, parseConfig } = await import("@dekuper/node");
+export const price: Handler<Options> = async (
+  context,
+  _,
+  { config: path, model, gpuRate, cpuRate, reset },
+) => {
+  const { loadConfig, parseConfig, readConsolePrices, writeConsolePrices } = await import("@dekuper/node");
   const config = loadConfig(path, {});
-  const [before, release] = [config.rates, helmReleaseOf(config)];
-  const rates = { ...before };
+  // The daemon's state folder and rates may come from the environment.
+  const running = loadConfig(path, context.env);
+  const fromConsole = readConsolePrices(running);
+  const [before, release] = [fromConsole ?? config.rates, helmReleaseOf(config)];
+  const rates = { ...(reset ? config.rates : before) };
   if (cpuRate !== undefined) rates.vCpuHour = readRate(cpuRate, "--cpu-rate");
-  if (model !== undefined) rates.gpus = { ...before.gpus, ...parseGpuModelRates(model, gpuRate) };
+  if (model !== undefined) rates.gpus = { ...rates.gpus, ...parseGpuModelRates(model, gpuRate) };
   else if (gpuRate !== undefined) rates.gpuHour = readRate(gpuRate, "--gpu-rate");
   const isChanged = !isDeepStrictEqual(rates, before);
-  if (isChanged) {
-    await context.confirm(`Ask ${describeRates(rates)} from now on?`);
+  if (isChanged) await context.confirm(`Ask ${describeRates(rates)} from now on?`);
+  if (isChanged && !isDeepStrictEqual(rates, config.rates)) {
     const document = parseDocument(decodeText(readFileSync(path))); // preserves the file's YAML comments
-    document.set("rates", document.createNode(ratesForConfig(rates)));
+    document.set("rates", document.createNode(decimalPrices(rates)));
     parseConfig(document.toJS(), path);
     writeConfigFile(path, document.toString({ lineWidth: 0 }));
   }
+  if (isChanged && fromConsole !== undefined) writeConsolePrices(running, undefined);
+  const source = isChanged || fromConsole === undefined ? "configuration" : "console";
   return {
-    json: { rates: ratesForConfig(rates), before: ratesForConfig(before), isChanged },
+    json: { rates: decimalPrices(rates), before: decimalPrices(before), isChanged, source },
     print: (out) => {
       out.paragraph(`The node asks ${out.bold(describeRates(rates))}.`);
+      if (source === "console")
+        out.paragraph(
+          `The owner set these prices in the app. They hold until the setting rates changes. --reset returns to ${describeRates(config.rates)}.`,
+        );
       if (!isChanged && release !== undefined)
         return out.next(
           `helm upgrade ${release.name} CHART -n ${release.namespace} --reset-then-reuse-values --set rates.gpuHour=PRICE`,

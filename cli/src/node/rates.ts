@@ -19,16 +19,6 @@ type PriceList = OracleConfig["rates"];
 
 const rateToDecimal = (rate: bigint): string => formatUnits(rate, TOKEN_DECIMALS);
 
-/** Converts rates from base units to the decimal strings that the configuration file uses. */
-export function ratesForConfig({ gpuHour, vCpuHour, gpus }: PriceList) {
-  const models = Object.entries(gpus ?? {}).map(([model, rate]) => [model, rateToDecimal(rate)] as const);
-  return {
-    gpuHour: rateToDecimal(gpuHour),
-    vCpuHour: rateToDecimal(vCpuHour),
-    ...(gpus && { gpus: Object.fromEntries(models) }),
-  };
-}
-
 export function describeRates({ gpuHour, vCpuHour, gpus = {} }: PriceList): string {
   const models = Object.entries(gpus).map(([model, rate]) => `${rateToDecimal(rate)} an hour for ${model}`);
   const others = models.length === 0 ? "a GPU hour" : "for other GPUs";

@@ -64,6 +64,13 @@ export function parseConfig(content: unknown, name = "configuration"): OracleCon
   throw invalidConfigError(name, configProblem(parsed.error.issues, content, isSecret));
 }
 
+/** Validates prices that are written like the setting `rates`. Throws `CONFIG_INVALID`. */
+export function parseRates(content: unknown): OracleConfig["rates"] {
+  const parsed = oracleConfigSchema.shape.rates.safeParse(content);
+  if (parsed.success) return parsed.data;
+  throw invalidConfigError("rates", configProblem(parsed.error.issues, content, isSecret));
+}
+
 /** Reads the network file of a configuration. */
 export function networkOf(config: OracleConfig): Network {
   const content = typeof config.network === "string" ? readJson(config.network) : config.network;

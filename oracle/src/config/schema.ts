@@ -64,6 +64,12 @@ export const oracleConfigSchema = z.strictObject({
       vCpuHour: hourlyPriceSchema.describe("Price of a vCPU for an hour, in tokens, such as `0.01`."),
     })
     .describe("Prices of the node."),
+  remoteControl: z
+    .union([z.boolean(), z.literal("read-only")])
+    .default(true)
+    .describe(
+      "Lets the owner's wallet inspect the node, change its prices and drain it from the app. `read-only` allows no changes.",
+    ),
   consumers: z
     .array(typedAddress)
     .optional()

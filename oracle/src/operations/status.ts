@@ -45,6 +45,10 @@ export interface LeaseStatus extends LeaseRef {
   readonly hiredAt: number | undefined;
 }
 
+/** Tells whether a lease has been ordered and still has its pods. */
+export const holdsMachines = ({ steps }: LeaseRecord): boolean =>
+  steps.has("hired") && !steps.has("torn_down");
+
 export function leaseStatusOf(record: LeaseRecord): LeaseStatus {
   const { taskId, index, consumer, envelope, quote, hiredAt } = record;
   return {

@@ -47,6 +47,9 @@ const RATE_LIMIT_COSTS: Partial<Record<ChannelKind, number>> = {
   probe: 8,
   grant: 8,
   resolve: 16,
+  inspect: 8,
+  earnings: 16,
+  control: 16,
 };
 /** How long the peer has to close the stream after the response has been sent. */
 const STREAM_CLOSE_TIMEOUT_MS = 5_000;
@@ -137,7 +140,7 @@ export class ChannelServer {
       this.onRequest(peer);
       const consumer = this.callers.consumerOf(peer);
       const node = registeredNode(peer, this.context.directory)?.node;
-      const caller: Caller = { consumer, node, signal: gone.signal };
+      const caller: Caller = { consumer, node, peerId: peer.toString(), signal: gone.signal };
       await serve(frame, { caller, peer, host, stream, touch: () => place.touch() });
     };
     void answered()

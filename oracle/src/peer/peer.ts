@@ -19,6 +19,8 @@ export interface Caller {
   readonly consumer?: Address | undefined;
   /** The registered node that the peer authenticated as. */
   readonly node?: Address | undefined;
+  /** The libp2p peer id, which the connection's handshake has proved. */
+  readonly peerId?: string;
   /** Fires when the request's stream closes. */
   readonly signal: AbortSignal;
 }

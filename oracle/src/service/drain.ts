@@ -1,8 +1,8 @@
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DekuperError, tryParseJson } from "@dekuper/protocol";
 import { z } from "zod";
-import { translateDiskFullError } from "../journal/database.ts";
+import { writeStateFile } from "./state-file.ts";
 
 const drainSchema = z.object({
   /** The deadline at which running commands are stopped, as a Unix time. Without one, they run to completion. */
@@ -32,13 +32,5 @@ export function writeDrain(stateDir: string, drain: Drain | undefined): void {
     throw new DekuperError("NOT_FOUND", `The node has never run here: there is no ${stateDir}.`, {
       hint: "Run this command where the daemon runs.",
     });
-  const path = drainFilePath(stateDir);
-  try {
-    if (drain !== undefined) {
-      writeFileSync(`${path}.draft`, JSON.stringify(drain), { flush: true });
-      renameSync(`${path}.draft`, path);
-    } else rmSync(path, { force: true });
-  } catch (error) {
-    throw translateDiskFullError(error);
-  }
+  writeStateFile(drainFilePath(stateDir), drain);
 }

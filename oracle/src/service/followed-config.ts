@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { systemClock } from "../chain/clock.ts";
 import type { OracleConfig } from "../config/schema.ts";
+import { readConsolePrices, writeConsolePrices } from "./console-prices.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
 /** The settings that take effect without a restart when the configuration file changes. */
@@ -8,6 +9,7 @@ export const RELOADABLE_SETTINGS: readonly (keyof OracleConfig)[] = [
   "provider",
   "region",
   "rates",
+  "remoteControl",
   "consumers",
   "nodeSelector",
   "tolerations",
@@ -18,11 +20,26 @@ export const RELOADABLE_SETTINGS: readonly (keyof OracleConfig)[] = [
 export class ConfigWatcher {
   private readonly log: Pick<OracleLog, "info" | "warn">;
   private warned = "";
-  current: OracleConfig;
+  /** The settings as the configuration file has them. */
+  configured: OracleConfig;
+  /** The prices that the owner has set in the app, while they are in force. */
+  consolePrices: OracleConfig["rates"] | undefined;
 
   constructor(config: OracleConfig, log: Pick<OracleLog, "info" | "warn">) {
-    this.current = config;
+    this.configured = config;
+    this.consolePrices = readConsolePrices(config);
     this.log = log;
+  }
+
+  /** The settings in force. */
+  get current(): OracleConfig {
+    return this.consolePrices ? { ...this.configured, rates: this.consolePrices } : this.configured;
+  }
+
+  /** Overrides the configured prices, or returns to them if `rates` is undefined. */
+  setConsolePrices(rates: OracleConfig["rates"] | undefined): void {
+    writeConsolePrices(this.configured, rates);
+    this.consolePrices = readConsolePrices(this.configured);
   }
 
   /** Polls the configuration until `signal` fires. */
@@ -41,11 +58,12 @@ export class ConfigWatcher {
   private async refresh(read: () => Promise<OracleConfig>): Promise<void> {
     try {
       const fresh = await read();
-      const keys = Object.keys({ ...this.current, ...fresh }) as (keyof OracleConfig)[];
-      const changed = keys.filter((key) => !isDeepStrictEqual(fresh[key], this.current[key]));
+      const keys = Object.keys({ ...this.configured, ...fresh }) as (keyof OracleConfig)[];
+      const changed = keys.filter((key) => !isDeepStrictEqual(fresh[key], this.configured[key]));
       const live = changed.filter((key) => RELOADABLE_SETTINGS.includes(key));
-      this.current = { ...this.current, ...Object.fromEntries(live.map((key) => [key, fresh[key]])) };
+      this.configured = { ...this.configured, ...Object.fromEntries(live.map((key) => [key, fresh[key]])) };
       if (live.length > 0) this.log.info({ settings: live }, "settings-changed");
+      this.refreshConsolePrices();
       const settings = changed.filter((key) => !live.includes(key));
       if (settings.length === 0) this.warned = "";
       else this.warnOnce({ settings, hint: "Restart the daemon to apply them." }, "settings-not-applied");
@@ -55,6 +73,15 @@ export class ConfigWatcher {
         "settings-invalid",
       );
     }
+  }
+
+  private refreshConsolePrices(): void {
+    const before = this.consolePrices;
+    this.consolePrices = readConsolePrices(this.configured);
+    if (this.consolePrices !== undefined) return;
+    // Delete lapsed prices, or a rollback of the configuration would revive them.
+    writeConsolePrices(this.configured, undefined);
+    if (before !== undefined) this.log.info({}, "console-prices-dropped");
   }
 
   private warnOnce(fields: object, event: string): void {

@@ -11,6 +11,7 @@ import { WorkerSessions } from "../lease/sessions.ts";
 import { createAccessPolicy } from "../market/accounts.ts";
 import { NodeAnnouncer } from "../market/presence.ts";
 import { TagResolver } from "../market/tags.ts";
+import type { OwnerService } from "../owner/owner-service.ts";
 import { startChunkServer } from "../peer/chunk-service.ts";
 import type { IncrementPeerCounter } from "../peer/options.ts";
 import type { RequestHandlers } from "../peer/peer.ts";
@@ -31,6 +32,7 @@ export async function startPeerService(
   market: MarketServices,
   { runs, reruns, buckets, progress, usage }: ReturnType<typeof runLeases>,
   links: NodeMesh | undefined,
+  owner: OwnerService,
 ): Promise<PeerNode> {
   const { config, network, state, clock, log, life, metrics, health, ledger } = base;
   const { deployment } = network;
@@ -88,6 +90,9 @@ export async function startPeerService(
     },
     stats: (request, caller) => sessions.stats(request, caller),
     ssh: (request, caller) => sessions.ssh(request, caller),
+    inspect: (request, caller) => owner.inspect(request, caller),
+    earnings: (request, caller) => owner.earnings(request, caller),
+    control: (request) => owner.control(request),
     measure: async ({ node }, { consumer }) => {
       if (consumer === undefined || !(await readPolicy.isCustomer(consumer)))
         throw new DekuperError(

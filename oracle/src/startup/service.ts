@@ -1,6 +1,6 @@
 import { formatEther } from "viem";
 import type { ClusterDriver } from "../cluster/driver.ts";
-import { leaseStatusOf, type NodeStatus } from "../operations/status.ts";
+import { holdsMachines, leaseStatusOf, type NodeStatus } from "../operations/status.ts";
 import type { PeerNode } from "../peer/peer-node.ts";
 import { SUGGESTED_FIXES } from "../service/health.ts";
 import { startHttpServer } from "../service/http-server.ts";
@@ -48,7 +48,7 @@ function gpuCountsOf(
   { state }: DaemonContext,
   { capacity }: MarketServices,
 ): { readonly sold: number; readonly free: number } {
-  const held = state.leases.live().filter(({ steps }) => steps.has("hired") && !steps.has("torn_down"));
+  const held = state.leases.live().filter(holdsMachines);
   const sold = held.reduce((sum, { envelope }) => sum + envelope.resources.gpus * envelope.workers, 0);
   return { sold, free: capacity.load().freeGpus };
 }

@@ -14,7 +14,7 @@ import { databasesIn } from "./databases.ts";
 import { BACKUPS_FOLDER, DRAFT_PREFIX, KEYSTORE_ENTRY, type NodeFiles, PASSWORD_ENTRY } from "./layout.ts";
 
 /** Copied as they are. `instance-id` is left out so that a restored daemon notices if the original is still running. */
-const PLAIN_FILES = ["webrtc.pem", "drain.json", "buckets"];
+const PLAIN_FILES = ["webrtc.pem", "drain.json", "prices.json", "buckets"];
 const CHUNK_ID_BYTES = 32;
 const HARD_LINK_CONCURRENCY = 16;
 

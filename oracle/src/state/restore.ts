@@ -32,7 +32,8 @@ import { BACKUPS_FOLDER, DRAFT_PREFIX, KEYSTORE_ENTRY, type NodeFiles, PASSWORD_
 /** An unpacked backup is in `waiting` until the next start, and in `arriving` once the old state has been moved aside. */
 const [WAITING, ARRIVING] = ["waiting", "arriving"];
 /** Matches the entries of the state folder that a restore replaces. */
-const STATE_ENTRY_PATTERN = /^(blobs|logs|buckets|drain\.json|webrtc\.pem|(?!lock\.)\w+\.sqlite[\w.-]*)$/;
+const STATE_ENTRY_PATTERN =
+  /^(blobs|logs|buckets|(drain|prices)\.json|webrtc\.pem|(?!lock\.)\w+\.sqlite[\w.-]*)$/;
 
 /**
  * Unpacks a backup for the daemon's next start and returns its node's address. Changes no file that a daemon uses.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -38,6 +38,7 @@ async function aBackup(t: TestContext): Promise<Buffer> {
   const blobs = await aStore(t, { dir: join(node.stateDir, "blobs") });
   await blobs.put("saved/a/b", saved.name, saved.bytes);
   await blobs.put(DOWNLOAD_CACHE_PIN, cached.name, cached.bytes);
+  writeFileSync(join(node.stateDir, "prices.json"), "{}");
   const pieces: Buffer[] = [];
   const to = new Writable({
     write: (piece: Buffer, _, done) => {
@@ -82,7 +83,7 @@ describe("a backup", () => {
     renameSync(join(work, "arriving", "blobs"), join(node.stateDir, "blobs"));
     mkdirSync(join(work, "draft-of-a-killed-command"));
     applyStagedBackup(node);
-    assert.deepEqual(readdirSync(node.stateDir).sort(), ["backups", "blobs", "oracle.sqlite"]);
+    assert.deepEqual(readdirSync(node.stateDir).sort(), ["backups", "blobs", "oracle.sqlite", "prices.json"]);
     assert.deepEqual([readdirSync(work), readFileSync(node.passwordFile, "utf8")], [[], "1"]);
   });
 

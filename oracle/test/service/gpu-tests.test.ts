@@ -141,6 +141,7 @@ it("pods avoid machines that have failed or still wait, and the others sell", as
   assert.equal(avoided(), undefined, "a lease from before a restart gets its pods");
   await after(0);
   assert.deepEqual([answer({ gpuModel: "H100" }), answer({ gpuModel: "L4" })], ["H100", "test-failed"]);
+  assert.equal(tests.hasFailures, true);
   assert.deepEqual([avoided(), tests.failure], [["b", "c", "l4"], undefined]);
   results.b = works;
   assert.deepEqual(

@@ -170,3 +170,4 @@ export type { PreparedTask } from "./task/task.ts";
 export { describeTrial, type TrialValues, taskOfTrial, trialsOf } from "./task/trials.ts";
 export type { RunNotification } from "./task/webhook.ts";
 export { createConnections, type LogPiece, type PeerConnections } from "./transport/connections.ts";
+export { type OwnerConsole, openOwnerConsole } from "./transport/owner-console.ts";

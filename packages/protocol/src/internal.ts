@@ -30,6 +30,7 @@ export {
   roundCoinUp,
   sendCoinWords,
 } from "./chain/chain-words.ts";
+export { earningsCsv, groupEarnings, sumEarnings } from "./chain/earnings.ts";
 export {
   ADVISED_ORDERS,
   ADVISED_RUNS,
@@ -74,6 +75,22 @@ export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
 export type { NodeHealth } from "./wire/heartbeat.ts";
 export { livenessOptions } from "./wire/liveness.ts";
+export {
+  type DailyEarning,
+  MAX_SESSION_NODES,
+  MAX_STATUS_ROWS,
+  type NodePrices,
+  type OwnerCommand,
+  type OwnerSession,
+  type OwnerStatus,
+  priceListSchema,
+} from "./wire/owner.ts";
+export {
+  decimalPrices,
+  OWNER_SIGNATURE_SECONDS,
+  ownerCommandTypedData,
+  ownerSessionTypedData,
+} from "./wire/owner-signatures.ts";
 export { type RefusalReason, refusalMessage } from "./wire/refusals.ts";
 export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";

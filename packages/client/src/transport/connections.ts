@@ -261,6 +261,11 @@ class ConnectionPool {
     return host === undefined ? undefined : { host, access: await this.ask(node, kind, request, until) };
   }
 
+  /** @internal Returns the libp2p identity by which nodes know this client. */
+  async peerId(): Promise<string> {
+    return (await this.dialer()).libp2p.peerId.toString();
+  }
+
   /** Tells whether the node could not be reached recently. */
   isSilent(node: Address): boolean {
     return Date.now() - (this.failedAt.get(node) ?? Number.NEGATIVE_INFINITY) < UNREACHABLE_TTL_MS;

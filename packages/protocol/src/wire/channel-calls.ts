@@ -11,7 +11,7 @@ import { catalogue, type ErrorCode } from "../base/error-catalogue.ts";
 import { DekuperError, isDekuperError } from "../base/errors.ts";
 import { isLegacyPeer, toLegacyErrorCode, toLegacyRequest, toLegacyResponse } from "../released/translate.ts";
 import { requireName } from "../sealed/task-key.ts";
-import { type AnswerOf, type ChannelKind, channels, MAX_HEADER_BYTES, type RequestOf } from "./channels.ts";
+import { type AnswerOf, answerBytesOf, type ChannelKind, channels, type RequestOf } from "./channels.ts";
 import { FEATURES, featuresNeededBy, lacksFeatures, missingFeatures } from "./features.ts";
 import type { FramedStream } from "./framed-stream.ts";
 
@@ -155,7 +155,7 @@ async function readResponse<Kind extends ChannelKind>(
   kind: Kind,
   signal?: AbortSignal,
 ): Promise<AnswerOf<Kind>> {
-  const frame = await stream.readFrame(MAX_HEADER_BYTES, signal);
+  const frame = await stream.readFrame(answerBytesOf(kind), signal);
   if (frame === undefined) throw new DekuperError("PEER_UNREACHABLE", "The peer ended without an answer.");
   return decodeAnswer(kind, frame);
 }

@@ -22,6 +22,7 @@ import { featuresSchema } from "./features.ts";
 import { heartbeatsChannel } from "./heartbeats-channel.ts";
 import { historyChannels } from "./history.ts";
 import { failoverChannels } from "./long-runs.ts";
+import { ownerChannels } from "./owner.ts";
 import {
   endReasonSchema,
   leaseRefSchema,
@@ -35,7 +36,7 @@ import { doorSchema, linksOfferSchema, measuredSchema, memberSchema } from "./si
 import { MAX_VOLUME_IDS, volumeChannels, volumeKeysSchema } from "./volumes.ts";
 import { workerStatsSchema } from "./worker-stats.ts";
 
-/** Maximum size of a response header, and the default limit for a request, in bytes. */
+/** The default size limit of a request and of a response header, in bytes. */
 export const MAX_HEADER_BYTES = 16 * 1024;
 
 /** Maximum number of variables that are masked in a run's log. */
@@ -101,6 +102,8 @@ interface ChannelDefinition {
   readonly caller: CallerRole;
   /** Maximum size of a request, in bytes. Default: `MAX_HEADER_BYTES`. */
   readonly requestBytes?: number;
+  /** Maximum size of a response header, in bytes. Default: `MAX_HEADER_BYTES`. */
+  readonly answerBytes?: number;
   readonly request: z.ZodType;
   /** The schema of a successful response's JSON header. */
   readonly answer: z.ZodType;
@@ -423,6 +426,7 @@ export const channels = {
   ...volumeChannels,
   ...failoverChannels,
   ...historyChannels,
+  ...ownerChannels,
 } as const satisfies Record<string, ChannelDefinition>;
 
 export type ChannelKind = keyof typeof channels;
@@ -431,6 +435,12 @@ export type ChannelKind = keyof typeof channels;
 export function requestBytesOf(kind: ChannelKind): number {
   const { requestBytes = MAX_HEADER_BYTES }: ChannelDefinition = channels[kind];
   return requestBytes;
+}
+
+/** Returns the maximum size of a response header, in bytes. */
+export function answerBytesOf(kind: ChannelKind): number {
+  const { answerBytes = MAX_HEADER_BYTES }: ChannelDefinition = channels[kind];
+  return answerBytes;
 }
 
 export type RequestOf<Kind extends ChannelKind> = z.output<(typeof channels)[Kind]["request"]>;

@@ -1,0 +1,65 @@
+import { MAX_STATUS_ROWS, type OwnerStatus } from "@dekuper/protocol/internal";
+import type { ClusterMachine } from "../cluster/pools.ts";
+import type { SellableCapacity } from "../market/capacity.ts";
+import type { LeaseStatus } from "../operations/status.ts";
+import { gpuHourlyPrice, type PriceList } from "../plan/prices.ts";
+import type { Health, HealthWarning } from "../service/health.ts";
+import { sanitizeText } from "../service/log.ts";
+
+export type NodeReport = Omit<OwnerStatus, "nonce" | "rates" | "configuredRates">;
+
+export interface NodeFacts {
+  readonly health: Pick<Health, "summary" | "problems" | "gpuWarnings" | "drain">;
+  readonly formerKeys: readonly HealthWarning[];
+  /** The leases that hold machines. */
+  readonly leases: readonly LeaseStatus[];
+  /** Undefined if the cluster does not answer. */
+  readonly cluster: Pick<SellableCapacity, "machines" | "free"> | undefined;
+  readonly rates: PriceList;
+}
+
+const MAX_FINDING_LENGTH = 600;
+
+/** Describes a node to its owner, from the same facts as `dekuper node status`. */
+export function reportOf({ health, formerKeys, leases, cluster, rates }: NodeFacts): NodeReport {
+  const rented = leases.reduce((sum, { gpus }) => sum + gpus, 0);
+  return {
+    health: health.summary,
+    problems: findingsOf(health.problems.filter(({ reason }) => reason !== "draining")),
+    warnings: findingsOf([...formerKeys, ...health.gpuWarnings]),
+    drain: health.drain,
+    machines: cluster?.machines
+      .slice(0, MAX_STATUS_ROWS)
+      .map((machine) => ({ ...machine, gpuHour: gpuHourlyPrice(machine, rates) })),
+    gpus: cluster && gpuStatesOf(cluster, rented, rates),
+    leases: leases.slice(0, MAX_STATUS_ROWS).map(({ ratePerHour = "0", hiredAt = 0, ...lease }) => ({
+      ...lease,
+      ratePerHour: BigInt(ratePerHour),
+      orderedAt: hiredAt,
+    })),
+  };
+}
+
+function findingsOf(found: readonly HealthWarning[]): OwnerStatus["warnings"] {
+  return found.slice(0, MAX_STATUS_ROWS).map(({ words, hint }) => ({
+    cause: sanitizeText(words, MAX_FINDING_LENGTH),
+    remedy: sanitizeText(hint, MAX_FINDING_LENGTH),
+  }));
+}
+
+function gpuStatesOf(
+  { machines, free }: NonNullable<NodeFacts["cluster"]>,
+  rented: number,
+  rates: PriceList,
+): OwnerStatus["gpus"] {
+  const countOf = (some: readonly ClusterMachine[]): number =>
+    some.reduce((sum, { gpus, count }) => sum + gpus * count, 0);
+  const withheld: Record<string, number> = {};
+  const withhold = (reason: string, gpus: number): void => {
+    if (gpus > 0) withheld[reason] = (withheld[reason] ?? 0) + gpus;
+  };
+  const unpriced = countOf(free.filter((machine) => gpuHourlyPrice(machine, rates) === 0n));
+  withhold("unpriced", unpriced);
+  for (const machine of free) if (machine.withheld) withhold(machine.withheld.state, machine.withheld.gpus);
+  return { total: countOf(machines), rented, free: countOf(free) - unpriced, withheld };
+}

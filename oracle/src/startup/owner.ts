@@ -1,0 +1,35 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { holdsMachines, leaseStatusOf } from "../operations/status.ts";
+import { OwnerService } from "../owner/owner-service.ts";
+import { type NodeReport, reportOf } from "../owner/report.ts";
+import { OwnerVerifier } from "../owner/verifier.ts";
+import type { ConfigWatcher } from "../service/followed-config.ts";
+import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
+import type { MarketServices } from "./market.ts";
+
+/** The owner needs the status most when the cluster hangs, so it is sent without the machines after this long. */
+const CLUSTER_TIMEOUT_MS = 5_000;
+
+/** Creates the service behind the owner's console. */
+export function createOwnerService(
+  base: DaemonContext,
+  { reader }: ChainServices,
+  { formerKeys }: ClusterServices,
+  { capacity }: MarketServices,
+  watcher: ConfigWatcher,
+): OwnerService {
+  const { network, state, health, life } = base;
+  const shared = { ...base, deployment: network.deployment, reader };
+  const report = async (): Promise<NodeReport> =>
+    reportOf({
+      cluster: await Promise.race([
+        capacity.read(life.signal).catch(() => undefined),
+        sleep(CLUSTER_TIMEOUT_MS, undefined, { ref: false }),
+      ]),
+      health,
+      formerKeys: formerKeys?.found ?? [],
+      leases: state.leases.live().filter(holdsMachines).map(leaseStatusOf),
+      rates: watcher.current.rates,
+    });
+  return new OwnerService({ ...shared, verifier: new OwnerVerifier(shared), watcher, report });
+}

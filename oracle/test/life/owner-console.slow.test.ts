@@ -1,0 +1,177 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { openOwnerConsole } from "@dekuper/client/internal";
+import { envelopeOf, type RequestOf } from "@dekuper/protocol";
+import { type OwnerCommand, ownerCommandTypedData, ownerSessionTypedData } from "@dekuper/protocol/internal";
+import { readDrain } from "../../src/service/drain.ts";
+import { chain } from "./chain.ts";
+import { startConsumer } from "./consumer.ts";
+import { startOracle, until } from "./running-oracle.ts";
+
+const now = (): number => Math.floor(Date.now() / 1000);
+const refusal = (message: RegExp): object => ({ code: "NOT_ALLOWED", message });
+const price = (gpuHour: bigint): OwnerCommand => ({ action: "set-prices", rates: { gpuHour, vCpuHour: 0n } });
+
+it("an owner's console", async (t) => {
+  const { deployment } = chain.network;
+  const [owner, stranger] = [await chain.account(), await chain.account()];
+  const configured = { gpuHour: "2", vCpuHour: "0" };
+  const daemon = await startOracle(t, { gpus: 8, config: { owner: owner.address, rates: configured } });
+  const { node, settings } = daemon;
+  const consumer = await startConsumer(t);
+  const { links } = consumer;
+  const access = await openOwnerConsole({
+    links,
+    deployment,
+    nodes: [node],
+    sign: owner.key.account.signTypedData,
+  });
+  const status = () => access.status(node);
+  const untilPrice = (gpuHour: bigint) =>
+    until(`it asks ${gpuHour}`, async () => (await status()).rates.gpuHour === gpuHour);
+  // A node rejects a stranger who polls as fast as this test, but only slows a customer down.
+  const signIn = () => until("it answers", () => links.ask(node, "allowance", {}).then(Boolean, () => false));
+  await signIn();
+  const restart = async (): Promise<void> => {
+    daemon.kill();
+    await daemon.revive();
+    await signIn();
+  };
+
+  const terms = { signer: owner, node, deployment, seconds: 600 };
+  async function signed(
+    command: OwnerCommand,
+    change: Partial<typeof terms> = {},
+  ): Promise<RequestOf<"control">> {
+    const { signer, node, deployment, seconds } = { ...terms, ...change };
+    const request = { command, nonce: (await status()).nonce ?? assert.fail(), expiry: now() + seconds };
+    const signature = await signer.key.account.signTypedData(
+      ownerCommandTypedData(deployment, node, request),
+    );
+    return { ...request, signature };
+  }
+  async function sessionOf(change: Partial<typeof terms> = {}): Promise<RequestOf<"inspect">> {
+    const { signer, node, deployment, seconds } = { ...terms, ...change };
+    const session = { nodes: [node], expiry: now() + seconds, peerId: await links.peerId() };
+    const signature = await signer.key.account.signTypedData(ownerSessionTypedData(deployment, session));
+    return { session: { ...session, signature } };
+  }
+  const send = (request: RequestOf<"control">) => links.ask(node, "control", request);
+
+  await t.test("refuses signatures that are foreign, expired, or for another node or market", async () => {
+    for (const [change, message] of [
+      [{ signer: stranger }, /has not signed/],
+      [{ seconds: -1 }, /has expired/],
+      [{ seconds: 86_400 }, /expires too late/],
+      [{ node: stranger.address }, /has not signed|other nodes/],
+      [{ deployment: { ...deployment, chainId: 1 } }, /has not signed/],
+      [{ deployment: { ...deployment, taskRegistry: deployment.token } }, /has not signed/],
+    ] as const) {
+      await assert.rejects(send(await signed({ action: "drain" }, change)), refusal(message));
+      await assert.rejects(links.ask(node, "inspect", await sessionOf(change)), refusal(message));
+    }
+    const report = { ...(await sessionOf({ signer: stranger })), from: 0, days: 1 };
+    await assert.rejects(links.ask(node, "earnings", report), refusal(/has not signed/));
+    assert.equal(readDrain(daemon.stateDir()), undefined);
+  });
+
+  await t.test("refuses a changed command, and a session that another peer has copied", async () => {
+    await assert.rejects(
+      send({ ...(await signed(price(9n))), command: price(1n) }),
+      refusal(/has not signed/),
+    );
+    const [request, other] = [await sessionOf(), await startConsumer(t, stranger)];
+    await links.ask(node, "inspect", request);
+    await assert.rejects(other.links.ask(node, "inspect", request), refusal(/has not signed/));
+  });
+
+  await t.test("shows a lease, ends it at a drain's deadline, and reports what it earned", async () => {
+    const taskId = await consumer.run(node, { resources: { gpu: 2, duration: "1h", storage: "64Mi" } });
+    await until("the command runs", () => daemon.cluster.running === 1);
+    assert.partialDeepStrictEqual(await status(), {
+      machines: [{ gpuModel: "H100", gpuHour: 2_000_000n }],
+      gpus: { total: 8, rented: 2 },
+      leases: [{ taskId, consumer: consumer.address, gpus: 2, model: "H100", ratePerHour: 4_000_000n }],
+    });
+    const untilHeard = (health: string) =>
+      until(`it is ${health}`, () => links.presence().get(node)?.heartbeat.health === health);
+    await access.send(node, { action: "drain", by: now() });
+    await untilHeard("draining");
+    await until("the run is over", () => consumer.isOver(node, taskId));
+    await access.send(node, { action: "resume" });
+    await untilHeard("healthy");
+    await until("the report has all that was paid", async () => {
+      const { paid, seenAt } = await consumer.market.node(node);
+      const lines = await access.earnings(node, { from: seenAt - 3_600, days: 31 });
+      return paid > 0n && lines.reduce((sum, { earned, fee }) => sum + earned + fee, 0n) === paid;
+    });
+  });
+
+  await t.test(
+    "quotes a new price at once, keeps it over a restart, and takes its signature only once",
+    async () => {
+      const request = await signed(price(3_000_000n));
+      const copies = await Promise.allSettled([send(request), send(request)]);
+      assert.deepEqual(copies.map((copy) => copy.status).sort(), ["fulfilled", "rejected"]);
+      const envelope = envelopeOf((await consumer.task({ resources: { gpu: 1, duration: "1h" } })).spec);
+      assert.partialDeepStrictEqual(await links.ask(node, "offer", { envelope }), {
+        ratePerHour: 3_000_000n,
+      });
+      const unsent = await signed({ action: "drain" });
+      await restart();
+      for (const old of [request, unsent]) await assert.rejects(send(old), refusal(/out of date/));
+      assert.equal((await consumer.market.node(node)).offer?.rates.gpuHour, 3_000_000n);
+      assert.equal((await status()).configuredRates?.gpuHour, 2_000_000n);
+    },
+  );
+
+  await t.test("refuses prices that the configuration could not have", async () => {
+    const rates = { gpuHour: 1n, vCpuHour: 1n, gpus: { fast: 1n } };
+    await assert.rejects(access.send(node, price(0n)), /GPUs need a price/);
+    await assert.rejects(access.send(node, { action: "set-prices", rates }), /gpus.fast.*such as H100/);
+    assert.equal((await status()).rates.gpuHour, 3_000_000n);
+  });
+
+  await t.test("drops its prices for good when the configured ones change, and on request", async () => {
+    settings.provider = "Renamed";
+    await until("it has the name", async () => (await consumer.market.node(node)).offer?.name === "Renamed");
+    assert.equal((await status()).rates.gpuHour, 3_000_000n);
+    settings.rates = { ...configured, gpuHour: "2.5" };
+    await untilPrice(2_500_000n);
+    settings.rates = configured;
+    await untilPrice(2_000_000n);
+    await access.send(node, price(4_000_000n));
+    await access.send(node, { action: "reset-prices" });
+    assert.equal((await status()).rates.gpuHour, 2_000_000n);
+    assert.equal(existsSync(join(daemon.stateDir(), "prices.json")), false);
+  });
+
+  await t.test("follows the setting remoteControl", async () => {
+    await access.send(node, price(4_000_000n));
+    const request = await signed({ action: "drain" });
+    settings.remoteControl = "read-only";
+    await untilPrice(2_000_000n);
+    await assert.rejects(send(request), refusal(/remoteControl/));
+    await assert.rejects(access.send(node, request.command), refusal(/read-only/));
+    settings.remoteControl = false;
+    await until("it is closed", () => status().then(() => false, Boolean));
+    await assert.rejects(status(), refusal(/remoteControl/));
+    settings.remoteControl = true;
+    await until("it is open", () => status().then(Boolean, () => false));
+  });
+
+  await t.test("obeys the owner that the registry names now, not the configured one", async () => {
+    const [former, current] = [
+      await signed({ action: "drain" }),
+      await signed({ action: "drain" }, { signer: stranger }),
+    ];
+    await owner.market.nameSuccessor(node, stranger.address);
+    await stranger.market.takeOver(node);
+    await assert.rejects(send(former), refusal(/has not signed/));
+    await assert.rejects(status(), refusal(/has not signed/));
+    await send(current);
+    assert.deepEqual(readDrain(daemon.stateDir()), {});
+  });
+});
