@@ -173,6 +173,12 @@ export const marketSuites: readonly Suite[] = [
     inputs: withApp,
   }),
   eachFile({
+    group: "app",
+    files: ["frontend/test/light/*.test.ts"],
+    needs: [...lightPods, "chromium"],
+    inputs: withApp,
+  }),
+  eachFile({
     group: "histories",
     files: ["test/histories/*.test.ts"],
     needs: [...realPods, "chromium"],

@@ -6,13 +6,20 @@ import { advertisedGpuGb, formatMbOrGb } from "../gpus/models.ts";
 type OfferedMachine = NodeOffer["machines"][number];
 
 /** Lists the kinds of machines that a node offers, with their prices. */
-export function HardwareTable({ offer: { machines, rates }, token }: { offer: NodeOffer; token: Token }) {
+export function HardwareTable({
+  offer: { machines, rates },
+  token,
+}: {
+  offer: Pick<NodeOffer, "machines" | "rates">;
+  token: Token;
+}) {
   const columns: Column<OfferedMachine>[] = [
     { title: "Machine", cell: (machine) => <MachineSummary {...machine} /> },
     {
       title: "GPU hour",
       isNumeric: true,
-      cell: ({ gpus, gpuHour = rates.gpuHour }) => (gpus === 0 ? "–" : formatCost(gpuHour, token)),
+      cell: ({ gpus, gpuHour = rates.gpuHour }) =>
+        gpus === 0 ? "–" : gpuHour === 0n ? "Not for sale" : formatCost(gpuHour, token),
     },
     { title: "vCPU hour", isNumeric: true, cell: () => formatCost(rates.vCpuHour, token) },
   ];

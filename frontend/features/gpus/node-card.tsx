@@ -1,5 +1,5 @@
 import type { MarketNode } from "@dekuper/client/internal";
-import { formatCost, formatMoney, type Machine, type Presence, type Token } from "@dekuper/protocol";
+import { formatCost, formatMoney, type Machine, type Token } from "@dekuper/protocol";
 import Link from "next/link";
 import type { ReactNode } from "react";
 import { HexText } from "../../ui/address.tsx";
@@ -92,21 +92,4 @@ function LabelledValue({ name, children }: { name: string; children: ReactNode }
 /** Returns a title such as `8 × H100`, or the vCPU count for a machine without GPUs. */
 function machineTitle({ gpus, gpuModel, vCpus }: Machine): string {
   return gpus > 0 ? `${gpus} × ${gpuModel}` : `${vCpus} vCPUs, no GPU`;
-}
-
-export function PresenceBadge({
-  presence,
-  hasListened,
-}: {
-  presence: Presence | undefined;
-  hasListened: boolean;
-}) {
-  if (presence !== undefined) {
-    return (
-      <Badge tone="good" pulse>
-        Online
-      </Badge>
-    );
-  }
-  return hasListened ? <Badge tone="bad">Offline</Badge> : <Badge tone="info">Connecting</Badge>;
 }

@@ -1,4 +1,5 @@
 import type { MarketNode } from "@dekuper/client/internal";
+import type { NodeHealth } from "@dekuper/protocol/internal";
 import { Badge } from "../../ui/badge.tsx";
 import { isReachableFromBrowser } from "../peers/dialable.ts";
 import { describeSilence, type PresenceState } from "../peers/listening.ts";
@@ -7,16 +8,20 @@ import { describeSilence, type PresenceState } from "../peers/listening.ts";
 export function NodeStatus({ node, peers }: { node: MarketNode; peers: PresenceState }) {
   if (node.isRetired) return <Badge>Retired</Badge>;
   const heartbeat = peers.presence.get(node.address)?.heartbeat;
-  if (heartbeat?.health === "degraded") return <Badge tone="warning">Degraded</Badge>;
-  if (heartbeat?.health === "draining") return <Badge tone="info">Draining</Badge>;
-  if (heartbeat !== undefined)
-    return (
-      <Badge tone="good" pulse>
-        Online
-      </Badge>
-    );
+  if (heartbeat !== undefined) return <HealthBadge health={heartbeat.health} />;
   // The heartbeats of a node that browsers cannot dial arrive only if another node forwards them.
   const isOutOfReach = peers.hasListened && !(node.offer && isReachableFromBrowser(node.offer));
   const status = isOutOfReach ? "Unknown" : describeSilence(peers);
   return <Badge tone={status === "Offline" ? "bad" : "neutral"}>{status}</Badge>;
+}
+
+/** Shows the health that a running daemon reports, if it reports any. */
+export function HealthBadge({ health }: { health: NodeHealth | undefined }) {
+  if (health === "degraded") return <Badge tone="warning">Degraded</Badge>;
+  if (health === "draining") return <Badge tone="info">Draining</Badge>;
+  return (
+    <Badge tone="good" pulse>
+      Online
+    </Badge>
+  );
 }

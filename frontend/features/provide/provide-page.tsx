@@ -4,9 +4,11 @@ import { useState } from "react";
 import { getAddress } from "viem";
 import { addressProblem } from "../../ui/address-problem.ts";
 import { Snippet } from "../../ui/copy.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { TextField } from "../../ui/field.tsx";
-import { Card, Cards, PageHeader } from "../../ui/page.tsx";
+import { Card, Cards, PageHeader, Skeleton } from "../../ui/page.tsx";
+import { StatementSection } from "../account/statement-section.tsx";
 import { gpuModelsOf } from "../gpus/models.ts";
 import { useNodes, usePaymentToken } from "../market/market-queries.ts";
 import { useNetwork } from "../network/network-provider.tsx";
@@ -15,6 +17,8 @@ import { useWallet } from "../wallet/use-wallet.ts";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import { WalletProvider } from "../wallet/wallets.tsx";
 import { OwnNodes } from "./own-nodes.tsx";
+import styles from "./provide.module.css";
+import { useOwnedNodes } from "./use-owned-nodes.ts";
 
 /** The page for providers: how to start a node, the current prices, and the status of an owner's nodes. */
 export function ProvidePage() {
@@ -35,7 +39,18 @@ function ProvidePageContent() {
   const models = gpuModelsOf(useNodes().data ?? [], peers.presence).filter(({ model }) => model !== "");
   const [typed, setTyped] = useState<string>();
   const text = (typed ?? query.owner ?? address ?? "").toString().trim();
-  const owner = text !== "" && !addressProblem(text) ? getAddress(text) : undefined;
+  const { owner, nodes, error } = useOwnedNodes(
+    text !== "" && !addressProblem(text) ? getAddress(text) : undefined,
+  );
+  const owned =
+    owner &&
+    (nodes && token ? (
+      <OwnNodes key={owner} isOwner={owner === address} {...{ owner, nodes, models, peers, token }} />
+    ) : error ? (
+      <ErrorNotice error={error} />
+    ) : (
+      <Skeleton height="8rem" />
+    ));
   const install = [
     `helm upgrade --install dekuper ${chart ?? "CHART"} -n dekuper-system --create-namespace --wait`,
     "--set-file network=network.json",
@@ -43,13 +58,15 @@ function ProvidePageContent() {
   ].join(" \\\n  ");
   return (
     <div className="stack">
-      {owner && token && <OwnNodes owner={owner} models={models} peers={peers} token={token} />}
+      {/* Until a wallet is connected, the card that connects one comes first. */}
+      {address !== undefined && owned}
       <Cards>
         <Card className="stack">
           <h2>Find your nodes</h2>
           <TextField
             label="Owner's address"
             placeholder="0x…"
+            hint="The address of one of its nodes works too."
             value={text}
             error={addressProblem(text)}
             onChange={({ target }) => setTyped(target.value)}
@@ -70,6 +87,7 @@ function ProvidePageContent() {
           )}
         </Card>
       </Cards>
+      {address === undefined && owned}
       {light ? (
         <p className="muted">No other node can join a light local market.</p>
       ) : (
@@ -92,6 +110,11 @@ function ProvidePageContent() {
           <p>Send gas to the address that this shows. The node then tests your cluster, and sells.</p>
           <Snippet text="kubectl exec -n dekuper-system deploy/dekuper -- dekuper node status" />
         </Card>
+      )}
+      {owner && nodes && nodes.length > 0 && (
+        <div className={styles.block}>
+          <StatementSection key={owner} title="Payments" account={owner} token={token} />
+        </div>
       )}
     </div>
   );

@@ -49,6 +49,7 @@ export {
   transportOf,
   walletClientOf,
 } from "./chain/network-client.ts";
+export { readNodeOwners, readNodes } from "./chain/node-owners.ts";
 export { DISPLAY_SAMPLE, type MarketNode } from "./chain/nodes.ts";
 export { receiverProblem, requireReceiver } from "./chain/receiver.ts";
 export type { PaymentLine, Period, Statement, StatementLine } from "./chain/statement.ts";

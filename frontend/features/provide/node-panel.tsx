@@ -1,0 +1,132 @@
+import type { MarketNode, OwnerConsole } from "@dekuper/client/internal";
+import { formatSeconds, type Token } from "@dekuper/protocol";
+import type { OwnerStatus } from "@dekuper/protocol/internal";
+import { HexText } from "../../ui/address.tsx";
+import { Badge } from "../../ui/badge.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { Skeleton } from "../../ui/page.tsx";
+import { Time } from "../../ui/time.tsx";
+import { HardwareTable } from "../explorer/hardware-table.tsx";
+import { ExplorerLink } from "../explorer/links.tsx";
+import type { GpuModel } from "../gpus/models.ts";
+import { HealthBadge, NodeStatus } from "../gpus/node-status.tsx";
+import type { PresenceState } from "../peers/presence.ts";
+import { DrainButtons } from "./drain-buttons.tsx";
+import { ConsoleError, Finding } from "./finding.tsx";
+import { GpuUsage } from "./gpu-usage.tsx";
+import { LeaseTable } from "./lease-table.tsx";
+import { NodeChecks } from "./node-checks.tsx";
+import { PriceButton } from "./price-button.tsx";
+import { isAnnounced } from "./prices.ts";
+import styles from "./provide.module.css";
+import { RetireButton } from "./retire-button.tsx";
+import { useOwnerStatus } from "./use-console.ts";
+import { nameOf } from "./use-owned-nodes.ts";
+
+/** One node with its controls. Without an answer from its daemon, it shows the last offer on the chain. */
+export function NodePanel(props: {
+  node: MarketNode;
+  isOwner: boolean;
+  access: OwnerConsole | undefined;
+  models: readonly GpuModel[];
+  peers: PresenceState;
+  token: Token;
+}) {
+  const { node, isOwner, access, models, peers, token } = props;
+  const { address, offer, isRetired } = node;
+  const { status, error } = useOwnerStatus(access, address);
+  const heartbeat = peers.presence.get(address)?.heartbeat;
+  const hardware = status?.machines ? { machines: status.machines, rates: status.rates } : offer;
+  return (
+    <article className={`stack ${styles.block}`} aria-label={nameOf(node)}>
+      <header className="row spread">
+        <div className="row">
+          <h2 className={styles.name}>
+            <ExplorerLink kind="node" id={address} name={nameOf(node)} />
+          </h2>
+          {status ? <HealthBadge health={status.health} /> : <NodeStatus node={node} peers={peers} />}
+          <HexText value={address} label="node's address" />
+        </div>
+        <div className="row">
+          {access && status?.nonce && (
+            <>
+              <PriceButton {...{ access, node, status, models, token }} />
+              <DrainButtons {...{ access, node, status }} />
+            </>
+          )}
+          {isOwner && !isRetired && (
+            <RetireButton node={node} leases={status?.leases.length ?? heartbeat?.leases} />
+          )}
+        </div>
+      </header>
+      {!isRetired && (
+        <>
+          <div className="row">
+            <NodeChecks address={address} leases={heartbeat?.leases} />
+            {offer?.interruptible && (
+              <Badge>Owner first, {formatSeconds(offer.interruptible.noticeSeconds)} notice</Badge>
+            )}
+          </div>
+          <ConsoleError error={error} />
+          {access && !status && !error && <Skeleton height="6rem" />}
+          {status && <HealthNotices status={status} />}
+          {status?.gpus && status.gpus.total > 0 && <GpuUsage gpus={status.gpus} />}
+          {hardware && hardware.machines.length > 0 && <HardwareTable offer={hardware} token={token} />}
+          {status && status.leases.length > 0 && <LeaseTable leases={status.leases} token={token} />}
+          <p className="muted" role="status">
+            {status ? (
+              notesOn(status, node)
+            ) : (
+              <>
+                Last announced on <Time at={node.seenAt} precision="minute" />.
+              </>
+            )}
+          </p>
+        </>
+      )}
+    </article>
+  );
+}
+
+function notesOn(status: OwnerStatus, { offer }: MarketNode): string {
+  const notes = [
+    status.leases.length === 0 && "No lease is running.",
+    status.configuredRates
+      ? "These prices were set in the console, and hold until you change the rates in Helm or node.yaml."
+      : "These prices come from Helm or node.yaml.",
+    offer &&
+      !isAnnounced(status, offer) &&
+      "New orders get them already, but the market's lists still show the old ones.",
+    status.nonce === undefined && "The node's setting remoteControl allows no changes from here.",
+  ];
+  return notes.filter(Boolean).join(" ");
+}
+
+function HealthNotices({ status: { problems, warnings, drain, leases } }: { status: OwnerStatus }) {
+  return (
+    <>
+      {problems.map(({ cause, remedy }) => (
+        <Finding key={cause} tone="bad" cause={`No new orders: ${cause}.`} remedy={remedy} />
+      ))}
+      {warnings.map((warning) => (
+        <Finding key={warning.cause} tone="warning" {...warning} />
+      ))}
+      {drain && (
+        <Notice tone="info">
+          <strong>The node takes no orders until you resume it.</strong>
+          <p>
+            {leases.length === 0 ? (
+              "All leases have ended, so maintenance can begin."
+            ) : drain.by === undefined ? (
+              "Current leases run to their end."
+            ) : (
+              <>
+                Current leases save and end on <Time at={drain.by} precision="minute" />.
+              </>
+            )}
+          </p>
+        </Notice>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,50 @@
+import type { MarketNode } from "@dekuper/client/internal";
+import { useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+import { Button } from "../../ui/button.tsx";
+import { counted } from "../../ui/count.ts";
+import { Dialog } from "../../ui/dialog.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { shortHex } from "../../ui/short-hex.ts";
+import { useAction } from "../market/use-action.ts";
+import { useWallet } from "../wallet/use-wallet.ts";
+import { nameOf, OWNED_NODES_KEY } from "./use-owned-nodes.ts";
+
+/** Retires a node on the chain, so it also works when the daemon is gone or its key is stolen. */
+export function RetireButton({ node, leases = 0 }: { node: MarketNode; leases: number | undefined }) {
+  const wallet = useWallet();
+  const queries = useQueryClient();
+  const [isOpen, setOpen] = useState(false);
+  const retiring = useAction(
+    async () => (await wallet.market()).retire(node.address),
+    () => queries.invalidateQueries({ queryKey: [OWNED_NODES_KEY] }),
+  );
+  return (
+    <>
+      <Button size="small" onClick={() => setOpen(true)}>
+        Retire
+      </Button>
+      <Dialog open={isOpen} title={`Retire ${nameOf(node)}?`} onClose={() => setOpen(false)}>
+        <div className="stack">
+          <p>
+            This removes <code>{shortHex(node.address)}</code> from the market, and cannot be undone. You keep
+            its earnings.
+          </p>
+          <Notice tone="warning">
+            {leases > 0 && `It still has ${counted(leases, "lease")}. `}
+            Consumers can no longer connect to fetch their results. Unless its key is stolen, drain it first.
+          </Notice>
+          {retiring.error !== null && <ErrorNotice error={retiring.error} />}
+          <Button
+            variant="danger"
+            busy={retiring.isPending || retiring.isSuccess}
+            onClick={() => retiring.mutate()}
+          >
+            Retire permanently
+          </Button>
+        </div>
+      </Dialog>
+    </>
+  );
+}

@@ -1,0 +1,55 @@
+import { type OwnerConsole, openOwnerConsole, type PeerConnections } from "@dekuper/client/internal";
+import type { OwnerCommand } from "@dekuper/protocol/internal";
+import { skipToken, useQueryClient } from "@tanstack/react-query";
+import type { Address } from "viem";
+import { useNow } from "../../ui/use-now.ts";
+import { usePolledQuery } from "../market/market-queries.ts";
+import { useAction } from "../market/use-action.ts";
+import { useNetwork } from "../network/network-provider.tsx";
+import { usePeerConnections } from "../peers/links-provider.tsx";
+import { useWallet } from "../wallet/use-wallet.ts";
+
+const STATUS_KEY = "owner status";
+
+/** A session is bound to the tab's peer key. So it outlasts navigation, but there is no point in storing it. */
+const sessions = new WeakMap<PeerConnections, { readonly owner: Address; readonly access: OwnerConsole }>();
+
+/** Returns the owner's access to the daemons while it is valid, and the action that asks the wallet for it. */
+export function useConsole(owner: Address, nodes: readonly Address[]) {
+  const links = usePeerConnections();
+  const wallet = useWallet();
+  const { deployment } = useNetwork();
+  const now = useNow();
+  const opening = useAction(async () => {
+    const access = await openOwnerConsole({
+      links,
+      deployment,
+      nodes,
+      sign: async (typedData) => (await wallet.open()).signTypedData(typedData),
+    });
+    sessions.set(links, { owner, access });
+  });
+  const session = sessions.get(links);
+  const isValid = session?.owner === owner && wallet.address === owner && now < session.access.expiry;
+  return { access: isValid ? session.access : undefined, opening };
+}
+
+/** Polls a daemon's status. Once the daemon fails to answer, there is only the error. */
+export function useOwnerStatus(access: OwnerConsole | undefined, node: Address) {
+  const { data, error } = usePolledQuery(
+    [STATUS_KEY, node, access?.expiry],
+    access ? ({ signal }) => access.status(node, signal) : skipToken,
+    2_000,
+    10_000,
+  );
+  return { status: error === null ? data : undefined, error: access ? error : null };
+}
+
+/** Returns an action that has the owner sign a command, sends it, and reads the new status. */
+export function useOwnerCommand(access: OwnerConsole, node: Address, onDone?: () => void) {
+  const queries = useQueryClient();
+  return useAction(async (command: OwnerCommand) => {
+    await access.send(node, command);
+    await queries.invalidateQueries({ queryKey: [STATUS_KEY, node] });
+  }, onDone);
+}
