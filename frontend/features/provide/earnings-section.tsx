@@ -8,7 +8,7 @@ import { BarChart } from "../../ui/bar-chart.tsx";
 import { Button } from "../../ui/button.tsx";
 import { SelectField } from "../../ui/field.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import { Card, Cards, Skeleton } from "../../ui/page.tsx";
+import { Card, Cards, Empty, Skeleton } from "../../ui/page.tsx";
 import { saveAs } from "../../ui/save-as.ts";
 import { useNetwork } from "../network/network-provider.tsx";
 import { daysOf, reportPeriodsAt } from "./periods.ts";
@@ -116,6 +116,12 @@ function DailyCharts({
   days: readonly string[];
   token: Token;
 }) {
+  if (lines.length === 0)
+    return (
+      <Empty title="No payments in this period">
+        <code>dekuper node why</code> shows which requests a node took, and why not the others.
+      </Empty>
+    );
   const byDay = Map.groupBy(lines, ({ day }) => day);
   const sums = days.map((day) => ({
     key: day,

@@ -71,8 +71,8 @@ export function NodePanel(props: {
           {access && !status && !error && <Skeleton height="6rem" />}
           {status && <HealthNotices status={status} />}
           {status?.gpus && status.gpus.total > 0 && <GpuUsage gpus={status.gpus} />}
-          {hardware && hardware.machines.length > 0 && <HardwareTable offer={hardware} token={token} />}
           {status && status.leases.length > 0 && <LeaseTable leases={status.leases} token={token} />}
+          {hardware && hardware.machines.length > 0 && <HardwareTable offer={hardware} token={token} />}
           <p className="muted" role="status">
             {status ? (
               notesOn(status, node)

@@ -53,7 +53,7 @@ function ProvidePageContent() {
     ));
   const install = [
     `helm upgrade --install dekuper ${chart ?? "CHART"} -n dekuper-system --create-namespace --wait`,
-    "--set-file network=network.json",
+    "--reset-then-reuse-values --set-file network=network.json",
     `--set owner=${owner ?? "YOUR_WALLET"},rates.gpuHour=2.00,rates.vCpuHour=0.05`,
   ].join(" \\\n  ");
   return (

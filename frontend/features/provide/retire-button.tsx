@@ -33,7 +33,8 @@ export function RetireButton({ node, leases = 0 }: { node: MarketNode; leases: n
           </p>
           <Notice tone="warning">
             {leases > 0 && `It still has ${counted(leases, "lease")}. `}
-            Consumers can no longer connect to fetch their results. Unless its key is stolen, drain it first.
+            Afterwards, consumers cannot connect to fetch their results. Unless its key is stolen, drain it
+            first.
           </Notice>
           {retiring.error !== null && <ErrorNotice error={retiring.error} />}
           <Button

@@ -92,7 +92,7 @@ it("the provider's console", async (t) => {
     await shows("Online");
     await button(page, "Change prices").click();
     await button(page, "Use the configured prices").click();
-    await shows(/come from Helm or node.yaml/);
+    await shows(/come from Helm or node\.yaml\.$/);
     await user.release("job");
     await run.output();
     await shows(/No lease is running/);

@@ -33,6 +33,8 @@ export interface NodeAnnouncerDeps {
   readonly peer: Pick<PeerNode, "multiaddrs" | "publishHeartbeat">;
   readonly capacity: Pick<Capacity, "read" | "load">;
   readonly health: () => NodeHealth;
+  /** Called before each heartbeat with whether any machine is for sale. */
+  readonly onMachines?: (hasMachines: boolean) => void;
   readonly settings: () => Omit<OfferSettings, "links" | "revision"> & { readonly owner: Address };
   /** Resolves when it is known what the cluster can offer. */
   readonly tested?: Promise<void> | undefined;
@@ -206,7 +208,9 @@ export class NodeAnnouncer {
       const issuedAt = clock.now();
       try {
         if (maySign()) {
-          await capacity.read(signal, MAX_CAPACITY_AGE_MS).catch(() => undefined); // Fall back to the last known capacity.
+          // If the cluster does not answer, the last known capacity is sent.
+          const cluster = await capacity.read(signal, MAX_CAPACITY_AGE_MS).catch(() => undefined);
+          if (cluster !== undefined) this.deps.onMachines?.(cluster.machines.length > 0);
           const { address: node } = account;
           const state = { ...capacity.load(), health: this.deps.health() };
           await peer.publishHeartbeat({ version: 1, node, instanceId, seq, issuedAt, ...state });

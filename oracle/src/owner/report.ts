@@ -19,13 +19,20 @@ export interface NodeFacts {
 }
 
 const MAX_FINDING_LENGTH = 600;
+const NO_MACHINES: HealthWarning = {
+  words: "no machine is for sale",
+  hint: "`kubectl get nodes` shows which are cordoned or not ready. Check the settings nodeSelector and tolerations too.",
+};
 
 /** Describes a node to its owner, from the same facts as `dekuper node status`. */
 export function reportOf({ health, formerKeys, leases, cluster, rates }: NodeFacts): NodeReport {
   const rented = leases.reduce((sum, { gpus }) => sum + gpus, 0);
   return {
     health: health.summary,
-    problems: findingsOf(health.problems.filter(({ reason }) => reason !== "draining")),
+    problems: findingsOf([
+      ...health.problems.filter(({ reason }) => reason !== "draining"),
+      ...(cluster?.machines.length === 0 ? [NO_MACHINES] : []),
+    ]),
     warnings: findingsOf([...formerKeys, ...health.gpuWarnings]),
     drain: health.drain,
     machines: cluster?.machines

@@ -64,6 +64,8 @@ export class Health {
   gpuWarnings: readonly HealthWarning[] = [];
   /** True if the GPUs of any machine have failed their test. */
   hasFailedGpus = false;
+  /** False if no machine is for sale, for example because none is ready. */
+  hasMachines = true;
   drain: Drain | undefined;
   /** More specific advice that overrides the defaults in `SUGGESTED_FIXES`. */
   readonly hints: Partial<Record<NotSellingReason, string>> = {};
@@ -104,7 +106,7 @@ export class Health {
   /** The state that heartbeats publish. A drain hides faults, because they are expected during maintenance. */
   get summary(): NodeHealth {
     if (this.drain !== undefined || this.isRetired || this.isStopping) return "draining";
-    return this.problem !== undefined || this.hasFailedGpus ? "degraded" : "healthy";
+    return this.problem !== undefined || this.hasFailedGpus || !this.hasMachines ? "degraded" : "healthy";
   }
 
   /** Marks the disk as full for a while if `error` is `DISK_FULL`. */

@@ -172,6 +172,9 @@ export async function registerAndAnnounce(
     peer,
     capacity,
     health: () => health.summary,
+    onMachines: (hasMachines) => {
+      health.hasMachines = hasMachines;
+    },
     settings: () => ({
       ...base.settings(),
       ...peer.reachability,

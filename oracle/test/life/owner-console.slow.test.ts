@@ -148,6 +148,18 @@ it("an owner's console", async (t) => {
     assert.equal(existsSync(join(daemon.stateDir(), "prices.json")), false);
   });
 
+  await t.test("is degraded without a machine for sale, and says so", async (step) => {
+    step.mock.method(daemon.cluster, "capacity", async () => ({
+      isolation: "container",
+      machines: [],
+      free: [],
+    }));
+    await until("it names the cause", async () => {
+      const { health, problems } = await status();
+      return health === "degraded" && problems.some(({ cause }) => cause === "no machine is for sale");
+    });
+  });
+
   await t.test("follows the setting remoteControl", async () => {
     await access.send(node, price(4_000_000n));
     const request = await signed({ action: "drain" });
