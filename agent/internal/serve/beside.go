@@ -37,11 +37,11 @@ func (s *server) exec(w http.ResponseWriter, r *http.Request) error {
 		}
 		return refuse(http.StatusGone, "the command has ended meanwhile")
 	}
-	streams, err := s.startBeside(r)
-	if err != nil {
-		return err
-	}
 	if name != "" {
+		streams, err := s.startOrAttach(r)
+		if err != nil {
+			return err
+		}
 		added, err := s.callers.Add(name, streams)
 		if err != nil {
 			return refusal{http.StatusTooManyRequests, err}
@@ -49,11 +49,24 @@ func (s *server) exec(w http.ResponseWriter, r *http.Request) error {
 		added.Join(r.Context(), r.Body, begin(w))
 		return nil
 	}
+	streams, err := s.startBeside(r)
+	if err != nil {
+		return err
+	}
 	defer streams.Close()
 	defer context.AfterFunc(r.Context(), streams.End)()
 	go io.Copy(streams, r.Body)
 	io.Copy(begin(w), streams)
 	return nil
+}
+
+// startOrAttach returns the streams for a new session: those of the terminal named in `attach`, or else a new command's.
+func (s *server) startOrAttach(r *http.Request) (io.ReadWriteCloser, error) {
+	start := func() (io.ReadWriteCloser, error) { return s.startBeside(r) }
+	if name := r.URL.Query().Get("attach"); name != "" {
+		return s.callers.Attach(name, start)
+	}
+	return start()
 }
 
 // startBeside starts the command that a request names in `argv`, or else a shell.

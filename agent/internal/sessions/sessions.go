@@ -46,7 +46,10 @@ type Set struct {
 	lock   sync.Mutex
 	byName map[string]*Session
 	had    map[string]bool
-	direct int // Sessions that end with their connection. They only count towards the limit.
+	direct int // Terminals, and sessions that end with their connection. They only count towards the limit.
+
+	attaching sync.Mutex // Guards terminals. Held while one starts, so that two callers get the same.
+	terminals map[string]*terminal
 }
 
 // Reserve counts a session that is not kept here, until `leave` is called.

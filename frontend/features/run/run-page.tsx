@@ -14,6 +14,7 @@ import { usePaymentToken } from "../market/market-queries.ts";
 import { OrderPage } from "../order/order-page.tsx";
 import { ORDER_ID_PREFIX } from "../order/place-order.ts";
 import { useRun } from "../supervisor/run-queries.ts";
+import { useAccess } from "../supervisor/supervision-provider.tsx";
 import { useRunView, useRunViewStore } from "../supervisor/use-watch.ts";
 import { idOf } from "../watch/run-states.ts";
 import { Log, LogTab } from "../workers/log.tsx";
@@ -68,7 +69,9 @@ function RunPageContent({ run, token }: { run: RunOverview; token: Token }) {
   const { query } = useRouter();
   const view = useRunView(run);
   const watch = useRunViewStore(run);
-  const shown = { run, view, spec: useSpec(run).spec };
+  const access = useAccess(run);
+  const { spec, isPending: isSpecPending } = useSpec(run);
+  const shown = { run, view, spec };
   const tabs = tabsOf(shown.spec);
   const tab = tabs.find((name) => name.toLowerCase() === query.tab) ?? tabs[0];
   const [rank, setRank] = useState<number>();
@@ -130,9 +133,9 @@ function RunPageContent({ run, token }: { run: RunOverview; token: Token }) {
       )}
       {tab === "Log" && <LogTab name={run.name} view={view} rank={rank} onChoose={onChoose} />}
       {tab === "Charts" && <RunCharts {...shown} token={token} />}
-      {hasShell && (
+      {hasShell && access && !isSpecPending && (
         <div hidden={tab !== "Shell"}>
-          <ShellTab {...shown} />
+          <ShellTab {...shown} links={access.links} />
         </div>
       )}
       {tabs[0] === "JupyterLab" && (

@@ -27,6 +27,7 @@ describe("the connection for a worker's sessions", () => {
           terminal: { columns: 80, rows: 24, type: "xterm" },
           session: "0xab",
           isAgain: false,
+          attach: "app-1",
         },
         signal(),
       ),
@@ -34,7 +35,7 @@ describe("the connection for a worker's sessions", () => {
     assert.equal(agent.connections, 1);
     assert.deepEqual(agent.joined, [
       "/dial?port=8888",
-      "/exec?argv=a+b&argv=%26&session=0xab&terminal=%7B%22columns%22%3A80%2C%22rows%22%3A24%7D&term=xterm",
+      "/exec?argv=a+b&argv=%26&session=0xab&attach=app-1&terminal=%7B%22columns%22%3A80%2C%22rows%22%3A24%7D&term=xterm",
     ]);
     one.write("hello");
     assert.equal(String((await once(one, "data"))[0]), "hello");

@@ -18,6 +18,8 @@ const (
 	End    = 3 // JSON: Ending. It comes last.
 	Resize = 4 // JSON: the new Size of the command's terminal.
 	Got    = 5 // JSON: number of bytes received from the other side in this session, without frames of this kind.
+
+	Scrollback = 6 // The recent output of a persistent terminal. It comes first, even if it is empty.
 )
 
 // Ending tells how a command ended.

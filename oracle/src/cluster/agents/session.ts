@@ -39,10 +39,11 @@ export function podReplacedError(
 
 function sessionRequestPath(target: SessionTarget): string {
   if ("port" in target) return `/dial?port=${target.port}`;
-  const { command, terminal, session, isAgain } = target;
+  const { command, terminal, session, isAgain, attach } = target;
   const query = new URLSearchParams(command.map((word): [string, string] => ["argv", word]));
   query.set("session", session);
   if (isAgain) query.set("again", "true");
+  if (attach !== undefined) query.set("attach", attach);
   if (terminal !== undefined) {
     const { type, ...size } = terminal;
     query.set("terminal", JSON.stringify(size));

@@ -341,6 +341,14 @@ export const channels = {
       session: hexBytes(16),
       /** True to reconnect to an existing session instead of starting one. */
       isAgain: z.boolean(),
+      /**
+       * Attaches to the persistent terminal with this name, and runs `command` only if there is none. Closing the session
+       * then leaves the command running. A worker that supports this sends the scrollback first.
+       */
+      attach: z
+        .string()
+        .regex(/^[\w-]{1,32}$/)
+        .optional(),
     }),
     answer: z.object({}),
     stream: "session",

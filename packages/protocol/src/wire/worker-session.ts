@@ -4,9 +4,17 @@ import type { FramedStream } from "./framed-stream.ts";
 /**
  * The stream ids that start each frame of a session. `stdin` and `size` (the terminal size) go to the worker. `got`
  * acknowledges how many bytes of the other side's frames have arrived, not counting `got` frames. An `end` from the client
- * terminates the command.
+ * terminates the command. `scrollback` is the earlier output of a persistent terminal.
  */
-export const sessionStreams = { stdin: 0, stdout: 1, stderr: 2, end: 3, size: 4, got: 5 } as const;
+export const sessionStreams = {
+  stdin: 0,
+  stdout: 1,
+  stderr: 2,
+  end: 3,
+  size: 4,
+  got: 5,
+  scrollback: 6,
+} as const;
 
 /** A frame header is the stream id (1 byte) and the payload length (4 bytes, big endian). */
 const FRAME_HEADER_BYTES = 5;
@@ -16,6 +24,7 @@ const FRAME_HEADER_BYTES = 5;
  */
 const MAX_PAYLOAD_BYTES = 64 * 1024 - FRAME_HEADER_BYTES;
 const MAX_END_FRAME_BYTES = 1024;
+const MAX_SCROLLBACK_BYTES = 2 ** 20;
 
 /** The stream that carries a session's frames. */
 export type SessionStream = Pick<FramedStream, "write" | "bytes" | "abort">;
@@ -45,6 +54,8 @@ export type SessionPiece =
  * `stdout`. The node forwards the frames unchanged to the agent in the pod. A slow reader slows down the sender.
  */
 export class WorkerSession {
+  /** @internal Receives a persistent terminal's earlier output, before `pieces` yields anything. Other sessions never call it. */
+  onScrollback?: (bytes: Uint8Array) => Promise<void>;
   readonly #stream: SessionStream;
   #written: Promise<void> = Promise.resolve();
 
@@ -76,6 +87,10 @@ export class WorkerSession {
         const { exitCode } = JSON.parse(new TextDecoder().decode(await this.#whole(length)));
         return yield { exitCode: Number(exitCode) };
       }
+      if (number === sessionStreams.scrollback && this.onScrollback !== undefined) {
+        await this.onScrollback(await this.#whole(length, MAX_SCROLLBACK_BYTES));
+        continue;
+      }
       if (number !== sessionStreams.stdout && number !== sessionStreams.stderr) {
         for await (const _ of this.#stream.bytes(length)); // skip streams that newer versions have added
         continue;
@@ -101,9 +116,8 @@ export class WorkerSession {
     return { number: head[0] ?? 0, length: new DataView(head.buffer).getUint32(1) };
   }
 
-  async #whole(length: number): Promise<Uint8Array<ArrayBuffer>> {
-    if (length > MAX_END_FRAME_BYTES)
-      throw new DekuperError("MESSAGE_INVALID", "A session's end is too long.");
+  async #whole(length: number, max = MAX_END_FRAME_BYTES): Promise<Uint8Array<ArrayBuffer>> {
+    if (length > max) throw new DekuperError("MESSAGE_INVALID", "A session's frame is too long.");
     const whole = new Uint8Array(length);
     let at = 0;
     for await (const bytes of this.#stream.bytes(length)) {

@@ -1,0 +1,152 @@
+package sessions
+
+import (
+	"bytes"
+	"io"
+	"sync"
+
+	"dekuper.io/agent/internal/sessions/frames"
+)
+
+const (
+	// Minimum number of recent output bytes that a terminal retains. It holds up to twice as many.
+	scrollbackBytes = 256 << 10
+
+	skippedNotice = "\r\n[Output was skipped, because it came faster than this connection carries it.]\r\n"
+)
+
+// terminal is a command that outlives its callers, as in tmux. It never waits for them, so a job that nobody watches
+// is not blocked by its own output.
+type terminal struct {
+	input   sync.Mutex // Held while a frame goes to the command.
+	command io.ReadWriteCloser
+
+	lock       sync.Mutex // Guards the fields below, and each attachment's isClosed.
+	changed    *sync.Cond
+	scrollback []byte
+	dropped    int64  // Number of output bytes before the scrollback.
+	ending     []byte // Payload of the command's End frame.
+	hasEnded   bool
+}
+
+// Attach returns the streams of the terminal with this name, as frames, and calls start if there is none. The first
+// frame is the scrollback. Closing the streams only detaches. Each write must be one whole frame.
+func (s *Set) Attach(name string, start func() (io.ReadWriteCloser, error)) (io.ReadWriteCloser, error) {
+	s.attaching.Lock()
+	defer s.attaching.Unlock()
+	if running := s.terminals[name]; running != nil {
+		return running.attach(), nil
+	}
+	release, err := s.Reserve()
+	if err != nil {
+		return nil, err
+	}
+	command, err := start()
+	if err != nil {
+		release()
+		return nil, err
+	}
+	started := &terminal{command: command}
+	started.changed = sync.NewCond(&started.lock)
+	if s.terminals == nil {
+		s.terminals = map[string]*terminal{}
+	}
+	s.terminals[name] = started
+	first := started.attach()
+	go func() {
+		ending := started.record()
+		// Free the name first, so that a caller who sees the end can start a new terminal at once.
+		s.attaching.Lock()
+		delete(s.terminals, name)
+		s.attaching.Unlock()
+		_ = command.Close()
+		release()
+		started.update(func() { started.ending, started.hasEnded = ending, true })
+	}()
+	return first, nil
+}
+
+func (t *terminal) update(change func()) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	change()
+	t.changed.Broadcast()
+}
+
+// record adds the command's output to the scrollback. It returns the End frame's payload, or nil if the streams broke.
+func (t *terminal) record() []byte {
+	for {
+		stream, payload, err := frames.Read(t.command)
+		if err != nil {
+			return nil
+		}
+		if stream == frames.End {
+			return payload
+		}
+		t.update(func() {
+			t.scrollback = append(t.scrollback, payload...)
+			if excess := len(t.scrollback) - scrollbackBytes; excess > scrollbackBytes {
+				t.scrollback = append(t.scrollback[:0], t.scrollback[excess:]...)
+				t.dropped += int64(excess)
+			}
+		})
+	}
+}
+
+func (t *terminal) attach() *attachment {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	a := &attachment{terminal: t, offset: t.dropped + int64(len(t.scrollback))}
+	a.queue(frames.Scrollback, t.scrollback)
+	return a
+}
+
+// attachment is one caller's view of a terminal.
+type attachment struct {
+	terminal *terminal
+	offset   int64 // Position of the next output byte to queue.
+	unread   bytes.Buffer
+	isClosed bool
+}
+
+func (a *attachment) queue(stream byte, payload []byte) {
+	_, _ = (&frames.Writer{Out: &a.unread}).Stream(stream).Write(payload) // Writing to a buffer cannot fail.
+}
+
+func (a *attachment) Read(into []byte) (int, error) {
+	t := a.terminal
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	for a.unread.Len() == 0 && !a.isClosed {
+		switch at := a.offset - t.dropped; {
+		case at < 0:
+			a.queue(frames.Stdout, []byte(skippedNotice))
+			a.offset = t.dropped
+		case at < int64(len(t.scrollback)):
+			a.queue(frames.Stdout, t.scrollback[at:])
+			a.offset = t.dropped + int64(len(t.scrollback))
+		case t.hasEnded:
+			if t.ending != nil {
+				a.queue(frames.End, t.ending)
+			}
+			a.isClosed = true
+		default:
+			t.changed.Wait()
+		}
+	}
+	return a.unread.Read(into)
+}
+
+func (a *attachment) Write(frame []byte) (int, error) {
+	a.terminal.input.Lock()
+	defer a.terminal.input.Unlock()
+	return a.terminal.command.Write(frame)
+}
+
+func (a *attachment) Close() error {
+	a.terminal.update(func() {
+		a.isClosed = true
+		a.unread.Reset()
+	})
+	return nil
+}
