@@ -231,8 +231,45 @@ function showWorkerPage(startAddress) {
   Object.defineProperty(document, "cookie", { get: () => "", set: () => undefined });
   history.pushState = history.replaceState = () => undefined;
 
+  const AUTOSAVE_INTERVAL_MS = 2_000;
+  const jupyterLab = () => Reflect.get(self, "jupyterapp");
+  let saving = Promise.resolve(true);
+
+  /** Saves JupyterLab's changed documents, once the previous save has finished. Resolves to false if any could not be saved. */
+  function saveDocuments() {
+    saving = saving.then(async () => {
+      const contexts = new Set(
+        [...(jupyterLab()?.shell.widgets("main") ?? [])].map(({ context }) => context),
+      );
+      const changed = [...contexts].filter(
+        (one) => one?.isReady && one.model.dirty && one.contentsModel?.writable,
+      );
+      const results = await Promise.allSettled(changed.map((context) => context.save()));
+      return results.every(({ status }) => status === "fulfilled");
+    });
+    return saving;
+  }
+
+  // JupyterLab's own interval of two minutes is too long for a page that can close, and a run that can end, at any time.
+  async function autosave() {
+    const begun = performance.now();
+    const hasFailed =
+      jupyterLab()?.commands.isToggled("docmanager:toggle-autosave") && !(await saveDocuments());
+    // Each failure opens a dialog, and a large notebook should not occupy the connection.
+    const pauseMs = hasFailed ? Number.POSITIVE_INFINITY : 5 * (performance.now() - begun);
+    setTimeout(autosave, AUTOSAVE_INTERVAL_MS + Math.min(pauseMs, 120_000));
+  }
+  void autosave();
+
+  addEventListener("message", async ({ source, data, ports }) => {
+    if (source === app && data === "save") ports[0]?.postMessage(await saveDocuments());
+  });
+
   addEventListener("DOMContentLoaded", async () => {
     const page = new DOMParser().parseFromString(await (await fetch(start)).text(), "text/html");
+    const config = page.getElementById("jupyter-config-data");
+    if (config)
+      config.textContent = JSON.stringify({ ...JSON.parse(config.textContent), exposeAppInBrowser: true });
     const scripts = [...page.scripts].filter(({ type }) => type !== "application/json");
     for (const element of [...scripts, ...page.querySelectorAll("link")]) element.remove();
     document.head.append(...page.head.children);

@@ -9,7 +9,7 @@ import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { pythonPrograms } from "../../scripts/python-programs.ts";
 import { looksRight, type Page } from "./browser.ts";
 import { type GpuMarket, startGpuMarket } from "./gpu-market.ts";
-import { download, field, openTab, runDraft, stopRun } from "./task-path.ts";
+import { button, download, endOfRun, field, openTab, runDraft } from "./task-path.ts";
 
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, "127.0.0.1");
@@ -36,7 +36,7 @@ describe("the example Notebook, with the real JupyterLab", () => {
   });
   after(() => market?.stop());
 
-  it("opens on the run's page, runs a cell in a kernel, and brings the saved notebook back", async () => {
+  it("opens on the run's page, runs a cell in a kernel, and saves the notebook unasked", async () => {
     await page.getByRole("radio", { name: "Notebook" }).click();
     await page.getByText("JupyterLab, until you stop the run").waitFor();
     const command = await field(page, "Command").inputValue();
@@ -56,7 +56,6 @@ describe("the example Notebook, with the real JupyterLab", () => {
     await page.keyboard.press("Shift+Enter");
     await lab.locator(".jp-OutputArea").getByText("answer 42").waitFor();
     await lab.locator(".jp-OutputArea mjx-container").waitFor();
-    await page.keyboard.press("Control+s");
     await lab.locator(".lm-TabBar-tab:not(.jp-mod-dirty)", { hasText: "train.ipynb" }).waitFor();
   });
 
@@ -82,7 +81,7 @@ describe("the example Notebook, with the real JupyterLab", () => {
     assert.equal(plain.frames().length, 1);
   });
 
-  it("downloads a file from JupyterLab, and has it under Files after the stop", async () => {
+  it("downloads a file from JupyterLab", async () => {
     await lab.locator(".jp-DirListing-item", { hasText: "train.ipynb" }).click({ button: "right" });
     const [saved] = await Promise.all([
       page.waitForEvent("download"),
@@ -90,8 +89,23 @@ describe("the example Notebook, with the real JupyterLab", () => {
     ]);
     assert.match(readFileSync(await saved.path(), "utf8"), /answer 42/);
     await looksRight(page, "jupyterlab");
-    await stopRun(page);
+  });
+
+  it("does not stop if the notebook cannot be saved, and otherwise saves it first", async () => {
+    await lab.evaluate('jupyterapp.commands.execute("docmanager:toggle-autosave")');
+    await lab.waitForFunction('!jupyterapp.commands.isToggled("docmanager:toggle-autosave")');
+    await lab.locator(".jp-Cell .cm-content").last().fill("typed_just_before_the_stop");
+    await lab.evaluate(
+      'void (jupyterapp.serviceManager.contents.save = () => Promise.reject(new Error("full")))',
+    );
+    await button(page, "Stop").click();
+    await button(page, "Stop and save").click();
+    await page.getByText("the run has not been stopped").waitFor();
+    await lab.evaluate("delete jupyterapp.serviceManager.contents.save");
+    await button(page, "Stop and save").click();
+    await endOfRun(page);
     await openTab(page, "Files");
-    assert.match(readFileSync(await download(page, "Download train.ipynb"), "utf8"), /answer 42/);
+    const saved = readFileSync(await download(page, "Download train.ipynb"), "utf8");
+    assert.match(saved, /answer 42.*typed_just_before_the_stop/s);
   });
 });

@@ -9,8 +9,9 @@ import { Empty } from "../../ui/page.tsx";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import styles from "./notebook.module.css";
+import { registerNotebook } from "./open-notebooks.ts";
 import { PortHttpClient } from "./port-http.ts";
-import { IFRAME_SANDBOX, relayFrameRequests } from "./serve-frame.ts";
+import { IFRAME_SANDBOX, relayFrameRequests, workerPageOf } from "./serve-frame.ts";
 
 const PORT_POLL_INTERVAL_MS = 1_000;
 
@@ -22,7 +23,8 @@ export function NotebookTab(shown: RunSectionProps) {
   const [attempt, setAttempt] = useState(0);
   if (run.state !== "running")
     return <Empty title="JupyterLab has ended">What you have saved is under Files.</Empty>;
-  if (view.status?.phase !== "running" || access === undefined || port === undefined)
+  if (view.status === undefined) return <Empty title="Connecting">The provider has not answered yet.</Empty>;
+  if (view.status.phase !== "running" || access === undefined || port === undefined)
     return <Empty title="No JupyterLab now">It opens here while the run's command runs.</Empty>;
   // A restarted worker has a new Jupyter server, so the frame must be remounted.
   const key = `${run.taskId} ${view.status.attempt} ${attempt}`;
@@ -62,7 +64,9 @@ function Notebook({
       ["authorization", `token ${token}`],
     ]);
     signal.addEventListener("abort", () => http.close());
-    relayFrameRequests(frame.current as HTMLIFrameElement, http, signal);
+    const element = frame.current as HTMLIFrameElement;
+    relayFrameRequests(element, http, signal);
+    registerNotebook(run.id, () => workerPageOf(element), signal);
     setState("open");
   });
   useEffect(() => {
@@ -98,8 +102,8 @@ function Notebook({
             Load it again
           </Button>
           <p className="muted">
-            The provider serves this frame. What you save comes back under Files. You pay until you stop the
-            run.
+            The provider serves this frame. Your changes are saved as you work, and come back under Files. You
+            pay until you stop the run.
           </p>
         </div>
       )}

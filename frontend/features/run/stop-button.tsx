@@ -1,6 +1,8 @@
 import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
+import { Notice } from "../../ui/notice.tsx";
+import { saveNotebook } from "../notebook/open-notebooks.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { idOf } from "../watch/run-states.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
@@ -22,6 +24,18 @@ export function StopButton({
     setAsking(false);
     setSent({ now });
   };
+  const [notebook, setNotebook] = useState<"saving" | "unsaved">();
+  const saveAndStop = async (): Promise<void> => {
+    // The user has confirmed the stop, so it must not be lost if the tab closes during the save.
+    const onLeave = (): void => stop(false);
+    addEventListener("pagehide", onLeave);
+    setNotebook("saving");
+    const isSaved = await saveNotebook(run.id);
+    removeEventListener("pagehide", onLeave);
+    setNotebook(isSaved ? undefined : "unsaved");
+    if (isSaved) stop(false);
+    else setAsking(true);
+  };
   const isUrgent = view.silentSince !== undefined || sent !== undefined || run.phase === "stopping";
   return (
     <>
@@ -36,9 +50,15 @@ export function StopButton({
       <Dialog open={isAsking} title={`Stop ${run.name}?`} onClose={() => setAsking(false)}>
         <div className="stack">
           <p>You keep what it has written, and can resume it. You pay until the provider has saved that.</p>
-          <Button variant="danger" onClick={() => stop(false)}>
+          {notebook === "unsaved" && (
+            <Notice tone="warning" alert>
+              JupyterLab could not save your changes, so the run has not been stopped. You still pay.
+            </Notice>
+          )}
+          <Button variant="danger" busy={notebook === "saving"} onClick={() => void saveAndStop()}>
             Stop and save
           </Button>
+          {notebook === "unsaved" && <Button onClick={() => stop(false)}>Stop without these changes</Button>}
         </div>
       </Dialog>
     </>
