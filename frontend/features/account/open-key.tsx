@@ -10,6 +10,7 @@ import { KeyFilePicker } from "./key-file.tsx";
 export function RestoreKey({ onKey }: { onKey: (opened: SignInResult, secrecy: Secrecy) => void }) {
   const market = useMarket();
   const [isReleased, setIsReleased] = useState(false);
+  const [isThorough, setIsThorough] = useState(false);
   return (
     <>
       <WalletConnection
@@ -19,7 +20,7 @@ export function RestoreKey({ onKey }: { onKey: (opened: SignInResult, secrecy: S
             : "A wallet gives you the same key in any browser. It signs messages for that, which moves no money. A contract wallet, such as Safe, needs a key file instead."
         }
         onWallet={async (wallet) => {
-          const opened = await deriveKeyFromWallet(market, wallet, isReleased);
+          const opened = await deriveKeyFromWallet(market, wallet, { isReleased, isThorough });
           onKey(opened, opened.isExposed ? "exposed" : "secret");
         }}
       />
@@ -38,6 +39,14 @@ export function RestoreKey({ onKey }: { onKey: (opened: SignInResult, secrecy: S
               onChange={({ target }) => setIsReleased(target.checked)}
             />{" "}
             My wallet has an account from Dekuper 0.1.0
+          </label>
+          <label>
+            <input
+              type="checkbox"
+              checked={isThorough}
+              onChange={({ target }) => setIsThorough(target.checked)}
+            />{" "}
+            My wallet opens a key that I have replaced
           </label>
         </div>
       </details>

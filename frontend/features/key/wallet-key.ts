@@ -1,13 +1,28 @@
-import { type Market, type MarketWallet, type SignInResult, signIn } from "@dekuper/client/internal";
+import {
+  isKeyInUse,
+  type Market,
+  type MarketWallet,
+  type SignInResult,
+  type SpendingKey,
+  signIn,
+} from "@dekuper/client/internal";
 import { readLegacyAccount } from "./kept-key.ts";
 
-/** Derives the spending key from a wallet's signatures. `isReleased` selects the derivation that Dekuper 0.1.0 used. */
+export interface WalletKeyOptions {
+  /** Selects the derivation that Dekuper 0.1.0 used. */
+  readonly isReleased: boolean;
+  /** Asks for the next key's signature even if a key appears to be in use. */
+  readonly isThorough: boolean;
+}
+
+/** Derives the spending key from a wallet's signatures. */
 export async function deriveKeyFromWallet(
   market: Market,
   wallet: MarketWallet,
-  isReleased: boolean,
+  { isReleased, isThorough }: WalletKeyOptions,
 ): Promise<SignInResult> {
   const earlier = readLegacyAccount(market.network.deployment, wallet.account.address);
   const hasMoney = earlier !== undefined && (await market.funds(earlier)).free > 0n;
-  return signIn({ market, wallet, origin: location.origin }, { isLegacy: isReleased || hasMoney });
+  const isNewest = isThorough ? undefined : (key: SpendingKey) => isKeyInUse(market, key);
+  return signIn({ market, wallet, origin: location.origin, isNewest }, { isLegacy: isReleased || hasMoney });
 }

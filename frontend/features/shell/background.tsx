@@ -1,5 +1,6 @@
 import { useEffect, useState } from "react";
 import { Title } from "../../ui/title.tsx";
+import { useReplacedKeyMarks } from "../account/use-replaced-marks.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useRuns } from "../supervisor/run-queries.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
@@ -11,6 +12,7 @@ export function Background() {
   const supervision = useSupervision();
   const { data: runs } = useRuns();
   const [news, setNews] = useState<string>();
+  useReplacedKeyMarks();
   // Errors are ignored here, because the pages report problems with the chain themselves.
   useEffect(() => void market.reclaim().catch(() => undefined), [market]);
   useEffect(() => {

@@ -3,6 +3,7 @@
 export { type Allowance, activeOrdersOf } from "./account/allowance.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
+export { isKeyInUse, markReplaced } from "./account/replaced-key.ts";
 export { isAccountUsed, rotateKey, type SignInResult, signIn } from "./account/sign-in.ts";
 export { isKeyOfEmptySignature } from "./account/signature-key.ts";
 export { describeStatementLine, statementCsv } from "./account/statement-text.ts";

@@ -20,6 +20,8 @@ export interface SignInContext {
   readonly wallet: MarketWallet;
   /** The page's origin, such as `https://app.example.org`. Wallets warn if another site asks for the same signature. */
   readonly origin: string;
+  /** @internal Recognizes the newest key, which spares the user the signature for the next one. */
+  readonly isNewest?: ((key: SpendingKey) => Promise<boolean>) | undefined;
 }
 
 /** The keys that a wallet has on one website. */
@@ -77,7 +79,7 @@ export async function signIn(
   { isLegacy = false }: { readonly isLegacy?: boolean } = {},
 ): Promise<SignInResult> {
   if (isLegacy) return legacyAccountOf(place);
-  const { used, next, ...shared } = await findWalletKeys(place);
+  const { used, next, ...shared } = await findWalletKeys(place, place.isNewest);
   const newest = used.at(-1);
   if (newest !== undefined) return { ...existingAccount(newest, used.slice(0, -1)), ...shared };
   const fresh = next === undefined ? randomKey() : await checkRecoverable(place, next, 1);
@@ -122,7 +124,10 @@ interface WalletKeys extends Pick<SignInResult, "sharedKey"> {
   readonly next?: SpendingKey;
 }
 
-async function findWalletKeys(place: SignInContext): Promise<WalletKeys> {
+async function findWalletKeys(
+  place: SignInContext,
+  isNewest?: SignInContext["isNewest"],
+): Promise<WalletKeys> {
   const used: SignatureKey[] = [];
   for (;;) {
     const { key, isExposed } = await deriveNumberedKey(place, used.length + 1);
@@ -132,6 +137,7 @@ async function findWalletKeys(place: SignInContext): Promise<WalletKeys> {
     const others = used.filter((one) => one.key.account.address !== address);
     if (isKeyOfEmptySignature(key) || others.length < used.length) return { used: others, sharedKey: key };
     used.push({ key, isExposed });
+    if (!isExposed && (await isNewest?.(key))) return { used };
   }
 }
 

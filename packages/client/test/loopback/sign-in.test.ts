@@ -23,6 +23,7 @@ import {
   toHex,
 } from "viem";
 import { parseSiweMessage, validateSiweMessage } from "viem/siwe";
+import { isKeyInUse, markReplaced } from "../../src/account/replaced-key.ts";
 import { signInMessage } from "../../src/account/sign-in.ts";
 import { startTestChain } from "../chain.ts";
 import { releasedKeyOf } from "../released-key.ts";
@@ -147,6 +148,33 @@ Resources:
     for (const { place } of [varying, await aPlace(declining)])
       equal((await signIn(place)).isRecoverable, false);
     equal(count, 2);
+  });
+
+  it("asks a returning user for one signature, and passes a replaced key even if a thief refills it", async () => {
+    const { place, signed, fund } = await aPlace();
+    const { market } = place;
+    const returning = async () => {
+      signed.length = 0;
+      const { key } = await signIn({ ...place, isNewest: (one) => isKeyInUse(market, one) });
+      return [addressOf(key), signed.length];
+    };
+    const { key: first } = await signIn(place);
+    await fund(first);
+    deepEqual(await returning(), [addressOf(first), 1]);
+
+    const { key: second } = await rotateKey(place, first);
+    const { network } = chain;
+    await moveBalance(
+      createMarket({ network, wallet: walletClientOf(network, first.account) }),
+      addressOf(second),
+    );
+    // An earlier release set no mark, and a run may refund the old key later.
+    await market.deposit(1_000_000n, { to: addressOf(first) });
+    deepEqual(await returning(), [addressOf(second), 2]);
+
+    await markReplaced(market, first);
+    await market.deposit(1_000_000n, { to: addressOf(first), coin: parseEther("0.1") });
+    deepEqual(await returning(), [addressOf(second), 2]);
   });
 
   it("finds the newest key after a rotation, and the one before", async () => {
