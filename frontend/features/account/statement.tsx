@@ -6,7 +6,7 @@ import {
 } from "@dekuper/client/internal";
 import { formatAmount, formatMoney, type Token, toJson } from "@dekuper/protocol";
 import Link from "next/link";
-import { type Hex, stringToBytes } from "viem";
+import { type Address, type Hex, stringToBytes } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Empty, Skeleton } from "../../ui/page.tsx";
@@ -15,6 +15,8 @@ import type { useStatement } from "../market/market-queries.ts";
 import { useNodeNames } from "../market/use-provider-names.ts";
 import { useRuns } from "../supervisor/run-queries.ts";
 import styles from "./account.module.css";
+import { useAllowanceLabels } from "./use-allowance-labels.ts";
+import { useAllowanceTransferText } from "./use-transfer-text.ts";
 
 const MAX_SHOWN_LINES = 100;
 
@@ -34,6 +36,7 @@ export function StatementLines(props: { query: ReturnType<typeof useStatement>; 
   const { data, error, refetch } = props.query;
   const token = props.token;
   const names = useRunAndProviderNames(data);
+  const allowances = useAllowanceLabels();
   if (error !== null) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
   if (data === null) return null;
   if (data === undefined || token === undefined) return <Skeleton height="6rem" />;
@@ -46,6 +49,8 @@ export function StatementLines(props: { query: ReturnType<typeof useStatement>; 
         .map((line) => (
           <StatementRow
             key={`${line.transaction}:${line.kind}:${line.balance}`}
+            account={data.account}
+            allowances={allowances}
             line={line}
             names={names}
             token={token}
@@ -59,19 +64,24 @@ export function StatementLines(props: { query: ReturnType<typeof useStatement>; 
 }
 
 function StatementRow({
+  account,
+  allowances,
   line,
   names,
   token,
 }: {
+  account: Address;
+  allowances: ReadonlyMap<Address, string>;
   line: StatementLine;
   names: ReadonlyMap<Hex, string>;
   token: Token;
 }) {
+  const transfer = useAllowanceTransferText(account, line, allowances, token);
   const time = new Date(line.time * 1000);
   return (
     <li>
       <span>
-        {describeStatementLine(line, token, { names })}
+        {transfer ?? describeStatementLine(line, token, { names })}
         {"taskId" in line && (
           <Link href={`/runs/${line.taskId}`} className={styles.run}>
             {names.get(line.taskId) ?? "Show run"}

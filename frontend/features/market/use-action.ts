@@ -1,7 +1,7 @@
 import { type QueryClient, useMutation, useQueryClient } from "@tanstack/react-query";
 import { useRef } from "react";
 
-const QUERY_KEYS_TO_REFRESH = ["account", "commitments", "runs", "run"];
+const QUERY_KEYS_TO_REFRESH = ["account", "allowances", "commitments", "runs", "run"];
 
 /** Invalidates the queries for balances and runs, so that they are fetched again. */
 export async function refreshAccountQueries(queries: QueryClient): Promise<void> {

@@ -1,6 +1,6 @@
 /** `@dekuper/client/internal`: what Dekuper's own packages need. Any release may change it. */
 
-export { type Allowance, activeOrdersOf } from "./account/allowance.ts";
+export { ALLOWANCE_NAME, type Allowance, activeOrdersOf, isManagedName } from "./account/allowance.ts";
 export { readKeyFile, writeKeyFile } from "./account/key-file.ts";
 export { type MovedBalance, moveBalance, sendAllCoin } from "./account/move-balance.ts";
 export { isKeyInUse, markReplaced } from "./account/replaced-key.ts";
