@@ -33,7 +33,7 @@ it("the form, from a first visit to a first run", async (t) => {
         await field(page, label).fill(text);
         await panelOf(page).getByText(warning).waitFor();
       }
-      await looksRight(page, "slips");
+      await looksRight(page, "slips", { inView: page.getByText(/^At most/) });
       await page.setViewportSize({ width: 390, height: 844 });
       await field(page, "Sweep").scrollIntoViewIfNeeded();
       await button(page, /^Show \d warnings$/).click();
@@ -84,7 +84,7 @@ it("the form, from a first visit to a first run", async (t) => {
       await unmeasured.waitFor();
       assert.equal(
         await panelOf(page)
-          .getByText(/warnings? above/)
+          .getByText(/^\d+ warnings?$/)
           .count(),
         0,
       );
@@ -108,6 +108,8 @@ it("the form, from a first visit to a first run", async (t) => {
   await t.test("opens a terminal for the example Shell", async () => {
     await example(page, "Shell");
     await panelOf(page).getByText("A terminal, until you stop the run").waitFor();
+    assert.doesNotMatch(await page.getByRole("main").innerText(), /export -p/);
+    await looksRight(page, "shell-form");
     await runDraft(page);
     const shell = page.getByRole("region", { name: "Shell" });
     await shell.getByText("Waiting for the setup").waitFor();

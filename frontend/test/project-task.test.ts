@@ -9,6 +9,7 @@ import { entryPointsOf, withEntryPoint } from "../features/draft/add-files.ts";
 import { type Draft, taskFileOf } from "../features/draft/draft.ts";
 import { commandOf, fieldOf, withFields, withGpu } from "../features/draft/edit.ts";
 import { EXAMPLES } from "../features/draft/examples.ts";
+import { ALL_FIELDS, type Field, summarizeField } from "../features/draft/fields.ts";
 import { withInferredSettings } from "../features/draft/inferred.ts";
 import { fileSetsToRetain } from "../features/draft/stored-copies.ts";
 import { filesIn, inApp, key, network, picked, salt, token, withFiles } from "./drafts.ts";
@@ -176,4 +177,35 @@ it("a run's copy of its files stays while it is active, and then while the newer
   assert.deepEqual([...fileSetsToRetain(drafts, 100)].sort(), ["0x1", "0x3", "0x5"]);
   assert.deepEqual([...fileSetsToRetain(drafts, 10)].sort(), ["0x1", "0x3", "0x5"]);
   assert.deepEqual([...fileSetsToRetain(drafts, 120)].sort(), ["0x1", "0x2", "0x3", "0x5"]);
+});
+
+it("warns of a closed network if a program's downloads cannot be seen, until all hosts are allowed", async () => {
+  const project = await withFiles(EXAMPLES.Script, inFolder({ "a.py": "" }));
+  const warningsWith = async (fields: Record<string, unknown>): Promise<string> => {
+    const { warnings = [] } = await inApp(await withInferredSettings(withFields(project, fields)));
+    return warnings.find(({ kind }) => kind === "network-closed")?.message ?? "";
+  };
+  assert.match(
+    await warningsWith({ command: "mytool fit" }),
+    /`mytool` downloads, and the network is closed\.$/,
+  );
+  assert.match(
+    await warningsWith({ command: "mytool fit", network: "example.org" }),
+    /except for the listed/,
+  );
+  assert.equal(await warningsWith({ command: "mytool fit", network: "*" }), "");
+  assert.equal(await warningsWith({ command: "python3 a.py" }), "");
+});
+
+it("a folded group shows its values, but not those of variables and webhooks", () => {
+  const values = {
+    template: "pytorch",
+    cache: false,
+    env: { TOKEN: "secret" },
+    notify: "https://example.org/secret",
+  };
+  assert.deepEqual(
+    Object.entries(values).map(([path, value]) => summarizeField(ALL_FIELDS[path] as Field, value)),
+    ["Template: pytorch", "Keep caches at the provider: No", "Variables: TOKEN", "Webhook"],
+  );
 });

@@ -7,7 +7,7 @@
 import type { PickedFile } from "@dekuper/client";
 import { type TaskWarning, taskOfTrial, trialsOf } from "@dekuper/client/internal";
 import { parseTaskFile, type TaskFile } from "@dekuper/protocol";
-import type { Hex } from "viem";
+import type { Address, Hex } from "viem";
 
 /** A subset of `FileSystemHandle`, declared here because this file is also compiled without the DOM types. */
 export interface DiskHandle {
@@ -64,6 +64,8 @@ export interface Draft {
   readonly fitted?: Readonly<Record<string, string | number>> | undefined;
   /** The id of the run whose saved files this run resumes from. */
   readonly resume?: Hex | undefined;
+  /** Set for a managed run. A shared link never carries it, because the controller's provider is trusted with the budget. */
+  readonly managed?: { readonly controller?: Address | undefined } | undefined;
   /** A notice to show above the form. */
   readonly note?: string | undefined;
   /** True once the user has changed the draft. */

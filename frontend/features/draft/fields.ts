@@ -151,7 +151,7 @@ export const FIELD_GROUPS = {
     keep: textField("Keep the machine for", "Not at all", scalarCodec, "For the next run. You pay meanwhile"),
   },
   "Stops and restarts": {
-    idle: textField("Stop when silent for", "Never", scalarCodec, "Needs an open page"),
+    idle: textField("Stop when silent for", "Never", scalarCodec, "Needs an open page, or a managed run"),
     grace: textField("Time to save at a stop", "30s"),
     onRestart: textField("Arguments at a restart", "None", commandCodec, "Such as --resume last.pt"),
     shards: selectField("Shards at a restart", "Default: all", ["all", "own"]),
@@ -171,7 +171,7 @@ export const FIELD_GROUPS = {
     ),
     "output.maxSize": textField("Largest output", "The storage"),
     "output.publicLog": booleanField("Copy the log to a public place", "No"),
-    notify: textField("Webhook", "None", scalarCodec, "Needs an open page"),
+    notify: textField("Webhook", "None", scalarCodec, "Needs an open page, or a managed run"),
   },
 } as const satisfies Record<string, Record<string, Field>>;
 
@@ -180,6 +180,20 @@ export const ALL_FIELDS: Readonly<Record<string, Field>> = Object.assign(
   ...Object.values(MAIN_FIELDS),
   ...Object.values(FIELD_GROUPS),
 );
+
+const MAX_SUMMARY_LENGTH = 40;
+
+/** Describes a field's value in a few words, such as `Template: pytorch`. It leaves out values that are often secret. */
+export function summarizeField(field: Field, value: unknown): string {
+  const { label, codec, options } = field;
+  if (field === FIELD_GROUPS.Results.notify) return label;
+  const lines =
+    codec === keyValueCodec ? parseEnvField(value).map(([name]) => name) : linesOf(codec.show(value));
+  // A generated setup opens with a comment that says what it installs.
+  const text = /^# Installs (.*)/m.exec(lines.join("\n"))?.[1] ?? lines.join(", ");
+  const short = text.length > MAX_SUMMARY_LENGTH ? `${text.slice(0, MAX_SUMMARY_LENGTH - 1)}…` : text;
+  return `${label}: ${options && Object.hasOwn(options, text) ? options[text] : short}`;
+}
 
 /** Splits an error into validation messages, keyed by field path. */
 export function fieldErrorsOf(error: Error | null | undefined): Readonly<Record<string, string>> {

@@ -3,7 +3,13 @@
  * was last inferred. A field that differs from that value was changed by the user, and is left alone.
  */
 import { inferTask } from "@dekuper/client";
-import { NOTEBOOK_TASK, pickedProject, SCRIPT_EXTENSION, type TaskRequest } from "@dekuper/client/internal";
+import {
+  NOTEBOOK_TASK,
+  pickedProject,
+  SCRIPT_EXTENSION,
+  type TaskRequest,
+  type TaskWarning,
+} from "@dekuper/client/internal";
 import { isDekuperError, type TaskFile } from "@dekuper/protocol";
 import { allFilesOf, type Draft, isTaskFile } from "./draft.ts";
 import {
@@ -38,20 +44,18 @@ export async function withInferredSettings(draft: Draft, images?: readonly strin
   if ((sources.length === 0 && inferred === undefined) || (typed === "" && !followsScript) || !isImageFit)
     return draft;
 
-  const file = await inferTask({
+  const task = await inferTask({
     files: pickedProject(allFilesOf(draft)),
     ...(followsScript ? { command: [start] } : inferenceRequestOf(draft)),
     gpu: formatGpuField(gpuOf(draft))?.toString(),
     workers: fieldOf(draft, "workers")?.toString(),
     images,
-  }).then(
-    ({ file }) => file,
-    (error: unknown) => {
-      if (!isDekuperError(error)) throw error;
-    },
-  );
-  if (file === undefined) return draft; // a field is half typed, which the plan panel reports
+  }).catch((error: unknown) => {
+    if (!isDekuperError(error)) throw error;
+  });
+  if (task === undefined) return draft; // a field is half typed, which the plan panel reports
 
+  const { file, unseenProgram } = task;
   const followsSetup = isJsonEqual(fieldOf(draft, "setup"), before.setup);
   const fields: Fields = {
     ...before,
@@ -70,11 +74,19 @@ export async function withInferredSettings(draft: Draft, images?: readonly strin
     SCRIPT_EXTENSION.test(start) || interactiveKindOfDraft(draft)
       ? withInferredResources(draft, file)
       : draft;
-  const next = {
-    ...(Object.keys(changes).length > 0 ? withFields(sized, changes) : sized),
-    inferred: { fields, warnings: followsSetup ? (file.inferred?.warnings ?? []) : [] },
-  };
+  const updated = Object.keys(changes).length > 0 ? withFields(sized, changes) : sized;
+  const warnings = [...(followsSetup ? task.warnings : []), ...closedNetworkWarnings(updated, unseenProgram)];
+  const next = { ...updated, inferred: { fields, warnings } };
   return next.yaml === draft.yaml && isJsonEqual(next.inferred, inferred) ? draft : next;
+}
+
+/** Warns if the command starts a program whose downloads cannot be predicted, unless all hosts are allowed. */
+function closedNetworkWarnings(draft: Draft, program: string | undefined): TaskWarning[] {
+  const hosts = listFieldOf(draft, "network");
+  if (program === undefined || hosts.includes("*") || interactiveKindOfDraft(draft)) return [];
+  const exception = hosts.length > 0 ? " except for the listed hosts" : "";
+  const message = `This page cannot see what \`${program}\` downloads, and the network is closed${exception}.`;
+  return [{ kind: "network-closed", message }];
 }
 
 function inferenceRequestOf(draft: Draft): Pick<TaskRequest, "command" | "extra"> {

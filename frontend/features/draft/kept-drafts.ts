@@ -39,6 +39,7 @@ const DRAFT_TEXT_FORMAT: RecordFormat<Omit<Draft, "files" | "secrets">> = {
     duration: "string?",
     fitted: "object?",
     resume: "string?",
+    managed: "object?",
     note: "string?",
     isEdited: "boolean?",
   },

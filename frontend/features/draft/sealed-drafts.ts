@@ -28,6 +28,7 @@ export async function storeEncryptedDraft(key: SpendingKey, draft: Draft): Promi
     sweep,
     duration,
     resume,
+    managed: draft.managed,
     start,
     taskDigest,
     inferred,

@@ -5,10 +5,12 @@ import Link from "next/link";
 import Router from "next/router";
 import { useEffect } from "react";
 import { isHash } from "viem";
-import { Button, LinkButton } from "../../ui/button.tsx";
+import { Button } from "../../ui/button.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Card, Empty, PageHeader, Skeleton } from "../../ui/page.tsx";
 import { Title } from "../../ui/title.tsx";
+import { saveImportedDraft } from "../draft/kept-drafts.ts";
+import { draftOfRun } from "../draft/sealed-drafts.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { usePaymentToken } from "../market/market-queries.ts";
 import { recordIdOfOrder } from "../storage/released-records.ts";
@@ -50,19 +52,27 @@ export function OrderPage({ id }: { id: string }) {
       <Title text={run.name} />
       <PageHeader title={run.name} lead={price && `At most ${price}`} />
       <Card className="stack">
-        {run.end && !ordered ? <NotOrderedNotice {...run.end} /> : <Progress run={run} price={price} />}
+        {run.end && !ordered ? <NotOrderedNotice run={run} /> : <Progress run={run} price={price} />}
       </Card>
     </>
   );
 }
 
-function NotOrderedNotice({ error }: NonNullable<RunOverview["end"]>) {
+function NotOrderedNotice({ run: { end, record } }: { run: RunOverview }) {
+  const access = useSupervision()?.dekuper.account.access();
+  const error = end?.error;
+  const backToDraft = async (): Promise<void> => {
+    // The form forgets which run to resume once it has placed the order.
+    const draft = access && record && (await draftOfRun(access, record));
+    if (draft?.resume) await saveImportedDraft(draft);
+    await Router.push("/submit");
+  };
   return (
     <>
       <h2>Nothing was ordered</h2>
       {error && <ErrorNotice error={new DekuperError(error.code, error.message, error)} />}
       <div>
-        <LinkButton href="/submit">Back to the draft</LinkButton>
+        <Button onClick={() => void backToDraft()}>Back to the draft</Button>
       </div>
     </>
   );
@@ -87,7 +97,9 @@ function Progress({ run, price }: { run: RunOverview; price: string | undefined 
       <div className="row spread">
         <p className="muted">
           {run.supervisor?.isController
-            ? "You may close this page."
+            ? run.record?.controller?.toldAt === undefined
+              ? "Keep this page open until the controller has started."
+              : "You may close this page."
             : "Keep a page of this site open until it runs. A reload does no harm."}
         </p>
         <div className="row">

@@ -7,7 +7,7 @@ import { readEncryptedDraft, storeEncryptedDraft } from "../draft/sealed-drafts.
 
 type Submission = Parameters<Dekuper["propose"]>[0];
 
-export interface OrderPrompts extends Required<Pick<RunOptions, "confirm" | "signal">> {
+export interface OrderPrompts extends Required<Pick<RunOptions, "confirm" | "onEvent" | "signal">> {
   /** Asks the user what to do when a different run with the same name is active. */
   choose(): Promise<IfRunningChoice>;
 }
@@ -31,23 +31,31 @@ export function submissionsOf(
   }) as [Submission];
 }
 
+/** Returns the SDK's options for the parts of a draft that are not in its task file. */
+export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
+  resume,
+  managed: managed !== undefined,
+  controller: managed?.controller && [managed.controller],
+});
+
 /**
- * Records a draft's runs, which any open tab of the app then orders. Returns the path of the page that shows them, or that
+ * Records a draft's runs, which their controller or any open tab then orders. Returns the path of the page that shows them, or that
  * shows an identical run if one is already active.
  */
 export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: OrderPrompts): Promise<string> {
-  const { confirm, choose, signal } = questions;
+  const { confirm, choose, onEvent, signal } = questions;
   const { key } = dekuper.account.access();
   const sealed = await storeEncryptedDraft(key, draft);
   // Submit from the stored copy, so that every provider gets the same files even if they change on disk.
   const submissions = submissionsOf((await readEncryptedDraft([key], sealed)) ?? draft, sealed, signal);
   const handles = await dekuper.submit(submissions, {
-    resume: draft.resume,
+    ...runOptionsOf(draft),
     wait: true,
     by: "app",
     ifRunning: async (namesakes, preset) =>
       preset && namesakes.every(({ run }) => run.phase !== "warm") ? preset : choose(),
     confirm,
+    onEvent,
     signal,
   });
   await Promise.all(handles.map((handle) => handle.release()));

@@ -1,9 +1,10 @@
 import type { Proposal } from "@dekuper/client";
 import { type ExtensionProposal, formatProviderNames, shortfallOf } from "@dekuper/client/internal";
-import { formatCost, formatSeconds, type Token } from "@dekuper/protocol";
+import { formatBytes, formatCost, formatSeconds, type Token } from "@dekuper/protocol";
 import { Button } from "../../ui/button.tsx";
 import { type Fact, Facts } from "../../ui/facts.tsx";
 import { Notice } from "../../ui/notice.tsx";
+import { shortHex } from "../../ui/short-hex.ts";
 import { LowGasNotice, useHasGas } from "../account/short-gas.tsx";
 
 /** The price that the user is asked to confirm. Amounts are in token base units. */
@@ -17,11 +18,21 @@ export interface Price {
 const describeBalanceShortfall = (shortfall: ExtensionProposal["shortfall"]): string | undefined =>
   shortfall && `Your balance lasts for only ${formatSeconds(shortfall.lastsSeconds)} of it.`;
 
+function controllerFacts(controller: NonNullable<Proposal["controller"]>, token: Token): Fact[] {
+  const { allowance, provider, node, ratePerHour, atMost, roomBytes } = controller;
+  return [
+    ["Budget", formatCost(allowance, token)],
+    ["Controller", `${provider} (${shortHex(node)})`],
+    ["Its price", `${formatCost(ratePerHour, token)} an hour, ${formatCost(atMost, token)} at most`],
+    ["Its disk for checkpoints", formatBytes(roomBytes)],
+  ];
+}
+
 export function priceOfOrder(
   proposal: Proposal,
   { ratePerHour, atMost }: NonNullable<Proposal["price"]>,
 ): Price {
-  const { task, token, offers, hires, trials, isWaiting, warm, stopped, account } = proposal;
+  const { task, token, offers, hires, trials, isWaiting, warm, stopped, account, controller } = proposal;
   const [runs, each] = [BigInt(trials), trials > 1 ? ` for each of ${trials} runs` : ""];
   const provider = isWaiting
     ? "The first that is free"
@@ -31,14 +42,19 @@ export function priceOfOrder(
       ["Provider", warm ? `${provider}, on the kept machine` : provider],
       ["An hour", `${formatCost(ratePerHour, token)}${each}`],
       ["Time limit", formatSeconds(task.spec.duration)],
+      ...(controller ? controllerFacts(controller, token) : []),
     ],
     warnings: [
       warm &&
         `The price counts all runs of the machine. Its provider deletes the result of ${warm.run.name}.`,
       stopped.length > 0 && `This stops ${stopped.map(({ name }) => name).join(", ")} first.`,
-      describeBalanceShortfall(shortfallOf(account, { ...task.order, ratePerHour: ratePerHour * runs })),
+      controller &&
+        `${controller.provider} could take the whole budget, and read the run's files and secrets.`,
+      ...(controller?.warnings ?? []),
+      !controller &&
+        describeBalanceShortfall(shortfallOf(account, { ...task.order, ratePerHour: ratePerHour * runs })),
     ],
-    atMost: atMost * runs,
+    atMost: controller?.total ?? atMost * runs,
   };
 }
 

@@ -1,16 +1,19 @@
-import type { Proposal } from "@dekuper/client";
+import type { Proposal, SupervisorEvent } from "@dekuper/client";
 import type { IfRunningChoice } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
 import Router from "next/router";
+import { useState } from "react";
 import { Button } from "../../ui/button.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { useLeaveWarning } from "../../ui/use-leave-warning.ts";
 import { useQuestion } from "../../ui/use-question.ts";
 import type { Draft } from "../draft/draft.ts";
 import { useRotationStep } from "../key/use-rotation-step.ts";
 import { useAction } from "../market/use-action.ts";
 import type { Supervision } from "../supervisor/supervision.ts";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
+import { describeProgress } from "../watch/order-progress.ts";
 import { placeOrder } from "./place-order.ts";
 import { PriceConfirmation, priceOfOrder } from "./price-question.tsx";
 
@@ -21,11 +24,19 @@ export interface OrderIntent {
 }
 
 /** Places an order and opens its page. The returned `dialogs` resolve name conflicts, confirm the price and show errors. */
-export function usePlaceOrder() {
+export function usePlaceOrder(onPlaced?: () => void) {
   const supervision = useSupervision();
   const step = useRotationStep();
   const namesake = useQuestion<undefined, IfRunningChoice>();
   const price = useQuestion<Proposal>();
+  /** The current step of a controller's launch. Unlike an order, no other tab can finish that. */
+  const [launchStep, setLaunchStep] = useState<string>();
+  useLeaveWarning(launchStep !== undefined);
+  const onEvent = (event: SupervisorEvent): void => {
+    if (event.kind === "activity") setLaunchStep((step) => step && `Now ${event.doing}.`);
+    if (event.kind === "progress")
+      setLaunchStep((step) => step && (describeProgress(event.progress) ?? step));
+  };
   const { mutate, error, isPending, reset } = useAction(
     ({ draft, shownRate }: OrderIntent) => {
       if (step === "replace")
@@ -37,17 +48,32 @@ export function usePlaceOrder() {
       const { dekuper, signal } = supervision as Supervision;
       const confirm = async (proposal: Proposal): Promise<void> => {
         const rate = (proposal.price?.ratePerHour ?? 0n) * BigInt(proposal.trials);
-        const isAnswered = shownRate !== undefined && rate <= shownRate && proposal.warm === undefined;
+        const isAnswered =
+          shownRate !== undefined && rate <= shownRate && !proposal.warm && !proposal.controller;
         if (!proposal.problem && !isAnswered) await price.ask(proposal);
+        if (proposal.controller) setLaunchStep("Launching the controller.");
       };
-      return placeOrder(dekuper, draft, { choose: () => namesake.ask(undefined), confirm, signal });
+      return placeOrder(dekuper, draft, {
+        choose: () => namesake.ask(undefined),
+        confirm,
+        onEvent,
+        signal,
+      }).finally(() => setLaunchStep(undefined));
     },
-    (path) => Router.push(path),
+    (path) => {
+      onPlaced?.();
+      return Router.push(path);
+    },
   );
   const choose = (choice: IfRunningChoice) => () => namesake.asked?.answer(choice);
   const proposal = price.asked?.question;
   const dialogs = (
     <>
+      {launchStep && (
+        <p className="muted" role="status">
+          {launchStep} Keep this page open.
+        </p>
+      )}
       <Dialog
         open={namesake.asked !== undefined}
         title="A run of this name is going on"

@@ -1,3 +1,4 @@
+import { interactiveKindOf } from "@dekuper/client/internal";
 import { formatBytes, formatSeconds } from "@dekuper/protocol";
 import type { RunNote } from "@dekuper/protocol/internal";
 import { HexText } from "../../ui/address.tsx";
@@ -37,7 +38,11 @@ export function Details({ run, view }: RunSectionProps) {
       {note && (
         <Card className="stack">
           <h2>Task</h2>
-          <Snippet text={note.command} />
+          {interactiveKindOf(note.command) === "shell" ? (
+            <p>An interactive shell</p>
+          ) : (
+            <Snippet text={note.command} />
+          )}
           <Facts
             facts={[
               [

@@ -43,6 +43,8 @@ export function FilesEditor({
     if (event.type === "drop") onPick(readDroppedItems(event.dataTransfer));
   };
   const starts = interactiveKindOfDraft(draft) ? [] : entryPointsOf(draft).slice(0, MAX_ENTRY_POINTS);
+  // A shell has no script, and its task file's command only keeps the machine idle.
+  const isFolded = chosen === "" && path === TASK_FILE && interactiveKindOfDraft(draft) === "shell";
   return (
     <>
       <section className={styles.files} aria-label="Files" onDragOverCapture={drop} onDropCapture={drop}>
@@ -74,10 +76,10 @@ export function FilesEditor({
           <Choices
             label="Open file"
             options={Object.fromEntries(paths.map((one) => [one, one]))}
-            value={path}
+            value={isFolded ? "" : path}
             onChange={choose}
           />
-          <span className={`muted ${styles.keys}`}>Esc, then Tab leaves the editor</span>
+          {!isFolded && <span className={`muted ${styles.keys}`}>Esc, then Tab leaves the editor</span>}
           {path !== TASK_FILE &&
             (sourceOf(draft, path) === undefined ||
               (path !== draft.start && draft.editedHere?.includes(path))) && (
@@ -91,19 +93,21 @@ export function FilesEditor({
               </Button>
             )}
         </div>
-        <div className={styles.editor}>
-          <CodeEditor
-            path={path}
-            text={texts[path] ?? ""}
-            onChange={(text) =>
-              onChange(
-                path === TASK_FILE
-                  ? { ...draft, yaml: text }
-                  : { ...draft, texts: { ...draft.texts, [path]: text } },
-              )
-            }
-          />
-        </div>
+        {!isFolded && (
+          <div className={styles.editor}>
+            <CodeEditor
+              path={path}
+              text={texts[path] ?? ""}
+              onChange={(text) =>
+                onChange(
+                  path === TASK_FILE
+                    ? { ...draft, yaml: text }
+                    : { ...draft, texts: { ...draft.texts, [path]: text } },
+                )
+              }
+            />
+          </div>
+        )}
       </section>
       {error !== null && <ErrorNotice error={error} />}
     </>

@@ -2,7 +2,7 @@ import type { TaskFile } from "@dekuper/protocol";
 import type { ReactNode } from "react";
 import { TextField } from "../../ui/field.tsx";
 import { fieldOf, isFormEditable } from "../draft/edit.ts";
-import { FIELD_GROUPS, type Field } from "../draft/fields.ts";
+import { FIELD_GROUPS, type Field, summarizeField } from "../draft/fields.ts";
 import { secretNamesOfDraft } from "../draft/secrets.ts";
 import { Fields } from "./form-fields.tsx";
 import { SecretFields } from "./secret-fields.tsx";
@@ -11,15 +11,17 @@ import type { DraftEditorProps } from "./use-draft.ts";
 
 const SECRETS_GROUP_TITLE: keyof typeof FIELD_GROUPS = "Variables, secrets and sweep";
 
-/** The advanced fields, in collapsible groups. Each group's title lists the fields that are set, and errors expand it. */
+/** The advanced fields, in collapsible groups. Each group's title shows the values that are set, and errors expand it. */
 export function AdvancedFields({ file, ...editing }: DraftEditorProps & { file: TaskFile | undefined }) {
   const { draft, onChange, problems } = editing;
   const isForm = isFormEditable(draft);
   const groups = Object.entries<Readonly<Record<string, Field>>>(FIELD_GROUPS).map(([title, all]) => {
     const fields = isForm ? all : {};
     // Leave out the GPUs, which the panel next to the Run button already shows.
-    const set = Object.entries(fields).flatMap(([path, { label }]) =>
-      path === "resources.gpu" || fieldOf(draft, path) === undefined ? [] : label,
+    const set = Object.entries(fields).flatMap(([path, field]) =>
+      path === "resources.gpu" || fieldOf(draft, path) === undefined
+        ? []
+        : summarizeField(field, fieldOf(draft, path)),
     );
     const hasProblem = Object.keys(problems).some((path) => path in fields);
     if (title !== SECRETS_GROUP_TITLE)
@@ -67,7 +69,7 @@ function CollapsibleGroup(props: {
       }}
     >
       <summary>
-        {props.title} {props.set.length > 0 && <span className="muted">Set: {props.set.join(", ")}</span>}
+        {props.title} {props.set.length > 0 && <span className="muted">{props.set.join(" · ")}</span>}
       </summary>
       <div className={styles.pairs}>{props.children}</div>
     </details>

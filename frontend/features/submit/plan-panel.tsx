@@ -1,19 +1,11 @@
-import { type FoundOffer, sizedSpec, TRACK_RECORD_CAVEAT, warningsOf } from "@dekuper/client/internal";
+import { type FoundOffer, sizedSpec, TRACK_RECORD_CAVEAT } from "@dekuper/client/internal";
 import { formatCost, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
-import { InlineCode } from "../../ui/inline-code.tsx";
 import { Notice } from "../../ui/notice.tsx";
-import {
-  isFormEditable,
-  lacksScript,
-  listFieldOf,
-  withFields,
-  withGpu,
-  withListItems,
-} from "../draft/edit.ts";
+import { isFormEditable, lacksScript, listFieldOf, withFields, withGpu } from "../draft/edit.ts";
 import { TrackRecordLine } from "../explorer/track-record.tsx";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
@@ -27,7 +19,7 @@ const MAX_ALTERNATIVE_OFFERS = 4;
 
 type Props = DraftEditorProps & { plan: Plan };
 
-/** Shows the warnings for a draft, and the providers that would run it. */
+/** Shows what a draft resumes from, and the providers that would run it. */
 export function PlanPanel(props: Props) {
   const { draft, onChange, plan } = props;
   const resumed = plan.task?.resumed;
@@ -84,7 +76,7 @@ function Offers({ plan, draft, onChange }: Props) {
     );
   if (task === undefined || found === undefined || token === undefined) return null;
   const { offers, hires, declined } = found;
-  const { missingNetwork, secrets = [] } = task;
+  const { secrets = [] } = task;
   const { output } = sizedSpec(task, offers.slice(0, hires));
   const { network } = task.spec;
   const { gpus, gpuModel } = task.spec.resources;
@@ -92,23 +84,6 @@ function Offers({ plan, draft, onChange }: Props) {
   const canChoose = hires === 1 && offers.length > 1 && isFormEditable(draft);
   return (
     <>
-      {missingNetwork && (
-        <Notice tone="warning">
-          <p>
-            <code>{missingNetwork.sign}</code> needs the Internet.
-          </p>
-          <Button size="small" onClick={() => onChange(withListItems(draft, "network", missingNetwork.add))}>
-            Allow {missingNetwork.add.join(", ").replace(/^\*$/, "all hosts")}
-          </Button>
-        </Notice>
-      )}
-      {warningsOf(task, offers.slice(0, hires)).map(({ message }) => (
-        <Notice key={message} tone="warning">
-          <p>
-            <InlineCode text={message} />
-          </p>
-        </Notice>
-      ))}
       <div className="muted">
         <ul className={styles.offers}>
           {listed.map((offer, at) => (
@@ -159,7 +134,6 @@ function Offers({ plan, draft, onChange }: Props) {
         Each worker returns up to {formatMbOrGb(output.maxBytes / 2 ** 20)}.
         {ratePerHour !== undefined &&
           ` The price includes up to ${Math.ceil(handOverSeconds(task.spec) / 60)} min to save that. You pay by the second, at least 1 minute, plus gas.`}
-        {task.budget === undefined && " Without a limit, replacing a lost provider can cost more."}
       </p>
     </>
   );

@@ -19,24 +19,27 @@ interface Props {
   readonly draft: Draft;
   readonly plan: Plan;
   readFiles(): Promise<Draft | undefined>;
+  onPlaced(): void;
 }
 
 /** The button that orders the run at the displayed price. It first asks the user to sign in and deposit, if needed. */
-export function RunButton({ draft, plan, readFiles }: Props) {
-  const { task, found, ratePerHour, runs, isCurrent } = plan;
+export function RunButton({ draft, plan, readFiles, onPlaced }: Props) {
+  const { task, found, ratePerHour, runs, controller, isCurrent } = plan;
   const token = usePaymentToken();
   const { key } = useKey();
   const supervision = useSupervision();
   const { data: commitments } = useCommitments();
-  const { place, isPlacing, dialogs } = useOrderWithFreshFiles(readFiles);
+  const { place, isPlacing, dialogs } = useOrderWithFreshFiles(readFiles, onPlaced);
   /** A click on Run that is waiting for sign-in and enough money. Changing the draft cancels it. */
   const [clicked, setClicked] = useState<OrderIntent>();
   const demand =
     task && ratePerHour !== undefined
       ? { ...task.order, ratePerHour: ratePerHour * BigInt(runs) }
       : undefined;
-  const shortfall = demand && shortfallOf(commitments ?? { free: 0n, leases: [] }, demand);
-  const ahead = demand && costOf(demand.ratePerHour, demand.prepaid);
+  const shortfall =
+    demand && !controller ? shortfallOf(commitments ?? { free: 0n, leases: [] }, demand) : undefined;
+  const ahead = controller?.total ?? (demand && costOf(demand.ratePerHour, demand.prepaid));
+  const free = commitments?.free ?? 0n;
   const isShort = commitments !== undefined && ahead !== undefined && commitments.free < ahead;
   const isFunded = key !== undefined && commitments !== undefined && !isShort;
   const hasGas = useHasGas();
@@ -73,11 +76,13 @@ export function RunButton({ draft, plan, readFiles }: Props) {
         disabled={demand === undefined || !isCurrent || (isFunded && hasGas === false && !mustRotate)}
         onClick={() => setClicked({ draft, shownRate: demand?.ratePerHour })}
       >
-        {demand && token ? `${verb} for ${formatCost(demand.ratePerHour, token)} an hour` : "Run"}
+        {demand && token
+          ? `${verb} for ${formatCost(demand.ratePerHour + (controller?.ratePerHour ?? 0n), token)} an hour`
+          : "Run"}
       </Button>
       <SignInDialog
         open={isAsking}
-        missing={shortfall?.missing}
+        missing={controller && controller.total > free ? controller.total - free : shortfall?.missing}
         onClose={() => (mustRotate ? setAsking(false) : isPaid || setClicked(undefined))}
       />
       {dialogs}

@@ -16,10 +16,12 @@ import { isStaleFileError } from "../draft/load.ts";
 import { FilesEditor } from "./files-editor.tsx";
 import { AdvancedFields } from "./folded-fields.tsx";
 import { Fields, GpuFields } from "./form-fields.tsx";
+import { ManagedFields } from "./managed-fields.tsx";
 import { PlanPanel } from "./plan-panel.tsx";
+import { PlanWarnings, warningsOfPlan } from "./plan-warnings.tsx";
 import { RunButton } from "./run-button.tsx";
 import styles from "./submit.module.css";
-import { countWarnings, OrderSummary } from "./summary.tsx";
+import { OrderSummary } from "./summary.tsx";
 import { useDraft } from "./use-draft.ts";
 import { usePlan } from "./use-plan.ts";
 import { CliInstructions } from "./with-command.tsx";
@@ -57,8 +59,8 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
   const isForm = isFormEditable(draft);
   const [dialog, setDialog] = useState<"command" | "discard">();
   const discarding = isExample(name) ? "Back to the example" : "Delete this draft";
-  const warnings = countWarnings(plan);
-  const machine = useRef<HTMLDivElement>(null);
+  const warnings = warningsOfPlan(plan).length;
+  const warningList = useRef<HTMLElement>(null);
   const close = () => setDialog(undefined);
   return (
     <div className={styles.layout}>
@@ -79,6 +81,7 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
             />
           </div>
         )}
+        <ManagedFields {...editing} />
         <AdvancedFields file={plan.file} {...editing} />
         <div className="row">
           <CopyButton label="Copy link" text={() => location.origin + shareLinkOf(draft)} />
@@ -93,7 +96,7 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
       </div>
       <section className={styles.side} aria-label="Machine and price">
         <div className={`stack ${styles.plan}`}>
-          <div ref={machine} className={styles.machine}>
+          <div className={styles.machine}>
             {isForm && <GpuFields {...editing} />}
             {isForm && (
               <Fields fields={plan.runs > 1 ? SWEEP_MACHINE_FIELDS : MAIN_FIELDS.machine} {...editing} />
@@ -109,6 +112,12 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
           </div>
           <PlanPanel plan={plan} {...editing} />
         </div>
+        {warnings > 0 && (
+          // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region has to be reachable by keyboard
+          <section ref={warningList} className={styles.warningList} aria-label="Warnings" tabIndex={0}>
+            <PlanWarnings plan={plan} {...editing} />
+          </section>
+        )}
         <OrderSummary plan={plan} {...editing} />
         <div className={styles.action}>
           {warnings > 0 && (
@@ -116,12 +125,17 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
               size="small"
               variant="ghost"
               className={styles.toWarnings}
-              onClick={() => machine.current?.nextElementSibling?.scrollIntoView({ block: "center" })}
+              onClick={() => warningList.current?.scrollIntoView({ block: "center" })}
             >
               <span className={styles.warnings}>Show {counted(warnings, "warning")}</span>
             </Button>
           )}
-          <RunButton draft={draft} plan={plan} readFiles={readFiles} />
+          <RunButton
+            draft={draft}
+            plan={plan}
+            readFiles={readFiles}
+            onPlaced={() => draft.resume && onChange({ ...draft, resume: undefined })}
+          />
         </div>
       </section>
       <Dialog open={dialog === "command"} title="Use the command" onClose={close}>

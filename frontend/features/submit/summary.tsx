@@ -1,4 +1,4 @@
-import { describeCommand, interactiveKindOf, sizedSpec, warningsOf } from "@dekuper/client/internal";
+import { describeCommand, interactiveKindOf, sizedSpec } from "@dekuper/client/internal";
 import {
   costOf,
   formatCost,
@@ -12,6 +12,7 @@ import { counted } from "../../ui/count.ts";
 import { isFormEditable, lacksScript, withFields } from "../draft/edit.ts";
 import { formatMbOrGb } from "../gpus/models.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
+import { warningsOfPlan } from "./plan-warnings.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
 import type { Plan } from "./use-plan.ts";
@@ -24,23 +25,16 @@ const INTERACTIVE_RUN_LABELS = {
 } as const;
 const MINUTE_SECONDS = 60;
 
-export function countWarnings({ task, found, error }: Plan): number {
-  if (task === undefined || found === undefined || error !== null) return 0;
-  return (
-    warningsOf(task, found.offers.slice(0, found.hires)).length + Number(task.missingNetwork !== undefined)
-  );
-}
-
 /** Summarizes what clicking Run will order: the hardware, the command and the price. */
 export function OrderSummary(props: Props) {
   const token = usePaymentToken();
-  const { task, found, error, logins } = props.plan;
+  const { task, found, controller, error, logins } = props.plan;
   if (task === undefined || found === undefined || token === undefined || error !== null) {
     const isStuck = error !== null || logins.length > 0;
     const words = lacksScript(props.draft)
       ? "Choose a script to see the price."
       : isStuck
-        ? "There is no price yet: see above."
+        ? "There is no price yet."
         : "Asking providers for their price.";
     return (
       <p className={`muted ${styles.summary}`} role="status">
@@ -50,7 +44,7 @@ export function OrderSummary(props: Props) {
   }
   const hired = found.offers.slice(0, found.hires);
   const kind = interactiveKindOf(task.spec.command);
-  const warnings = countWarnings(props.plan);
+  const warnings = warningsOfPlan(props.plan).length;
   return (
     <div className={styles.summary}>
       <figure>
@@ -63,8 +57,16 @@ export function OrderSummary(props: Props) {
       </figure>
       <div className="row spread" role="status">
         <Price {...props} token={token} />
-        {warnings > 0 && <span className={styles.warnings}>{counted(warnings, "warning")} above</span>}
+        {warnings > 0 && <span className={styles.warnings}>{counted(warnings, "warning")}</span>}
       </div>
+      {controller && (
+        <p className="muted">
+          Your budget, plus a controller at {formatCost(controller.ratePerHour, token)} an hour.
+        </p>
+      )}
+      {task.budget === undefined && hired.length > 0 && (
+        <p className="muted">Without a limit, replacing a lost provider can cost more.</p>
+      )}
     </div>
   );
 }
@@ -79,13 +81,14 @@ function describeMachine({ workers, resources }: TaskSpec, providers: number): s
 }
 
 function Price({ plan, draft, onChange, token }: Props & { token: Token }) {
-  const { task, found, ratePerHour, overBudget, runs } = plan;
+  const { task, found, ratePerHour, overBudget, runs, controller } = plan;
   if (task === undefined || found === undefined) return null;
   const isBusy = found.declined.some(({ isForNow }) => isForNow);
   if (ratePerHour !== undefined)
     return (
       <p className={styles.cost}>
-        At most {formatCost(costOf(ratePerHour, task.order.duration) * BigInt(runs), token)}
+        At most{" "}
+        {formatCost(controller?.total ?? costOf(ratePerHour, task.order.duration) * BigInt(runs), token)}
         {runs > 1 && ` for ${runs} runs`}
         {found.hires === 0 && <small className="muted"> Nobody has this free</small>}
       </p>

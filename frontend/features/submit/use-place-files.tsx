@@ -8,8 +8,8 @@ const taskFingerprintOf = ({ yaml, inferred, sources = [] }: Draft): string =>
   JSON.stringify([yaml, inferred?.warnings, sources.some(({ isUnread }) => isUnread)]);
 
 /** Rereads the draft's files and places the order. It orders nothing if the files have changed the task that the user saw. */
-export function useOrderWithFreshFiles(readFiles: () => Promise<Draft | undefined>) {
-  const order = usePlaceOrder();
+export function useOrderWithFreshFiles(readFiles: () => Promise<Draft | undefined>, onPlaced: () => void) {
+  const order = usePlaceOrder(onPlaced);
   const { mutate, isPending, error, data } = useMutation({
     mutationFn: async (clicked: OrderIntent) => {
       const draft = await readFiles();

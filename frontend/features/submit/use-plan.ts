@@ -3,7 +3,7 @@
  * asked for offers. The previous result stays on screen meanwhile, and `isCurrent` prevents an order at a stale price.
  */
 
-import type { Dekuper } from "@dekuper/client";
+import type { Dekuper, Proposal } from "@dekuper/client";
 import {
   affordableSeconds,
   type FoundOffers,
@@ -21,7 +21,7 @@ import { useSettled } from "../../ui/use-settled.ts";
 import { type Draft, sweepsOf, taskFileOf } from "../draft/draft.ts";
 import { useMarket } from "../market/market-provider.tsx";
 import { useCommitments } from "../market/market-queries.ts";
-import { submissionsOf } from "../order/place-order.ts";
+import { runOptionsOf, submissionsOf } from "../order/place-order.ts";
 import { useConnectionsContext } from "../peers/links-provider.tsx";
 import { useSupervision } from "../supervisor/supervision-provider.tsx";
 
@@ -32,6 +32,8 @@ const PRICE_POLL_INTERVAL_MS = 20_000;
 const NO_OFFER_POLL_INTERVAL_MS = 5_000;
 
 type LoadedTask = PreparedTask & { readonly resumed?: ResumeSummary | undefined };
+
+type PlannedOffers = FoundOffers & Pick<Proposal, "controller">;
 
 /** What a draft would run and what it would cost. While the user is typing, it still describes the previous draft. */
 export interface Plan {
@@ -44,6 +46,8 @@ export interface Plan {
   readonly found: FoundOffers | undefined;
   /** The price of one run, in token base units per hour. If the run must wait for a machine, this is the task's rate cap. */
   readonly ratePerHour: bigint | undefined;
+  /** The controller of a managed run. */
+  readonly controller: Proposal["controller"];
   /** Set if only the budget prevents an order: the hourly price on offer, and how many seconds the budget would buy. */
   readonly overBudget: { readonly ratePerHour: bigint; readonly seconds: number } | undefined;
   /** False while a change may still alter the price. */
@@ -86,10 +90,22 @@ export function usePlan(typed: Draft): Plan {
   // Nodes measure the connections between them only for an account that has a balance.
   const hasBalance = Boolean(useCommitments().data?.free);
   const wish = task && toJson([envelopeOf(task.spec), task.sizing, task.choice, task.rateCap, task.budget]);
-  const asked = useQuery({
+  const managed = loaded.data?.draft.managed && loaded.data.draft;
+  const asked = useQuery<PlannedOffers>({
     ...lasting,
-    queryKey: ["offers", wish, account, hasBalance && task?.spec.workers !== 1],
-    queryFn: task ? ({ signal }) => findOffers({ market, links, task, signal }) : skipToken,
+    queryKey: [
+      "offers",
+      wish,
+      account,
+      hasBalance && task?.spec.workers !== 1,
+      managed && loaded.dataUpdatedAt,
+    ],
+    queryFn: task
+      ? ({ signal }) =>
+          managed && dekuper
+            ? proposeManagedRun(dekuper, managed, task, signal)
+            : findOffers({ market, links, task, signal })
+      : skipToken,
     staleTime: PRICE_POLL_INTERVAL_MS,
     refetchInterval: ({ state }) =>
       state.data?.offers.length ? PRICE_POLL_INTERVAL_MS : NO_OFFER_POLL_INTERVAL_MS,
@@ -107,7 +123,7 @@ export function usePlan(typed: Draft): Plan {
   });
   const rate = unlimited?.hires ? totalRateOf(unlimited.offers.slice(0, unlimited.hires)) : undefined;
   const mayWait = found?.declined.some(({ isForNow }) => isForNow);
-  const isSame = (["yaml", "sweep", "duration"] as const).every(
+  const isSame = (["yaml", "sweep", "duration", "managed"] as const).every(
     (part) => loaded.data?.draft[part] === typed[part],
   );
   return {
@@ -116,6 +132,7 @@ export function usePlan(typed: Draft): Plan {
     runs,
     task,
     found,
+    controller: found?.controller,
     ratePerHour: found?.hires
       ? totalRateOf(found.offers.slice(0, found.hires))
       : mayWait
@@ -136,6 +153,20 @@ async function loadTaskForPlan(dekuper: Dekuper, draft: Draft, signal: AbortSign
   if (draft.resume === undefined) return first.load(dekuper.account.access(), undefined);
   const { task, resume } = await dekuper.propose(first, { resume: draft.resume, signal });
   return { ...task, resumed: resume };
+}
+
+/** Finds providers for a run and its controller. A short balance is no error here, because the Run button asks for money. */
+async function proposeManagedRun(
+  dekuper: Dekuper,
+  draft: Draft,
+  task: PreparedTask,
+  signal: AbortSignal,
+): Promise<PlannedOffers> {
+  const submissions = submissionsOf(draft, undefined, signal);
+  const first = draft.resume ? submissions[0] : { ...submissions[0], load: async () => task };
+  const proposal = await dekuper.propose(first, { ...runOptionsOf(draft), signal }, submissions.length);
+  if (proposal.problem && proposal.offers.length > 0 && !proposal.controller) throw proposal.problem;
+  return proposal;
 }
 
 function tryParseDraft(draft: Draft): { file?: TaskFile; runs?: number; mistake?: Error } {

@@ -9,11 +9,13 @@ import { withoutSecrets } from "../draft/secrets.ts";
 /** Explains how to run the draft with the CLI, and offers its files as a download. */
 export function CliInstructions({ draft }: { draft: Draft }) {
   const open = withoutSecrets(draft);
-  const { yaml, texts, duration, resume } = open;
+  const { yaml, texts, duration, resume, managed } = open;
   const flags = [
     ...sweepsOf(open).flatMap((sweep) => ["--sweep", sweep]),
     ...(duration ? ["--duration", duration] : []),
     ...(resume ? ["--resume"] : []),
+    ...(managed ? ["--managed"] : []),
+    ...(managed?.controller ? ["--controller", managed.controller] : []),
   ];
   const files = Object.entries({ ...texts, [TASK_FILE]: yaml }).map(([name, input]) => ({ name, input }));
   return (

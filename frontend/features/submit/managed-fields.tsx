@@ -1,0 +1,45 @@
+import type { Address } from "viem";
+import { SelectField } from "../../ui/field.tsx";
+import { ProviderOptions } from "../market/provider-options.tsx";
+import styles from "./submit.module.css";
+import type { DraftEditorProps } from "./use-draft.ts";
+
+/** The switch for a managed run, and the choice of the provider that is trusted with its controller. */
+export function ManagedFields({ draft, onChange }: DraftEditorProps) {
+  const { managed } = draft;
+  return (
+    <div>
+      <label className={styles.switch}>
+        <input
+          type="checkbox"
+          checked={managed !== undefined}
+          onChange={({ target }) => onChange({ ...draft, managed: target.checked ? {} : undefined })}
+        />
+        <span>
+          Managed: my computer can be off
+          <span className="muted">
+            A small controller waits for a GPU and replaces a lost provider, within “Never more than”.
+          </span>
+        </span>
+      </label>
+      {managed && (
+        <div className={styles.pairs}>
+          <SelectField
+            label="Controller's provider"
+            hint="It could take the budget, and read the run's data"
+            value={managed.controller ?? ""}
+            onChange={({ target: { value } }) =>
+              onChange({
+                ...draft,
+                managed: { ...managed, controller: value ? (value as Address) : undefined },
+              })
+            }
+          >
+            <option value="">Choose one that you trust</option>
+            <ProviderOptions />
+          </SelectField>
+        </div>
+      )}
+    </div>
+  );
+}
