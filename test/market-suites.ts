@@ -169,7 +169,7 @@ export const marketSuites: readonly Suite[] = [
   eachFile({
     group: "app",
     files: ["frontend/test/pods/*.test.ts"],
-    needs: [...realPods, "chromium"],
+    needs: [...realPods, "light", "chromium"],
     inputs: withApp,
   }),
   eachFile({

@@ -74,6 +74,7 @@ describe("words that people read", () => {
   it("is not green before a provider has answered, or when it is silent", () => {
     const status = { phase: "running", attempt: 1, startedAt: 0 } as RunStatus;
     assert.equal(runHeadline(running, {}, 1_000).tone, "info");
+    assert.equal(runHeadline(running, {}, 1_000).title, "Connecting");
     const { title, text, tone } = runHeadline(running, { status, silentSince: 880 }, 1_000);
     assert.deepEqual([title, text, tone], ["No answer for 2m", "You still pay.", "warning"]);
   });

@@ -44,7 +44,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
   });
   if (access === undefined || watch === undefined) return null;
 
-  const { onProgress, bytes } = saving;
+  const { onProgress, listedBytes } = saving;
   const output = outputSourceOf(watch, onProgress);
   const checkpoint: FileSource = async (sink) =>
     setHeldBack(
@@ -71,7 +71,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
       <div className="row spread">
         <p className="muted" role="status">
           {saving.words ??
-            (files.length > 0 && `${counted(files.length, "file")}, ${formatBytes(bytes)}. ${where}`)}
+            (files.length > 0 && `${counted(files.length, "file")}, ${formatBytes(listedBytes)}. ${where}`)}
         </p>
         <div className="row">
           {saves.length > 0 && !isDeleted && (
@@ -113,8 +113,9 @@ export function FilesTab({ run, view }: RunSectionProps) {
       {leftOut?.privateFiles && (
         <p className="muted">
           The command also wrote {counted(leftOut.privateFiles.count, "file")} (
-          {formatBytes(leftOut.privateFiles.bytes)}) into its home and temporary folders. “Download all” puts
-          them into <code>private/</code> while the provider has them. They may hold credentials.
+          {formatBytes(leftOut.privateFiles.bytes)}) into its home and temporary folders. Such files may hold
+          credentials, so this browser keeps no copy. “Download all” includes them under <code>private/</code>
+          , until the provider deletes them.
         </p>
       )}
       {heldBack.length > 0 && (

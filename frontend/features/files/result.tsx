@@ -1,6 +1,8 @@
 import { formatBytes } from "@dekuper/protocol";
+import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { skipToken, useQuery } from "@tanstack/react-query";
 import { Button } from "../../ui/button.tsx";
+import { Snippet } from "../../ui/copy.tsx";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
 import { Notice } from "../../ui/notice.tsx";
 import { useAccess } from "../supervisor/supervision-provider.tsx";
@@ -9,6 +11,9 @@ import { idOf } from "../watch/run-states.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
 import { fetchSiteStatuses } from "../watch/summaries.ts";
 import { useDownload } from "./use-download.ts";
+
+/** From this size on, the page also offers the command, which is faster and resumes a broken download. */
+const LARGE_RESULT_BYTES = 256 * 2 ** 20;
 
 /** Offers the download of a finished run's files, and says how long they remain available. */
 export function ResultDownload({
@@ -26,7 +31,7 @@ export function ResultDownload({
     retry: false,
   });
   if (view.isDeleted) return <p className="muted">The provider has deleted the files.</p>;
-  if (view.files.length === 0 || !view.isSettled) return null;
+  if ((view.files.length === 0 && download.bytes < MIN_PRIVATE_WORK_BYTES) || !view.isSettled) return null;
   const deletion = describeDeletion(
     sites ?? (isError ? (view.sites ?? [view.status]) : []),
     now,
@@ -46,6 +51,15 @@ export function ResultDownload({
           {download.words ?? deletion}
         </p>
       </div>
+      {download.bytes >= LARGE_RESULT_BYTES && (
+        <>
+          <p className="muted">
+            The command downloads a result of this size faster, and resumes if it is interrupted. It needs
+            your key file, which you can save under Balance.
+          </p>
+          <Snippet text={`dekuper fetch ${run.id.slice(0, 10)}${run.id.slice(66)} --key KEY_FILE`} />
+        </>
+      )}
       {sites?.some((site) => site?.newer?.isAtEnd && site.newer.kind === "cut") && (
         <Notice tone="warning">
           A save was cut short. The output is as the command left it, and a resumed run takes the last good

@@ -19,7 +19,9 @@ export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">
   });
   const onProgress = (done: number, total: number): void =>
     setPercent(Math.floor((100 * done) / Math.max(1, total)));
-  const bytes = view.files.reduce((sum, { size }) => sum + size, 0);
+  const listedBytes = view.files.reduce((sum, { size }) => sum + size, 0);
+  // The archive also has the private files, and its size decides whether it is streamed to disk.
+  const bytes = listedBytes + (view.leftOut?.privateFiles?.bytes ?? 0);
   const all = async (): Promise<void> => {
     if (watch === undefined) return;
     await downloadAll(watch, outputSourceOf(watch, onProgress), saveAsZip(run.name, bytes));
@@ -31,6 +33,7 @@ export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">
     isPending,
     onProgress,
     bytes,
+    listedBytes,
     words: isPending ? `Downloading: ${percent} %. Keep this site open.` : undefined,
     error: error?.name === "AbortError" ? null : error,
   };

@@ -22,6 +22,7 @@ import type { RunSectionProps } from "../watch/run-view.ts";
 import { idleSeconds } from "../watch/usage.ts";
 import { RerunActions } from "./again.tsx";
 import { ExtendButton } from "./extend-button.tsx";
+import { MoveButton } from "./move-button.tsx";
 import { RunOrigin } from "./origin.tsx";
 import styles from "./run.module.css";
 import { StopButton } from "./stop-button.tsx";
@@ -35,7 +36,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
   const providers = useProviderNames(run);
   const now = useNow();
   const isMine = watch !== undefined;
-  const words = runHeadline(run, view, now);
+  const words = runHeadline(run, view, now, isMine);
   const isPaid = run.state === "running";
   const keptUntil = run.isActive ? (run.warmUntil ?? view.status?.keepsUntil) : undefined;
   const { gpu, samples = [] } = view.usage ?? {};
@@ -50,6 +51,7 @@ export function RunHeader({ token, ...shown }: RunSectionProps & { token: Token 
             {(words.isLive || keptUntil) && run.phase !== "stopping" && (
               <ExtendButton run={run} token={token} />
             )}
+            {words.isLive && run.phase !== "stopping" && <MoveButton run={run} token={token} />}
             {(words.isLive || keptUntil) && <StopButton run={run} view={view} />}
           </div>
         )}
@@ -120,7 +122,7 @@ function ActiveRunNotices({ run, view, token, now }: RunSectionProps & { token: 
       run.timeLimitAt &&
       `Ends in ${formatSeconds(run.timeLimitAt - now)} at the latest.`,
     run.extendedSeconds > 0 && `Extended by ${formatSeconds(run.extendedSeconds)}.`,
-    snapshot && `Snapshot ${snapshot}.`,
+    snapshot && `Last snapshot: ${snapshot}.`,
     (view.phase ?? run.phase) === "running" &&
       view.status?.phase === "running" &&
       view.silentSince === undefined &&

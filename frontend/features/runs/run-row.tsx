@@ -65,7 +65,7 @@ export const RunRow = memo(function RunRow({ run, entry, token, now, reader, ...
     tone,
     isLive,
     hasFailed,
-  } = end && !run.isActive ? endHeadline(end) : runHeadline(run, view, now);
+  } = end && !run.isActive ? endHeadline(end) : runHeadline(run, view, now, run.allowance === undefined);
   const metric = row.metric ?? mainMetricName(last);
   const value = lastMetricValue(entry, metric ?? "");
   const about = [

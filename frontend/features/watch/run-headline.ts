@@ -31,8 +31,13 @@ export function endHeadline({ kind, words }: EndSummary): RunHeadline {
   };
 }
 
-/** Describes the state of a run. `now` is Unix time in seconds. */
-export function runHeadline(run: HeadlineInput, view: Partial<RunView>, now: number): RunHeadline {
+/** Describes the state of a run. `now` is Unix time in seconds. `isFollowed` is false if the page does not ask the provider. */
+export function runHeadline(
+  run: HeadlineInput,
+  view: Partial<RunView>,
+  now: number,
+  isFollowed = true,
+): RunHeadline {
   const { status, silentSince, doing, phase = run.phase } = view;
   const end = view.end ?? (FINISHED_PHASES.includes(phase) && run.end?.words ? run.end : undefined);
   if (end !== undefined) return endHeadline(end);
@@ -80,6 +85,8 @@ export function runHeadline(run: HeadlineInput, view: Partial<RunView>, now: num
     };
   if (status?.phase === "starting" && status.attempt > 0) return live("Starting again", "warning", attempt);
   if (status?.phase === "unknown") return live("In a state that this app does not know", "info");
-  // The provider has not answered yet, or the run belongs to another account.
-  return live(status === undefined ? "Ordered" : "Starting", "info");
+  if (status !== undefined) return live("Starting", "info");
+  return isFollowed
+    ? live("Connecting", "info", "The provider has not answered yet.")
+    : live("Ordered", "info");
 }

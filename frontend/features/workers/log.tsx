@@ -53,7 +53,11 @@ export function Log({ found, ...props }: LogProps & { found?: number | undefined
     <div className={styles.log}>
       {lines.length === 0 ? (
         <p className={`muted ${styles.line}`}>
-          {props.view.isSettled ? "There is no log." : "No output yet."}
+          {props.view.isSettled
+            ? "There is no log."
+            : props.view.status === undefined
+              ? "Waiting for the provider's answer."
+              : "No output yet."}
         </p>
       ) : (
         <VList

@@ -3,7 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { bytesToHex, getAddress, type Hex } from "viem";
-import { TestMarket } from "../../../test/kit/market.ts";
+import { admitConsumers } from "../../../devnet/market/src/admission.ts";
+import { type MarketOptions, TestMarket } from "../../../test/kit/market.ts";
 import { until } from "../../../test/kit/until.ts";
 import { launchBrowser, newProfile } from "../browser.ts";
 import { serveDapp } from "../dapp-server.ts";
@@ -16,6 +17,7 @@ export async function openAppMarket(
   stack: AsyncDisposableStack,
   names: readonly { provider: string; region: string; rates?: object }[],
   images: readonly ("busybox" | "torch" | "dekuper")[] = ["busybox", "torch"],
+  options: MarketOptions = {},
 ) {
   const chain = stack.adopt(await startLocalMarket(), (open) => open.stop());
   const { deployment } = chain.network;
@@ -25,6 +27,7 @@ export async function openAppMarket(
       deployment,
       providers: names.length,
       images,
+      ...options,
     }),
   );
   const { network, providers } = fixture.record;
@@ -43,6 +46,7 @@ export async function openAppMarket(
   /** Opens a new browser profile. With dollars, it has a key with that balance, and with a key that one. At its end, no page may have thrown. */
   async function visitor(balance?: number | Hex) {
     const account = await chain.account(typeof balance === "number" ? { balance } : { wallet: 100 });
+    await admitConsumers(fixture.state, [account.address]);
     const secret = typeof balance === "string" ? balance : bytesToHex(account.key.reveal());
     const key = {
       name: `dekuper.key.${deployment.chainId}.${getAddress(deployment.taskRegistry)}`,

@@ -1,0 +1,154 @@
+import type { RunOverview } from "@dekuper/client";
+import type { FoundOffer, OrderedLease, PreparedTask } from "@dekuper/client/internal";
+import { costOf, DekuperError, formatCost, handOverSeconds, type Token } from "@dekuper/protocol";
+import { useRef, useState } from "react";
+import type { Address } from "viem";
+import { Button } from "../../ui/button.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { SelectField } from "../../ui/field.tsx";
+import { useQuestion } from "../../ui/use-question.ts";
+import { ProviderOptions } from "../market/provider-options.tsx";
+import { useAction } from "../market/use-action.ts";
+import { saveNotebook } from "../notebook/open-notebooks.ts";
+import { type Price, PriceConfirmation } from "../order/price-question.tsx";
+import type { Supervision } from "../supervisor/supervision.ts";
+import { useSupervision } from "../supervisor/supervision-provider.tsx";
+
+/** How long a failing move is retried before the dialog reports it, in milliseconds. */
+const MOVE_RETRY_TIMEOUT_MS = 60_000;
+
+/** A button and dialog that move a run to another provider. Only the browser that ordered the run, or its controller, can. */
+export function MoveButton({ run, token }: { run: RunOverview; token: Token }) {
+  const supervision = useSupervision();
+  const [isOpen, setOpen] = useState(false);
+  const [site, setSite] = useState(0);
+  const [to, setTo] = useState<Address>();
+  const { asked, ask, dismiss } = useQuestion<Price>();
+  /** Cancels the move. Set only until the user has agreed to it. */
+  const unconfirmed = useRef<AbortController>(undefined);
+  const leases = run.record?.run?.leases ?? [];
+  const isManaged = run.supervisor?.isController === true;
+  const close = (): void => {
+    unconfirmed.current?.abort();
+    dismiss();
+    setOpen(false);
+  };
+  const { mutate, isPending, error } = useAction(async () => {
+    const { dekuper, signal } = supervision as Supervision;
+    const cancelled = new AbortController();
+    unconfirmed.current = isManaged ? undefined : cancelled;
+    if (!(await saveNotebook(run.id)))
+      throw new DekuperError(
+        "WRONG_STATE",
+        "JupyterLab could not save your changes, so the run stays here.",
+        {
+          hint: "Save or close its documents, and move the run again.",
+        },
+      );
+    const handle = await dekuper.attach(run, { signal: AbortSignal.any([signal, cancelled.signal]) });
+    await handle
+      .move({
+        site,
+        to,
+        patienceMs: MOVE_RETRY_TIMEOUT_MS,
+        confirmProvider: async (offer, task) => {
+          cancelled.signal.throwIfAborted();
+          setOpen(true);
+          await ask(priceOfMove(run, leases[site] as OrderedLease, offer, task, token)).catch(() =>
+            cancelled.abort(),
+          );
+          cancelled.signal.throwIfAborted();
+          unconfirmed.current = undefined;
+        },
+      })
+      .catch((failure: unknown) => {
+        cancelled.signal.throwIfAborted();
+        setOpen(true); // the user may have closed the dialog during a long move
+        throw failure;
+      });
+    setTo(undefined);
+  }, close);
+  if (leases.length === 0) return null;
+  return (
+    <>
+      <Button disabled={run.phase !== "running"} onClick={() => setOpen(true)}>
+        Move
+      </Button>
+      <Dialog
+        open={isOpen}
+        title={asked ? "Move at this price?" : "Move to another provider"}
+        onClose={close}
+      >
+        {asked ? (
+          <PriceConfirmation
+            price={asked.question}
+            token={token}
+            waitsForGas
+            onAgree={() => asked.answer()}
+          />
+        ) : (
+          <div className="stack">
+            <p>
+              The command saves its work, and starts again from it at the new provider. Shells and their jobs
+              end.{" "}
+              {isManaged ? "The controller pays from the run's budget." : "Keep this site open until then."}
+            </p>
+            {leases.length > 1 && (
+              <SelectField
+                label="Move from"
+                value={site}
+                disabled={isPending}
+                onChange={({ target }) => setSite(Number(target.value))}
+              >
+                {leases.map(({ node, provider }, at) => (
+                  <option key={node} value={at}>
+                    {provider}
+                  </option>
+                ))}
+              </SelectField>
+            )}
+            <SelectField
+              label="Move to"
+              value={to ?? ""}
+              disabled={isPending}
+              onChange={({ target: { value } }) => setTo(value ? (value as Address) : undefined)}
+            >
+              <option value="">The best offer</option>
+              <ProviderOptions except={[...leases.map(({ node }) => node), run.controller?.node]} />
+            </SelectField>
+            {error !== null && error.name !== "AbortError" && <ErrorNotice error={error} />}
+            <Button variant="primary" busy={isPending} onClick={() => mutate()}>
+              {isPending && unconfirmed.current === undefined
+                ? "Moving"
+                : isManaged
+                  ? "Move the run"
+                  : "Show the price"}
+            </Button>
+          </div>
+        )}
+      </Dialog>
+    </>
+  );
+}
+
+function priceOfMove(
+  { timeLimitAt = 0 }: RunOverview,
+  from: OrderedLease,
+  to: FoundOffer,
+  { spec, secrets = [] }: PreparedTask,
+  token: Token,
+): Price {
+  const describe = ({ provider, gpu, ratePerHour }: OrderedLease | FoundOffer): string =>
+    [provider, gpu, `${formatCost(ratePerHour, token)} an hour`].filter(Boolean).join(", ");
+  const secondsLeft = Math.max(0, Math.ceil(timeLimitAt - Date.now() / 1000));
+  return {
+    facts: [
+      ["From", describe(from)],
+      ["To", describe(to)],
+      ["It gets", ["Your files", ...secrets].join(", ")],
+    ],
+    warnings: [],
+    atMost: costOf(to.ratePerHour, secondsLeft + handOverSeconds(spec)),
+  };
+}
