@@ -1,12 +1,15 @@
 import type { Address } from "viem";
 import { SelectField } from "../../ui/field.tsx";
+import { listFieldOf } from "../draft/edit.ts";
 import { ProviderOptions } from "../market/provider-options.tsx";
+import { useNetwork } from "../network/network-provider.tsx";
 import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
 
 /** The switch for a managed run, and the choice of the provider that is trusted with its controller. */
 export function ManagedFields({ draft, onChange }: DraftEditorProps) {
   const { managed } = draft;
+  const hasTrusted = useNetwork().providers !== undefined || listFieldOf(draft, "only").length > 0;
   return (
     <div>
       <label className={styles.switch}>
@@ -35,7 +38,9 @@ export function ManagedFields({ draft, onChange }: DraftEditorProps) {
               })
             }
           >
-            <option value="">Choose one that you trust</option>
+            <option value="">
+              {hasTrusted ? "Any of the allowed providers" : "Choose one that you trust"}
+            </option>
             <ProviderOptions />
           </SelectField>
         </div>

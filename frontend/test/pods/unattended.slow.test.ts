@@ -106,7 +106,7 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   const { page } = user;
   await openDraft(page, url, { name: "night", script: COUNT_STARTS });
   await page.getByLabel("Managed: my computer can be off").check();
-  await page.getByText("needs a provider that you trust").first().waitFor();
+  await page.getByText("A managed run needs a").first().waitFor();
   await looksRight(page, "managed-incomplete");
   await field(page, "Never more than").fill("5");
   await field(page, "Controller's provider").selectOption(providers[2]?.operator.address ?? "");
