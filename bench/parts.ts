@@ -29,6 +29,8 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   "training/agent": async () => (await import("./training/agent.ts")).measureAgent(),
   "training/operations": async () => (await import("./training/operations.ts")).measureOperations(),
   "data/transfer": async () => (await import("./data/transfer.ts")).measureTransfers(),
+  "data/browser": async ({ runs }) =>
+    (await import("./data/browser-download.ts")).measureBrowserDownload(runs),
   "data/pods": async () => (await import("./data/pods.ts")).measurePods(),
   "data/receipts": async ({ rounds }) => (await import("./data/receipts.ts")).measureReceipts(rounds),
   "data/first-line": async ({ runs }) => (await import("./latency.ts")).measureFirstLine(runs),

@@ -66,3 +66,8 @@ test("app weighs the scripts of both releases, and scrolls long lists in Chromiu
   assertMeasured(figures.released, ["firstViewKb", "untilOnlineKb"]);
   assertMeasured(figures.frameMs, ["log", "files", "runs", "plain"]);
 });
+
+test("data/browser downloads a result with the apps of both releases", { skip: unlessFull }, async () => {
+  const { browserDownload } = await bench("data/browser", "--runs", "1");
+  assertMeasured(browserDownload, ["cpuMsPerMb", "releasedCpuMsPerMb", "ratio"]);
+});

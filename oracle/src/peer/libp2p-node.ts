@@ -1,5 +1,5 @@
 import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
-import { livenessOptions } from "@dekuper/protocol/internal";
+import { livenessOptions, withWholeWrites } from "@dekuper/protocol/internal";
 import {
   type CircuitRelayServerComponents,
   type CircuitRelayTransportComponents,
@@ -76,7 +76,7 @@ export async function createDaemonLibp2p(
     privateKey: options.key,
     addresses: { listen, appendAnnounce: [...(options.announce ?? [])] },
     transports: [tcp(), webSockets(), ...webRtc, circuits],
-    connectionEncrypters: [noise()],
+    connectionEncrypters: [withWholeWrites(noise())],
     ...livenessOptions(yamux({ streamOptions, maxInboundStreams: 256 }), PING_INTERVAL_MS),
     connectionGater: parts.gater,
     connectionManager: {

@@ -96,3 +96,4 @@ export type { SnapshotInfo, SnapshotKind } from "./wire/run-status.ts";
 export { describeSnapshot, isFallbackBetter, overdueWarning, restartOutputOf } from "./wire/snapshots.ts";
 export { USAGE_GAP_SECONDS, type Usage, type UsageSample, withStats } from "./wire/usage.ts";
 export { ENVIRONMENT_CACHE, PROJECT_CACHES } from "./wire/volumes.ts";
+export { withWholeWrites } from "./wire/whole-writes.ts";

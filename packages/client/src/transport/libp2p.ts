@@ -1,5 +1,5 @@
 import { keepGossiping, YAMUX_OPTIONS } from "@dekuper/protocol";
-import { livenessOptions } from "@dekuper/protocol/internal";
+import { livenessOptions, withWholeWrites } from "@dekuper/protocol/internal";
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
 import type { Libp2p, Transport } from "@libp2p/interface";
@@ -24,7 +24,7 @@ export async function createClientLibp2p(
   const libp2p = await createLibp2p({
     addresses: { listen: [] },
     transports: [...transports],
-    connectionEncrypters: [noise()],
+    connectionEncrypters: [withWholeWrites(noise())],
     ...livenessOptions(yamux(YAMUX_OPTIONS), PING_INTERVAL_MS),
     // In browsers, libp2p refuses ws:// and private addresses by default, but nodes of a local network have no others.
     connectionGater: { denyDialMultiaddr: () => false },
