@@ -122,7 +122,7 @@ export function FilesTab({ run, view }: RunSectionProps) {
         <Notice tone="warning">The checkpoint lacks {describeSkippedFiles(heldBack)}.</Notice>
       )}
       {files.length === 0 ? (
-        <Empty title={isSettled ? "No files" : "No files yet"}>
+        <Empty title={leftOut?.privateFiles ? "No other files" : isSettled ? "No files" : "No files yet"}>
           {isDeleted
             ? "A provider keeps them for 7 days at most."
             : "What the script writes beside itself, or to /output, appears here."}

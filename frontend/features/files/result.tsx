@@ -54,8 +54,8 @@ export function ResultDownload({
       {download.bytes >= LARGE_RESULT_BYTES && (
         <>
           <p className="muted">
-            The command downloads a result of this size faster, and resumes if it is interrupted. It needs
-            your key file, which you can save under Balance.
+            The command line downloads a result of this size faster, and resumes if it is interrupted. It
+            needs your key file, which you can save under Balance.
           </p>
           <Snippet text={`dekuper fetch ${run.id.slice(0, 10)}${run.id.slice(66)} --key KEY_FILE`} />
         </>

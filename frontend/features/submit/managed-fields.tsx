@@ -21,7 +21,8 @@ export function ManagedFields({ draft, onChange }: DraftEditorProps) {
         <span>
           Managed: my computer can be off
           <span className="muted">
-            A small controller waits for a GPU and replaces a lost provider, within “Never more than”.
+            A small controller waits for a GPU and replaces a lost provider. It is billed on top of the
+            budget.
           </span>
         </span>
       </label>

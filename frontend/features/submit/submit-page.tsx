@@ -28,10 +28,15 @@ import { CliInstructions } from "./with-command.tsx";
 
 type OpenDraft = NonNullable<ReturnType<typeof useDraft>>;
 
-const SWEEP_MACHINE_FIELDS = {
-  ...MAIN_FIELDS.machine,
-  budget: { ...MAIN_FIELDS.machine.budget, label: "Most for each run" },
-};
+/** Names the budget field. It is no limit on the total for a sweep, or for a managed run, whose controller costs extra. */
+function machineFieldsOf(isSweep: boolean, isManaged: boolean): typeof MAIN_FIELDS.machine {
+  const { budget } = MAIN_FIELDS.machine;
+  const label = isSweep ? "Most for each run" : isManaged ? "Budget" : budget.label;
+  return {
+    ...MAIN_FIELDS.machine,
+    budget: { ...budget, label, ...(isManaged && { placeholder: "Required" }) },
+  };
+}
 
 /** The New run page. The fields and task.yaml are two views of one draft. It has no `<form>`, so Enter cannot place an order. */
 export function SubmitPage() {
@@ -99,7 +104,7 @@ function DraftForm({ name, draft, onChange, changeFiles, readFiles, discard }: O
           <div className={styles.machine}>
             {isForm && <GpuFields {...editing} />}
             {isForm && (
-              <Fields fields={plan.runs > 1 ? SWEEP_MACHINE_FIELDS : MAIN_FIELDS.machine} {...editing} />
+              <Fields fields={machineFieldsOf(plan.runs > 1, draft.managed !== undefined)} {...editing} />
             )}
             {(!isForm || draft.duration) && (
               <TextField

@@ -14,7 +14,7 @@ import {
   totalRateOf,
   trialsOf,
 } from "@dekuper/client/internal";
-import { envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
+import { DekuperError, envelopeOf, type TaskFile, toJson } from "@dekuper/protocol";
 import { keepPreviousData, skipToken, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { useSettled } from "../../ui/use-settled.ts";
@@ -162,6 +162,9 @@ async function proposeManagedRun(
   task: PreparedTask,
   signal: AbortSignal,
 ): Promise<PlannedOffers> {
+  // The SDK reports all problems in one error, which would be too long for this field.
+  if (task.budget === undefined)
+    throw new DekuperError("USAGE", "A managed run needs a budget.", { details: { field: "budget" } });
   const submissions = submissionsOf(draft, undefined, signal);
   const first = draft.resume ? submissions[0] : { ...submissions[0], load: async () => task };
   const proposal = await dekuper.propose(first, { ...runOptionsOf(draft), signal }, submissions.length);

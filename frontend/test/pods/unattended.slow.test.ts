@@ -108,7 +108,7 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await page.getByLabel("Managed: my computer can be off").check();
   await page.getByText("A managed run needs a").first().waitFor();
   await looksRight(page, "managed-incomplete");
-  await field(page, "Never more than").fill("5");
+  await field(page, "Budget").fill("5");
   await field(page, "Controller's provider").selectOption(providers[2]?.operator.address ?? "");
   await page.getByText("plus a controller at").waitFor();
   await looksRight(page, "managed-form");
