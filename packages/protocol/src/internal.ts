@@ -73,8 +73,8 @@ export { describeGpu } from "./task/resources.ts";
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";
-export type { NodeHealth } from "./wire/heartbeat.ts";
 export { livenessOptions } from "./wire/liveness.ts";
+export type { NodeHealth } from "./wire/node-health.ts";
 export {
   type DailyEarning,
   MAX_SESSION_NODES,

@@ -7,8 +7,9 @@
 import type { Address } from "viem";
 import { z } from "zod";
 import { canonicalJson, parseJson, tryParseJson } from "../base/canonical-json.ts";
-import { address, count, openEnum } from "../base/codecs.ts";
+import { address, count } from "../base/codecs.ts";
 import { toLegacyHeartbeat } from "../released/translate.ts";
+import { nodeHealthSchema } from "./node-health.ts";
 
 /** Maximum size of a heartbeat, in bytes. */
 export const MAX_HEARTBEAT_BYTES = 1024;
@@ -21,15 +22,6 @@ export const PRESENCE_TIMEOUT_MS = 15_000;
 /** The target heartbeat rate of a whole market, not counting extra heartbeats that announce a change. */
 const MARKET_HEARTBEATS_PER_MINUTE = 600;
 const MAX_INTERVAL_MS = 10 * 60_000;
-
-/**
- * What a node tells everybody about its health. Only its owner can read the cause.
- * - `healthy`: it takes orders, though all its GPUs may be rented
- * - `degraded`: a fault keeps it from taking orders, or from selling some of its GPUs
- * - `draining`: its owner has stopped new orders
- */
-export const nodeHealthSchema = openEnum(["healthy", "degraded", "draining"]);
-export type NodeHealth = z.output<typeof nodeHealthSchema>;
 
 const heartbeatSchema = z.object({
   version: z.literal(1),

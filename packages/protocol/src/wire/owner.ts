@@ -7,7 +7,7 @@ import type { Hex } from "viem";
 import { z } from "zod";
 import { address, count, hex32, openEnum, printable, uint, unixSeconds } from "../base/codecs.ts";
 import { machineSchema } from "../task/resources.ts";
-import { nodeHealthSchema } from "./heartbeat.ts";
+import { nodeHealthSchema } from "./node-health.ts";
 import { leaseRefSchema, nonNegativeIntSchema, runPhases } from "./run-status.ts";
 
 /** The most nodes that one session can name. */
