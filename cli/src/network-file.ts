@@ -50,10 +50,8 @@ export async function findNetwork(named: string | undefined, env: NodeJS.Process
     });
   const isHere = resolve(path) === resolve(networkFileOf(stateDir, LOCAL_MARKET_NAME));
   const { network: found, content } = parseNetworkFile(text, path, isHere);
-  const network = {
-    ...found,
-    rpcUrls: (isHere && found.local ? undefined : ownRpcUrls(env)) ?? found.rpcUrls,
-  };
+  const own = isHere && found.local ? undefined : ownRpcUrls(env);
+  const network = own === undefined ? found : { ...found, rpcUrls: own, publicRpcUrls: found.rpcUrls };
   if (!network.local) return { network, stateDir };
   const { burnerKey } = content;
   const isKey = isHex(burnerKey) && size(burnerKey) === 32;

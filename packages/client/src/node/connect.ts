@@ -43,6 +43,8 @@ import { loadTask, readTaskFile } from "./task-file.ts";
 export interface ConnectOptions {
   /** The market's chain configuration, or the path of its network file. */
   readonly network: Network | string;
+  /** The RPC URLs for the controllers of managed runs. Set this if those of `network` are private. */
+  readonly publicRpcUrls?: readonly string[] | undefined;
   /** The spending key, or the path of its file. */
   readonly key: SpendingKey | string;
   /** The keys that `key` has replaced. Their runs and volumes still belong to the account. */
@@ -89,8 +91,10 @@ export interface TaskOptions extends RunOptions {
  */
 export async function connect(options: ConnectOptions): Promise<NodeDekuper> {
   const { network: given, formerKeys = [], env = process.env, onUnreadable, scan, logFile } = options;
-  const network =
+  const { publicRpcUrls } = options;
+  const parsed =
     typeof given === "string" ? parseNetworkText(await readConfigFile(given, "network"), given) : given;
+  const network = publicRpcUrls === undefined ? parsed : { ...parsed, publicRpcUrls };
   // A local market keeps its runs beside its network file.
   const usual = typeof given === "string" && network.local ? dirname(resolve(given)) : stateFolder(env);
   const folder = runsFolder(resolve(options.stateFolder ?? usual), network);

@@ -3,6 +3,12 @@ import { DekuperError, LOCAL_MARKET, type Network } from "@dekuper/protocol";
 /** The network file's name for the image with the `dekuper` command. */
 const CLI_IMAGE = "dekuper";
 
+/** A network whose `rpcUrls` may be the user's own, which often contain an API key. */
+export interface NetworkWithOwnRpcs extends Network {
+  /** The RPC URLs that tasks are given instead of `rpcUrls`. */
+  readonly publicRpcUrls?: readonly string[] | undefined;
+}
+
 /** The settings a task needs in order to launch other runs with the `dekuper` CLI. */
 export interface CliTaskSettings {
   /** The task file's `image`. */
@@ -17,7 +23,8 @@ export interface CliTaskSettings {
  * Returns everything except a key that a task needs to launch other runs on this market. `stateFolder` is where the CLI
  * keeps its records in the pod. Throws `CONFIG_INVALID` if the network file lists no CLI image.
  */
-export function cliTaskSettings(network: Network, stateFolder: string): CliTaskSettings {
+export function cliTaskSettings(given: NetworkWithOwnRpcs, stateFolder: string): CliTaskSettings {
+  const { publicRpcUrls = given.rpcUrls, ...network } = given;
   if (!Object.hasOwn(network.images, CLI_IMAGE))
     throw new DekuperError("CONFIG_INVALID", `The market ${network.name} names no image with the command.`, {
       details: { key: `images.${CLI_IMAGE}` },
@@ -25,8 +32,8 @@ export function cliTaskSettings(network: Network, stateFolder: string): CliTaskS
         ? "Stop the local market with `dekuper down`, and start it again."
         : "Its founder makes the daemon's image public, and adds it with `npm run deploy`. Then join the market again.",
     });
-  const isLocal = network.local && network.rpcUrls.some((url) => LOOPBACK.test(url));
-  const rpcUrls = network.rpcUrls.map((url) =>
+  const isLocal = network.local && publicRpcUrls.some((url) => LOOPBACK.test(url));
+  const rpcUrls = publicRpcUrls.map((url) =>
     isLocal ? url.replace(LOOPBACK, `$1${LOCAL_MARKET.host}`) : url,
   );
   const prelude = [
