@@ -54,6 +54,11 @@ export async function rotateKey(context: CommandContext, isNew: boolean): Promis
   }
   // Hand over the allowances only after moving the money, which is urgent if the old key was stolen.
   await dekuper.allowances.handOver(key).catch(rethrowWithCollectHint);
+  for (const name of await dekuper.account.controllers.redirectRefunds(address).catch(rethrowWithCollectHint))
+    context.out.warn(
+      `The controller of ${name} has not confirmed the new key, and may refund the old one. ` +
+        "`dekuper account key --collect` tells it again, and moves what has arrived there.",
+    );
   const exposed = (await dekuper.allowances.list()).filter(
     ({ isClosed, isOfFormerKey }) => !isClosed && (isNew || isOfFormerKey),
   );

@@ -1,5 +1,5 @@
 import type { RunHandle, RunOverview } from "@dekuper/client";
-import { type RunRecord, stopRun } from "@dekuper/client/internal";
+import { type RunRecord, stopRequestOf, stopRun } from "@dekuper/client/internal";
 import { originOf } from "@dekuper/client/node/internal";
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
@@ -26,7 +26,8 @@ interface Flags {
 export const stop: Handler<Flags> = async (context, texts, flags) => {
   const { now = false, all = false } = flags;
   if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
-  const { session, runs, early } = await findRunsToStop(context, texts, flags).catch(
+  const { allowances } = (await context.dekuper()).account.controllers;
+  const { session, runs, early } = await allowances.deferringRefunds(() => findRunsToStop(context, texts, flags)).catch(
     async (error: unknown) => {
       // If the chain is unreachable, still try to stop the runs that this machine's records identify.
       const known = isDekuperError(error, "RPC_UNAVAILABLE")
@@ -36,8 +37,8 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
       throw error;
     },
   );
-  const isOver = ({ id, isActive, state }: RunOverview) =>
-    id !== early && !isActive && state !== "stopped" && state !== "running";
+  const isOver = (run: RunOverview) =>
+    run.id !== early && !mayCostMore(run) && run.state !== "stopped" && run.state !== "running";
   const stopping = runs.filter((run) => !isOver(run) && run.id !== early);
   const [first] = runs;
   const name = runs.length === 1 ? runNameOrId(first as RunOverview) : plural(stopping.length, "run");
@@ -67,6 +68,13 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
     },
   };
 };
+
+/** A run whose controller is gone may look ended here, while the machine that started it searches for a provider. */
+const mayCostMore = ({ isActive, controller, record }: RunOverview): boolean =>
+  isActive ||
+  (controller?.isGone === true &&
+    record !== undefined &&
+    (record.task ?? record.end?.outcome ?? stopRequestOf(record)) === undefined);
 
 const hasActiveAllowanceRuns = (listed: readonly RunOverview[]): boolean =>
   listed.some(({ isActive, allowance }) => isActive && allowance !== undefined);
@@ -135,7 +143,7 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
     return { session, runs: [run], early: run.id };
   }
   if (texts.length > 0) return { session, runs: await findRuns(session, texts, false) };
-  const runs = (await session.dekuper.account.list()).filter(({ isActive }) => isActive);
+  const runs = (await session.dekuper.account.list()).filter((run) => (all ? mayCostMore(run) : run.isActive));
   if (all || runs.length === 1) return { session, runs };
   if (runs.length === 0)
     throw new DekuperError("USAGE", describeNothingToStop(await session.dekuper.list()), {

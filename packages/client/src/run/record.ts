@@ -126,6 +126,8 @@ export interface StopRequest extends BaseRequest {
   readonly kind: "stop";
   readonly why: EndReason;
   readonly now: boolean;
+  /** True if this machine knows the request only from a controller's report. */
+  readonly isRelayed?: boolean | undefined;
 }
 
 export interface ExtendRequest extends BaseRequest {
@@ -197,6 +199,8 @@ export interface Controller {
   readonly goneAt?: number | undefined;
   /** True once this machine has downloaded the copies that the controller held when it ended. */
   readonly isInherited?: boolean | undefined;
+  /** True once the controller's unused prepayment has been moved from a replaced key to the current one. */
+  readonly isForwarded?: boolean | undefined;
 }
 
 /** Everything that a client knows about one run. No other run writes to it. Secrets are concealed: see `secrets.ts`. */
@@ -322,6 +326,10 @@ export const labelOf = (name: string): string =>
   name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(LABEL_BYTES)).read);
 
 export const isOpenRequest = ({ settledAt }: RunRequest): boolean => settledAt === undefined;
+
+/** Tells whether a request is a stop that this machine has yet to carry out. A controller's report never settles it. */
+export const isOwnOpenStop = (request: RunRequest): request is StopRequest =>
+  request.kind === "stop" && !request.isRelayed && isOpenRequest(request);
 
 /** Returns the first stop request. A run that has one never orders again. */
 export const stopRequestOf = ({ wishes }: RunRecord): StopRequest | undefined =>

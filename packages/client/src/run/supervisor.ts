@@ -16,12 +16,13 @@ import type { Account } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
 import { diskFullWarning, stopWithoutRecording } from "./full-disk.ts";
 import type { Delivery, ReleaseLock } from "./host.ts";
-import { catchUp } from "./managed/catch-up.ts";
+import { adoptStop, catchUp } from "./managed/catch-up.ts";
 import { describeTakeover, hasRemoteController } from "./managed/control.ts";
 import { POLL_INTERVAL_MS, RunObserver } from "./observer.ts";
 import { planRequest, planRetry, planRun, retryKeyOf, type Step } from "./plan.ts";
 import {
   isOpenRequest,
+  isOwnOpenStop,
   type RunRecord,
   type RunRequest,
   requireStage,
@@ -118,8 +119,11 @@ export class Supervisor {
         if (wasControlled && record.controller?.goneAt !== undefined && !account.host.onTakeover)
           emitMessage({ emit: (event) => this.#emit(event) }, describeTakeover(record), true);
         wasControlled = hasRemoteController(record);
+        const unfinished = record.controller && record.wishes.find(isOwnOpenStop);
+        if (unfinished && !(await account.host.locks.holderOf(requestLockOf(unfinished))))
+          await this.fulfil(unfinished, 0, signal);
         const isOver = await this.#observer.lookOn(record, signal);
-        if (isOver && record.isClosed) return record;
+        if (isOver && record.isClosed && !unfinished) return record;
         if ((record.end === undefined || isOver) && (await this.claim())) await this.#observer.close();
         else await this.#observer.wait(POLL_INTERVAL_MS, signal);
       }
@@ -160,6 +164,7 @@ export class Supervisor {
       );
       const until = clock.now() + patienceMs;
       const forwarded =
+        request.kind !== "stop" &&
         hasRemoteController(recorded) &&
         (await account.controllers.forward(this.#id, request.id, until, signal));
       if (forwarded && hasRemoteController(forwarded)) return requestIn(forwarded);
@@ -321,6 +326,9 @@ export class Supervisor {
     const { record, watch } = context;
     if (step.kind === "stop" ? runOf(record) : LEASE_CHANGING_STEPS.includes(step.kind))
       await this.#account.check();
+    const isTakenOver = record.controller?.goneAt !== undefined;
+    if (isTakenOver && LEASE_CHANGING_STEPS.includes(step.kind) && (await adoptStop(this.#account, record)))
+      return;
     switch (step.kind) {
       case "hire": {
         const submitted = this.#submitted;

@@ -1,10 +1,11 @@
 /**
  * Stops a run and makes sure that its billing ends. Normally each node saves the output and then ends its own lease on the
  * chain. The client checks the chain instead of trusting the node, and sends the `stop` transaction itself if the node
- * stalls or keeps billing.
+ * stalls or keeps billing. It checks once more a block later, in case the chain has dropped the transaction.
  */
 
-import { type EndReason, handOverSeconds, type TaskSpec } from "@dekuper/protocol";
+import { type EndReason, handOverSeconds, MIN_SECONDS, type TaskSpec } from "@dekuper/protocol";
+import { untilNextBlock } from "../../chain/confirmation.ts";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import type { Market } from "../../chain/market.ts";
@@ -20,7 +21,7 @@ const CHAIN_POLL_MS = 300;
 type GraceSpec = Pick<TaskSpec, "longGrace">;
 
 interface StopOptions {
-  readonly market: Pick<Market, "lease" | "head" | "stopLeases">;
+  readonly market: Pick<Market, "lease" | "head" | "stopLeases"> & Partial<Pick<Market, "network">>;
   readonly links: Pick<PeerConnections, "ask">;
   /** Why the run is stopped, and by whom. Nodes repeat it in the run's status. */
   readonly why?: EndReason | undefined;
@@ -41,16 +42,33 @@ export async function stopRun(
   const { leases, spec = {} } = options.run;
   if (options.now !== true) {
     await Promise.all(leases.map((lease) => stopLease(options, lease, spec)));
-    return;
+    return confirmStop(options, leases);
   }
   const told = leases.map((lease) => sendLeaseRequest(options, lease, "stop").catch(() => undefined));
+  await stopOnChain(options, leases);
+  await Promise.all(told);
+}
+
+type ChainStopOptions = Pick<StopOptions, "market" | "signal">;
+
+/** Ends the billing of leases without contacting their nodes. */
+export async function stopOnChain(options: ChainStopOptions, leases: readonly NodeLeaseRef[]): Promise<void> {
   // Each replacement provider has its own task id on the chain.
   for (const [taskId, same] of Map.groupBy(leases, (lease) => lease.taskId))
     await options.market.stopLeases(
       taskId,
       same.map(({ index }) => index),
     );
-  await Promise.all(told);
+  await confirmStop(options, leases);
+}
+
+/** Stops the leases again whose stop was in a block that the chain has dropped. */
+async function confirmStop(options: ChainStopOptions, leases: readonly NodeLeaseRef[]): Promise<void> {
+  const { market, signal } = options;
+  if (leases.length === 0 || !(await untilNextBlock(market, signal))) return;
+  // A lease that is stopped in its first minute lasts until that minute ends.
+  const isStopped = await Promise.all(leases.map((lease) => isBillingStopped(market, lease, MIN_SECONDS)));
+  await stopOnChain(options, leases.filter((_, at) => !isStopped[at]));
 }
 
 const sendLeaseRequest = (

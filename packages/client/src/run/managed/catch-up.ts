@@ -5,6 +5,7 @@
  * before it orders anything itself, so that the run is not paid for twice.
  */
 import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
+import { isStopFlagSet, stopFlagOf } from "./stop-flag.ts";
 import { type Hex, zeroHash } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
 import { type LeaseSummary, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
@@ -15,7 +16,7 @@ import { leaseAt, leaseKey, type OrderedLease, type Run } from "../../model/run.
 import { withWorkerLayout } from "../../model/spread.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
-import { labelOf, ordersIn, type RunRecord, runOf, type UnassignedSite } from "../record.ts";
+import { labelOf, ordersIn, type RunRecord, runOf, stopRequestOf, type UnassignedSite } from "../record.ts";
 import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 
 /** The parts of an account that are needed to adopt orders. */
@@ -216,12 +217,25 @@ export async function requireControllerLease({ market }: Signer, taskId: Hex, no
     throw new DekuperError("WRONG_STATE", "The controller's own lease is over.", { retryable: true });
 }
 
+/** Records a stop that another machine has left on the chain. Returns true if the record did not know of it. */
+export async function adoptStop(records: RecordAccess, record: RunRecord): Promise<boolean> {
+  const { lease } = record.controller ?? {};
+  if (lease === undefined || stopRequestOf(record)) return false;
+  const { key, market } = records.access(record.consumer);
+  const flags = [stopFlagOf(key, lease.taskId, labelOf(record.name)), stopFlagOf(key, lease.taskId)];
+  if (!(await Promise.all(flags.map((flag) => isStopFlagSet(market, flag)))).includes(true)) return false;
+  const request = { id: crypto.randomUUID(), kind: "stop", why: { reason: "requested" }, now: false } as const;
+  await records.update(record.id, (now) => ({ ...now, wishes: [...now.wishes, request] }));
+  return true;
+}
+
 /** The last check before each order of a managed run. Throws if another supervisor has ordered for the run, or could. */
 export async function requireSoleSupervisor(records: RecordAccess, record: RunRecord): Promise<void> {
   const { isHere, lease } = record.controller ?? {};
   const signer = records.access(record.consumer);
   const [mined] = await Promise.all([
     minedOrdersOf(signer, record),
+    adoptStop(records, record),
     isHere && lease && requireControllerLease(signer, lease.taskId, records.now()),
   ]);
   if (ordersMissingFrom(record, mined).length === 0) return;

@@ -1,7 +1,7 @@
 /** The rules that a managed run's controller and its user's machines share: see docs/design/managed.md. */
 import { QUOTE_SECONDS } from "@dekuper/protocol";
 import type { Host } from "../host.ts";
-import type { RunRecord } from "../record.ts";
+import { type RunRecord, stopRequestOf } from "../record.ts";
 
 /** How long after a controller's end its last order may still be mined: a quote's lifetime, plus a margin for clock skew. */
 export const ORDER_IN_FLIGHT_SECONDS = QUOTE_SECONDS + 60;
@@ -34,7 +34,10 @@ export function withControllerLocks(host: Host): Host {
 }
 
 /** Returns the message that tells the user what happens to a run whose controller is gone. */
-export function describeTakeover({ name, task, trial }: RunRecord): string {
+export function describeTakeover(record: RunRecord): string {
+  const { name, task, trial } = record;
+  if (trial === undefined && stopRequestOf(record))
+    return `The controller of ${name} is gone, so this machine completes the stop.`;
   const heir =
     task === undefined
       ? "Nobody replaces a lost provider until the machine that started the run takes it over, with its next command."

@@ -13,7 +13,7 @@ import type { ControllerBrief } from "./brief.ts";
 import { adoptOrders, requireControllerLease } from "./catch-up.ts";
 import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { areFinished } from "./money.ts";
-import { decodeReport, encodeReport, type ForwardedRequests, withReport, withRequests } from "./report.ts";
+import { decodeReport, encodeReport, type ForwardedRequests, refundAddressAfter, withReport, withRequests } from "./report.ts";
 
 const SAVE_INTERVAL_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;
@@ -53,14 +53,15 @@ export async function superviseManagedRuns(
     retry(work, { everyMs: RETRY_DELAY_MS, forMs, mayPass: isRetryable, signal, clock });
   const ids = await patiently(() => restoreRecords(account, brief, pod));
   const load = () => Promise.all(ids.map((id) => account.load(id)));
+  let refundTo = (pod.report === undefined ? undefined : decodeReport(pod.report).refundTo) ?? brief.parent;
   let saved = { revisions: "", text: "" };
   let saving: Promise<unknown> = Promise.resolve();
   const report = (): Promise<string> => {
     const next = saving.then(async () => {
       const records = await load();
-      const revisions = records.map(({ revision }) => revision).join();
+      const revisions = [refundTo, ...records.map(({ revision }) => revision)].join();
       if (revisions === saved.revisions) return saved.text;
-      const text = encodeReport({ at: clock.now(), records });
+      const text = encodeReport({ at: clock.now(), records, refundTo });
       await pod.save(text);
       saved = { revisions, text };
       return text;
@@ -72,6 +73,7 @@ export async function superviseManagedRuns(
   const until = AbortSignal.any([signal, over.signal]);
   const answer = async (request: string): Promise<string> => {
     const wishes = tryParseJson<ForwardedRequests>(request) ?? {};
+    refundTo = refundAddressAfter(refundTo, wishes.rotation);
     for (const id of ids) await account.update(id, (record) => withRequests(record, wishes[id]));
     return report();
   };
@@ -102,7 +104,7 @@ export async function superviseManagedRuns(
     await poll(isSettled, { everyMs: SAVE_INTERVAL_MS, forMs: REFUND_TIMEOUT_MS, signal, clock });
     const giveBack = async (): Promise<void> => {
       await requireControllerLease(holder, pod.taskId, account.now());
-      await pod.giveBack(holder, brief.parent, areFinished(await load()));
+      await pod.giveBack(holder, refundTo, areFinished(await load()));
     };
     await patiently(giveBack, REFUND_TIMEOUT_MS).catch((error: Error) => {
       signal.throwIfAborted();

@@ -7,6 +7,8 @@
  */
 
 import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
+import { stopOnChain } from "../../lease/order/stop.ts";
+import { withSponsoredStops } from "./gas.ts";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance.ts";
 import { timeoutSignal } from "../../base/clock.ts";
@@ -14,7 +16,7 @@ import { type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { runName } from "../../model/keys.ts";
-import type { NodeLeaseRef } from "../../model/run.ts";
+import { leaseAt, type NodeLeaseRef } from "../../model/run.ts";
 import { addressOf } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { sanitizeName } from "../overview.ts";
@@ -23,7 +25,6 @@ import {
   isOpenRequest,
   labelOf,
   type RunRecord,
-  type RunRequest,
   stopRequestOf,
   unassignedSitesOf,
 } from "../record.ts";
@@ -31,14 +32,12 @@ import { adoptOrders, ordersBetween } from "./catch-up.ts";
 import { hasRemoteController, isManagedName, launchLockOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { isControllerLost } from "./lost.ts";
 import { ManagedAllowances, mayNeedCollecting, type ParentAccount } from "./money.ts";
-import { askController, type ControllerReport, fetchSavedReport, withReport } from "./report.ts";
+import { acknowledgesStop, askController, type KeyRotation, type ControllerReport, fetchSavedReport, withControllerReport } from "./report.ts";
 
 /** The interval between two requests to a controller. */
 const POLL_INTERVAL_MS = 1_000;
 /** How long a stop waits for an unresponsive controller before going ahead without it. */
 const UNRESPONSIVE_TIMEOUT_MS = 20_000;
-/** The total time for a stop to reach the controller or go ahead without it. */
-const STOP_TIMEOUT_MS = 60_000;
 
 /** Identifies a controller, which may only be planned so far: `lease` is missing until its order is signed. */
 interface ControllerAddress {
@@ -56,6 +55,8 @@ export class Controllers {
   /** The latest poll of each controller, keyed by its order id, or by its allowance if it has no order yet. */
   readonly #looks = new Map<string, { readonly done: Promise<void>; againAt: number }>();
   readonly #deafSince = new Map<Hex, number>();
+  /** The `acknowledgementKey` of each run whose stop is in the report that their controller would restart from. */
+  readonly #acknowledged = new Set<string>();
 
   constructor(owner: ParentAccount) {
     this.#owner = owner;
@@ -88,6 +89,7 @@ export class Controllers {
       mayNeedCollecting(one, owner.now()) && !named.get(one.name)?.some(({ state }) => state === "running");
     // Refund one at a time, because each refund may need gas from the account.
     for (const one of allowances.filter(isDue)) await this.allowances.collect(one.address);
+    await this.allowances.forwardPrepayments(orders, records);
     // A report may name an order that is newer than the list.
     const withNewest = async (one: Allowance): Promise<Allowance> =>
       posts.some(({ consumer }) => consumer === one.address)
@@ -104,23 +106,62 @@ export class Controllers {
   }
 
   /**
-   * Forwards a recorded request to the run's controller. Returns the record once the request is settled or the controller
+   * Forwards a recorded extension or move to the run's controller. Returns the record once the request is settled or the controller
    * is gone. It also returns after `until` (Unix time in milliseconds), unless the controller is working on the request.
    */
   async forward(id: Hex, wishId: string, until: number, signal: AbortSignal): Promise<RunRecord> {
     const { clock } = this.#owner.host;
-    for (const startedAt = clock.now(); ; await clock.sleep(POLL_INTERVAL_MS, signal)) {
+    for (; ; await clock.sleep(POLL_INTERVAL_MS, signal)) {
       const record = await this.refresh(await this.#owner.load(id), true);
       const request = record.wishes.find((one) => one.id === wishId);
       if (!hasRemoteController(record) || request === undefined || !isOpenRequest(request)) return record;
       const isHeard = record.controller?.lease && !this.#deafSince.has(record.controller.lease.taskId);
       const isBusy = isHeard && !record.retries[`wish ${wishId}`];
-      const isAwaited =
-        request.kind === "stop"
-          ? isBusy || clock.now() < startedAt + STOP_TIMEOUT_MS
-          : isBusy && !unassignedSitesOf(record).some(Boolean);
+      const isAwaited = isBusy && !unassignedSitesOf(record).some(Boolean);
       if (!isAwaited && clock.now() >= until) return record;
     }
+  }
+
+  /** Forwards a run's stop to its controller, and tells what has become of it. */
+  async acknowledgementOf(stale: RunRecord): Promise<"acknowledged" | "pending" | "silent" | "gone"> {
+    const record = await this.refresh(stale, true);
+    if (!hasRemoteController(record)) return record.controller?.goneAt === undefined ? "acknowledged" : "gone";
+    if (this.#acknowledged.has(acknowledgementKey(controllerAddressOf(record), record))) return "acknowledged";
+    const since = this.#deafSince.get(record.controller?.lease?.taskId ?? "0x") ?? Infinity;
+    return this.#owner.host.clock.now() >= since + UNRESPONSIVE_TIMEOUT_MS ? "silent" : "pending";
+  }
+
+  /** Ends the lease of a run's controller, and takes over all its runs. */
+  async takeOver(record: RunRecord): Promise<void> {
+    const post = controllerAddressOf(record);
+    if (post.lease !== undefined)
+      await this.#inherit(post, await this.#owner.access(post.parent).market.run(post.lease.taskId));
+  }
+
+  /** Tells the running controllers to refund a new key. Returns the names of the runs whose controller has not confirmed it. */
+  async redirectRefunds(to: Address): Promise<string[]> {
+    const owner = this.#owner;
+    const rotation = { from: owner.signers.map(addressOf), to };
+    const unconfirmed: string[] = [];
+    for (const allowance of (await this.allowances.list()).filter(({ isClosed }) => !isClosed))
+      for (const order of await this.allowances.controllersOf(allowance)) {
+        if (order.state !== "running" || order.consumer === to) continue;
+        const [parent, lease] = [owner.access(order.consumer), leaseAt(order, 0)];
+        const asking = askController(parent, lease, { rotation }, timeoutSignal(REQUEST_TIMEOUT_MS));
+        if ((await asking.catch(ignoreRequestFailure))?.refundTo === to) continue;
+        const [run] = await this.runsOf(allowance.address, order.taskId);
+        unconfirmed.push(run?.trial?.sweep ?? run?.name ?? allowance.name);
+      }
+    return unconfirmed;
+  }
+
+  /** Returns this machine's records of a controller's runs. `taskId` is undefined for a controller that has no order yet. */
+  async runsOf(consumer: Address, taskId: Hex | undefined): Promise<RunRecord[]> {
+    const own = await this.#owner.recent((heads) => heads.filter((head) => head.consumer === consumer));
+    return own.filter(
+      ({ consumer: other, controller }) =>
+        other === consumer && controller !== undefined && controller.lease?.taskId === taskId,
+    );
   }
 
   /** Polls a controller. Concurrent callers share one poll, and slow controllers are polled less often unless `isUrgent`. */
@@ -151,17 +192,20 @@ export class Controllers {
     if (lease === undefined) return this.#abandon(post);
     const records = await this.#recordsOf(post);
     const wishes = Object.fromEntries(records.map(({ id, wishes }) => [id, wishes]));
+    const requests = { ...wishes, rotation: this.#rotation() };
     const copied = () =>
       fetchSavedReport(parent, lease, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(ignoreRequestFailure);
-    const told = await askController(parent, lease, wishes, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(
+    const told = await askController(parent, lease, requests, timeoutSignal(REQUEST_TIMEOUT_MS)).catch(
       ignoreRequestFailure,
     );
     if (told !== undefined) {
       this.#deafSince.delete(lease.taskId);
-      const isStopping = records.some(({ wishes }) => wishes.some(isOpenStop));
+      const isStopping = told.records.some(
+        (run) => stopRequestOf(run) && !this.#acknowledged.has(acknowledgementKey(post, run)),
+      );
       const isNew = records.every(({ controller }) => controller?.witnesses === undefined);
       const status = isNew ? await askStatus(links, lease).catch(ignoreRequestFailure) : undefined;
-      return this.#take(post, told, isStopping ? await copied() : told, status && (status.witnesses ?? []));
+      return this.#take(post, told, isStopping ? await copied() : undefined, status && (status.witnesses ?? []));
     }
     const { clock } = owner.host;
     const since = this.#deafSince.get(lease.taskId) ?? clock.now();
@@ -169,37 +213,35 @@ export class Controllers {
     const [order] = await readMinedOrders(market, [lease.taskId]);
     if (order === undefined) return canBeMined(lease, owner.now()) ? undefined : this.#abandon(post);
     const last = await copied();
-    const isKnown = ({ controller, wishes }: RunRecord) =>
-      (controller?.toldAt ?? 0) >= (last?.at ?? 0) && !wishes.some(isOpenStop);
+    const isKnown = (record: RunRecord) =>
+      (record.controller?.toldAt ?? 0) >= (last?.at ?? 0) && !stopRequestOf(record);
     if (last !== undefined && !(records.length > 0 && records.every(isKnown)))
       await this.#take(post, last, last);
     const open = (await this.#recordsOf(post)).filter(hasRemoteController);
     if (open.length === 0 && (records.length > 0 || last !== undefined)) return;
     if (order.state === "running") {
-      const isWanted = clock.now() >= since + UNRESPONSIVE_TIMEOUT_MS && open.some(stopRequestOf);
       const { witnesses } = open[0]?.controller ?? {};
-      const isLost = isWanted || (await isControllerLost({ ...parent, clock }, order, witnesses));
+      const isLost = await isControllerLost({ ...parent, clock }, order, witnesses);
       // Until the controller answers again, track its runs through their orders on the chain.
       for (const record of isLost ? [] : open) await adoptOrders(owner, record);
       if (!isLost) return;
-      await market.stopLeases(lease.taskId, [lease.index]);
     }
-    // A lease that is stopped in its first minute lasts until that minute ends, and the controller may run that long too.
-    const goneAt = (await market.lease(lease.taskId, lease.index))?.endsAt ?? order.endedAt ?? owner.now();
-    await this.#inherit(post, order, goneAt);
+    await this.#inherit(post, order);
   }
 
-  async #recordsOf({ consumer, lease }: ControllerAddress): Promise<RunRecord[]> {
-    const own = await this.#owner.recent((heads) => heads.filter((head) => head.consumer === consumer));
-    return own.filter(
-      ({ consumer: other, controller }) =>
-        other === consumer && controller !== undefined && controller.lease?.taskId === lease?.taskId,
-    );
+  #recordsOf({ consumer, lease }: ControllerAddress): Promise<RunRecord[]> {
+    return this.runsOf(consumer, lease?.taskId);
+  }
+
+  /** Every poll repeats the rotation, because a restarted controller may have forgotten it. */
+  #rotation(): KeyRotation | undefined {
+    const [current, ...former] = this.#owner.signers;
+    return former.length === 0 ? undefined : { from: former.map(addressOf), to: addressOf(current) };
   }
 
   /**
    * Merges a report into the local records. `copied` is the report that a restarted pod would start from. A stop counts as
-   * settled only once it appears there, because the new pod could otherwise order again.
+   * acknowledged only once it appears there, because the new pod could otherwise order again.
    */
   async #take(
     post: ControllerAddress,
@@ -208,7 +250,8 @@ export class Controllers {
     witnesses?: readonly Address[],
   ): Promise<void> {
     const owner = this.#owner;
-    const durable = new Set(copied?.records.flatMap(({ wishes }) => wishes.map(({ id }) => id)));
+    for (const saved of copied?.records ?? [])
+      if (acknowledgesStop(saved)) this.#acknowledged.add(acknowledgementKey(post, saved));
     for (const reported of told.records) {
       const stored = await this.#recordFor(post, reported, told.records.length);
       if (stored.consumer !== post.consumer || stored.controller?.lease?.taskId !== post.lease?.taskId)
@@ -217,10 +260,8 @@ export class Controllers {
         const { controller } = record;
         if (!hasRemoteController(record) || controller === undefined || told.at < (controller.toldAt ?? 0))
           return record;
-        const held = record.wishes.filter((request) => isOpenStop(request) && !durable.has(request.id));
-        const merged = withReport(record, reported);
-        const wishes = merged.wishes.map((request) => held.find(({ id }) => id === request.id) ?? request);
-        const changed = { ...merged, wishes, isClosed: held.length > 0 ? undefined : merged.isClosed };
+        const isAcknowledged = this.#acknowledged.has(acknowledgementKey(post, record));
+        const changed = withControllerReport(record, reported, isAcknowledged);
         if (controller.toldAt !== undefined && witnesses === undefined && isSameRecord(changed, record))
           return record;
         return {
@@ -260,9 +301,13 @@ export class Controllers {
     return isPlain ? owner.update(id, (record) => ({ ...record, ...managed })) : stored;
   }
 
-  /** Takes over from a controller whose lease has ended or was stopped. Its last order may still be in flight. */
-  async #inherit(post: ControllerAddress, controller: RunSummary, goneAt: number): Promise<void> {
+  /** Takes over from a controller, and stops its lease if that still runs. Its last order may still be in flight. */
+  async #inherit(post: ControllerAddress, controller: RunSummary): Promise<void> {
     const owner = this.#owner;
+    const parent = withSponsoredStops(owner.access(post.parent), owner.signers[0]);
+    if (controller.state === "running") await stopOnChain(parent, controller.leases);
+    // A lease that is stopped in its first minute lasts until that minute ends, and the controller may run that long too.
+    const goneAt = (await parent.market.lease(controller.taskId))?.endsAt ?? controller.endedAt ?? owner.now();
     const { key, market } = owner.access(post.consumer);
     const orders = ordersBetween(await market.runs(addressOf({ key })), controller.orderedAt, goneAt);
     const known = (await this.#recordsOf(post)).map(({ name }) => labelOf(name));
@@ -335,7 +380,8 @@ function controllerAddressOf({ controller, consumer, parent }: RunRecord): Contr
   };
 }
 
-const isOpenStop = (request: RunRequest): boolean => request.kind === "stop" && isOpenRequest(request);
+/** A run that was cancelled before its first order can be submitted again with the same id, under another controller. */
+const acknowledgementKey = ({ lease }: ControllerAddress, { id }: RunRecord): string => `${lease?.taskId} ${id}`;
 
 const comparableJsonOf = (record: RunRecord): string =>
   JSON.stringify(

@@ -1,11 +1,12 @@
-import { CLAIM_SECONDS, isDekuperError } from "@dekuper/protocol";
+import { CLAIM_SECONDS, costOf, isDekuperError } from "@dekuper/protocol";
+import { readCommitments, unfundedCostOf } from "../../chain/balance.ts";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance.ts";
 import type { Allowances } from "../../account/allowances.ts";
 import { moveBalance } from "../../account/move-balance.ts";
 import type { RunSummary } from "../../chain/runs.ts";
 import { runName } from "../../model/keys.ts";
-import { addressOf, type Signer } from "../../transport/signer.ts";
+import { addressOf, type Signer, transferToAccount } from "../../transport/signer.ts";
 import type { Host } from "../host.ts";
 import { type RunRecord, stopRequestOf } from "../record.ts";
 import type { RecordSelector } from "../record-heads.ts";
@@ -46,6 +47,7 @@ export const mayNeedCollecting = ({ left, runs, isClosed }: Allowance, now: numb
 export class ManagedAllowances {
   readonly #owner: ParentAccount;
   readonly #found = new Map<Address, Allowance>();
+  #deferrals = 0;
 
   constructor(owner: ParentAccount) {
     this.#owner = owner;
@@ -71,14 +73,66 @@ export class ManagedAllowances {
     if (parent !== undefined && !isOwn && !this.#found.has(consumer)) await this.list();
   }
 
+  /** Returns the orders of an allowance's controllers, oldest first. Each managed resume adds one. */
+  async controllersOf({ name }: Pick<Allowance, "name">): Promise<RunSummary[]> {
+    const orders = this.#owner.signers.map(async (signer) =>
+      (await signer.market.runs(addressOf(signer))).filter(({ order }) => runName(signer.key, order) === name),
+    );
+    return (await Promise.all(orders)).flat().sort((one, other) => one.orderedAt - other.orderedAt);
+  }
+
+  /** Sends no refund during `work`, which a stuck transaction must not delay. The next list of runs catches up. */
+  async deferringRefunds<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#deferrals++;
+    try {
+      return await work();
+    } finally {
+      this.#deferrals--;
+    }
+  }
+
+  /**
+   * Moves what ended controllers have not used of their prepayment to the current key. The contract returns it to the key that
+   * ordered them, even if that has been replaced.
+   */
+  async forwardPrepayments(orders: readonly RunSummary[], records: readonly RunRecord[]): Promise<void> {
+    const owner = this.#owner;
+    const to = addressOf(owner.signers[0]);
+    for (const { taskId, consumer, state, leases, order, ratePerHour, paid } of orders) {
+      if (consumer === to || state === "running") continue;
+      const run = records.find(({ controller }) => controller?.lease?.taskId === taskId);
+      if (run === undefined || run.controller?.isForwarded) continue;
+      await this.#refund(consumer, async () => {
+        const { market } = owner.access(consumer);
+        const [{ free, leases: running }, { tokens }] = await Promise.all([
+          readCommitments(market, consumer),
+          market.funds(consumer),
+        ]);
+        const unused = costOf(ratePerHour, order.duration + (leases[0]?.extendedSeconds ?? 0)) - paid;
+        const spare = free + tokens - unfundedCostOf(running);
+        if (spare > 0n && unused > 0n) await transferToAccount(market, to, unused < spare ? unused : spare, 0n);
+        await owner.update(run.id, ({ controller, ...now }) => ({
+          ...now,
+          controller: controller && { ...controller, isForwarded: true },
+        }));
+      });
+    }
+  }
+
   /** Reclaims an allowance's balance once no run can need it. If that fails, it is retried when runs are next listed. */
   async collect(address: Address): Promise<void> {
     const allowance = this.#found.get(address);
     const { locks } = this.#owner.host;
     if (allowance === undefined || (await locks.holderOf(launchLockOf(allowance.name)))) return;
-    const release = await locks.take(`money of ${address}`);
+    await this.#refund(address, () => this.#collect(allowance));
+  }
+
+  /** Runs a refund from an account. One that fails, as it does while the token is paused, fails no command. */
+  async #refund(from: Address, send: () => Promise<void>): Promise<void> {
+    if (this.#deferrals > 0) return;
+    const release = await this.#owner.host.locks.take(`money of ${from}`);
     try {
-      await this.#collect(allowance);
+      await send();
     } catch (error) {
       if (!isDekuperError(error)) throw error;
     } finally {
@@ -92,16 +146,9 @@ export class ManagedAllowances {
     const { market } = owner.access(address);
     const recent = await owner.recent((heads) => heads.filter(({ consumer }) => consumer === address));
     const records = recent.filter(({ consumer }) => consumer === address);
-    const [orders, ...own] = await Promise.all([
-      market.runs(address),
-      ...owner.signers.map(async (signer) =>
-        (await signer.market.runs(addressOf(signer))).filter(
-          ({ order }) => runName(signer.key, order) === name,
-        ),
-      ),
-    ]);
-    const all = [...orders, ...own.flat()];
-    const isPaid = own.flat().some(({ state }) => state === "running");
+    const [orders, own] = await Promise.all([market.runs(address), this.controllersOf({ name })]);
+    const all = [...orders, ...own];
+    const isPaid = own.some(({ state }) => state === "running");
     if (isPaid || orders.some(({ state }) => state === "running")) return;
     const isOld = arePastRetention(all, owner.now());
     // A machine without the task cannot tell whether the original machine is still searching for a provider.
@@ -109,13 +156,11 @@ export class ManagedAllowances {
       record.isClosed &&
       (record.task || !record.controller?.goneAt || stopRequestOf(record) || record.end?.outcome);
     if (!isOld && !isClosed && (records.length === 0 || !records.every(isDone))) return;
-    const isWhole = own
-      .flat()
-      .every(({ taskId }) => records.some((one) => one.controller?.lease?.taskId === taskId));
+    const isWhole = own.every(({ taskId }) => records.some((one) => one.controller?.lease?.taskId === taskId));
     const { free, tokens } = await market.funds(address);
     const hasRest = free + tokens > 0n || hasOverdueClaim(orders, owner.now());
     if (isClosed ? hasRest : isOld || (isWhole && areFinished(records)))
       await owner.allowances?.close(address);
-    else if (hasRest) await moveBalance(market, addressOf(current));
+    else if (!isClosed) await moveBalance(market, addressOf(current));
   }
 }

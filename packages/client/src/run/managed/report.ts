@@ -1,12 +1,12 @@
 /** The protocol between a controller and its user: the user sends requests, and gets back a report with the run records. */
 import { DekuperError, tryParseJson } from "@dekuper/protocol";
-import { bytesToString, concatBytes, type Hex, isHash, stringToBytes } from "viem";
+import { type Address, bytesToString, concatBytes, type Hex, isAddress, isHash, stringToBytes } from "viem";
 import { memorySink } from "../../data/sink.ts";
 import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { newerRecordError } from "../../model/record-format.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { isOpenRequest, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
+import { isOpenRequest, stopRequestOf, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
 import { RUN_RECORD_FORMAT, recordText } from "../record-format.ts";
 
 /** The port that the controller listens on in its pod. Only its consumer can connect to it. */
@@ -19,24 +19,38 @@ export interface ControllerReport {
   /** Unix time in milliseconds, by the controller's clock. */
   readonly at: number;
   readonly records: readonly RunRecord[];
+  /** The address that gets the unspent money. Controllers of release 0.3.0 omit it, and cannot change it. */
+  readonly refundTo?: Address | undefined;
+}
+
+/** Tells a controller that the user has replaced the keys `from` by `to`. */
+export interface KeyRotation {
+  readonly from: readonly Address[];
+  readonly to: Address;
 }
 
 /** Requests to stop, extend or move runs, keyed by record id. */
-export type ForwardedRequests = Readonly<Record<Hex, readonly RunRequest[]>>;
+export type ForwardedRequests = Readonly<Record<Hex, readonly RunRequest[]>> & {
+  readonly rotation?: KeyRotation | undefined;
+};
+
+/** Returns a controller's refund address after a rotation. A machine that has only older keys cannot change it back. */
+export const refundAddressAfter = (current: Address, rotation: KeyRotation | undefined): Address =>
+  rotation?.from.includes(current) && isAddress(rotation.to) ? rotation.to : current;
 
 /** Serializes a report, leaving out the tasks and their secrets. */
-export function encodeReport({ at, records }: ControllerReport): string {
+export function encodeReport({ at, records, refundTo }: ControllerReport): string {
   const texts = records.map(({ task: _, secrets: __, run, ...record }) =>
     recordText.encode({ ...record, run: run?.inputs ? { ...run, inputs: withoutFiles(run.inputs) } : run }),
   );
-  return JSON.stringify({ version: 1, at, records: texts });
+  return JSON.stringify({ version: 1, at, records: texts, refundTo });
 }
 
 const withoutFiles = <Inputs extends { readonly files?: unknown }>({ files: _, ...inputs }: Inputs) => inputs;
 
 /** Throws `MESSAGE_INVALID`, `STATE_DAMAGED` or `VERSION_UNSUPPORTED`. */
 export function decodeReport(text: string): ControllerReport {
-  const { version, at, records: texts } = tryParseJson<Record<string, unknown>>(text) ?? {};
+  const { version, at, records: texts, refundTo } = tryParseJson<Record<string, unknown>>(text) ?? {};
   if (typeof version === "number" && version > 1)
     throw newerRecordError(RUN_RECORD_FORMAT, undefined, "it is a controller's");
   if (typeof at !== "number" || !Array.isArray(texts)) throw unreadableReportError();
@@ -47,7 +61,7 @@ export function decodeReport(text: string): ControllerReport {
     const ids = [id, ...(run ? [run.taskId, ...former] : []), ...ordersIn({ run })];
     if (!ids.every((one) => typeof one === "string" && isHash(one))) throw unreadableReportError();
   }
-  return { at, records };
+  return { at, records, ...(typeof refundTo === "string" && isAddress(refundTo) && { refundTo }) };
 }
 
 const unreadableReportError = () =>
@@ -80,6 +94,30 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
     end: end ?? (runOf(record) && record.isDelivered ? record.end : undefined),
     wishes: [...theirs, ...own.values()],
   };
+}
+
+/** Tells whether a controller that restarts from this record has no order in flight for the run, and will send none. */
+export const acknowledgesStop = (saved: RunRecord): boolean =>
+  saved.isClosed === true ||
+  saved.wishes.some((request) => request.kind === "stop" && !isOpenRequest(request)) ||
+  (stopRequestOf(saved) !== undefined && saved.pending === undefined && saved.unsureUntil === undefined);
+
+/** Like `withReport`, for one of the user's machines. No report can settle or postpone a stop that it has recorded. */
+export function withControllerReport(record: RunRecord, reported: RunRecord, isAcknowledged: boolean): RunRecord {
+  const merged = withReport(record, reported);
+  const own = record.wishes.filter((request) => request.kind === "stop" && !request.isRelayed);
+  const wishes = merged.wishes.map(
+    (request) =>
+      own.find(({ id }) => id === request.id) ??
+      (request.kind === "stop" ? { ...request, isRelayed: true } : request),
+  );
+  const isOwnRetry = ([key]: [string, unknown]): boolean => own.some(({ id }) => key === `wish ${id}`);
+  const retries = Object.fromEntries([
+    ...Object.entries(merged.retries).filter((retry) => !isOwnRetry(retry)),
+    ...Object.entries(record.retries).filter(isOwnRetry),
+  ]);
+  const mayOrderAgain = stopRequestOf(merged) !== undefined && !isAcknowledged;
+  return { ...merged, wishes, retries, isClosed: mayOrderAgain ? undefined : merged.isClosed };
 }
 
 /** Adds the requests that the record does not have yet. */

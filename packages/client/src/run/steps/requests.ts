@@ -1,4 +1,5 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
+import { isManagedStop, stopManagedRun } from "../managed/stop.ts";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { type ExtendedRun, extendRun } from "../../lease/order/extend.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
@@ -21,16 +22,20 @@ import type { StepContext } from "./context.ts";
 
 /** Stops every lease of a run, including one whose order is still in flight. It does not wait for other steps. */
 export async function stop(context: StepContext, request: StopRequest): Promise<void> {
+  const stopRecorded = (own: StepContext) => stopRecordedLeases(own, request);
+  await (isManagedStop(context) ? stopManagedRun(context, request, stopRecorded) : stopRecorded(context));
+  const settled = (one: RunRequest) =>
+    one.kind === "stop" && isOpenRequest(one) ? { ...one, settledAt: context.account.now() } : one;
+  await context.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
+}
+
+async function stopRecordedLeases(context: StepContext, request: StopRequest): Promise<void> {
   const { account, record, signal } = context;
   await stopLeases(context, request);
-  if (record.unsureUntil !== undefined) {
-    context.emit({ kind: "activity", doing: "making sure that no order of the controller is on its way" });
-    await account.host.clock.sleep(Math.max(0, record.unsureUntil - account.now()) * 1_000, signal);
-    await stopLeases({ ...context, record: await catchUp(account, record) }, request);
-  }
-  const settled = (one: RunRequest) =>
-    one.kind === "stop" && isOpenRequest(one) ? { ...one, settledAt: account.now() } : one;
-  await context.update((latest) => ({ ...latest, wishes: latest.wishes.map(settled) }));
+  if (record.unsureUntil === undefined) return;
+  context.emit({ kind: "activity", doing: "making sure that no order of the controller is on its way" });
+  await account.host.clock.sleep(Math.max(0, record.unsureUntil - account.now()) * 1_000, signal);
+  await stopLeases({ ...context, record: await catchUp(account, record) }, request);
 }
 
 async function stopLeases({ access, record, signal }: StepContext, { why, now }: StopRequest): Promise<void> {
