@@ -76,6 +76,11 @@ export const oracleConfigSchema = z.strictObject({
     .describe(
       "The only accounts that may order here, by the address that `dekuper account` shows them. Their open allowances may too. Default: all.",
     ),
+  controllerSlots: z
+    .int()
+    .min(0)
+    .default(4)
+    .describe("How many small controllers of managed runs pay only for their vCPU, and not for a share of their machine's GPUs."),
   nodeSelector: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
     .default({})

@@ -10,6 +10,7 @@ import {
   type Refusal,
   signedExtension,
 } from "@dekuper/protocol";
+import { type ControllerSlots, getsControllerSlot } from "../plan/controller-slots.ts";
 import type { LocalAccount } from "viem";
 import type { ChainReader } from "../chain/reader.ts";
 import type { OracleConfig } from "../config/schema.ts";
@@ -28,6 +29,7 @@ export interface ExtensionSignerDeps {
   readonly gas: Pick<GasWatch, "refusalOf">;
   readonly accounts: Pick<Accounts, "isServed">;
   readonly capacity: Pick<Capacity, "read">;
+  readonly controllerSlots?: ControllerSlots | undefined;
   readonly signal: AbortSignal;
   readonly settings: () => Pick<OracleConfig, "rates" | "consumers" | "maxDuration">;
 }
@@ -77,9 +79,10 @@ export class ExtensionSigner {
     if (problem !== undefined) return { reason: problem.reason };
     if (terms === undefined || seen?.features === undefined) return { reason: "not-ready" };
     if (!(await this.deps.accounts.isServed(consumer, consumers))) return { reason: "not-served" };
+    const hasControllerSlot = getsControllerSlot(envelope, this.deps.controllerSlots);
     const [choice] = placementOptionsFor(
       envelope.resources,
-      { ...(await capacity.read(signal)), rates },
+      { ...(await capacity.read(signal)), rates, hasControllerSlot },
       pools,
     );
     if (choice === undefined) return { reason: "not-for-sale" };

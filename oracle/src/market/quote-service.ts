@@ -24,6 +24,7 @@ import {
   signedQuote,
   taskIdOf,
 } from "@dekuper/protocol";
+import { type ControllerSlots, getsControllerSlot } from "../plan/controller-slots.ts";
 import type { Address, LocalAccount } from "viem";
 import { systemClock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
@@ -49,7 +50,8 @@ export interface QuoteServiceDeps {
   readonly deployment: Deployment;
   readonly account: Pick<LocalAccount, "address" | "signTypedData">;
   readonly reader: Pick<ChainReader, "now">;
-  readonly journal: Pick<LeaseJournal, "prepare" | "find" | "recordQuote">;
+  readonly journal: Pick<LeaseJournal, "prepare" | "find" | "live" | "recordQuote">;
+  readonly controllerSlots?: ControllerSlots | undefined;
   readonly room: Pick<DiskAllocator, "refusalOf" | "spareStorageOf">;
   readonly gas: Pick<GasWatch, "refusalOf">;
   readonly accounts: Pick<Accounts, "freeOf" | "isServed">;
@@ -147,7 +149,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
-    const judged = await this.judge(withAllWorkersRequired(envelope), consumer, known?.pools);
+    const judged = await this.judge(withAllWorkersRequired(envelope), consumer, known);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, pools, room } = judged;
     const wanted = { ...lease, consumer, order, envelope, pools };
@@ -180,7 +182,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     if (record === undefined || record.consumer !== caller.consumer || record.steps.has("hired"))
       return this.refuse({ reason: "not-prepared" });
     const { order, envelope } = record;
-    const judged = await this.judge(withAllWorkersRequired(envelope), caller.consumer, record.pools);
+    const judged = await this.judge(withAllWorkersRequired(envelope), caller.consumer, record);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, room } = judged;
     const refused =
@@ -202,12 +204,12 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
 
   /**
    * Decides whether the node can run a task, and at what price. `consumer` is undefined for offers, which are anonymous.
-   * `pools` lists the instance types on which the order's pods are already waiting.
+   * `known` is the order's lease if it is being prepared, whose pods already wait on certain instance types.
    */
   private async judge(
     envelope: Envelope,
     consumer?: Address,
-    pools?: readonly string[],
+    known?: LeaseRecord,
   ): Promise<OfferDecision> {
     const { capacity, links, problem, signal } = this.deps;
     const { consumers, ...settings } = this.deps.settings();
@@ -219,8 +221,14 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const blocked = problem();
     if (blocked !== undefined) return { refused: { reason: blocked } };
     try {
-      const room = { ...(await capacity.read(signal)), ...settings, links: links(), problem: problem() };
-      const offer = planOffer(envelope, room, pools);
+      const room = {
+        ...(await capacity.read(signal)),
+        ...settings,
+        links: links(),
+        problem: problem(),
+        hasControllerSlot: getsControllerSlot(envelope, this.deps.controllerSlots, () => this.soldBeside(known)),
+      };
+      const offer = planOffer(envelope, room, known?.pools);
       if ("refused" in offer) return offer;
       const refused =
         (await this.deps.room.refusalOf({ ...envelope, workers: offer.workers })) ??
@@ -230,6 +238,17 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
       if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
       throw error;
     }
+  }
+
+  /** Returns the tasks of the other leases that are running, or whose quote can still be ordered. */
+  private soldBeside(own: LeaseRef | undefined): Envelope[] {
+    const { journal, reader } = this.deps;
+    const isSold = ({ steps, quote, result, left }: LeaseRecord): boolean =>
+      steps.has("hired") ? (result ?? left) === undefined : (quote?.expiry ?? 0) >= reader.now();
+    return journal
+      .live()
+      .filter((lease) => isSold(lease) && (own === undefined || leaseName(lease) !== leaseName(own)))
+      .map(({ envelope }) => envelope);
   }
 
   /** Returns a refusal if a GPU order cannot be quoted yet, because its pods have failed or have not detected their GPUs. */

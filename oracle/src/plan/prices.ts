@@ -8,6 +8,7 @@ import {
   roomFor,
   workerRateOn,
 } from "@dekuper/protocol";
+import { isControllerSized } from "./controller-slots.ts";
 import { type ClusterMachine, machinePoolOf } from "../cluster/pools.ts";
 
 /** A provider's prices, in token base units per hour. `gpuHour` applies to GPU models that are not listed in `gpus`. */
@@ -54,6 +55,8 @@ interface MachineInventory {
   /** The cluster's machine types at full capacity, ignoring current usage. */
   readonly machines: readonly ClusterMachine[];
   readonly rates: PriceList;
+  /** See `getsControllerSlot`. */
+  readonly hasControllerSlot?: boolean | undefined;
 }
 
 /**
@@ -63,15 +66,16 @@ interface MachineInventory {
  */
 export function placementOptionsFor(
   need: Resources,
-  { machines, rates }: MachineInventory,
+  { machines, rates, hasControllerSlot }: MachineInventory,
   only?: readonly string[],
 ): PlacementOption[] {
+  const paysNoGpus = hasControllerSlot && isControllerSized(need);
   const pools = new Map<string, { readonly rate: bigint; readonly fabric: string | undefined }>();
   for (const machine of withGpuPrices(machines, rates)) {
     const pool = machinePoolOf(machine);
     if (roomFor(need, machine) === 0 || only?.includes(pool) === false) continue;
     // The scheduler may pick any machine in a pool, so use the pool's highest rate.
-    const rate = workerRateOn(machine, rates, need);
+    const rate = workerRateOn(paysNoGpus ? { ...machine, gpuHour: 0n } : machine, rates, need);
     const fabric = need.interconnect === undefined ? undefined : machine.fabric;
     if (rate > (pools.get(pool)?.rate ?? 0n)) pools.set(pool, { rate, fabric });
   }

@@ -33,6 +33,8 @@ export interface OfferContext {
   readonly rates: PriceList;
   /** The longest run that the node accepts, in seconds. Unlimited by default. */
   readonly maxDuration?: number | undefined;
+  /** See `getsControllerSlot`. */
+  readonly hasControllerSlot?: boolean | undefined;
   readonly isolation: Isolation;
   /** The cluster's machine types at full capacity, ignoring current usage. */
   readonly machines: readonly ClusterMachine[];

@@ -109,6 +109,7 @@ export function createMarketServices(
     images: new ImageChecker({ ...shared, settings: { ...config, isLocalNetwork: network.local } }),
     slots: new QuoteNonceAllocator(shared),
     pods: waiting,
+    controllerSlots: { count: config.controllerSlots, image: network.images.dekuper },
     settings: () => {
       const { rates, consumers, maxDuration, maxInputBytes, internet } = base.settings();
       return { rates, consumers, maxDuration, maxInputBytes, network: egressAllowlistOf(internet) };

@@ -43,6 +43,7 @@ export {
   readFees,
   readGasPrices,
 } from "./chain/gas.ts";
+export { SMALL_CONTROLLER } from "./chain/price.ts";
 export { readMany, readNumbersOrZeros } from "./chain/read-many.ts";
 export {
   type DeliveryProof,

@@ -36,3 +36,6 @@ export function lowestRateOf(
   if (first === undefined) return rateOf(rates, need, workers);
   return others.reduce((least, rate) => (rate < least ? rate : least), first) * BigInt(workers);
 }
+
+/** The largest controller of managed runs that a node may run for the price of its vCPU. See `controllerSlots`. */
+export const SMALL_CONTROLLER = { vCpus: 1, memoryMiB: 2_048, storageMiB: 16_384 } as const;
