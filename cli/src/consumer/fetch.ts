@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { bucketOf } from "@dekuper/client/internal";
 import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
 import {
   describeEnd,
@@ -109,7 +110,7 @@ async function saveCheckpoint(
   const from = {
     run: own ?? run,
     checkpoints: run.record && own && host.checkpoints(run.record),
-    bucket: own?.spec.checkpoints === undefined ? undefined : host.bucket?.(own.spec.checkpoints),
+    bucket: run.record && own && bucketOf(host, run.record),
     previous,
   };
   context.progress.step("fetching the checkpoint");

@@ -10,7 +10,7 @@ export async function taskOptionsOf(
   context: CommandContext,
   task: ResolvedTask,
   { overrides, isLaunch = true }: { readonly overrides?: TaskFlags; readonly isLaunch?: boolean } = {},
-): Promise<Pick<TaskOptions, "file" | "choice" | "managed" | "controller">> {
+): Promise<Pick<TaskOptions, "file" | "choice" | keyof ManagedFlags>> {
   const options: CommandContext["options"] & ManagedFlags & ProviderFlags = {
     ...context.options,
     ...overrides,
@@ -20,6 +20,8 @@ export async function taskOptionsOf(
   return {
     managed: isManaged(options),
     controller,
+    controllerDisk: options.controllerDisk,
+    shareBucketLogin: options.shareBucketLogin,
     choice: { only, never, region: options.region },
     file: await withNetworkAccess(context, { ...task, file }, isLaunch),
   };

@@ -6,30 +6,42 @@ import { formatBytes, formatCost, formatSeconds, shortAddress } from "../output/
 export interface ManagedFlags {
   readonly managed?: boolean | undefined;
   readonly controller?: readonly string[] | undefined;
+  readonly controllerDisk?: string | undefined;
+  readonly shareBucketLogin?: boolean | undefined;
 }
 
-/** `--controller` implies `--managed`. */
-export const isManaged = ({ managed, controller }: ManagedFlags): boolean =>
-  managed === true || controller !== undefined;
+/** Each of the controller's flags implies `--managed`. */
+export const isManaged = ({ managed, controller, controllerDisk, shareBucketLogin }: ManagedFlags): boolean =>
+  managed === true || (controller ?? controllerDisk ?? shareBucketLogin) !== undefined;
 
-/** Turns `--managed` and `--controller` back into arguments for a suggested command. */
+/** Turns the flags back into arguments for a suggested command. */
 export function managedFlagsToArgs(flags: ManagedFlags): string[] {
-  const { controller = [] } = flags;
-  return isManaged(flags) ? ["--managed", ...controller.flatMap((node) => ["--controller", node])] : [];
+  const { controller = [], controllerDisk, shareBucketLogin } = flags;
+  if (!isManaged(flags)) return [];
+  return [
+    "--managed",
+    ...controller.flatMap((node) => ["--controller", node]),
+    ...(controllerDisk === undefined ? [] : ["--controller-disk", controllerDisk]),
+    ...(shareBucketLogin ? ["--share-bucket-login"] : []),
+  ];
 }
 
 /** Returns the plan's lines about a managed run's controller: its price, and what its provider is trusted with. */
 export function controllerFields({ controller, token, trials }: Proposal): [string, string][] {
   if (controller === undefined) return [];
   const { provider, ratePerHour, atMost, seconds, waitSeconds, roomBytes, allowance, total } = controller;
+  const { bucket, coinText, feeHeadroom } = controller;
+  const urls = bucket?.seconds === undefined ? "" : ` It can use your bucket for ${formatSeconds(bucket.seconds)}.`;
+  const login = bucket?.access === "login" ? " It gets your access key for the bucket." : "";
   const money = (amount: bigint) => formatCost(amount, token);
   const budget = trials > 1 ? `the ${trials} budgets` : "the budget";
   return [
     [
       "controller",
-      `${provider}, ${money(ratePerHour)} an hour, ${money(atMost)} at most in ${formatSeconds(seconds)}. It waits up to ${formatSeconds(waitSeconds)} for a provider, and has ${formatBytes(roomBytes)} for copies.`,
+      `${provider}, ${money(ratePerHour)} an hour, ${money(atMost)} at most in ${formatSeconds(seconds)}. It waits up to ${formatSeconds(waitSeconds)} for a provider, and has ${formatBytes(roomBytes)} for copies.${urls}`,
     ],
-    ["trust", `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.`],
+    ["trust", `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.${login}`],
+    ["gas", `${coinText}, enough for ${feeHeadroom} times today's fee. The rest comes back.`],
     ["total", `${money(total)} at most, taken from your balance now. The rest comes back.`],
   ];
 }
@@ -37,7 +49,7 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
 /** Returns the `controller` field of a plan's JSON output, which is documented in docs/managed.md. */
 export function controllerJson({ controller }: Proposal): object {
   if (controller === undefined) return {};
-  const { offer: _, ...shown } = controller;
+  const { offer: _, coinText: __, ...shown } = controller;
   return { controller: shown };
 }
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { getsControllerSlot } from "../../src/plan/controller-slots.ts";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, lowestRateOf, type Resources } from "@dekuper/protocol";
 import fc from "fast-check";
@@ -117,5 +118,24 @@ describe("a task's other wishes", () => {
   it("last no longer than the owner allows", () => {
     assert.deepEqual(answer({}, [plain], { maxDuration: 3_600 }), [1, PLAIN]);
     assert.equal(answer({}, [plain], { maxDuration: 3_599 }), "too-long");
+  });
+});
+
+describe("a controller of managed runs", () => {
+  const controller = { ...envelopeOf(aTaskSpec()), workers: 1, resources: tiny(0) };
+  const slots = { count: 2, image: controller.image };
+
+  it("pays only for its vCPU if it has a slot", () => {
+    assert.deepEqual(answer({ memoryMiB: 1_000 }, [h100], { hasControllerSlot: true }), [1, H100]);
+    assert.deepEqual(answer({ memoryMiB: 1_000 }, [h100]), [1_001, H100]);
+  });
+
+  it("gets no slot if it is large, has another image, or all are taken", () => {
+    const larger = [{ gpus: 1 }, { vCpus: 2 }, { memoryMiB: 2_049 }, { storageMiB: 16_385 }];
+    const changes = [{ workers: 2 }, { image: "other" }, ...larger.map((size) => ({ resources: { ...tiny(0), ...size } }))];
+    const others = changes.map((change) => ({ ...controller, ...change }));
+    assert.deepEqual(others.filter((other) => getsControllerSlot(other, slots)), []);
+    assert.ok(getsControllerSlot(controller, slots, () => [controller, ...others]));
+    assert.ok(!getsControllerSlot(controller, slots, () => [controller, controller]));
   });
 });

@@ -130,6 +130,7 @@ export type { AccountSigner } from "./run/account.ts";
 export type { ExtensionProposal } from "./run/extension.ts";
 export { findRunByNameOrId } from "./run/find-run.ts";
 export type { Host } from "./run/host.ts";
+export { bucketOf } from "./run/managed/bucket.ts";
 export type { ListedFile } from "./run/memory/copies.ts";
 export { listingSink, RunCopies } from "./run/memory/copies.ts";
 export { filesInMemory } from "./run/memory/host.ts";

@@ -1,17 +1,20 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects, throws } from "node:assert/strict";
+import { expectedOrders, planGas } from "../src/run/managed/gas.ts";
+import { cliTaskSettings } from "../src/task/hiring-task.ts";
+import type { CheckpointStore } from "../src/data/checkpoint.ts";
 import { existsSync, readFileSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { newSpendingKey } from "@dekuper/client";
-import { type DekuperError, type Digest, digestOf, MAX_RUN_SECONDS } from "@dekuper/protocol";
+import { type DekuperError, type Digest, digestOf, MAX_RUN_SECONDS, type RequestOf } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import type { ResultSink } from "../src/data/sink.ts";
 import { bytesFile } from "../src/data/sources.ts";
 import { leaseKey } from "../src/model/run.ts";
 import { openCheckpointStore } from "../src/node/checkpoint-folder.ts";
-import { withStorageLimit } from "../src/node/controller.ts";
+import { ControllerDisk } from "../src/node/controller-disk.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
 import { checkpointsFolder } from "../src/node/host/copy-folders.ts";
 import { exportControllerCopies, importControllerCopies } from "../src/node/host/held-copies.ts";
@@ -24,7 +27,7 @@ import {
   requireManageable,
   trustedNodes,
 } from "../src/run/managed/proposal.ts";
-import { decodeReport, encodeReport, withReport } from "../src/run/managed/report.ts";
+import { decodeReport, encodeReport, refundAddressAfter, withControllerReport, withReport } from "../src/run/managed/report.ts";
 import { overviewOf } from "../src/run/overview.ts";
 import { newRecord } from "../src/run/phase.ts";
 import { planRequest, planRun } from "../src/run/plan.ts";
@@ -45,7 +48,6 @@ describe("a task that is to be managed", () => {
     budget: { budget: undefined },
     keep: { spec: aSpec({ keep: 60 }) },
     volumes: { spec: aSpec({ volumes: ["data"] }) },
-    checkpoints: { spec: aSpec({ checkpoints: "s3://bucket/saves" }) },
     "output.to": { copyTo: "s3://bucket/results" },
     inputs: { sources: [{ from: "run://earlier/model" }] },
   };
@@ -80,14 +82,15 @@ describe("a task that is to be managed", () => {
 });
 
 describe("a controller's size", () => {
-  it("has a day to wait, time for trials in a row and for replacements, and no more than 30 days", () => {
-    deepEqual(controllerTime(8 * HOUR, 1), { seconds: 34 * HOUR, waitSeconds: 24 * HOUR });
-    deepEqual(controllerTime(HOUR, 11), { seconds: 36 * HOUR, waitSeconds: 34 * HOUR });
-    deepEqual(controllerTime(MAX_RUN_SECONDS, 1), { seconds: MAX_RUN_SECONDS, waitSeconds: 600 });
+  it("has an hour or a day to wait, time for trials in a row and for replacements, and no more than 30 days", () => {
+    deepEqual(controllerTime(8 * HOUR, 1, false), { seconds: 11 * HOUR, waitSeconds: HOUR });
+    deepEqual(controllerTime(8 * HOUR, 1, true), { seconds: 34 * HOUR, waitSeconds: 24 * HOUR });
+    deepEqual(controllerTime(HOUR, 11, true), { seconds: 36 * HOUR, waitSeconds: 34 * HOUR });
+    deepEqual(controllerTime(MAX_RUN_SECONDS, 1, true), { seconds: MAX_RUN_SECONDS, waitSeconds: 600 });
   });
 
   /** Two trusted nodes with this much disk. The run prefers the first. */
-  async function proposed(diskMiB: number, { free = 10n ** 9n, duration = HOUR } = {}) {
+  async function proposed(diskMiB: number, { free = 10n ** 9n, duration = HOUR, coin = 10n ** 18n, mibHour = 0n, settings = {} } = {}) {
     const [key, token] = [newSpendingKey(), { symbol: "USDC", decimals: 6 }];
     const nodes = [1, 2].map((number) => ({
       ...{ address: address(number), paid: 1n, isRetired: false },
@@ -102,13 +105,15 @@ describe("a controller's size", () => {
       network,
       nodes: async () => nodes,
       token: async () => token,
+      coinFor: async (orders: number) => BigInt(orders) * 1_000n,
+      funds: async () => ({ coin }),
       requireRevision: async () => undefined,
     };
-    const ask = async (node: Hex) => ({ workers: 1, ratePerHour: 36_000n * BigInt(node), hasImage: true });
+    const ask = async (node: Hex, _: string, { envelope }: RequestOf<"offer">) => ({ workers: 1, ratePerHour: 36_000n * BigInt(node) + mibHour * BigInt(envelope.resources.storageMiB), hasImage: true });
     const spec = aSpec({ duration, resources: { ...aSpec().resources, storageMiB: 2 ** 20 } });
     const task = aTask(await encryptSpecForOrder(key, spec, HOUR));
     const signer = { key, market, links: { ask, isSilent: () => false } } as never;
-    return proposeManaged(signer, task, {}, async (own) => {
+    return proposeManaged(signer, task, settings, async (own) => {
       const offers = nodes.flatMap(({ address: node }) =>
         own.choice?.never?.includes(node) ? [] : ({ node } as never),
       );
@@ -126,7 +131,7 @@ describe("a controller's size", () => {
     });
   }
 
-  it("holds two copies of a terabyte, at another provider than the run, and adds its price to the budget", async () => {
+  it("holds two copies of a terabyte where disk is free, at another provider than the run, and adds its price to the budget", async () => {
     const { controller: own, task, problem } = await proposed(2 ** 22);
     deepEqual([own?.roomBytes, own?.warnings, problem], [2 * 2 ** 40, [], undefined]);
     deepEqual([own?.node, task.choice?.never], [address(2), [address(2)]]);
@@ -134,9 +139,35 @@ describe("a controller's size", () => {
   });
 
   it("takes less disk if no provider has that, and warns of that and of its 30 days", async () => {
-    const { controller: own } = await proposed(2 ** 19, { duration: MAX_RUN_SECONDS });
-    equal(own?.roomBytes, 2 ** 38);
-    match(own?.warnings.join(" ") ?? "", /about 128.0 GiB.*ends after 30d/);
+    const { controller: own } = await proposed(2 ** 13, { duration: MAX_RUN_SECONDS });
+    equal(own?.roomBytes, 6 * 2 ** 30);
+    match(own?.warnings.join(" ") ?? "", /about 3.0 GiB.*ends after 30d/);
+  });
+
+  it("is small where disk costs money, unless the user sets it", async () => {
+    const withDisk = (controllerDisk?: string) => proposed(2 ** 22, { mibHour: 1n, settings: { controllerDisk } });
+    const [usual, set] = [(await withDisk()).controller, (await withDisk("200Gi")).controller];
+    deepEqual([usual?.roomBytes, set?.roomBytes, set?.warnings], [12 * 2 ** 30, 200 * 2 ** 30, []]);
+    match(usual?.warnings.join() ?? "", /about 6.0 GiB.*--controller-disk/);
+    match((await withDisk("9Ti")).problem?.hint ?? "", /lower --controller-disk/);
+    await rejects(withDisk("200"), { code: "USAGE", message: /such as 200Gi/ });
+  });
+
+  it("has gas for each trial, provider and day, at ten times the fee", () => {
+    const orders = [
+      expectedOrders({ duration: HOUR }, 1),
+      expectedOrders({ duration: HOUR }, 256),
+      expectedOrders({ duration: MAX_RUN_SECONDS, providers: 2 }, 1),
+    ];
+    deepEqual(orders.map((count) => planGas(count, 1n, 10_000n).coin), [50n, 5_150n, 650n]);
+    equal(planGas(5, 0n, 0n).coin, 0n, "a chain without fees");
+  });
+
+  it("warns if the account has gas only for a smaller rise, and is a problem if it lacks today's", async () => {
+    const { controller: own, problem } = await proposed(2 ** 22, { coin: 20_000n });
+    deepEqual([own?.coin, own?.feeHeadroom, problem], [7_500n, 1.5, undefined]);
+    match(own?.warnings.join() ?? "", /fees rise more than 1.5 times/);
+    equal((await proposed(2 ** 22, { coin: 9_999n })).problem?.code, "INSUFFICIENT_GAS");
   });
 
   it("is a problem if the balance lacks it, or no trusted provider takes it", async () => {
@@ -211,6 +242,21 @@ describe("a controller's report", () => {
     throws(() => decodeReport('{"version":2}'), { code: "VERSION_UNSUPPORTED" });
   });
 
+  it("neither settles nor postpones a stop that this machine has recorded", () => {
+    const stop: RunRequest = { id: "a", kind: "stop", now: true, why: { reason: "requested" } };
+    const retries = { "wish a": { tries: 1, againAt: 2 * NOW, error: {} as never } };
+    const reported = aRecord({ wishes: [{ ...stop, settledAt: NOW }], retries, isClosed: true });
+    const merged = withControllerReport(aRecord({ wishes: [stop] }), reported, true);
+    deepEqual([merged.wishes, planRequest(merged, stop, NOW).kind], [[stop], "stop"]);
+  });
+
+  it("has the newest key as its refund address, whichever machine asked last", () => {
+    const [first, second, third] = [address(1), address(2), address(3)];
+    const rotations = [{ from: [first, second], to: third }, { from: [first], to: second }, undefined];
+    const refundTo = rotations.reduce(refundAddressAfter, first);
+    equal(decodeReport(encodeReport({ at: 1, records: [], refundTo })).refundTo, third);
+  });
+
   it("leaves a wish that the controller lacks, and an answer that it has forgotten", () => {
     const [first, second] = ["a", "b"].map((id): RunRequest => ({ id, kind: "extend", seconds: 60 })) as [
       RunRequest,
@@ -246,7 +292,7 @@ describe("a controller's files", () => {
   });
 
   async function save(
-    store: ReturnType<typeof withStorageLimit>,
+    store: CheckpointStore,
     fill: number,
     size: number,
   ): Promise<Digest> {
@@ -260,7 +306,7 @@ describe("a controller's files", () => {
 
   it("stay within its storage: the older checkpoint gives way, and one that is too large is refused", async () => {
     const folder = scratchFolder();
-    const store = withStorageLimit(openCheckpointStore(folder), folder, 25_000);
+    const store = new ControllerDisk(folder, 25_000).limitStore(openCheckpointStore(folder), "train");
     const [first, , third] = [
       await save(store, 1, 10_000),
       await save(store, 2, 10_000),
@@ -269,6 +315,25 @@ describe("a controller's files", () => {
     equal(await store.size(first), undefined);
     await rejects(save(store, 4, 20_000), { code: "DISK_FULL" });
     equal((await store.newest())?.digest, third);
+  });
+
+  it("share its disk between the outputs and checkpoints that are copied at the same time", async () => {
+    const folder = scratchFolder();
+    const disk = new ControllerDisk(folder, 25_000);
+    const store = disk.limitStore(openCheckpointStore(join(folder, "saves")), "first");
+    const sink = disk.limitSink(await folderSink(join(folder, "result")), "second");
+    await sink.reserve?.(20_000);
+    await rejects(save(store, 1, 10_000), { code: "DISK_FULL" });
+    await sink.abort();
+    await save(store, 1, 10_000);
+    await rejects(async () => sink.reserve?.(20_000), { message: /^The output needs 19.5 KiB/ });
+  });
+
+  it("name the market's RPCs, and not the user's own", () => {
+    const own = aNetwork({ images: { dekuper: busybox }, rpcUrls: ["https://own.example/secret"] });
+    const { prelude } = cliTaskSettings({ ...own, publicRpcUrls: ["https://public.example"] }, "/state");
+    match(prelude, /"rpcUrls":\["https:..public.example"\]/);
+    doesNotMatch(prelude, /own\.example/);
   });
 
   it("become the copies of its user's machine if the run has lost its provider", async () => {

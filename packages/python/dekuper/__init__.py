@@ -136,12 +136,15 @@ def plan(
     region: Words = (),
     managed: bool = False,
     controller: Words = (),
+    controller_disk: str | None = None,
+    share_bucket_login: bool = False,
 ) -> Json:
     """Returns the price of a task file, a script or a command, and who would take it. Launches nothing."""
     flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _flags(input=input, allow_host=allow_host, resume=resume, earlier=earlier)
     flags += _flags(managed=managed, controller=controller)
+    flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return answer(["plan", *flags, "--", os.fspath(file), *args], _own(env))
 
 
@@ -171,6 +174,8 @@ def run(
     region: Words = (),
     managed: bool = False,
     controller: Words = (),
+    controller_disk: str | None = None,
+    share_bucket_login: bool = False,
     detach: bool = False,
     stop_on_exit: bool = False,
 ) -> Run:
@@ -187,6 +192,7 @@ def run(
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _flags(input=input, allow_host=allow_host, resume=resume, earlier=earlier)
     flags += _flags(managed=managed, controller=controller)
+    flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     submitted = _submit(file, args, env, if_running, [*flags, *_flags(to=to, wait=wait)])
     started = _run_of(submitted, stop_on_exit)
     if detach or submitted["phase"] not in _BEFORE_ORDER:
@@ -224,6 +230,8 @@ def sweep(
     region: Words = (),
     managed: bool = False,
     controller: Words = (),
+    controller_disk: str | None = None,
+    share_bucket_login: bool = False,
     stop_on_exit: bool = False,
 ) -> list[Run]:
     """Submits a trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`. They launch in the background."""
@@ -234,6 +242,7 @@ def sweep(
     flags = _flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=swept)
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
     flags += _flags(input=input, allow_host=allow_host, managed=managed, controller=controller)
+    flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return [_run_of(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]]
 
 

@@ -38,7 +38,25 @@ export interface CheckpointBucket {
   signRead(path: string): Promise<string>;
   /** Returns up to `size` bytes, or undefined if there is no such file. */
   read(path: string, offset: number, size: number): Promise<Uint8Array | undefined>;
+  /** @internal Names a lease's folder, if that had to be chosen before the lease's task id was known. */
+  folderOf?(run: OrderedRunRef, lease: LeaseRef): string;
+  /** @internal The Unix time at which access ends, if it rests on URLs that were presigned elsewhere. */
+  readonly expiresAt?: number | undefined;
+  /** @internal Set where the user's credentials are. */
+  readonly owner?: BucketOwner | undefined;
 }
+
+/** The ways to give a controller access to a bucket. */
+export interface BucketOwner {
+  /** Returns the Unix time at which the credentials expire, and all URLs with them. Undefined if they are permanent. */
+  loginExpiry(): Promise<number | undefined>;
+  /** Returns the credentials as `AWS_*` variables. */
+  loginEnv(): Promise<Record<string, string>>;
+  /** Like `signWrites`, for downloads. */
+  signReads(folder: string, count: number, seconds: number): Promise<BucketGrant>;
+}
+
+type OrderedRunRef = RunRef & Partial<Pick<Run, "orders">>;
 
 /** A complete checkpoint in a bucket. */
 export interface BucketCheckpoint extends BundleInfo {
@@ -48,14 +66,14 @@ export interface BucketCheckpoint extends BundleInfo {
 }
 
 /** S3 limits the lifetime of a presigned URL to one week. */
-const MAX_PRESIGN_SECONDS = 7 * 86_400;
+export const MAX_PRESIGN_SECONDS = 7 * 86_400;
 /** How long the URLs stay valid after the lease, to allow for the final upload. */
 const FINAL_UPLOAD_SECONDS = 3_600;
 const REQUEST_TIMEOUT_MS = 20_000;
 
 /** Each lease has a folder of its own, so no provider can overwrite what another has saved. */
-const leaseFolderOf = (run: Pick<RunRef, "taskId">, { taskId, index }: LeaseRef): string =>
-  `${run.taskId.slice(0, 10)}/${taskId.slice(0, 18)}-${index}`;
+export const leaseFolderOf = (bucket: CheckpointBucket, run: OrderedRunRef, lease: LeaseRef): string =>
+  bucket.folderOf?.(run, lease) ?? `${run.taskId.slice(0, 10)}/${lease.taskId.slice(0, 18)}-${lease.index}`;
 
 /** Returns the most that the workers of one provider can save, in bytes. */
 export const storageOfSite = (spec: TaskSpec): number =>
@@ -86,7 +104,7 @@ export async function grantBucketAccess(
     run.spec && lease?.features?.includes("large-checkpoints")
       ? slotsFor(storageOfSite(run.spec))
       : BUCKET_SLOTS;
-  const signed = await bucket.signWrites(leaseFolderOf(run, { taskId, index }), slots, seconds);
+  const signed = await bucket.signWrites(leaseFolderOf(bucket, run, { taskId, index }), slots, seconds);
   await links.ask(node, "grant", { taskId, index, links: signed }, AbortSignal.timeout(REQUEST_TIMEOUT_MS));
 }
 
@@ -98,7 +116,7 @@ export async function listBucketCheckpoints(
   site: number,
 ): Promise<BucketCheckpoint[]> {
   for (const lease of leaseHistoryAt(run, site).toReversed()) {
-    const folder = leaseFolderOf(run, lease);
+    const folder = leaseFolderOf(bucket, run, lease);
     const slots = Array.from({ length: MANIFEST_SLOTS }, (_, slot) =>
       readManifest(bucket, key, `${folder}/${slot}`),
     );

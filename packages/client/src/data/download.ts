@@ -136,6 +136,7 @@ export async function download(from: {
   const hidden = shadowed.filter(isTaken);
   for (const file of [...files, ...hidden]) if (!(await sink.has(file))) missing.push(file);
   sink.expect?.(distinctBytes(missing));
+  await sink.reserve?.(missing.reduce((sum, { size }) => sum + size, 0));
   const read: ReadPart = (name, memory) => (readers.get(name) ?? throwMissingChunk)(name, memory);
   await writeFiles(
     missing,

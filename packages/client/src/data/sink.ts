@@ -42,6 +42,8 @@ export interface ResultSink {
   has(file: ResultFile): Promise<boolean>;
   /** Called before the download with the total size of the missing files. Throws `DISK_FULL`. */
   expect?(bytes: number): void;
+  /** @internal Like `expect`, for a sink that has to measure its space first. */
+  reserve?(bytes: number): Promise<void>;
   /** Opens a missing file for writing. */
   file(file: ResultFile): Promise<ByteSink>;
   /** Creates a symlink. `target` must stay inside the output. */
@@ -207,6 +209,7 @@ export function subfolderSink(folder: string, sink: ResultSink, hasBegun: boolea
     begin: async (salt) => (hasBegun ? undefined : sink.begin(salt)),
     has: (file) => sink.has(moved(file)),
     expect: (bytes) => sink.expect?.(bytes),
+    reserve: async (bytes) => sink.reserve?.(bytes),
     file: (file) => sink.file(moved(file)),
     link: (path, target, origin) => sink.link(placed(path), target, origin),
     makeFolder: (path, mode, origin) => sink.makeFolder(placed(path), mode, origin),

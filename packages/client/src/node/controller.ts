@@ -4,12 +4,14 @@
  * them.
  */
 import { once } from "node:events";
+import { ControllerDisk } from "./controller-disk.ts";
+import { checkpointBucket } from "./bucket/checkpoints.ts";
+import { type PresignedFolder, presignedBucket } from "../data/presigned-bucket.ts";
 import { readFile, stat } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import {
   DekuperError,
-  formatBytes,
   type Network,
   type SourceFile,
   type SourceFolder,
@@ -17,7 +19,6 @@ import {
 import { isHash } from "viem";
 import { returnAllowance } from "../account/allowance-return.ts";
 import { moveBalance } from "../account/move-balance.ts";
-import type { CheckpointStore } from "../data/checkpoint.ts";
 import { spendingKeyOf } from "../model/keys.ts";
 import { Account } from "../run/account.ts";
 import type { HostFiles } from "../run/host.ts";
@@ -31,7 +32,6 @@ import { type ControllerPod, superviseManagedRuns } from "../run/managed/control
 import { CONTROL_PORT, MAX_REPORT_BYTES, REPORT_FILE } from "../run/managed/report.ts";
 import type { Env } from "./bucket/address.ts";
 import { connect } from "./connect.ts";
-import { diskUsageOf } from "./host/copy-folders.ts";
 import { exportControllerCopies } from "./host/held-copies.ts";
 import { readRecord, replaceFile } from "./record-file.ts";
 import { sourceFileFromDisk } from "./source-file.ts";
@@ -57,11 +57,20 @@ export async function runController(options: {
   await using dekuper = await connect({ network, key: spendingKeyOf(brief.key), stateFolder, env });
   const { host, signers } = dekuper.account;
   let inputs: Promise<SourceFolder> | undefined;
+  const disk = new ControllerDisk(stateFolder, brief.roomBytes);
+  const { login, expiresAt = 0 } = brief.bucket ?? {};
+  const { deliver } = host.files;
   const files: HostFiles = {
     ...host.files,
     loadInputs: () => (inputs ??= readUploadedInputs(work, brief)),
     checkpoints: (record) => (site) =>
-      withStorageLimit(host.files.checkpoints(record)(site), stateFolder, brief.roomBytes),
+      disk.limitStore(host.files.checkpoints(record)(site), `${record.id} ${site}`),
+    output: async (record, folder) => disk.limitSink(await host.files.output(record, folder), record.id),
+    ...(deliver && {
+      deliver: (record, how) => deliver(record, { ...how, fetch: (sink) => how.fetch(disk.limitSink(sink, record.id)) }),
+    }),
+    bucket: (address) =>
+      login ? checkpointBucket(address, login) : presignedBucket(presignedFolderReader(work), expiresAt, host.clock),
   };
   const account = new Account({ ...host, files }, signers);
   const path = join(saves, REPORT_FILE);
@@ -102,26 +111,15 @@ async function readUploadedInputs(work: string, { pages = 0 }: ControllerBrief):
   return { ...first, files };
 }
 
-/**
- * Makes a store refuse a checkpoint that would exceed `roomBytes`. Free disk space is no guide here: a pod sees its
- * machine's whole disk, but is evicted if it uses more than its `storage`.
- */
-export function withStorageLimit(store: CheckpointStore, folder: string, roomBytes: number): CheckpointStore {
-  const expect: CheckpointStore["expect"] = async (parts, bytes) => {
-    let missing = bytes;
-    for (const part of parts) missing -= (await store.size(part)) ?? 0;
-    const free = async () => roomBytes - (await diskUsageOf({ paths: [folder] }));
-    if (missing > (await free())) await store.dropPrevious?.(parts);
-    const left = await free();
-    if (missing > left)
-      throw new DekuperError(
-        "DISK_FULL",
-        `The checkpoint needs ${formatBytes(missing)} at the controller, which has ${formatBytes(Math.max(0, left))} free.`,
-        { details: { path: folder } },
-      );
-    await store.expect?.(parts, bytes);
+/** Returns a reader of presigned URLs. It caches the last folder, which a replacement asks for once for each chunk. */
+function presignedFolderReader(work: string): (folder: string) => Promise<PresignedFolder | undefined> {
+  let last: { readonly folder: string; readonly urls: Promise<PresignedFolder | undefined> } | undefined;
+  const read = (folder: string) =>
+    readFile(join(work, CONTROLLER_PATHS.presigned(folder)), "utf8").then(JSON.parse, () => undefined);
+  return (folder) => {
+    if (last?.folder !== folder) last = { folder, urls: read(folder) };
+    return last.urls;
   };
-  return { ...store, expect };
 }
 
 const serveControlPort: ControllerPod["serve"] = async (answer, signal) => {

@@ -27,6 +27,7 @@ export class RunObserver {
   #phase: Phase | undefined;
   #saved: RunRecord["saved"];
   #hasDroppedResumed = false;
+  #diskProblem: string | undefined;
   /** True if this program knew of the run before it ended, and has not yet seen the providers report that end. */
   #owesLog: boolean;
 
@@ -86,6 +87,10 @@ export class RunObserver {
   /** Watches a run that another process supervises. Returns true when there is nothing more to see. */
   async lookOn(record: RunRecord, signal: AbortSignal): Promise<boolean> {
     await this.tellPhase(record);
+    const { diskProblem } = record;
+    if (hasRemoteController(record) && diskProblem !== undefined && diskProblem !== this.#diskProblem)
+      await this.#onEvent({ kind: "notice", notice: "disk-full", words: diskProblem });
+    this.#diskProblem = diskProblem;
     this.#owesLog ||= record.end === undefined;
     await this.#sync(record, signal, { mayStop: false }, this.#account.host.files.arePrivate === true);
     const { watch } = this;
@@ -144,6 +149,9 @@ export class RunObserver {
       signal,
       checkpoints,
       bucket,
+      isController: record.controller?.isHere,
+      // Without a disk to fall back on, the run was planned to end before its URLs expire.
+      bucketExpiresAt: record.managedBucket?.until === undefined ? bucket?.expiresAt : undefined,
       output: isCopying
         ? await files.output(placed).catch((error: unknown) => this.#withoutOutput(error))
         : undefined,

@@ -17,6 +17,7 @@ export const RUN_RECORD_FORMAT: RecordFormat<StoredRecord> = {
     consumer: "string",
     parent: "string?",
     controller: "object?",
+    managedBucket: "object?",
     unsureUntil: "number?",
     name: "string",
     createdAt: "number",

@@ -216,6 +216,11 @@ export interface RunRecord {
   /** If `consumer` is a managed run's allowance, the address of the key that created the allowance. */
   readonly parent?: Address | undefined;
   readonly controller?: Controller | undefined;
+  /**
+   * Set if a managed run's checkpoints go to a bucket, in folders that are numbered in advance. `until` is the Unix time at which
+   * the controller loses access to them, if it has no disk to fall back on.
+   */
+  readonly managedBucket?: { readonly until?: number | undefined } | undefined;
   /** Set while the record may be missing a controller's orders. Such an order can still be mined until this Unix time. */
   readonly unsureUntil?: number | undefined;
   readonly name: string;

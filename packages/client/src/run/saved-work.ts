@@ -1,4 +1,5 @@
 import { hasPrivateWork } from "@dekuper/protocol/internal";
+import { bucketOf } from "./managed/bucket.ts";
 import type { Hex } from "viem";
 import { findSavedWork, type SavedWork, type SavedWorkOptions } from "../lease/resume/find-saved.ts";
 import type { KnownRun } from "../model/run.ts";
@@ -18,11 +19,10 @@ export function copiesOf(
   record: RunRecord | undefined,
 ): Pick<SavedWorkOptions, "checkpoints" | "output" | "bucket"> {
   if (record === undefined) return {};
-  const address = record.run?.spec.checkpoints;
   return {
     checkpoints: record.run && files.checkpoints(record),
     output: { copy: () => files.outputCopy(record) },
-    bucket: address === undefined ? undefined : files.bucket?.(address),
+    bucket: record.run && bucketOf(files, record),
   };
 }
 

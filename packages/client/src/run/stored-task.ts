@@ -1,4 +1,5 @@
 import { DekuperError, needsLinks, PREPAID_SECONDS, type TaskFile } from "@dekuper/protocol";
+import { bucketOf } from "./managed/bucket.ts";
 import type { Hex } from "viem";
 import type { Run } from "../model/run.ts";
 import { pickClientSettings } from "../task/client-settings.ts";
@@ -140,7 +141,7 @@ export async function restoreTask(
     sources,
     borrowed: fetched.runInputs.parts,
     signInputs: fetched.signInputs,
-    bucket: spec.checkpoints === undefined ? undefined : files.bucket?.(spec.checkpoints),
+    bucket: bucketOf(files, record),
     rateCap: rateCap === undefined ? undefined : BigInt(rateCap),
     budget: budget === undefined ? undefined : BigInt(budget),
   };

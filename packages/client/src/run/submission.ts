@@ -1,4 +1,5 @@
 import type { Address, Hex } from "viem";
+import type { ControllerSettings } from "./managed/proposal.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
 import type { AccountSigner } from "./account.ts";
@@ -23,7 +24,7 @@ export interface Submission {
 }
 
 /** How to launch or attach a run, and the callbacks through which a program answers questions and hears of events. */
-export interface RunOptions extends ConfirmCallbacks {
+export interface RunOptions extends ConfirmCallbacks, ControllerSettings {
   /** Resumes from the newest work saved by a run of the same name and project. A string selects the run by name or id. */
   readonly resume?: boolean | string | undefined;
   /** With `resume`, uses the snapshot that the run saved before its commands were restarted. */

@@ -414,9 +414,10 @@ export class Supervisor {
 
   /** Reacts to what the supervisor's own watch reports. */
   async #onWatched(event: SupervisorEvent): Promise<void> {
-    if (event.kind !== "notice" || event.notice !== "money-short") return;
+    if (event.kind !== "notice" || (event.notice !== "money-short" && event.notice !== "disk-full")) return;
     const context = this.#contextFor(await this.#account.load(this.#id), AbortSignal.abort());
-    void notify(context, { event: "money-short", words: event.words }).catch(() => undefined);
+    if (event.notice === "disk-full" && !context.record.controller?.isHere) return;
+    void notify(context, { event: event.notice, words: event.words }).catch(() => undefined);
   }
 
   #contextFor(record: RunRecord, signal: AbortSignal): StepContext {

@@ -6,7 +6,7 @@ import { poll } from "../base/polling.ts";
 
 /** The payload sent to a webhook. */
 export interface RunNotification {
-  readonly event: "ended" | "failed" | "money-short";
+  readonly event: "ended" | "failed" | "money-short" | "disk-full";
   readonly name: string;
   readonly taskId: Hex;
   /** A human-readable, one-sentence message. */

@@ -22,7 +22,7 @@ import type { NodeLeaseRef, Run, RunRef } from "../../model/run.ts";
 import { lastStepOf } from "../../model/steps.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import { isFinalResult } from "./plan-sites.ts";
-import { largeCheckpointWarning, localDiskWarning } from "./warnings.ts";
+import { controllerDiskWarning, largeCheckpointWarning, localDiskWarning } from "./warnings.ts";
 
 /** Minimum time between two copies of the output, in milliseconds. */
 const OUTPUT_COPY_INTERVAL_MS = 3_000;
@@ -38,6 +38,8 @@ const DISK_FULL_RETRY_MS = 10_000;
 const MIB = 2 ** 20;
 /** For checkpoints of at least this size, the user is warned that they are being copied to this machine. */
 const LARGE_CHECKPOINT_BYTES = 10 * 2 ** 30;
+/** Copying starts this long before access to the bucket ends. That is enough for a terabyte at 1 Gbit/s. */
+const BUCKET_EXPIRY_MARGIN_SECONDS = 3 * 3_600;
 
 export interface CopyOptions {
   readonly links: Pick<PeerConnections, "ask" | "get">;
@@ -47,6 +49,10 @@ export interface CopyOptions {
   readonly output?: ResultSink | undefined;
   /** Stores each site's newest checkpoint, so that the site can resume at another provider. */
   readonly checkpoints?: Checkpoints | undefined;
+  /** @internal True in a controller, whose copies only serve to replace a provider. */
+  readonly isController?: boolean | undefined;
+  /** @internal The Unix time from which this client cannot read the bucket, and needs copies of its own. */
+  readonly bucketExpiresAt?: number | undefined;
 }
 
 type CopyKind = "output" | "checkpoint";
@@ -104,7 +110,10 @@ export class RunCopier {
     const { snapshot, fallback, checkpoint, result, pause, ended, bucket, attempts } = status;
     if (pause !== undefined || ended?.reason === "moved") return; // a move copies directly between nodes
     if (result === undefined && isFallbackBetter(snapshot, fallback)) return; // keep the last good snapshot
-    const isUploaded = bucket !== undefined && bucket.problem === undefined;
+    const { isController, bucketExpiresAt = Infinity } = this.options;
+    const isReadable = Date.now() / 1000 < bucketExpiresAt - BUCKET_EXPIRY_MARGIN_SECONDS;
+    const isUploaded = bucket !== undefined && bucket.problem === undefined && isReadable;
+    if (isController && isUploaded && snapshot !== undefined) return; // the bucket gets the output too
     const bundle = isFinalResult(result) ? undefined : restartOutputOf(status);
     this.paired.delete(site);
     // Copy the checkpoint, so that a later run can resume from it even after the node has deleted it.
@@ -181,7 +190,8 @@ export class RunCopier {
       const isNews = !this.fullAt.has(what);
       this.fullAt.set(what, Date.now());
       if (what === "output") await this.options.output?.abort().catch(() => undefined); // frees the partial download
-      return isNews ? this.notify("disk-full", localDiskWarning(error.message)) : undefined;
+      const warning = this.options.isController ? controllerDiskWarning : localDiskWarning;
+      return isNews ? this.notify("disk-full", warning(error.message)) : undefined;
     }
     const isNodes = isDekuperError(error) && !PERMANENT_ERROR_CODES.has(error.code);
     if (isNodes || this.signal.aborted || this.hasFailed) return;

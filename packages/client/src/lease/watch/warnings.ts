@@ -67,6 +67,10 @@ export const localDiskWarning = (problem: string): string =>
   `${problem} The run continues, but until there is room, a lost provider would cost all work since the last copy. ` +
   "Free some space: `dekuper copies` shows and clears what this machine keeps of other runs.";
 
+export const controllerDiskWarning = (problem: string): string =>
+  `${problem} The run continues, but a lost provider would cost all work since the last copy. ` +
+  "Stop it, and resume with a larger --controller-disk, or with a bucket in `checkpoints`.";
+
 type AttemptStatus = Pick<RunStatus, "phase" | "attempt" | "checkpoint" | "output">;
 
 /** Describes what the workers of a new attempt resume from. `before` is the last status of the previous attempt. */

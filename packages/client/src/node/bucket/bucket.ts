@@ -4,6 +4,7 @@
  */
 
 import { createReadStream } from "node:fs";
+import { signerLike } from "./presign.ts";
 import http from "node:http";
 import https from "node:https";
 import {
@@ -25,6 +26,8 @@ import { type BucketLogin, bucketLogin, loginMissingError } from "./login.ts";
 
 /** How long a presigned download URL is valid, in seconds. */
 const PRESIGNED_URL_SECONDS = 3_600;
+/** Session credentials in variables do not say when they expire. Those of an assumed role last this long by default. */
+const DEFAULT_SESSION_SECONDS = 3_600;
 /** Larger files use a multipart upload, for which S3 allows up to 10,000 parts. */
 const UPLOAD_PART_BYTES = 16 * 2 ** 20;
 const MAX_UPLOAD_PARTS = 10_000;
@@ -135,14 +138,14 @@ export class Bucket {
   /** Presigns download URLs, or upload URLs valid for `writeSeconds`. The URLs differ only in their path and signature. */
   async linksTo(
     keys: readonly string[],
-    { writeSeconds }: { readonly writeSeconds?: number } = {},
+    { writeSeconds, readSeconds = PRESIGNED_URL_SECONDS }: { readonly writeSeconds?: number; readonly readSeconds?: number } = {},
   ): Promise<{ readonly query: string; readonly signatures: string[] }> {
     if (this.login.credentials === undefined && writeSeconds) throw loginMissingError(this.login.profile);
     // A public bucket needs no signature, and ignores these placeholder parameters: see `linkTo`.
     if (this.login.credentials === undefined)
       return { query: "X-Public-Algorithm=none", signatures: keys.map(() => "0".repeat(64)) };
     const signing = {
-      expiresIn: writeSeconds ?? PRESIGNED_URL_SECONDS,
+      expiresIn: writeSeconds ?? readSeconds,
       signingDate: new Date(),
       unhoistableHeaders: new Set([NO_COPY.name]),
     };
@@ -157,17 +160,41 @@ export class Bucket {
         },
         { step: "build" },
       );
-    const links: string[][] = [];
-    for (const Key of keys) {
-      const file = { Bucket: this.name, Key };
-      const link = writeSeconds
-        ? getSignedUrl(signer, new PutObjectCommand(file), signing)
-        : getSignedUrl(signer, new GetObjectCommand(file), signing);
-      links.push(new URL(await this.ask(Key, link)).search.slice(1).split("&"));
-    }
-    const isSignature = (pair: string) => pair.startsWith("X-Amz-Signature=");
-    const query = links[0]?.filter((pair) => !isSignature(pair)).join("&") ?? "";
-    return { query, signatures: links.map((pairs) => pairs.find(isSignature)?.split("=")[1] ?? "") };
+    const [Key] = keys;
+    if (Key === undefined) return { query: "", signatures: [] };
+    const file = { Bucket: this.name, Key };
+    const link = writeSeconds
+      ? getSignedUrl(signer, new PutObjectCommand(file), signing)
+      : getSignedUrl(signer, new GetObjectCommand(file), signing);
+    const sample = new URL(await this.ask(Key, link));
+    const headers = { [NO_COPY.name]: NO_COPY.value };
+    const sign = signerLike(sample, writeSeconds ? "PUT" : "GET", credentials.secretAccessKey, headers);
+    const root = new URL(`${this.base}/`).pathname;
+    const pairs = sample.search.slice(1).split("&");
+    return {
+      query: pairs.filter((pair) => !pair.startsWith("X-Amz-Signature=")).join("&"),
+      signatures: keys.map((key) => sign(root + encodeKey(key))),
+    };
+  }
+
+  /** Returns the Unix time at which temporary credentials expire, or undefined for permanent ones. */
+  async loginExpiry(): Promise<number | undefined> {
+    const { sessionToken, expiration } = await this.ask("", this.client.config.credentials());
+    if (expiration !== undefined) return Math.floor(expiration.getTime() / 1000);
+    return sessionToken ? Math.floor(Date.now() / 1000) + DEFAULT_SESSION_SECONDS : undefined;
+  }
+
+  /** Returns the variables with which another machine opens this bucket. */
+  async loginEnv(): Promise<Record<string, string>> {
+    const { accessKeyId, secretAccessKey } = await this.ask("", this.client.config.credentials());
+    const { region, endpoint, isVirtualHosted } = this.login;
+    return {
+      AWS_ACCESS_KEY_ID: accessKeyId,
+      AWS_SECRET_ACCESS_KEY: secretAccessKey,
+      AWS_REGION: region,
+      ...(endpoint && { AWS_ENDPOINT_URL: endpoint }),
+      ...(isVirtualHosted && { DEKUPER_S3_ADDRESSING_STYLE: "virtual" }),
+    };
   }
 
   /** Uploads a file of `size` bytes atomically. A large file uses a multipart upload. */

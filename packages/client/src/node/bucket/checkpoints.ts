@@ -1,4 +1,5 @@
 import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
+import type { BucketGrant } from "@dekuper/protocol";
 import { type Env, parseBucketAddress } from "./address.ts";
 import type { Bucket } from "./bucket.ts";
 
@@ -21,15 +22,18 @@ function lazyBucketFolder(
 /** Gives access to the bucket folder in a task's `checkpoints` field. Credentials are looked up on first use. */
 export function checkpointBucket(address: string, env?: Env, signal?: AbortSignal): CheckpointBucket {
   const { open, keyOf } = lazyBucketFolder(address, env, signal);
+  const signSlots = async (folder: string, count: number, lifetime: Parameters<Bucket["linksTo"]>[1]): Promise<BucketGrant> => {
+    const bucket = await open();
+    const keys = Array.from({ length: count }, (_, number) => keyOf(`${folder}/${number}`));
+    return { base: bucket.addressOf(keyOf(`${folder}/`)), ...(await bucket.linksTo(keys, lifetime)) };
+  };
   return {
-    signWrites: async (folder, count, seconds) => {
-      const bucket = await open();
-      const keys = Array.from({ length: count }, (_, number) => keyOf(`${folder}/${number}`));
-      return {
-        base: bucket.addressOf(keyOf(`${folder}/`)),
-        ...(await bucket.linksTo(keys, { writeSeconds: seconds })),
-      };
+    owner: {
+      loginExpiry: async () => (await open()).loginExpiry(),
+      loginEnv: async () => (await open()).loginEnv(),
+      signReads: (folder, count, readSeconds) => signSlots(folder, count, { readSeconds }),
     },
+    signWrites: (folder, count, writeSeconds) => signSlots(folder, count, { writeSeconds }),
     signRead: async (path) => {
       const bucket = await open();
       const { query, signatures } = await bucket.linksTo([keyOf(path)]);

@@ -44,7 +44,8 @@ export async function bucketLogin(env: Env = process.env): Promise<BucketLogin> 
     profile,
     region,
     ...(endpoint && { endpoint }),
-    isVirtualHosted: settings["s3.addressing_style"] === "virtual",
+    // AWS has no variable for this setting, and a controller gets no configuration file.
+    isVirtualHosted: (env.DEKUPER_S3_ADDRESSING_STYLE ?? settings["s3.addressing_style"]) === "virtual",
   };
   const {
     AWS_ACCESS_KEY_ID: accessKeyId,

@@ -24,11 +24,14 @@ export interface ControllerBrief {
   readonly roomBytes: number;
   /** The number of pages in the list of input files. Missing if the runs have no inputs. */
   readonly pages?: number | undefined;
+  /** Access to the checkpoint bucket: the Unix time at which the presigned URLs expire, or the user's `AWS_*` variables. */
+  readonly bucket?: { readonly expiresAt?: number; readonly login?: Readonly<Record<string, string>> } | undefined;
 }
 
 export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
   name: "brief of a controller",
-  version: 1,
+  version: 2,
+  migrations: { 2: (brief) => brief },
   fields: {
     allowance: "string",
     key: "string",
@@ -38,6 +41,7 @@ export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {
     waitSeconds: "number",
     roomBytes: "number",
     pages: "number?",
+    bucket: "object?",
   },
 };
 
@@ -53,6 +57,7 @@ export const CONTROLLER_PATHS = {
   brief: "brief.json",
   page: (page: number): string => `inputs/${page}.json`,
   file: (page: number, at: number): string => `inputs/${page}/${at}`,
+  presigned: (folder: string): string => `bucket/${folder}.json`,
   state: ".cache/dekuper",
   held: (id: Hex): string => `held/${id}`,
 } as const;
@@ -67,8 +72,10 @@ export function controllerInputsOf(
 ): SourceFolder {
   const { files: own = [], ...others } = inputs ?? {};
   const pages = inputs && Math.max(1, Math.ceil(own.length / FILES_PER_PAGE));
+  // A controller that knows no buckets must refuse a brief with one, and can read all others.
+  const format = brief.bucket === undefined ? { ...BRIEF_FORMAT, version: 1 } : BRIEF_FORMAT;
   const files = [
-    bytesFile(CONTROLLER_PATHS.brief, stringToBytes(encodeRecord(BRIEF_FORMAT, { ...brief, pages }).text)),
+    bytesFile(CONTROLLER_PATHS.brief, stringToBytes(encodeRecord(format, { ...brief, pages }).text)),
   ];
   for (let page = 0; page < (pages ?? 0); page++) {
     const some = own.slice(page * FILES_PER_PAGE, (page + 1) * FILES_PER_PAGE);

@@ -1,6 +1,9 @@
 /** Creates an allowance for new managed runs, and launches their controller. */
-import { DekuperError } from "@dekuper/protocol";
-import { bytesToHex, type Hex } from "viem";
+import { DekuperError, type SourceFile } from "@dekuper/protocol";
+import { bytesFile } from "../../data/sources.ts";
+import { MAX_PRESIGN_SECONDS } from "../../data/bucket-checkpoints.ts";
+import { ownerOf, presignFolders } from "./bucket.ts";
+import { bytesToHex, type Hex, stringToBytes } from "viem";
 import { startRun } from "../../lease/order/order.ts";
 import type { Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
@@ -13,7 +16,7 @@ import { recordText } from "../record-format.ts";
 import type { StartingPoint } from "../starting-point.ts";
 import { storedError } from "../stored-error.ts";
 import { type RunOptions, reportActivity } from "../submission.ts";
-import { controllerInputsOf, controllerTaskFile } from "./brief.ts";
+import { CONTROLLER_PATHS, type ControllerBrief, controllerInputsOf, controllerTaskFile } from "./brief.ts";
 import { launchLockOf, newManagedName } from "./control.ts";
 import type { ControllerProposal } from "./proposal.ts";
 
@@ -42,12 +45,14 @@ export async function beginDelegation(
   const release = await host.locks.take(launchLockOf(name), { signal: options.signal });
   const open = async () => {
     await reportActivity(options, "making the run's allowance");
-    const { address } = await allowances.give(name, 0n);
+    const { address } = await allowances.give(name, 0n, { coin: 0n });
     await controllers.allowances.list();
     return account.access(address);
   };
   const access = await open().catch((error: unknown) => Promise.reject(error).finally(release));
   const parent = addressOf(account.signers[0]);
+  const { bucket } = proposal;
+  const until = bucket?.seconds === undefined || bucket.hasFallback ? undefined : account.now() + bucket.seconds;
   return {
     release,
     startOf: async ({ task, ...start }) => ({
@@ -60,12 +65,12 @@ export async function beginDelegation(
         project: task.project && { ...task.project, isCached: false },
         choice: { ...task.choice, never: [...new Set([...(task.choice?.never ?? []), proposal.node])] },
       },
-      managed: { parent, controller: { allowance: name, runs } },
+      managed: { parent, controller: { allowance: name, runs }, managedBucket: bucket && { until } },
     }),
     hire: async (ids, task) => {
       try {
         await reportActivity(options, "funding the run's allowance");
-        await allowances.give(name, proposal.allowance);
+        await allowances.give(name, proposal.allowance, { coin: proposal.coin });
         await launchController(account, { name, proposal, ids, task, resumes }, options);
       } catch (thrown) {
         const error = storedError(thrown);
@@ -89,6 +94,31 @@ interface ControllerLaunchOptions {
   readonly resumes: RunRecord | undefined;
 }
 
+/** Leaves out the stored errors, which may name the user's private RPC. */
+const asEarlierRun = ({ end, ...record }: RunRecord): RunRecord => ({
+  ...record,
+  controller: undefined,
+  isClosed: true,
+  wishes: [],
+  retries: {},
+  end: end && { ...end, words: "", error: undefined },
+});
+
+/** Returns what the brief says about the bucket, and the files with its presigned URLs. */
+async function prepareBucketAccess(
+  account: Account,
+  { proposal, task, resumes }: ControllerLaunchOptions,
+  records: readonly RunRecord[],
+): Promise<Pick<ControllerBrief, "bucket"> & { readonly files: SourceFile[] }> {
+  const { access, seconds = MAX_PRESIGN_SECONDS } = proposal.bucket ?? {};
+  if (access === "login") return { bucket: { login: await ownerOf(task.bucket).loginEnv() }, files: [] };
+  const expiresAt = account.now() + seconds;
+  const files: SourceFile[] = [];
+  for await (const [folder, urls] of presignFolders(account.host.files, records, resumes, seconds))
+    files.push(bytesFile(CONTROLLER_PATHS.presigned(folder), stringToBytes(JSON.stringify(urls))));
+  return { bucket: files.length === 0 ? undefined : { expiresAt }, files };
+}
+
 /** Orders the controller. If this throws, the controller never received its key. */
 async function launchController(
   account: Account,
@@ -102,14 +132,16 @@ async function launchController(
   const { network } = market;
   const records = await Promise.all(ids.map((id) => account.load(id)));
   const textOf = (record: RunRecord) => recordText.encode({ ...record, origin: {}, folder: undefined });
+  const { bucket, files } = await prepareBucketAccess(account, hiring, records);
   const brief = {
+    bucket,
     allowance: name,
     parent: addressOf(access),
     waitSeconds,
     roomBytes,
     key: bytesToHex(account.access(records[0]?.consumer).key.reveal()),
     records: records.map(textOf),
-    earlier: resumes && textOf({ ...resumes, controller: undefined, isClosed: true }),
+    earlier: resumes && textOf(asEarlierRun(resumes)),
   };
   const prepared = await prepareTask({
     network,
@@ -117,7 +149,7 @@ async function launchController(
     token: await market.token(),
     sealer: account.host.files.sealer,
     file: controllerTaskFile(network, name, proposal),
-    inputs: controllerInputsOf(brief, own.inputs?.folder),
+    inputs: { files: [...controllerInputsOf(brief, own.inputs?.folder).files, ...files] },
   });
   // Once the order may be in flight, the hand-over must not be interrupted.
   const interrupted = new AbortController();

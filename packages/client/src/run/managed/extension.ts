@@ -1,4 +1,5 @@
-import { costOf, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
+import { costOf, DekuperError, formatSeconds, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
+import { readExtensionGas } from "./gas.ts";
 import { extendRun } from "../../lease/order/extend.ts";
 import { transferToAccount } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
@@ -10,7 +11,7 @@ import { controllerMarginSeconds } from "./proposal.ts";
 export interface ControllerExtension {
   /** The maximum additional cost of the controller, in token base units. */
   readonly more: bigint;
-  /** Extends the controller's lease, and pays the budget increase into the allowance. */
+  /** Extends the controller's lease, and pays the budget increase and the gas for the added days into the allowance. */
   provide(raise: bigint, signal: AbortSignal): Promise<void>;
 }
 
@@ -25,6 +26,13 @@ export async function planControllerExtension(
   const own = record && hasRemoteController(record) ? record.controller?.lease : undefined;
   const lease = own && (await access.market.lease(own.taskId, own.index));
   const left = Math.max(0, (timeLimitAt ?? now) - now) + seconds;
+  const { until = Infinity } = (own && record?.managedBucket) ?? {};
+  if (now + left > until)
+    throw new DekuperError(
+      "NOT_ALLOWED",
+      `The run would outlast the presigned URLs for its bucket, which expire in ${formatSeconds(Math.max(0, until - now))}.`,
+      { hint: "Extend it by less. After its end, `dekuper run --managed --resume` continues it with new URLs." },
+    );
   // Nodes do not extend a lease beyond 30 days from now.
   const wanted =
     now +
@@ -36,7 +44,9 @@ export async function planControllerExtension(
     provide: async (raise, signal) => {
       if (own !== undefined && lacking > 0)
         await extendRun({ ...access, run: { taskId: own.taskId, leases: [own] }, seconds: lacking, signal });
-      await transferToAccount(account.signers[0].market, consumer, raise, 0n);
+      const [current] = account.signers;
+      const coin = await readExtensionGas(current, run.leases.length, seconds);
+      await transferToAccount(current.market, consumer, raise, coin);
     },
   };
 }

@@ -1,6 +1,6 @@
 /** How much gas a managed run's allowance gets, and how a stop is paid if it has none left. Amounts are in wei. */
 import { isDekuperError, type TaskSpec } from "@dekuper/protocol";
-import { sendCoin } from "../../account/move-balance.ts";
+import { prepareKey } from "../../account/allowance-gas.ts";
 import type { Market } from "../../chain/market.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 
@@ -18,7 +18,8 @@ export interface GasPlan {
   readonly coin: bigint;
   /** By what factor the fee may rise before that runs short. */
   readonly feeHeadroom: number;
-  /** What the account must hold to launch at all, and to give the full headroom. */
+  /** What the account has, what it needs to launch at all, and what the full headroom takes. */
+  readonly has: bigint;
   readonly needs: bigint;
   readonly wants: bigint;
 }
@@ -32,15 +33,15 @@ export const expectedOrders = (
 ): number => trials * providers * (1 + replacementsIn(duration)) + RESERVE_ORDERS;
 
 /** Sizes an allowance's gas. An account that cannot afford the full headroom gives half of what it can spare. */
-export function planGas(orders: number, coinPerOrder: bigint, accountCoin: bigint): GasPlan {
+export function planGas(orders: number, coinPerOrder: bigint, has: bigint): GasPlan {
   const least = BigInt(orders) * coinPerOrder;
   const kept = LAUNCH_ORDERS * coinPerOrder;
   const [needs, wants] = [kept + least, kept + FEE_HEADROOM * least];
-  if (accountCoin >= wants)
-    return { coin: FEE_HEADROOM * least, feeHeadroom: Number(FEE_HEADROOM), needs, wants };
-  const half = (accountCoin - kept) / 2n;
+  if (has >= wants)
+    return { coin: FEE_HEADROOM * least, feeHeadroom: Number(FEE_HEADROOM), has, needs, wants };
+  const half = (has - kept) / 2n;
   const coin = half > least ? half : least;
-  return { coin, feeHeadroom: Number((10n * coin) / least) / 10, needs, wants };
+  return { coin, feeHeadroom: Number((10n * coin) / least) / 10, has, needs, wants };
 }
 
 /** Like `planGas`, at today's fees. */
@@ -50,17 +51,27 @@ export async function readGasPlan(account: Signer, orders: number): Promise<GasP
   return planGas(orders, cost / BigInt(orders), coin);
 }
 
-/** Returns a signer whose stops are paid by `sponsor` if its own gas is spent, returned or stolen. */
+/** Returns the gas to add for the whole days by which a run at this many providers is extended, if the account can spare it. */
+export async function readExtensionGas(account: Signer, providers: number, seconds: number): Promise<bigint> {
+  const orders = providers * Math.floor(seconds / SECONDS_PER_REPLACEMENT);
+  if (orders === 0) return 0n;
+  const { coin, has, needs } = await readGasPlan(account, Math.max(RESERVE_ORDERS, orders));
+  return has < needs ? 0n : coin;
+}
+
+/** Sends a key's transactions, with gas from `sponsor` if its own is spent, returned or stolen. */
+export async function sponsored<Result>(holder: Signer, sponsor: Signer, send: () => Promise<Result>): Promise<Result> {
+  try {
+    return await send();
+  } catch (error) {
+    if (!isDekuperError(error, "INSUFFICIENT_GAS") || addressOf(holder) === addressOf(sponsor)) throw error;
+    await prepareKey(sponsor.market, holder.key, await sponsor.market.coinFor(RESERVE_ORDERS));
+    return send();
+  }
+}
+
 export function withSponsoredStops<Holder extends Signer>(holder: Holder, sponsor: Signer): Holder {
-  if (addressOf(holder) === addressOf(sponsor)) return holder;
   const { market } = holder;
-  const stopLeases: Market["stopLeases"] = (...leases) =>
-    market.stopLeases(...leases).catch(async (error: unknown) => {
-      if (!isDekuperError(error, "INSUFFICIENT_GAS")) throw error;
-      const { needs } = error.details;
-      const coin = typeof needs === "bigint" ? 2n * needs : await market.coinFor(1);
-      await sendCoin(sponsor.market, addressOf(holder), coin);
-      return market.stopLeases(...leases);
-    });
+  const stopLeases: Market["stopLeases"] = (...leases) => sponsored(holder, sponsor, () => market.stopLeases(...leases));
   return { ...holder, market: { ...market, stopLeases } };
 }

@@ -1,4 +1,5 @@
 import { CLAIM_SECONDS, costOf, isDekuperError } from "@dekuper/protocol";
+import { sponsored } from "./gas.ts";
 import { readCommitments, unfundedCostOf } from "../../chain/balance.ts";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance.ts";
@@ -161,6 +162,6 @@ export class ManagedAllowances {
     const hasRest = free + tokens > 0n || hasOverdueClaim(orders, owner.now());
     if (isClosed ? hasRest : isOld || (isWhole && areFinished(records)))
       await owner.allowances?.close(address);
-    else if (!isClosed) await moveBalance(market, addressOf(current));
+    else if (!isClosed) await sponsored(owner.access(address), current, () => moveBalance(market, addressOf(current)));
   }
 }

@@ -7,27 +7,50 @@ import {
   formatSeconds,
   MAX_RUN_SECONDS,
   type Network,
+  parseMiB,
 } from "@dekuper/protocol";
-import { inTaskFile, type Message, msg, setting } from "@dekuper/protocol/internal";
+import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
+import { expectedOrders, FEE_HEADROOM, readGasPlan } from "./gas.ts";
+import { formatCoinNeeded, lacksCoin, SMALL_CONTROLLER, inTaskFile, type Message, msg, setting } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import type { FoundOffer } from "../../model/offer.ts";
 import { mergeProviderChoices } from "../../model/provider-choice.ts";
 import { type PreparedTask, prepareTask } from "../../task/task.ts";
-import type { Signer } from "../../transport/signer.ts";
+import { addressOf, type Signer } from "../../transport/signer.ts";
 import { labelOf } from "../record.ts";
 import { type ControllerSize, controllerTaskFile } from "./brief.ts";
 
 const [MIB, HOUR] = [2 ** 20, 3_600];
-/** How long a managed run waits for its first provider: normally, and at the least. */
-const PROVIDER_WAIT_SECONDS = 24 * HOUR;
+/** How long a managed run waits for its first provider: if it is meant to wait, if one is free now, and at the least. */
+const LONG_WAIT_SECONDS = 24 * HOUR;
+const SHORT_WAIT_SECONDS = HOUR;
 const MIN_WAIT_SECONDS = 600;
 /** The disk space that a controller reserves for its records and file lists, and the minimum for its copies. */
 const RESERVED_DISK_MIB = 512;
 const MIN_COPY_SPACE_MIB = 512;
+/** The default space for copies where disk costs money. With small inputs, the controller then fits `SMALL_CONTROLLER`. */
+const DEFAULT_COPY_SPACE_MIB = (SMALL_CONTROLLER.storageMiB * 3) / 4;
 const BASE_MEMORY_MIB = 1_024;
 /** The memory that each input file takes in the file lists of the supervisor and of the pod's agent. */
 const MEMORY_BYTES_PER_FILE = 2_560;
+
+/** The settings of a managed run's controller. */
+export interface ControllerSettings {
+  /** The controller's disk for copies, such as `200Gi`. It should hold two checkpoints of each trial. */
+  readonly controllerDisk?: string | undefined;
+  /**
+   * Gives the controller your access key for the `checkpoints` bucket, instead of presigned URLs that last seven days. Its
+   * provider can then do all that the key allows.
+   */
+  readonly shareBucketLogin?: boolean | undefined;
+}
+
+interface ManagedOptions extends ControllerSettings {
+  readonly controller?: readonly Address[] | undefined;
+  readonly wait?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
 
 /** The proposed controller of a managed run. Amounts are in token base units. */
 export interface ControllerProposal extends ControllerSize {
@@ -44,6 +67,14 @@ export interface ControllerProposal extends ControllerSize {
   readonly waitSeconds: number;
   /** The controller's disk space for copies of checkpoints and files. A new copy must fit alongside the previous one. */
   readonly roomBytes: number;
+  /** The gas that the allowance gets, in wei. What it does not use comes back. */
+  readonly coin: bigint;
+  /** The factor by which the chain's fee may rise before that gas runs short. */
+  readonly feeHeadroom: number;
+  /** @internal `coin`, formatted with the chain's symbol. */
+  readonly coinText: string;
+  /** Set if the checkpoints go to a bucket. */
+  readonly bucket?: BucketPlan | undefined;
   /** Warnings to show to the user. */
   readonly warnings: readonly string[];
   /** @internal */
@@ -87,12 +118,6 @@ export function requireManageable(
       "volumes",
       "cannot have `volumes`",
       msg`Only your own key opens them. Upload the files as ${setting("inputs")}.`,
-    );
-  if (spec.checkpoints !== undefined)
-    refuse(
-      "checkpoints",
-      "cannot put `checkpoints` into a bucket",
-      `${own} It holds the checkpoints itself.`,
     );
   if (copyTo !== undefined)
     refuse("output.to", "cannot have `output.to`", `${own} Copy the result after \`dekuper fetch\`.`);
@@ -141,9 +166,11 @@ export function trustedNodes(
 export function controllerTime(
   leaseSeconds: number,
   trials: number,
+  waits: boolean,
 ): Pick<ControllerProposal, "seconds" | "waitSeconds"> {
   const running = leaseSeconds + controllerMarginSeconds(leaseSeconds);
-  const seconds = Math.min(MAX_RUN_SECONDS, PROVIDER_WAIT_SECONDS + (trials - 1) * leaseSeconds + running);
+  const waiting = waits ? LONG_WAIT_SECONDS : SHORT_WAIT_SECONDS;
+  const seconds = Math.min(MAX_RUN_SECONDS, waiting + (trials - 1) * leaseSeconds + running);
   return { seconds, waitSeconds: Math.max(MIN_WAIT_SECONDS, seconds - running) };
 }
 
@@ -156,6 +183,7 @@ interface BaseProposal extends FoundOffers {
   readonly token: Parameters<typeof formatAmount>[1];
   readonly account: { readonly free: bigint };
   readonly trials: number;
+  readonly isWaiting?: boolean;
   readonly problem?: DekuperError | undefined;
 }
 
@@ -166,13 +194,12 @@ interface BaseProposal extends FoundOffers {
 export async function proposeManaged<Proposal extends BaseProposal>(
   signer: Signer,
   task: PreparedTask,
-  {
-    controller: named,
-    signal,
-  }: { readonly controller?: readonly Address[] | undefined; readonly signal?: AbortSignal | undefined },
+  options: ManagedOptions,
   propose: (task: PreparedTask) => Promise<Proposal>,
 ): Promise<Proposal & { readonly controller?: ControllerProposal }> {
   const { network } = signer.market;
+  const { controller: named, signal } = options;
+  const diskMiB = parseControllerDisk(options.controllerDisk);
   const only = trustedNodes(network, task, named);
   requireManageable(task, only);
   await signer.market.requireRevision(2, "have managed runs");
@@ -183,13 +210,18 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const first = await propose(only.length === 1 ? without(only) : task);
   if (first.offers.length === 0) return first;
   const { trials, token } = first;
-  const time = controllerTime(first.task.order.duration, trials);
+  const time = controllerTime(first.task.order.duration, trials, Boolean(options.wait || first.isWaiting));
+  const longest = time.waitSeconds + first.task.order.duration;
+  const bucket = await proposeBucketAccess(task, longest, options);
   // A node that the user named for the controller does not have to be in the run's region.
   const choice = named?.length ? { only } : mergeProviderChoices(task.choice, { only });
-  const { wantedMiB, ...found } = await findController(signer, first, time.seconds, { choice, signal });
+  const [{ wantedMiB, ...found }, gas] = await Promise.all([
+    findController(signer, first, { seconds: time.seconds, diskMiB, choice, signal }),
+    readGasPlan(signer, expectedOrders(first.task.spec, trials)),
+  ]);
   const hired = first.offers.slice(0, first.hires).map(({ node }) => node);
   const offer = found.offers.find(({ node }) => !hired.includes(node)) ?? found.offers[0];
-  if (offer === undefined) return { ...first, problem: noControllerError(found) };
+  if (offer === undefined) return { ...first, problem: noControllerError(found, diskMiB) };
   const apart = without([offer.node]);
   const run = first.offers.some(({ node }) => node === offer.node)
     ? await propose(apart)
@@ -199,8 +231,10 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const allowance = (task.budget ?? 0n) * BigInt(trials);
   const { roomMiB, memoryMiB, storageMiB } = found;
   const warnings = [
-    roomMiB < wantedMiB &&
-      `The controller has room for checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. If they grow larger, a lost provider takes the work with it.`,
+    roomMiB < wantedMiB && diskMiB === undefined && bucket === undefined &&
+      `The controller can keep checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. For larger ones, give --controller-disk, or name a bucket in \`checkpoints\`.`,
+    gas.has >= gas.needs && gas.has < gas.wants &&
+      `The controller may run out of gas if fees rise more than ${gas.feeHeadroom} times. Add ${formatCoinNeeded(gas.wants - gas.has, network)} to your account to allow for ${FEE_HEADROOM} times.`,
     time.seconds < first.task.order.duration + HOUR &&
       `The controller ends after ${formatSeconds(time.seconds)}, perhaps before the run. Your next command then takes the run over.`,
   ].filter((words) => words !== false);
@@ -216,23 +250,60 @@ export async function proposeManaged<Proposal extends BaseProposal>(
     atMost,
     allowance,
     total: allowance + atMost,
+    coin: gas.coin,
+    coinText: formatCoinNeeded(gas.coin, network),
+    feeHeadroom: gas.feeHeadroom,
+    bucket,
     warnings,
   };
   const { free } = run.account;
-  const isShort = run.offers.length > 0 && free < controller.total;
-  return {
-    ...run,
-    controller,
-    problem: isShort ? insufficientFundsError(controller.total, free, token) : run.problem,
-  };
+  const shortage =
+    free < controller.total
+      ? insufficientFundsError(controller, free, token)
+      : gas.has < gas.needs
+        ? lacksCoin(network, "launch this managed run", { ...gas, account: addressOf(signer) })
+        : undefined;
+  return { ...run, controller, problem: (run.offers.length > 0 && shortage) || run.problem };
 }
 
-/** Asks for enough disk to hold two copies of everything the workers can save, then halves that until a provider accepts. */
+function parseControllerDisk(size: string | undefined): number | undefined {
+  try {
+    return size === undefined ? undefined : parseMiB(`${size}`);
+  } catch (cause) {
+    throw new DekuperError("USAGE", `The controller's disk is not a size. ${(cause as Error).message}`, {
+      details: { field: "controllerDisk" },
+      hint: "Give --controller-disk with twice the size of a checkpoint.",
+      cause,
+    });
+  }
+}
+
+async function proposeBucketAccess(
+  { spec, bucket }: PreparedTask,
+  seconds: number,
+  { controllerDisk, shareBucketLogin = false }: ControllerSettings,
+): Promise<BucketPlan | undefined> {
+  if (spec.checkpoints === undefined) return undefined;
+  const expiry = await ownerOf(bucket).loginExpiry();
+  const chosen = { hasDisk: controllerDisk !== undefined, sharesLogin: shareBucketLogin };
+  return planBucketAccess(seconds, expiry && expiry - Math.floor(Date.now() / 1000), chosen);
+}
+
+interface ControllerSearch extends Pick<PreparedTask, "choice"> {
+  readonly seconds: number;
+  /** The space for copies that the user has asked for. */
+  readonly diskMiB: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Finds offers for a controller. By default it gets a small disk, or less if no provider has that. Where disk is free, as on
+ * machines without GPUs, it gets enough for two copies of everything that the workers can save.
+ */
 async function findController(
   signer: Signer,
   { task: { spec, inputs }, trials, token }: BaseProposal,
-  seconds: number,
-  { choice, signal }: Pick<PreparedTask, "choice"> & { readonly signal: AbortSignal | undefined },
+  { seconds, diskMiB, choice, signal }: ControllerSearch,
 ) {
   const { key, market } = signer;
   const { network } = market;
@@ -241,7 +312,7 @@ async function findController(
   const memoryMiB = BASE_MEMORY_MIB + Math.floor((files.length * MEMORY_BYTES_PER_FILE) / MIB);
   const savedMiB = spec.workers * (spec.resources.storageMiB - Math.floor(spec.inputBytes / MIB));
   const wantedMiB = Math.max(MIN_COPY_SPACE_MIB, 2 * trials * savedMiB);
-  for (let roomMiB = wantedMiB; ; roomMiB = Math.max(MIN_COPY_SPACE_MIB, Math.floor(roomMiB / 2))) {
+  const ask = async (roomMiB: number) => {
     const size = { seconds, memoryMiB, storageMiB: inputMiB + RESERVED_DISK_MIB + roomMiB };
     const task = await prepareTask({
       file: controllerTaskFile(network, "controller", size),
@@ -252,27 +323,35 @@ async function findController(
     // The node also needs space for the inputs on its own disk.
     const asked = { ...task, choice, spec: { ...task.spec, inputBytes: inputMiB * MIB } };
     const found = await findOffers({ ...signer, task: asked, signal });
-    if (found.offers.length > 0 || roomMiB === MIN_COPY_SPACE_MIB)
-      return { ...found, ...size, roomMiB, wantedMiB, orderSeconds: task.order.duration };
-  }
+    return { ...found, ...size, roomMiB, wantedMiB, orderSeconds: task.order.duration };
+  };
+  if (diskMiB !== undefined) return ask(diskMiB);
+  let small = await ask(Math.min(wantedMiB, DEFAULT_COPY_SPACE_MIB));
+  while (small.offers.length === 0 && small.roomMiB > MIN_COPY_SPACE_MIB)
+    small = await ask(Math.max(MIN_COPY_SPACE_MIB, Math.floor(small.roomMiB / 2)));
+  if (small.roomMiB < DEFAULT_COPY_SPACE_MIB || spec.checkpoints !== undefined) return small;
+  const large = await ask(wantedMiB);
+  const offers = large.offers.filter(({ node, ratePerHour }) => small.offers.some((one) => one.node === node && one.ratePerHour >= ratePerHour));
+  // With fewer offers, the controller might have to take the provider that the run needs.
+  return offers.length === small.offers.length ? { ...large, offers } : small;
 }
 
-function noControllerError({ declined }: FoundOffers): DekuperError {
+function noControllerError({ declined }: FoundOffers, diskMiB: number | undefined): DekuperError {
   const why = declined.slice(0, 4).map(({ provider, words }) => ` ${provider}: ${words}.`);
   return new DekuperError("NO_NODE_FITS", `No provider that you trust takes the controller.${why.join("")}`, {
     details: { field: "controller" },
-    hint: "Name another one with --controller. It needs one vCPU, and must let tasks reach all hosts.",
+    hint: `Name another one with --controller${diskMiB === undefined ? "" : ", or lower --controller-disk"}. It needs one vCPU, and must let tasks reach all hosts.`,
   });
 }
 
-function insufficientFundsError(needs: bigint, free: bigint, token: BaseProposal["token"]): DekuperError {
+function insufficientFundsError({ total: needs, atMost }: Pick<ControllerProposal, "total" | "atMost">, free: bigint, token: BaseProposal["token"]): DekuperError {
   const money = (amount: bigint) => formatAmount(amount, token);
   return new DekuperError(
     "INSUFFICIENT_FUNDS",
-    `A managed run needs its budget and its controller's pay in advance, ${money(needs)}; your balance is ${money(free)}.`,
+    `A managed run needs its budget and ${money(atMost)} for its controller in advance, ${money(needs)} in all; your balance is ${money(free)}.`,
     {
       details: { needs, free },
-      hint: `\`dekuper account deposit ${money(needs - free).split(" ")[0]}\` adds what is missing. Or lower the budget.`,
+      hint: `\`dekuper account deposit ${money(needs - free).split(" ")[0]}\` adds what is missing. Or lower the ${atMost < free ? "budget" : "duration"}.`,
     },
   );
 }

@@ -90,6 +90,7 @@ export function withReport(record: RunRecord, reported: RunRecord): RunRecord {
     diskProblem,
     retries,
     isClosed,
+    managedBucket: record.managedBucket ?? reported.managedBucket,
     foreign: run === undefined ? record.foreign : undefined,
     end: end ?? (runOf(record) && record.isDelivered ? record.end : undefined),
     wishes: [...theirs, ...own.values()],

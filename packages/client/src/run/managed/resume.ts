@@ -1,4 +1,5 @@
 import { DekuperError } from "@dekuper/protocol";
+import { bucketOf } from "./bucket.ts";
 import { findSavedWork, type SavedWork } from "../../lease/resume/find-saved.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
@@ -7,7 +8,7 @@ import { untilControllerEnds } from "./held.ts";
 
 /**
  * Throws if a run cannot resume from this saved work. Resuming needs the key that encrypted the work, and a controller can
- * use only the work that providers still have.
+ * use only the work that providers or the bucket still have.
  */
 export async function requireResumable(
   account: Account,
@@ -38,7 +39,8 @@ export async function requireResumable(
       `Your own key has encrypted the work of run ${id}, and no controller gets that key.`,
       { hint },
     );
-  const far = await findSavedWork({ ...account.access(from.consumer), run: saved.run, earlier, signal });
+  const bucket = from.record && bucketOf(account.host.files, from.record);
+  const far = await findSavedWork({ ...account.access(from.consumer), run: saved.run, bucket, earlier, signal });
   if (far === undefined || (far.checkpointAt ?? 0) < (saved.checkpointAt ?? 0))
     throw new DekuperError("INPUT_MISSING", `Only this machine has the newest work of run ${id}.`, { hint });
 }

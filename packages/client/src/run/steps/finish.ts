@@ -208,7 +208,10 @@ async function warnOfVolumeConflicts(context: StepContext): Promise<void> {
 export async function closeRun(context: StepContext<RecordAtStage<"ended">>): Promise<void> {
   const { account, record } = context;
   const { kind, words } = record.end;
-  const problem = record.isDelivered ? undefined : record.retries.deliver?.error.message;
+  const { error } = record.retries.deliver ?? {};
+  // A controller's copy is only a spare: the user fetches the result from the run's provider.
+  const isSpare = record.controller?.isHere && error?.code === "DISK_FULL";
+  const problem = record.isDelivered || isSpare ? undefined : error?.message;
   await warnOfVolumeConflicts(context);
   // Skip the webhook if the run failed before its order without waiting, because the user has just seen that error.
   if (runOf(record) !== undefined || (kind === "not-ordered" && record.terms?.waits))
