@@ -192,7 +192,7 @@ export const marketSuites: readonly Suite[] = [
       needs: [...realPods, "python"],
       inputs: network,
     },
-    { lab: { needs: lightPods } },
+    { lab: { needs: lightPods }, money: { needs: lightPods }, bucket: { needs: [...lightPods, "root"] } },
   ),
   eachFile(
     { group: "bench", files: ["bench/test/*.slow.test.ts"], needs: realPods, inputs: [...withApp, "bench"] },

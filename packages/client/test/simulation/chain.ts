@@ -19,10 +19,14 @@ export interface Lease {
 
 /** A transaction. `objection` names the contract's error, if it would revert now. */
 export interface Call {
-  readonly what: "the order" | "the stop" | "the extension" | "a transfer" | "an entry";
+  readonly what: "the order" | "the stop" | "the extension" | "a transfer" | "an entry" | "coin";
   objection(): string | undefined;
   apply(): void;
+  /** Set for the transactions of a stop, which a dropped block can take back. */
+  undo?(): void;
 }
+
+const BLOCK_MS = 4_000;
 
 export interface ChainObserver {
   onOrdered(lease: Lease): void;
@@ -32,6 +36,9 @@ export interface ChainObserver {
 /** Returns what a lease costs if nothing ends it sooner. */
 export const costOfLease = ({ ratePerHour, orderedAt, endsAt }: Lease): bigint =>
   worth(ratePerHour, orderedAt, endsAt);
+
+const add = (balances: Map<Address, bigint>, account: Address, amount: bigint): unknown =>
+  balances.set(account, (balances.get(account) ?? 0n) + amount);
 
 /** A model of TaskRegistry and PaymentEscrow. */
 export class Chain {
@@ -43,11 +50,35 @@ export class Chain {
   readonly lists = new Map<Address, readonly bigint[]>();
   /** Unix time until which the user's RPC does not answer. */
   outageUntil = 0;
+  /** Unix time until which the token is paused, or refuses an account. */
+  pausedUntil = 0;
+  readonly blacklistedUntil = new Map<Address, number>();
+  /** The accounts whose gas is gone, and the addresses that were sent coin. */
+  readonly withoutGas = new Set<Address>();
+  readonly withCoin = new Set<Address>();
+  /** The number of blocks with a stop's transaction that the chain is going to drop. */
+  blocksToDrop = 0;
   observer: ChainObserver | undefined;
   readonly #world: World;
 
   constructor(world: World) {
     this.#world = world;
+  }
+
+  get height(): bigint {
+    return BigInt(Math.floor(this.#world.clock.now() / BLOCK_MS));
+  }
+
+  /** Applies a transaction. If its block is dropped, it is gone when the next one appears, and nobody mines it again. */
+  mine(call: Call): void {
+    const world = this.#world;
+    call.apply();
+    if (call.undo === undefined || this.blocksToDrop === 0) return;
+    this.blocksToDrop--;
+    world.clock.after(BLOCK_MS - 1 - (world.clock.now() % BLOCK_MS), () => {
+      world.note(`the chain drops the block with ${call.what}`, `dropped ${call.what}`);
+      call.undo?.();
+    });
   }
 
   free(account: Address): bigint {
@@ -81,12 +112,18 @@ export class Chain {
   }
 
   stop(taskId: Hex, consumer: Address): Call {
+    let before: Pick<Lease, "stage" | "endsAt"> | undefined;
     return {
       what: "the stop",
+      undo: () => {
+        const lease = this.leases.get(taskId);
+        if (lease?.stage === "stopped") Object.assign(lease, before);
+      },
       objection: () => (this.leases.get(taskId)?.consumer === consumer ? undefined : "NotConsumer"),
       apply: () => {
         const lease = this.leases.get(taskId) as Lease;
         if (lease.stage === "over") return;
+        if (lease.stage === "running") before = { stage: lease.stage, endsAt: lease.endsAt };
         lease.endsAt = Math.min(lease.endsAt, Math.max(this.#world.now, lease.orderedAt + MIN_SECONDS));
         lease.stage = "stopped";
         this.#world.note(`the chain stops lease ${short(taskId)}`);
@@ -114,18 +151,40 @@ export class Chain {
     };
   }
 
-  /** Moves an amount from one book and account to another. */
-  transfer(amount: bigint, from: Address, to?: Address): Call {
-    const [source, target] = to === undefined ? [this.deposits, this.tokens] : [this.tokens, this.deposits];
-    const has = () => (to === undefined ? this.free(from) : (this.tokens.get(from) ?? 0n));
+  withdraw(amount: bigint, from: Address, to: Address): Call {
     return {
       what: "a transfer",
-      objection: () => (has() < amount ? "InsufficientBalance" : undefined),
-      apply: () => {
-        source.set(from, (source.get(from) ?? 0n) - amount);
-        target.set(to ?? from, (target.get(to ?? from) ?? 0n) + amount);
-      },
+      objection: () => (this.free(from) < amount ? "InsufficientBalance" : this.#refusalOf(to)),
+      apply: () => [add(this.deposits, from, -amount), add(this.tokens, to, amount)],
     };
+  }
+
+  deposit(amount: bigint, from: Address, to: Address): Call {
+    return {
+      what: "a transfer",
+      objection: () => ((this.tokens.get(from) ?? 0n) < amount ? "InsufficientBalance" : this.#refusalOf(from)),
+      apply: () => [add(this.tokens, from, -amount), add(this.deposits, to, amount)],
+    };
+  }
+
+  sendCoin(to: Address): Call {
+    let isNew = false;
+    return {
+      what: "coin",
+      objection: () => undefined,
+      apply: () => {
+        isNew = !this.withCoin.has(to);
+        this.withCoin.add(to);
+        this.withoutGas.delete(to);
+      },
+      undo: () => isNew && this.withCoin.delete(to),
+    };
+  }
+
+  #refusalOf(wallet: Address): string | undefined {
+    const { now } = this.#world;
+    if (now < this.pausedUntil) return "Paused";
+    return now < (this.blacklistedUntil.get(wallet) ?? 0) ? "Blacklisted" : undefined;
   }
 
   /** A permit that makes a list longer. */

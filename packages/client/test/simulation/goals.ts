@@ -1,7 +1,7 @@
 import type { Phase } from "../../src/run/record.ts";
 import { EVENTS } from "./events.ts";
 import type { Report } from "./main.ts";
-import { MANAGED_EVENTS } from "./managed/events.ts";
+import { MANAGED_EVENTS, STOP_FAULTS } from "./managed/events.ts";
 import { EFFECTS, MANAGED_EFFECTS } from "./world.ts";
 
 const PHASES: Readonly<Record<Phase, true>> = {
@@ -27,6 +27,7 @@ export const GOALS = [
 
 export const MANAGED_GOALS = [
   ...Object.keys(MANAGED_EVENTS).map((event) => `event ${event}`),
+  ...STOP_FAULTS,
   ...[...MANAGED_EFFECTS, "sending a transfer", "sending the order"].flatMap((effect) => [
     `crash before ${effect}`,
     `crash after ${effect}`,
@@ -35,6 +36,9 @@ export const MANAGED_GOALS = [
   ...[
     "restart with a stale report",
     "adoption",
+    "dropped the stop",
+    "dropped coin",
+    "closed",
     "takeover",
     "order after a takeover",
     "controller outlives its lease",

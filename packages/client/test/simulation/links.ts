@@ -23,7 +23,7 @@ export function linksOf(
   const cut = () => new DekuperError("PEER_UNREACHABLE", "The node does not answer.");
   const reach = async (node: Address, signal?: AbortSignal): Promise<Provider> => {
     signal?.throwIfAborted();
-    if (at(node).state === "up") return at(node);
+    if (at(node).state === "up" && !program.isCutOff) return at(node);
     await program.wait(world.random.between(1_000, DIAL_MS - 1), signal).catch((error: Error) => {
       if (error?.name !== "TimeoutError") throw error;
     });
@@ -98,7 +98,7 @@ export function linksOf(
         },
       }),
     }),
-    isSilent: (node: Address) => at(node).state !== "up",
+    isSilent: (node: Address) => at(node).state !== "up" || program.isCutOff,
     presence: () => {
       const present = providers.filter(({ state }) => state === "up");
       return new Map(present.map(({ address }) => [address, { receivedAt: world.clock.now() }]));

@@ -34,7 +34,7 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
   const outage = () => new DekuperError("RPC_UNAVAILABLE", "No answer from the RPC.");
   const read = <Value>(look: () => Value): Promise<Value> =>
     program.read(() => {
-      if (world.now < chain.outageUntil) throw outage();
+      if (world.now < Math.max(chain.outageUntil, program.outageUntil) && !program.isReliable) throw outage();
       return look();
     });
   const send = async (call: Call, onSent?: () => void): Promise<SentTransaction> => {
@@ -43,7 +43,8 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
       const code = error === "InsufficientBalance" ? "INSUFFICIENT_FUNDS" : "TRANSACTION_REVERTED";
       throw new DekuperError(code, `The contract refuses ${call.what}: ${error}.`, { details: { error } });
     }
-    const fate = world.isUnlucky(0.2) ? random.pick(["late", "never", "unconfirmed"] as const) : undefined;
+    if (chain.withoutGas.has(account)) throw new DekuperError("INSUFFICIENT_GAS", "The key has no gas.");
+    const fate = !program.isReliable && world.isUnlucky(0.2) ? random.pick(["late", "never", "unconfirmed"] as const) : undefined;
     const minedMs = fate === undefined ? random.between(200, 2_000) : random.between(2_000, 70_000);
     let isReverted = false;
     await program.effect(`sending ${call.what}`, () => {
@@ -52,7 +53,7 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
       if (fate === "never") return;
       clock.after(minedMs, () => {
         isReverted = call.objection() !== undefined;
-        if (!isReverted) call.apply();
+        if (!isReverted) chain.mine(call);
       });
     });
     if (fate === "unconfirmed") throw outage();
@@ -64,14 +65,17 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
   };
   const market = {
     network: NETWORK,
-    wallet: { account: { address: account } } as never,
+    publicClient: {
+      getBalance: ({ address }: { address: Address }) => read(() => BigInt(chain.withCoin.has(address))),
+    } as never,
+    wallet: { account: { address: account }, sendCoin: (to: Address) => send(chain.sendCoin(to)) } as never,
     check: () => read(() => undefined),
     revision: async () => 2,
     requireRevision: async () => undefined,
     reclaim: async () => undefined,
     token: async () => TOKEN as never,
     coinFor: () => read(() => 1n),
-    head: () => read(() => ({ timestamp: BigInt(world.now) }) as never),
+    head: () => read(() => ({ number: chain.height, timestamp: BigInt(world.now) }) as never),
     nodes: () => read(() => [...nodes]),
     node: (node) => read(() => nodes.find(({ address }) => address === node) as MarketNode),
     funds: (of) =>
@@ -113,8 +117,8 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
       const { taskId, extension } = lease as NonNullable<typeof lease>;
       return send(chain.extend(taskId, account, extension));
     },
-    withdraw: (amount) => send(chain.transfer(amount, account)),
-    deposit: (amount, options) => send(chain.transfer(amount, account, options?.to ?? account)),
+    withdraw: (amount, to = account) => send(chain.withdraw(amount, account, to)),
+    deposit: (amount, options) => send(chain.deposit(amount, account, options?.to ?? account)),
   } satisfies Partial<Market>;
   const lists: Lists = {
     entriesOf: (list) => read(() => chain.lists.get(list) ?? []),

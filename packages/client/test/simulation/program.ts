@@ -9,6 +9,12 @@ export class Program {
   /** Ctrl-C. */
   readonly interrupt = new AbortController();
   isAlive = true;
+  /** True if it never crashes, and its own RPC always works. */
+  isReliable = false;
+  /** True if it reaches no provider. */
+  isCutOff = false;
+  /** Unix time until which this process alone gets no answer from its RPC. */
+  outageUntil = 0;
   /** Called after each of its effects. */
   onEffect: (() => void) | undefined;
   readonly #atEnd: (() => void)[] = [];
@@ -70,7 +76,7 @@ export class Program {
   #crashes(when: string, what: Effect): boolean {
     if (!this.isAlive) return true;
     const isDue = --this.#gapsLeft <= 0 || (what === this.world.fragile && this.world.isUnlucky(0.2));
-    if (!isDue || this.world.isCalm) return false;
+    if (!isDue || this.world.isCalm || this.isReliable) return false;
     this.note(`crashes ${when} ${what}`, `crash ${when} ${what}`);
     this.end();
     return true;

@@ -37,6 +37,8 @@ export class Provider implements Site {
   drainAt: number | undefined;
   isStalled = false;
   isBusy = false;
+  /** True while it answers a request to stop, and keeps working and billing. */
+  ignoresStops = false;
   readonly #ratePerHour: bigint;
   readonly #followers = new Map<() => void, Hex>();
 
@@ -112,7 +114,7 @@ export class Provider implements Site {
   stop(request: RequestOf<"stop">, consumer: Address): RunStatus {
     const pod = this.#find(request, consumer);
     if (pod.isOver) pod.keepsUntil = undefined;
-    else pod.stopped ??= { why: request.why };
+    else if (!this.ignoresStops) pod.stopped ??= { why: request.why };
     return pod.status();
   }
 

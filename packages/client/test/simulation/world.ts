@@ -8,6 +8,7 @@ export type Invariant =
   | "nothing is paid twice"
   | "nothing is paid beyond the limits shown"
   | "a stop ends the pay"
+  | "a stop needs only the chain"
   | "an extension holds"
   | "the newest saved work is found"
   | "the result arrives once"
@@ -25,7 +26,7 @@ export const EFFECTS = [
   ...(["start", "stop", "pause", "rerun"] as const).map((what) => `the request ${what}` as const),
 ] as const;
 /** Only managed runs have these. */
-export const MANAGED_EFFECTS = ["sending an entry", "saving a report", "telling the controller"] as const;
+export const MANAGED_EFFECTS = ["sending an entry", "sending coin", "saving a report", "telling the controller"] as const;
 export type Effect = (typeof EFFECTS)[number] | (typeof MANAGED_EFFECTS)[number];
 
 export interface Violation {

@@ -5,6 +5,7 @@
  * before it orders anything itself, so that the run is not paid for twice.
  */
 import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
+import { isMarkedClosed } from "../../account/allowance-ledgers.ts";
 import { isStopFlagSet, stopFlagOf } from "./stop-flag.ts";
 import { type Hex, zeroHash } from "viem";
 import { timeoutSignal } from "../../base/clock.ts";
@@ -223,7 +224,9 @@ export async function adoptStop(records: RecordAccess, record: RunRecord): Promi
   if (lease === undefined || stopRequestOf(record)) return false;
   const { key, market } = records.access(record.consumer);
   const flags = [stopFlagOf(key, lease.taskId, labelOf(record.name)), stopFlagOf(key, lease.taskId)];
-  if (!(await Promise.all(flags.map((flag) => isStopFlagSet(market, flag)))).includes(true)) return false;
+  // A closed allowance may still have money, if the token has refused the refund.
+  const signs = await Promise.all([isMarkedClosed(market, key), ...flags.map((flag) => isStopFlagSet(market, flag))]);
+  if (!signs.includes(true)) return false;
   const request = { id: crypto.randomUUID(), kind: "stop", why: { reason: "requested" }, now: false } as const;
   await records.update(record.id, (now) => ({ ...now, wishes: [...now.wishes, request] }));
   return true;

@@ -29,6 +29,8 @@ export class RunningController {
   readonly pod: Pod;
   machine = new Machine();
   program: Program | undefined;
+  /** True if it answers with its report, and acts on no request. */
+  ignoresRequests = false;
   readonly #around: Surroundings;
   /** On the pod's disk, and at its node. */
   #report: string | undefined;
@@ -101,7 +103,7 @@ export class RunningController {
           this.#report = report;
         }),
       serve: async (answer) => {
-        if (program.isAlive) pod.listener = answer;
+        if (program.isAlive) pod.listener = (request) => answer(this.ignoresRequests ? "{}" : request);
       },
       folderOf: (id) => `/held/${id}`,
       giveBack: (holder, parent, isFinal) =>

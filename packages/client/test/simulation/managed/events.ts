@@ -6,6 +6,8 @@ export const MANAGED_EVENTS = {
   extend: 5,
   move: 4,
   stop: 3,
+  "stop among faults": 4,
+  "allowance close among faults": 2,
   drain: 2,
   "lost provider": 5,
   "busy market": 2,
@@ -14,3 +16,18 @@ export const MANAGED_EVENTS = {
   "lost provider of the controller": 2,
   "silent provider of the controller": 3,
 } as const;
+
+/** What must not keep a stop from ending the billing. */
+export const STOP_FAULTS = [
+  "the controller has no RPC",
+  "the controller ignores requests",
+  "the controller's provider is lost",
+  "the controller's provider is lost after the stop",
+  "the run's provider is lost",
+  "providers ignore stops",
+  "the user reaches no provider",
+  "the token is paused",
+  "the allowance is blacklisted",
+  "the allowance has no gas",
+  "blocks are dropped",
+] as const;

@@ -1,10 +1,10 @@
-import { parseTaskFile } from "@dekuper/protocol";
+import { isDekuperError, parseTaskFile } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { bytesFile } from "../../../src/data/sources.ts";
 import { type SpendingKey, spendingKeyOf } from "../../../src/model/keys.ts";
 import { Dekuper } from "../../../src/run/dekuper.ts";
 import { hasRemoteController } from "../../../src/run/managed/control.ts";
-import { isOpenRequest, stopRequestOf } from "../../../src/run/record.ts";
+import { isOpenRequest } from "../../../src/run/record.ts";
 import type { RunHandle } from "../../../src/run/run-handle.ts";
 import type { Submission } from "../../../src/run/submission.ts";
 import { prepareTask } from "../../../src/task/task.ts";
@@ -18,7 +18,7 @@ import { Program } from "../program.ts";
 import { Provider } from "../provider.ts";
 import { MANAGED_EFFECTS, type World } from "../world.ts";
 import { RunningController } from "./controller-pod.ts";
-import { MANAGED_EVENTS } from "./events.ts";
+import { MANAGED_EVENTS, STOP_FAULTS } from "./events.ts";
 import { ManagedInvariants } from "./invariants.ts";
 
 const RATES = [2_000_000n, 2_400_000n, 3_000_000n, 3_500_000n];
@@ -29,6 +29,8 @@ const INPUTS = { files: [bytesFile("train", Buffer.from("print(1)"))] };
 const PATIENCE_MS = 30_000;
 /** Once nothing goes wrong any more, all has this long to end, in seconds. */
 const END_SECONDS = 3_600;
+/** A stop that reaches the chain must return within this time, in seconds. Its faults last longer. */
+const STOP_SECONDS = 900;
 
 type Work = (dekuper: Dekuper, program: Program) => Promise<unknown>;
 
@@ -156,6 +158,8 @@ class ManagedHistory {
         soon(),
       ],
       stop: () => [this.#stop(random.chance(0.5)), soon()],
+      "stop among faults": () => this.#amongFaults("stops", (dekuper, program) => this.#stopNewest(dekuper, program)),
+      "allowance close among faults": () => this.#amongFaults("closes the allowance", (dekuper, program) => this.#close(dekuper, program)),
       drain: () => {
         const provider = random.chance(0.7) ? hired : trusted;
         provider.drainAt ??= now + random.between(5, 90);
@@ -220,12 +224,71 @@ class ManagedHistory {
     this.#onRun(now ? "stops at once" : "stops", async (run, program) => {
       await run.stop({ now, patienceMs: PATIENCE_MS });
       program.note("has stopped the run", "stopped");
-      const { task, controller } = await run.record();
-      const atHome = this.#machines.home.records.get(run.id);
-      // Without a controller, a machine that lacks the task can stop only the leases that it sees.
-      if (task !== undefined || (controller !== undefined && controller.goneAt === undefined))
-        this.#invariants.onStopped(run.id, atHome !== undefined && stopRequestOf(atHome) !== undefined);
+      this.#invariants.onStopped(await run.record());
     });
+  }
+
+  /** Runs a command that reaches the chain and must succeed, while up to three other things are wrong. */
+  #amongFaults(words: string, work: Work): void {
+    const [world, chain, { providers }] = [this.#world, this.#chain, this.#invariants];
+    const { random, now, clock } = world;
+    const controller = this.#controllers.at(-1);
+    const allowance = [...this.#machines.home.records.values()].findLast((one) => one.controller)?.consumer;
+    if (controller === undefined || allowance === undefined) return;
+    const program = this.#at(random.pick(["home", "away"]), words, async (dekuper, own) => {
+      own.isReliable = true;
+      await own.wait(random.between(1, 40_000));
+      await work(dekuper, own).catch((error: Error) => {
+        if (!isDekuperError(error, "NOT_FOUND")) world.fail("a stop needs only the chain", error.message);
+      });
+    });
+    clock.after(STOP_SECONDS * 1_000, () => {
+      if (program.isAlive) world.fail("a stop needs only the chain", `Process ${program.pid} still waits.`);
+    });
+    /** Changes something until the command has returned. */
+    const meanwhile = <Target extends object>(target: Target | undefined, faulty: Partial<Target>, sound: Partial<Target>) => {
+      Object.assign(target ?? {}, faulty);
+      program.atEnd(() => Object.assign(target ?? {}, sound));
+    };
+    const faults: Record<(typeof STOP_FAULTS)[number], () => unknown> = {
+      "the controller has no RPC": () => meanwhile(controller.program, { outageUntil: Infinity }, { outageUntil: 0 }),
+      "the controller ignores requests": () => meanwhile(controller, { ignoresRequests: true }, { ignoresRequests: false }),
+      "the controller's provider is lost": () => this.#happen("lost provider of the controller"),
+      "the controller's provider is lost after the stop": () => program.atEnd(() => this.#happen("lost provider of the controller")),
+      "the run's provider is lost": () => this.#happen("lost provider"),
+      "providers ignore stops": () => providers.map((one) => meanwhile(one, { ignoresStops: true }, { ignoresStops: false })),
+      "the user reaches no provider": () => meanwhile(program, { isCutOff: true }, {}),
+      "the token is paused": () => meanwhile(chain, { pausedUntil: Infinity }, { pausedUntil: now + 400 }),
+      "the allowance is blacklisted": () => chain.blacklistedUntil.set(allowance, now + STOP_SECONDS),
+      "the allowance has no gas": () => [chain.withoutGas.add(allowance), program.atEnd(() => chain.withoutGas.delete(allowance))],
+      "blocks are dropped": () => meanwhile(chain, { blocksToDrop: random.between(1, 3) }, { blocksToDrop: 0 }),
+    };
+    for (const fault of new Set([1, 2, 3].map(() => random.pick(STOP_FAULTS)))) {
+      world.note(fault, fault);
+      faults[fault]();
+    }
+  }
+
+  /** Stops the newest run. A machine that has never had a report may see only its controller. */
+  async #stopNewest(dekuper: Dekuper, program: Program): Promise<void> {
+    const [newest] = await dekuper.list();
+    if (newest === undefined) return;
+    const run = await dekuper.attach(newest);
+    await run.stop({ now: this.#world.random.chance(0.5) });
+    program.note(`has stopped ${newest.name}`, "stopped");
+    this.#invariants.onStopped(await run.record());
+  }
+
+  async #close({ allowances }: Dekuper, program: Program): Promise<void> {
+    const { now, random } = this.#world;
+    const newest = (await allowances.list()).at(-1);
+    if (newest === undefined) return;
+    await allowances.close(newest.name, { now: random.chance(0.5) }).catch((error: Error) => {
+      // A refund that competes with the controller's may have to be repeated.
+      if (!isDekuperError(error, "INSUFFICIENT_FUNDS")) throw error;
+    });
+    program.note("has closed the allowance", "closed");
+    this.#invariants.onClosed(newest.address, now);
   }
 
   /** Follows each open run at home, until all are closed, nothing is paid, and the money is back. */
@@ -234,7 +297,7 @@ class ManagedHistory {
     const records = [...this.#machines.home.records.values()];
     const open = records.filter(
       ({ id, isClosed, wishes, isDelivered }) =>
-        !isClosed || wishes.some(isOpenRequest) || (invariants.hasSucceeded(id) && !isDelivered),
+        !isClosed || wishes.some((wish) => isOpenRequest(wish) && !("isRelayed" in wish)) || (invariants.hasSucceeded(id) && !isDelivered),
     );
     // While a controller works, the user need not be there.
     const isAway = world.now < calmSince + 600 && this.#controllers.some(({ pod }) => pod.isWorking);
@@ -246,7 +309,7 @@ class ManagedHistory {
     this.#isOver =
       open.length + paid.length === 0 &&
       held === 0n &&
-      ![...this.#programs].some(({ isAlive }) => isAlive && isAway);
+      ![...this.#programs].some(({ isAlive, isReliable }) => isAlive && (isAway || isReliable));
     if (this.#isOver) invariants.requireSettled();
     else if (world.now > calmSince + END_SECONDS) {
       const runs = open.map(
@@ -320,7 +383,9 @@ class ManagedHistory {
       nodes: providers.map(({ listing }) => listing),
       onOrderSent: () => undefined,
     };
-    return { key, market: marketOf(connection, address), links: linksOf(program, providers, address) };
+    // Only on a public chain does a client expect dropped blocks.
+    const market = { ...marketOf(connection, address), network: { ...NETWORK, local: false } };
+    return { key, market, links: linksOf(program, providers, address) };
   }
 }
 

@@ -1,6 +1,6 @@
 import { isDekuperError, type Outcome } from "@dekuper/protocol";
 import type { Address, Hex } from "viem";
-import { isManagedName } from "../../../src/run/managed/control.ts";
+import { isManagedName, ORDER_IN_FLIGHT_SECONDS } from "../../../src/run/managed/control.ts";
 import { ordersIn, type PendingOrder, type RunRecord } from "../../../src/run/record.ts";
 import type { StoredError } from "../../../src/run/stored-error.ts";
 import { type Chain, type ChainObserver, costOfLease, type Lease } from "../chain.ts";
@@ -15,8 +15,8 @@ import { short, type World } from "../world.ts";
 interface Entry {
   budget: bigint;
   extensionSeconds: number;
-  /** Set once a stop has returned. `isKnownAtHome`: the machine that has the task has recorded it. */
-  stopped?: { readonly isKnownAtHome: boolean };
+  /** True once a stop has returned, on any machine. */
+  isStopped?: boolean;
   readonly leases: Lease[];
 }
 
@@ -29,6 +29,9 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
   agreed = 0n;
   onController: (pod: Pod) => void = () => undefined;
   onControllerEnded: (pod: Pod) => void = () => undefined;
+  /** When `allowance close` has returned, and the controllers' orders, by allowance. */
+  readonly #closedAt = new Map<Address, number>();
+  readonly #controllers = new Map<Address, Hex>();
   readonly #world: World;
   readonly #chain: Chain;
   readonly #pending = new Map<Hex, { readonly record: RunRecord; readonly kind: PendingOrder["kind"] }>();
@@ -42,6 +45,7 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
     const { id, name, task, pending, phase, controller } = record;
     if (task?.budget && !this.entries.has(id))
       this.entries.set(id, { budget: BigInt(task.budget), extensionSeconds: 0, leases: [] });
+    if (controller?.lease) this.#controllers.set(record.consumer, controller.lease.taskId);
     if (phase !== before?.phase) program.note(`records ${name} ${short(id)} as ${phase}`);
     if (controller?.goneAt && !before?.controller?.goneAt)
       program.note("finds the controller gone", task && "takeover");
@@ -61,6 +65,7 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
 
   onError(error: unknown): void {
     const { code = "", message, stack } = error as StoredError & Error;
+    if (code === "INSUFFICIENT_GAS") return; // one of the faults
     if (!EXPECTED.test(code) || (error instanceof Error && !isDekuperError(error)))
       this.#world.fail("no error is a surprise", `${code} ${stack ?? message}`);
   }
@@ -72,8 +77,8 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
     if (record === undefined || entry === undefined) return;
     const isAtHome = !record.controller?.isHere;
     if (isAtHome) world.reached.add("order after a takeover");
-    // A machine that takes over knows nothing of a stop that only the lost controller has heard of.
-    if (entry.stopped && (!isAtHome || entry.stopped.isKnownAtHome))
+    const closedAt = this.#closedAt.get(lease.consumer) ?? Infinity;
+    if (entry.isStopped || world.now > closedAt + ORDER_IN_FLIGHT_SECONDS)
       world.fail("a stop ends the pay", `${record.name} hires after its stop.`);
     const namesakes = [...this.#pending].flatMap(([taskId, other]) =>
       other.record.name === record.name && taskId !== lease.taskId
@@ -114,12 +119,31 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
     program.note("delivers a result", "delivery");
   }
 
-  onStopped(id: Hex, isKnownAtHome: boolean): void {
-    const entry = this.entries.get(id) as Entry;
-    entry.stopped = { isKnownAtHome: isKnownAtHome || entry.stopped?.isKnownAtHome === true };
-    const paid = entry.leases.find((lease) => this.#chain.isPaid(lease));
-    if (paid)
-      this.#world.fail("a stop ends the pay", `Lease ${short(paid.taskId)} is still paid after its stop.`);
+  /** From now on nothing is paid for the run, nor for a controller that has no other. */
+  onStopped({ id, controller }: RunRecord): void {
+    const entry = this.entries.get(this.#pending.get(id)?.record.id ?? id);
+    if (entry !== undefined) entry.isStopped = true;
+    const own = controller?.runs === 1 ? controller.lease?.taskId : id;
+    this.#requireUnpaid((lease) => lease.taskId === own || entry?.leases.includes(lease) === true);
+  }
+
+  /** From now on nothing is paid that an allowance had ordered when its closing began, nor its controller. */
+  onClosed(allowance: Address, beganAt: number): void {
+    if (!this.#closedAt.has(allowance)) this.#closedAt.set(allowance, this.#world.now);
+    const controller = this.#controllers.get(allowance);
+    this.#requireUnpaid(
+      ({ taskId, consumer, orderedAt }) => orderedAt < beganAt && (consumer === allowance || taskId === controller),
+    );
+  }
+
+  /** Checks now, and again once a dropped block would show. */
+  #requireUnpaid(isStopped: (lease: Lease) => boolean): void {
+    const check = (): void => {
+      const paid = [...this.#chain.leases.values()].find((lease) => isStopped(lease) && this.#chain.isPaid(lease));
+      if (paid) this.#world.fail("a stop ends the pay", `Lease ${short(paid.taskId)} is still paid after its stop.`);
+    };
+    check();
+    this.#world.clock.after(5_000, check);
   }
 
   /** Tells whether the last command of a run has succeeded, at a provider that has always answered. */

@@ -9,8 +9,23 @@ export const MISSING_GUARDS: Readonly<Record<string, Patch>> = {
   },
   "a stop counts before the controller's node has copied it": {
     file: "client/src/run/managed/controllers.ts",
-    from: "isStopping ? await copied() : told",
+    from: "isStopping ? await copied() : undefined",
     to: "told",
+  },
+  "a machine that takes over does not look for another machine's stop": {
+    file: "client/src/run/managed/catch-up.ts",
+    from: "if (!signs.includes(true)) return false;",
+    to: "return false;",
+  },
+  "a stop trusts a block that the chain may drop": {
+    file: "client/src/chain/confirmation.ts",
+    from: "market.network?.local !== false",
+    to: "true",
+  },
+  "a stop depends on the allowance's own gas": {
+    file: "client/src/run/managed/gas.ts",
+    from: "addressOf(holder) === addressOf(sponsor)",
+    to: "true",
   },
   "a controller repeats an extension that it has forgotten": {
     file: "client/src/run/steps/requests.ts",
