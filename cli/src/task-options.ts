@@ -66,7 +66,10 @@ export const taskOptions = [
     REPEATABLE_OPTION,
   ],
   ["--controller-disk <size>", "the controller's disk, for two checkpoints of each trial (default: 12Gi)"],
-  ["--share-bucket-login", "give the controller your key for the checkpoint bucket, for runs of more than 7 days"],
+  [
+    "--share-bucket-login",
+    "give the controller your key for the checkpoint bucket, for runs of more than 7 days",
+  ],
   "Run:",
   ["--name <name>", "name of the run (default: that of the task or script)"],
   ["--save <file>", "write the task with these settings as a task file"],

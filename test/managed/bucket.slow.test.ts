@@ -38,7 +38,10 @@ describe("a controller replaces a lost provider from the user's bucket", { concu
       const { controller, leases } = await when("a provider", ({ phase }) => phase === "running");
       assert.equal(leases[0]?.node, lost.operator.address);
       const shell = ["shell", controller.taskId, "--", "sh", "-c"];
-      const brief = await user.run(...shell, 'read -r line <"$DEKUPER_INPUT_DIR/brief.json"; printf %s "$line"');
+      const brief = await user.run(
+        ...shell,
+        'read -r line <"$DEKUPER_INPUT_DIR/brief.json"; printf %s "$line"',
+      );
       assert.equal(brief.includes(minio.env.AWS_SECRET_ACCESS_KEY), flags.length > 0);
       // MinIO keeps a folder for each object. Slot 0 takes the first manifest, which is written last.
       const folder = `my runs/${leases[0]?.taskId.slice(0, 10)}/lease-0/0`;

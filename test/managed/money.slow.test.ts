@@ -37,7 +37,10 @@ describe("a managed run", { concurrency: true }, () => {
     const { controller } = await ci.json<Shown>("show", "h100");
     const { offer } = await market.node(network.provider(0).operator.address);
     assert.ok(20n * (await market.run(controller.taskId)).ratePerHour < (offer?.rates.gpuHour ?? 0n));
-    await until("the controller's end", async () => (await market.run(controller.taskId)).state === "completed");
+    await until(
+      "the controller's end",
+      async () => (await market.run(controller.taskId)).state === "completed",
+    );
     const [own] = await ci.json<{ address: Address }[]>("allowance", "list", "--all");
     const { free, coin } = await market.funds(own?.address ?? assert.fail());
     assert.equal(free, 0n);
@@ -50,9 +53,17 @@ describe("a managed run", { concurrency: true }, () => {
     const elsewhere = owner.otherMachine();
     owner.write({ "market/network.json": JSON.stringify(market.network) });
     await owner.json("account", "key", "--export", owner.path("key"));
-    const env = { DEKUPER_NETWORK: owner.path("market/network.json"), DEKUPER_RPC_URL: `${market.network.rpcUrls[0]}?key=my-password` };
+    const env = {
+      DEKUPER_NETWORK: owner.path("market/network.json"),
+      DEKUPER_RPC_URL: `${market.network.rpcUrls[0]}?key=my-password`,
+    };
     const user = elsewhere.with({ env });
-    const { account: old } = await user.json<{ account: Address }>("account", "key", "--import", owner.path("key"));
+    const { account: old } = await user.json<{ account: Address }>(
+      "account",
+      "key",
+      "--import",
+      owner.path("key"),
+    );
     await user.json("run", path, ...MANAGED, "--detach");
     const { controller } = await when("a provider", ({ phase }) => phase === "running", user);
     const print = 'read -r line <"$DEKUPER_INPUT_DIR/.cache/dekuper/network.json"; echo "$line"';
@@ -63,7 +74,10 @@ describe("a managed run", { concurrency: true }, () => {
     const { cost } = await user.json<Shown>("stop", "rotated");
     const { lines } = await market.statement(old);
     assert.equal(lines.filter(({ kind }) => kind === "deposited").length, 1);
-    assert.deepEqual([(await market.funds(old)).free, await market.funds(account).then(({ free }) => free + BigInt(cost))], [0n, 200_000_000n]);
+    assert.deepEqual(
+      [(await market.funds(old)).free, await market.funds(account).then(({ free }) => free + BigInt(cost))],
+      [0n, 200_000_000n],
+    );
   });
 
   it("warns and calls the webhook if its files do not fit the controller's disk, and still succeeds", async () => {
@@ -91,5 +105,6 @@ it("another machine ends all billing when the controller's provider is gone and 
   await using stop = other.start("stop", "orphan", "--now");
   await stop.until(/billing has ended; making sure/);
   const { timestamp } = await market.head();
-  for (const id of [taskId, controller.taskId]) assert.ok(((await market.lease(id))?.endsAt ?? 0) <= timestamp + 60n);
+  for (const id of [taskId, controller.taskId])
+    assert.ok(((await market.lease(id))?.endsAt ?? 0) <= timestamp + 60n);
 });

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import { bucketOf } from "@dekuper/client/internal";
 import type { Delivery, RunHandle, RunOverview } from "@dekuper/client";
 import {
+  bucketOf,
   describeEnd,
   fetchCheckpoint,
   fetchEarlier,

@@ -27,16 +27,16 @@ export const stop: Handler<Flags> = async (context, texts, flags) => {
   const { now = false, all = false } = flags;
   if (all && texts.length > 0) throw new DekuperError("USAGE", "--all goes without a name.");
   const { allowances } = (await context.dekuper()).account.controllers;
-  const { session, runs, early } = await allowances.deferringRefunds(() => findRunsToStop(context, texts, flags)).catch(
-    async (error: unknown) => {
+  const { session, runs, early } = await allowances
+    .deferringRefunds(() => findRunsToStop(context, texts, flags))
+    .catch(async (error: unknown) => {
       // If the chain is unreachable, still try to stop the runs that this machine's records identify.
       const known = isDekuperError(error, "RPC_UNAVAILABLE")
         ? await matchLocalRecords(context, texts, all)
         : [];
       await stopAll(context, await runHandlesOf(context, known), { now, patienceMs: 0 });
       throw error;
-    },
-  );
+    });
   const isOver = (run: RunOverview) =>
     run.id !== early && !mayCostMore(run) && run.state !== "stopped" && run.state !== "running";
   const stopping = runs.filter((run) => !isOver(run) && run.id !== early);
@@ -143,7 +143,9 @@ async function findRunsToStop(context: CommandContext, texts: readonly string[],
     return { session, runs: [run], early: run.id };
   }
   if (texts.length > 0) return { session, runs: await findRuns(session, texts, false) };
-  const runs = (await session.dekuper.account.list()).filter((run) => (all ? mayCostMore(run) : run.isActive));
+  const runs = (await session.dekuper.account.list()).filter((run) =>
+    all ? mayCostMore(run) : run.isActive,
+  );
   if (all || runs.length === 1) return { session, runs };
   if (runs.length === 0)
     throw new DekuperError("USAGE", describeNothingToStop(await session.dekuper.list()), {

@@ -31,7 +31,8 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
   if (controller === undefined) return [];
   const { provider, ratePerHour, atMost, seconds, waitSeconds, roomBytes, allowance, total } = controller;
   const { bucket, coinText, feeHeadroom } = controller;
-  const urls = bucket?.seconds === undefined ? "" : ` It can use your bucket for ${formatSeconds(bucket.seconds)}.`;
+  const urls =
+    bucket?.seconds === undefined ? "" : ` It can use your bucket for ${formatSeconds(bucket.seconds)}.`;
   const login = bucket?.access === "login" ? " It gets your access key for the bucket." : "";
   const money = (amount: bigint) => formatCost(amount, token);
   const budget = trials > 1 ? `the ${trials} budgets` : "the budget";
@@ -40,7 +41,10 @@ export function controllerFields({ controller, token, trials }: Proposal): [stri
       "controller",
       `${provider}, ${money(ratePerHour)} an hour, ${money(atMost)} at most in ${formatSeconds(seconds)}. It waits up to ${formatSeconds(waitSeconds)} for a provider, and has ${formatBytes(roomBytes)} for copies.${urls}`,
     ],
-    ["trust", `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.${login}`],
+    [
+      "trust",
+      `${provider} could take ${budget}, ${money(allowance)}, and read your data and secrets.${login}`,
+    ],
     ["gas", `${coinText}, enough for ${feeHeadroom} times today's fee. The rest comes back.`],
     ["total", `${money(total)} at most, taken from your balance now. The rest comes back.`],
   ];

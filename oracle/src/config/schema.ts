@@ -80,7 +80,9 @@ export const oracleConfigSchema = z.strictObject({
     .int()
     .min(0)
     .default(4)
-    .describe("How many small controllers of managed runs pay only for their vCPU, and not for a share of their machine's GPUs."),
+    .describe(
+      "How many small controllers of managed runs pay only for their vCPU, and not for a share of their machine's GPUs.",
+    ),
   nodeSelector: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
     .default({})

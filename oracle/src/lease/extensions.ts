@@ -10,13 +10,13 @@ import {
   type Refusal,
   signedExtension,
 } from "@dekuper/protocol";
-import { type ControllerSlots, getsControllerSlot } from "../plan/controller-slots.ts";
 import type { LocalAccount } from "viem";
 import type { ChainReader } from "../chain/reader.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import type { Accounts } from "../market/accounts.ts";
 import type { Capacity } from "../market/capacity.ts";
 import type { GasWatch } from "../market/gas-watch.ts";
+import { type ControllerSlots, getsControllerSlot } from "../plan/controller-slots.ts";
 import { placementOptionsFor } from "../plan/prices.ts";
 import type { Health, NotSellingReason } from "../service/health.ts";
 import type { LeaseContext } from "./actions.ts";

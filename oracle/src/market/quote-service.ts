@@ -24,13 +24,13 @@ import {
   signedQuote,
   taskIdOf,
 } from "@dekuper/protocol";
-import { type ControllerSlots, getsControllerSlot } from "../plan/controller-slots.ts";
 import type { Address, LocalAccount } from "viem";
 import { systemClock } from "../chain/clock.ts";
 import { leaseName } from "../chain/leases.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { Caller, RequestHandlers } from "../peer/peer.ts";
+import { type ControllerSlots, getsControllerSlot } from "../plan/controller-slots.ts";
 import { placementOptionsFor } from "../plan/prices.ts";
 import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "../plan/quote.ts";
 import { planLeaseAdmission, type UnpaidLease } from "../plan/turns.ts";
@@ -206,11 +206,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
    * Decides whether the node can run a task, and at what price. `consumer` is undefined for offers, which are anonymous.
    * `known` is the order's lease if it is being prepared, whose pods already wait on certain instance types.
    */
-  private async judge(
-    envelope: Envelope,
-    consumer?: Address,
-    known?: LeaseRecord,
-  ): Promise<OfferDecision> {
+  private async judge(envelope: Envelope, consumer?: Address, known?: LeaseRecord): Promise<OfferDecision> {
     const { capacity, links, problem, signal } = this.deps;
     const { consumers, ...settings } = this.deps.settings();
     if (consumer !== undefined && !(await this.deps.accounts.isServed(consumer, consumers)))
@@ -226,7 +222,9 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
         ...settings,
         links: links(),
         problem: problem(),
-        hasControllerSlot: getsControllerSlot(envelope, this.deps.controllerSlots, () => this.soldBeside(known)),
+        hasControllerSlot: getsControllerSlot(envelope, this.deps.controllerSlots, () =>
+          this.soldBeside(known),
+        ),
       };
       const offer = planOffer(envelope, room, known?.pools);
       if ("refused" in offer) return offer;

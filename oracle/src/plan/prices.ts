@@ -8,8 +8,8 @@ import {
   roomFor,
   workerRateOn,
 } from "@dekuper/protocol";
-import { isControllerSized } from "./controller-slots.ts";
 import { type ClusterMachine, machinePoolOf } from "../cluster/pools.ts";
+import { isControllerSized } from "./controller-slots.ts";
 
 /** A provider's prices, in token base units per hour. `gpuHour` applies to GPU models that are not listed in `gpus`. */
 export interface PriceList extends Rates {

@@ -133,7 +133,12 @@ export function runLeases(
   };
   const runs = new RunService({
     ...asked,
-    extensions: new ExtensionSigner({ ...shared, accounts, capacity, controllerSlots: { count: base.config.controllerSlots, image: base.network.images.dekuper } }),
+    extensions: new ExtensionSigner({
+      ...shared,
+      accounts,
+      capacity,
+      controllerSlots: { count: base.config.controllerSlots, image: base.network.images.dekuper },
+    }),
     drainAt: () => base.health.drain?.by,
     moreOf: (record) => {
       const [bucket, attempts] = [buckets.statusOf(record), times.of(record)];

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { getsControllerSlot } from "../../src/plan/controller-slots.ts";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, lowestRateOf, type Resources } from "@dekuper/protocol";
 import fc from "fast-check";
 import { type ClusterMachine, machinePoolOf } from "../../src/cluster/pools.ts";
+import { getsControllerSlot } from "../../src/plan/controller-slots.ts";
 import { gpuHourlyPrice, withGpuPrices } from "../../src/plan/prices.ts";
 import { type OfferContext, planOffer } from "../../src/plan/quote.ts";
 import { aTaskSpec, tiny } from "../task-spec.ts";
@@ -132,9 +132,16 @@ describe("a controller of managed runs", () => {
 
   it("gets no slot if it is large, has another image, or all are taken", () => {
     const larger = [{ gpus: 1 }, { vCpus: 2 }, { memoryMiB: 2_049 }, { storageMiB: 16_385 }];
-    const changes = [{ workers: 2 }, { image: "other" }, ...larger.map((size) => ({ resources: { ...tiny(0), ...size } }))];
+    const changes = [
+      { workers: 2 },
+      { image: "other" },
+      ...larger.map((size) => ({ resources: { ...tiny(0), ...size } })),
+    ];
     const others = changes.map((change) => ({ ...controller, ...change }));
-    assert.deepEqual(others.filter((other) => getsControllerSlot(other, slots)), []);
+    assert.deepEqual(
+      others.filter((other) => getsControllerSlot(other, slots)),
+      [],
+    );
     assert.ok(getsControllerSlot(controller, slots, () => [controller, ...others]));
     assert.ok(!getsControllerSlot(controller, slots, () => [controller, controller]));
   });

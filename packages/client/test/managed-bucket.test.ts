@@ -6,22 +6,41 @@ import { NO_COPY } from "@dekuper/protocol";
 import { zeroHash } from "viem";
 import { systemClock } from "../src/base/clock.ts";
 import { leaseFolderOf } from "../src/data/bucket-checkpoints.ts";
-import { presignedBucket } from "../src/data/presigned-bucket.ts";
+import { type PresignedFolder, presignedBucket } from "../src/data/presigned-bucket.ts";
 import { withSuccessor } from "../src/lease/order/successor.ts";
 import { leaseAt } from "../src/model/run.ts";
 import { checkpointBucket } from "../src/node/bucket/checkpoints.ts";
 import { bucketOf, ownerOf, planBucketAccess, presignFolders } from "../src/run/managed/bucket.ts";
 import { planControllerExtension } from "../src/run/managed/extension.ts";
 import { newRecord } from "../src/run/phase.ts";
+import type { RunRecord } from "../src/run/record.ts";
 import { aRun, aSpec } from "./builders.ts";
 
 const DAY = 86_400;
 const endpoint = "http://127.0.0.1:1";
-const env = { AWS_ENDPOINT_URL: endpoint, AWS_ACCESS_KEY_ID: "me", AWS_SECRET_ACCESS_KEY: "hush", HOME: "/nonexistent" };
+const env = {
+  AWS_ENDPOINT_URL: endpoint,
+  AWS_ACCESS_KEY_ID: "me",
+  AWS_SECRET_ACCESS_KEY: "hush",
+  HOME: "/nonexistent",
+};
 const files = { bucket: (address: string) => checkpointBucket(address, env) };
 const spec = aSpec({ checkpoints: "s3://mine/saves" });
 const run = { ...aRun(), spec };
-const record = newRecord({ id: run.taskId, consumer: run.consumer, name: "train", createdAt: 0, task: { spec, prepaid: 1 }, managedBucket: {} });
+const record = newRecord({
+  id: run.taskId,
+  consumer: run.consumer,
+  name: "train",
+  createdAt: 0,
+  task: { spec, prepaid: 1 },
+  managedBucket: {},
+});
+
+async function presign(records: RunRecord[], earlier?: RunRecord): Promise<Map<string, PresignedFolder>> {
+  const folders = new Map<string, PresignedFolder>();
+  for await (const entry of presignFolders(files, records, earlier, DAY)) folders.set(...entry);
+  return folders;
+}
 
 describe("a managed run with a bucket", () => {
   const plan = (days: number, loginSeconds?: number, chosen = {}) =>
@@ -50,13 +69,16 @@ describe("a managed run with a bucket", () => {
   });
 
   it("has URLs for a separate folder at each provider, and no secret key in them", async () => {
-    const folders = new Map(await Array.fromAsync(presignFolders(files, [record], undefined, DAY)));
+    const folders = await presign([record]);
     doesNotMatch(JSON.stringify([...folders]), /hush/);
-    const open = (expiresAt: number) => presignedBucket(async (name) => folders.get(name), expiresAt, systemClock);
+    const open = (expiresAt: number) =>
+      presignedBucket(async (name) => folders.get(name), expiresAt, systemClock);
     const bucket = bucketOf({ bucket: () => open(Infinity) }, record);
     ok(bucket);
     const moved = withSuccessor(run, 0, { ...leaseAt(run, 0), taskId: zeroHash });
-    const [first = "", second = ""] = [run, moved].map((one) => leaseFolderOf(bucket, moved, leaseAt(one, 0)));
+    const [first = "", second = ""] = [run, moved].map((one) =>
+      leaseFolderOf(bucket, moved, leaseAt(one, 0)),
+    );
     notEqual(first, second);
     match((await bucket.signWrites(second, 512, 1)).base, /mine\/saves\/0x\w{8}\/lease-1\/$/);
     match(await bucket.signRead(`${first}/7`), /lease-0\/7\?.*X-Amz-Expires=86400/);
@@ -66,8 +88,11 @@ describe("a managed run with a bucket", () => {
   });
 
   it("can only read the folders of the run that it resumes from", async () => {
-    const folders = await Array.fromAsync(presignFolders(files, [], { ...record, run }, DAY));
-    deepEqual(folders.map(([, urls]) => Object.keys(urls)), [["read"]]);
+    const folders = [...(await presign([], { ...record, run }))];
+    deepEqual(
+      folders.map(([, urls]) => Object.keys(urls)),
+      [["read"]],
+    );
   });
 });
 
@@ -93,7 +118,10 @@ it("URLs that are presigned in bulk have the signatures of the AWS SDK", async (
     { step: "build" },
   );
   const options = { expiresIn: DAY, unhoistableHeaders: new Set([NO_COPY.name]) };
-  const urls = [await getSignedUrl(client, put, options), await getSignedUrl(client, new GetObjectCommand(file), options)];
+  const urls = [
+    await getSignedUrl(client, put, options),
+    await getSignedUrl(client, new GetObjectCommand(file), options),
+  ];
   const grants = [await bucket.signWrites("a", 3, DAY), await ownerOf(bucket).signReads("a", 3, DAY)];
   deepEqual(
     grants.map(({ signatures }) => signatures[2]),

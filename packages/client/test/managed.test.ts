@@ -1,7 +1,4 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects, throws } from "node:assert/strict";
-import { expectedOrders, planGas } from "../src/run/managed/gas.ts";
-import { cliTaskSettings } from "../src/task/hiring-task.ts";
-import type { CheckpointStore } from "../src/data/checkpoint.ts";
 import { existsSync, readFileSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,6 +7,7 @@ import { newSpendingKey } from "@dekuper/client";
 import { type DekuperError, type Digest, digestOf, MAX_RUN_SECONDS, type RequestOf } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import type { CheckpointStore } from "../src/data/checkpoint.ts";
 import type { ResultSink } from "../src/data/sink.ts";
 import { bytesFile } from "../src/data/sources.ts";
 import { leaseKey } from "../src/model/run.ts";
@@ -20,6 +18,7 @@ import { checkpointsFolder } from "../src/node/host/copy-folders.ts";
 import { exportControllerCopies, importControllerCopies } from "../src/node/host/held-copies.ts";
 import { readOutputCopy } from "../src/node/output-copy.ts";
 import { CONTROLLER_PATHS, controllerInputsOf } from "../src/run/managed/brief.ts";
+import { expectedOrders, planGas } from "../src/run/managed/gas.ts";
 import {
   controllerTime,
   proposeManaged,
@@ -27,11 +26,18 @@ import {
   requireManageable,
   trustedNodes,
 } from "../src/run/managed/proposal.ts";
-import { decodeReport, encodeReport, refundAddressAfter, withControllerReport, withReport } from "../src/run/managed/report.ts";
+import {
+  decodeReport,
+  encodeReport,
+  refundAddressAfter,
+  withControllerReport,
+  withReport,
+} from "../src/run/managed/report.ts";
 import { overviewOf } from "../src/run/overview.ts";
 import { newRecord } from "../src/run/phase.ts";
 import { planRequest, planRun } from "../src/run/plan.ts";
 import type { RunRecord, RunRequest } from "../src/run/record.ts";
+import { cliTaskSettings } from "../src/task/hiring-task.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../src/task/task.ts";
 import { address, aNetwork, aRun, aSpec, busybox } from "./builders.ts";
 
@@ -90,7 +96,10 @@ describe("a controller's size", () => {
   });
 
   /** Two trusted nodes with this much disk. The run prefers the first. */
-  async function proposed(diskMiB: number, { free = 10n ** 9n, duration = HOUR, coin = 10n ** 18n, mibHour = 0n, settings = {} } = {}) {
+  async function proposed(
+    diskMiB: number,
+    { free = 10n ** 9n, duration = HOUR, coin = 10n ** 18n, mibHour = 0n, settings = {} } = {},
+  ) {
     const [key, token] = [newSpendingKey(), { symbol: "USDC", decimals: 6 }];
     const nodes = [1, 2].map((number) => ({
       ...{ address: address(number), paid: 1n, isRetired: false },
@@ -109,7 +118,11 @@ describe("a controller's size", () => {
       funds: async () => ({ coin }),
       requireRevision: async () => undefined,
     };
-    const ask = async (node: Hex, _: string, { envelope }: RequestOf<"offer">) => ({ workers: 1, ratePerHour: 36_000n * BigInt(node) + mibHour * BigInt(envelope.resources.storageMiB), hasImage: true });
+    const ask = async (node: Hex, _: string, { envelope }: RequestOf<"offer">) => ({
+      workers: 1,
+      ratePerHour: 36_000n * BigInt(node) + mibHour * BigInt(envelope.resources.storageMiB),
+      hasImage: true,
+    });
     const spec = aSpec({ duration, resources: { ...aSpec().resources, storageMiB: 2 ** 20 } });
     const task = aTask(await encryptSpecForOrder(key, spec, HOUR));
     const signer = { key, market, links: { ask, isSilent: () => false } } as never;
@@ -145,7 +158,8 @@ describe("a controller's size", () => {
   });
 
   it("is small where disk costs money, unless the user sets it", async () => {
-    const withDisk = (controllerDisk?: string) => proposed(2 ** 22, { mibHour: 1n, settings: { controllerDisk } });
+    const withDisk = (controllerDisk?: string) =>
+      proposed(2 ** 22, { mibHour: 1n, settings: { controllerDisk } });
     const [usual, set] = [(await withDisk()).controller, (await withDisk("200Gi")).controller];
     deepEqual([usual?.roomBytes, set?.roomBytes, set?.warnings], [12 * 2 ** 30, 200 * 2 ** 30, []]);
     match(usual?.warnings.join() ?? "", /about 6.0 GiB.*--controller-disk/);
@@ -159,7 +173,10 @@ describe("a controller's size", () => {
       expectedOrders({ duration: HOUR }, 256),
       expectedOrders({ duration: MAX_RUN_SECONDS, providers: 2 }, 1),
     ];
-    deepEqual(orders.map((count) => planGas(count, 1n, 10_000n).coin), [50n, 5_150n, 650n]);
+    deepEqual(
+      orders.map((count) => planGas(count, 1n, 10_000n).coin),
+      [50n, 5_150n, 650n],
+    );
     equal(planGas(5, 0n, 0n).coin, 0n, "a chain without fees");
   });
 
@@ -291,11 +308,7 @@ describe("a controller's files", () => {
     deepEqual(listed.files, [{ path: "brief.json", mode: 0o755, mtime: 0, rank: 1 }]);
   });
 
-  async function save(
-    store: CheckpointStore,
-    fill: number,
-    size: number,
-  ): Promise<Digest> {
+  async function save(store: CheckpointStore, fill: number, size: number): Promise<Digest> {
     const bytes = new Uint8Array(size).fill(fill);
     const digest = digestOf(bytes);
     await store.expect?.(new Set([digest]), size);

@@ -4,21 +4,14 @@
  * them.
  */
 import { once } from "node:events";
-import { ControllerDisk } from "./controller-disk.ts";
-import { checkpointBucket } from "./bucket/checkpoints.ts";
-import { type PresignedFolder, presignedBucket } from "../data/presigned-bucket.ts";
 import { readFile, stat } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import {
-  DekuperError,
-  type Network,
-  type SourceFile,
-  type SourceFolder,
-} from "@dekuper/protocol";
+import { DekuperError, type Network, type SourceFile, type SourceFolder } from "@dekuper/protocol";
 import { isHash } from "viem";
 import { returnAllowance } from "../account/allowance-return.ts";
 import { moveBalance } from "../account/move-balance.ts";
+import { type PresignedFolder, presignedBucket } from "../data/presigned-bucket.ts";
 import { spendingKeyOf } from "../model/keys.ts";
 import { Account } from "../run/account.ts";
 import type { HostFiles } from "../run/host.ts";
@@ -31,7 +24,9 @@ import {
 import { type ControllerPod, superviseManagedRuns } from "../run/managed/controller.ts";
 import { CONTROL_PORT, MAX_REPORT_BYTES, REPORT_FILE } from "../run/managed/report.ts";
 import type { Env } from "./bucket/address.ts";
+import { checkpointBucket } from "./bucket/checkpoints.ts";
 import { connect } from "./connect.ts";
+import { ControllerDisk } from "./controller-disk.ts";
 import { exportControllerCopies } from "./host/held-copies.ts";
 import { readRecord, replaceFile } from "./record-file.ts";
 import { sourceFileFromDisk } from "./source-file.ts";
@@ -67,10 +62,13 @@ export async function runController(options: {
       disk.limitStore(host.files.checkpoints(record)(site), `${record.id} ${site}`),
     output: async (record, folder) => disk.limitSink(await host.files.output(record, folder), record.id),
     ...(deliver && {
-      deliver: (record, how) => deliver(record, { ...how, fetch: (sink) => how.fetch(disk.limitSink(sink, record.id)) }),
+      deliver: (record, how) =>
+        deliver(record, { ...how, fetch: (sink) => how.fetch(disk.limitSink(sink, record.id)) }),
     }),
     bucket: (address) =>
-      login ? checkpointBucket(address, login) : presignedBucket(presignedFolderReader(work), expiresAt, host.clock),
+      login
+        ? checkpointBucket(address, login)
+        : presignedBucket(presignedFolderReader(work), expiresAt, host.clock),
   };
   const account = new Account({ ...host, files }, signers);
   const path = join(saves, REPORT_FILE);

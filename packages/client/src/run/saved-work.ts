@@ -1,9 +1,9 @@
 import { hasPrivateWork } from "@dekuper/protocol/internal";
-import { bucketOf } from "./managed/bucket.ts";
 import type { Hex } from "viem";
 import { findSavedWork, type SavedWork, type SavedWorkOptions } from "../lease/resume/find-saved.ts";
 import type { KnownRun } from "../model/run.ts";
 import type { Account } from "./account.ts";
+import { bucketOf } from "./managed/bucket.ts";
 import { fetchControllerCopies } from "./managed/held.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Origin, RunRecord } from "./record.ts";

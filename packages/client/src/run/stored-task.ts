@@ -1,5 +1,4 @@
 import { DekuperError, needsLinks, PREPAID_SECONDS, type TaskFile } from "@dekuper/protocol";
-import { bucketOf } from "./managed/bucket.ts";
 import type { Hex } from "viem";
 import type { Run } from "../model/run.ts";
 import { pickClientSettings } from "../task/client-settings.ts";
@@ -7,6 +6,7 @@ import { createInputTrees } from "../task/input-trees.ts";
 import { withInputLayoutOfRun } from "../task/same-work.ts";
 import { encryptSpecForOrder, type PreparedTask } from "../task/task.ts";
 import type { Account } from "./account.ts";
+import { bucketOf } from "./managed/bucket.ts";
 import type { RunRecord, StoredTask } from "./record.ts";
 import { isConcealed } from "./secrets.ts";
 

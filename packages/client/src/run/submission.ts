@@ -1,9 +1,9 @@
 import type { Address, Hex } from "viem";
-import type { ControllerSettings } from "./managed/proposal.ts";
 import type { PreparedTask } from "../task/task.ts";
 import type { TrialValues } from "../task/trials.ts";
 import type { AccountSigner } from "./account.ts";
 import type { SupervisorEvent } from "./events.ts";
+import type { ControllerSettings } from "./managed/proposal.ts";
 import type { IfRunningChoice, Namesake } from "./namesakes.ts";
 import type { RunOverview } from "./overview.ts";
 import type { Proposal } from "./proposal.ts";

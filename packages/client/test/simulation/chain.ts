@@ -162,7 +162,8 @@ export class Chain {
   deposit(amount: bigint, from: Address, to: Address): Call {
     return {
       what: "a transfer",
-      objection: () => ((this.tokens.get(from) ?? 0n) < amount ? "InsufficientBalance" : this.#refusalOf(from)),
+      objection: () =>
+        (this.tokens.get(from) ?? 0n) < amount ? "InsufficientBalance" : this.#refusalOf(from),
       apply: () => [add(this.tokens, from, -amount), add(this.deposits, to, amount)],
     };
   }

@@ -44,7 +44,10 @@ export function marketOf({ program, chain, nodes, onOrderSent }: Connection, acc
       throw new DekuperError(code, `The contract refuses ${call.what}: ${error}.`, { details: { error } });
     }
     if (chain.withoutGas.has(account)) throw new DekuperError("INSUFFICIENT_GAS", "The key has no gas.");
-    const fate = !program.isReliable && world.isUnlucky(0.2) ? random.pick(["late", "never", "unconfirmed"] as const) : undefined;
+    const fate =
+      !program.isReliable && world.isUnlucky(0.2)
+        ? random.pick(["late", "never", "unconfirmed"] as const)
+        : undefined;
     const minedMs = fate === undefined ? random.between(200, 2_000) : random.between(2_000, 70_000);
     let isReverted = false;
     await program.effect(`sending ${call.what}`, () => {

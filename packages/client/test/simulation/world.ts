@@ -26,7 +26,12 @@ export const EFFECTS = [
   ...(["start", "stop", "pause", "rerun"] as const).map((what) => `the request ${what}` as const),
 ] as const;
 /** Only managed runs have these. */
-export const MANAGED_EFFECTS = ["sending an entry", "sending coin", "saving a report", "telling the controller"] as const;
+export const MANAGED_EFFECTS = [
+  "sending an entry",
+  "sending coin",
+  "saving a report",
+  "telling the controller",
+] as const;
 export type Effect = (typeof EFFECTS)[number] | (typeof MANAGED_EFFECTS)[number];
 
 export interface Violation {

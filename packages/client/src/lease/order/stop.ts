@@ -5,9 +5,9 @@
  */
 
 import { type EndReason, handOverSeconds, MIN_SECONDS, type TaskSpec } from "@dekuper/protocol";
-import { untilNextBlock } from "../../chain/confirmation.ts";
 import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
+import { untilNextBlock } from "../../chain/confirmation.ts";
 import type { Market } from "../../chain/market.ts";
 import type { NodeLeaseRef, RunRef } from "../../model/run.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
@@ -68,7 +68,10 @@ async function confirmStop(options: ChainStopOptions, leases: readonly NodeLease
   if (leases.length === 0 || !(await untilNextBlock(market, signal))) return;
   // A lease that is stopped in its first minute lasts until that minute ends.
   const isStopped = await Promise.all(leases.map((lease) => isBillingStopped(market, lease, MIN_SECONDS)));
-  await stopOnChain(options, leases.filter((_, at) => !isStopped[at]));
+  await stopOnChain(
+    options,
+    leases.filter((_, at) => !isStopped[at]),
+  );
 }
 
 const sendLeaseRequest = (

@@ -4,7 +4,6 @@
  */
 
 import { createReadStream } from "node:fs";
-import { signerLike } from "./presign.ts";
 import http from "node:http";
 import https from "node:https";
 import {
@@ -23,6 +22,7 @@ import { DekuperError, isDekuperError, NO_COPY } from "@dekuper/protocol";
 import { type Env, encodeKey } from "./address.ts";
 import { type BucketFile, IncompleteListing, listFiles } from "./listing.ts";
 import { type BucketLogin, bucketLogin, loginMissingError } from "./login.ts";
+import { signerLike } from "./presign.ts";
 
 /** How long a presigned download URL is valid, in seconds. */
 const PRESIGNED_URL_SECONDS = 3_600;
@@ -138,7 +138,10 @@ export class Bucket {
   /** Presigns download URLs, or upload URLs valid for `writeSeconds`. The URLs differ only in their path and signature. */
   async linksTo(
     keys: readonly string[],
-    { writeSeconds, readSeconds = PRESIGNED_URL_SECONDS }: { readonly writeSeconds?: number; readonly readSeconds?: number } = {},
+    {
+      writeSeconds,
+      readSeconds = PRESIGNED_URL_SECONDS,
+    }: { readonly writeSeconds?: number; readonly readSeconds?: number } = {},
   ): Promise<{ readonly query: string; readonly signatures: string[] }> {
     if (this.login.credentials === undefined && writeSeconds) throw loginMissingError(this.login.profile);
     // A public bucket needs no signature, and ignores these placeholder parameters: see `linkTo`.

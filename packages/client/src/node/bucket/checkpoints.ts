@@ -1,5 +1,5 @@
-import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import type { BucketGrant } from "@dekuper/protocol";
+import type { CheckpointBucket } from "../../data/bucket-checkpoints.ts";
 import { type Env, parseBucketAddress } from "./address.ts";
 import type { Bucket } from "./bucket.ts";
 
@@ -22,7 +22,11 @@ function lazyBucketFolder(
 /** Gives access to the bucket folder in a task's `checkpoints` field. Credentials are looked up on first use. */
 export function checkpointBucket(address: string, env?: Env, signal?: AbortSignal): CheckpointBucket {
   const { open, keyOf } = lazyBucketFolder(address, env, signal);
-  const signSlots = async (folder: string, count: number, lifetime: Parameters<Bucket["linksTo"]>[1]): Promise<BucketGrant> => {
+  const signSlots = async (
+    folder: string,
+    count: number,
+    lifetime: Parameters<Bucket["linksTo"]>[1],
+  ): Promise<BucketGrant> => {
     const bucket = await open();
     const keys = Array.from({ length: count }, (_, number) => keyOf(`${folder}/${number}`));
     return { base: bucket.addressOf(keyOf(`${folder}/`)), ...(await bucket.linksTo(keys, lifetime)) };

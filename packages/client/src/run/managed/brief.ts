@@ -25,7 +25,9 @@ export interface ControllerBrief {
   /** The number of pages in the list of input files. Missing if the runs have no inputs. */
   readonly pages?: number | undefined;
   /** Access to the checkpoint bucket: the Unix time at which the presigned URLs expire, or the user's `AWS_*` variables. */
-  readonly bucket?: { readonly expiresAt?: number; readonly login?: Readonly<Record<string, string>> } | undefined;
+  readonly bucket?:
+    | { readonly expiresAt?: number; readonly login?: Readonly<Record<string, string>> }
+    | undefined;
 }
 
 export const BRIEF_FORMAT: RecordFormat<ControllerBrief> = {

@@ -52,7 +52,10 @@ export function bucketOf(
 
 export function ownerOf(bucket: CheckpointBucket | undefined): BucketOwner {
   if (bucket?.owner !== undefined) return bucket.owner;
-  throw new DekuperError("LOGIN_MISSING", "Only a machine with your login can let a controller use the bucket.");
+  throw new DekuperError(
+    "LOGIN_MISSING",
+    "Only a machine with your login can let a controller use the bucket.",
+  );
 }
 
 /**
@@ -96,7 +99,10 @@ export async function* presignFolders(
     if (bucket === undefined || task === undefined) continue;
     for (let position = 0; position < (task.spec.providers ?? 1) + spare; position++) {
       const slots = [folderAt(id, position), slotsOf(task.spec), seconds] as const;
-      yield [slots[0], { read: await ownerOf(bucket).signReads(...slots), write: await bucket.signWrites(...slots) }];
+      yield [
+        slots[0],
+        { read: await ownerOf(bucket).signReads(...slots), write: await bucket.signWrites(...slots) },
+      ];
     }
   }
   const before = earlier && bucketOf(files, earlier);

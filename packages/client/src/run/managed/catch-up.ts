@@ -5,9 +5,8 @@
  * before it orders anything itself, so that the run is not paid for twice.
  */
 import { DekuperError, leaseSeconds, type TaskSpec } from "@dekuper/protocol";
-import { isMarkedClosed } from "../../account/allowance-ledgers.ts";
-import { isStopFlagSet, stopFlagOf } from "./stop-flag.ts";
 import { type Hex, zeroHash } from "viem";
+import { isMarkedClosed } from "../../account/allowance-ledgers.ts";
 import { timeoutSignal } from "../../base/clock.ts";
 import { type LeaseSummary, type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { fetchSpec } from "../../data/fetch-spec.ts";
@@ -19,6 +18,7 @@ import { addressOf, type Signer } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { labelOf, ordersIn, type RunRecord, runOf, stopRequestOf, type UnassignedSite } from "../record.ts";
 import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
+import { isStopFlagSet, stopFlagOf } from "./stop-flag.ts";
 
 /** The parts of an account that are needed to adopt orders. */
 export interface RecordAccess {
@@ -225,9 +225,17 @@ export async function adoptStop(records: RecordAccess, record: RunRecord): Promi
   const { key, market } = records.access(record.consumer);
   const flags = [stopFlagOf(key, lease.taskId, labelOf(record.name)), stopFlagOf(key, lease.taskId)];
   // A closed allowance may still have money, if the token has refused the refund.
-  const signs = await Promise.all([isMarkedClosed(market, key), ...flags.map((flag) => isStopFlagSet(market, flag))]);
+  const signs = await Promise.all([
+    isMarkedClosed(market, key),
+    ...flags.map((flag) => isStopFlagSet(market, flag)),
+  ]);
   if (!signs.includes(true)) return false;
-  const request = { id: crypto.randomUUID(), kind: "stop", why: { reason: "requested" }, now: false } as const;
+  const request = {
+    id: crypto.randomUUID(),
+    kind: "stop",
+    why: { reason: "requested" },
+    now: false,
+  } as const;
   await records.update(record.id, (now) => ({ ...now, wishes: [...now.wishes, request] }));
   return true;
 }

@@ -13,7 +13,14 @@ import type { ControllerBrief } from "./brief.ts";
 import { adoptOrders, requireControllerLease } from "./catch-up.ts";
 import { ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { areFinished } from "./money.ts";
-import { decodeReport, encodeReport, type ForwardedRequests, refundAddressAfter, withReport, withRequests } from "./report.ts";
+import {
+  decodeReport,
+  encodeReport,
+  type ForwardedRequests,
+  refundAddressAfter,
+  withReport,
+  withRequests,
+} from "./report.ts";
 
 const SAVE_INTERVAL_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;

@@ -7,13 +7,12 @@
  */
 
 import { isDekuperError, KEPT_SECONDS } from "@dekuper/protocol";
-import { stopOnChain } from "../../lease/order/stop.ts";
-import { withSponsoredStops } from "./gas.ts";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance.ts";
 import { timeoutSignal } from "../../base/clock.ts";
 import { type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";
+import { stopOnChain } from "../../lease/order/stop.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { runName } from "../../model/keys.ts";
 import { leaseAt, type NodeLeaseRef } from "../../model/run.ts";
@@ -21,18 +20,20 @@ import { addressOf } from "../../transport/signer.ts";
 import { askStatus, REQUEST_TIMEOUT_MS } from "../../transport/status.ts";
 import { sanitizeName } from "../overview.ts";
 import { newRecord } from "../phase.ts";
-import {
-  isOpenRequest,
-  labelOf,
-  type RunRecord,
-  stopRequestOf,
-  unassignedSitesOf,
-} from "../record.ts";
+import { isOpenRequest, labelOf, type RunRecord, stopRequestOf, unassignedSitesOf } from "../record.ts";
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
 import { hasRemoteController, isManagedName, launchLockOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
+import { withSponsoredStops } from "./gas.ts";
 import { isControllerLost } from "./lost.ts";
 import { ManagedAllowances, mayNeedCollecting, type ParentAccount } from "./money.ts";
-import { acknowledgesStop, askController, type KeyRotation, type ControllerReport, fetchSavedReport, withControllerReport } from "./report.ts";
+import {
+  acknowledgesStop,
+  askController,
+  type ControllerReport,
+  fetchSavedReport,
+  type KeyRotation,
+  withControllerReport,
+} from "./report.ts";
 
 /** The interval between two requests to a controller. */
 const POLL_INTERVAL_MS = 1_000;
@@ -125,8 +126,10 @@ export class Controllers {
   /** Forwards a run's stop to its controller, and tells what has become of it. */
   async acknowledgementOf(stale: RunRecord): Promise<"acknowledged" | "pending" | "silent" | "gone"> {
     const record = await this.refresh(stale, true);
-    if (!hasRemoteController(record)) return record.controller?.goneAt === undefined ? "acknowledged" : "gone";
-    if (this.#acknowledged.has(acknowledgementKey(controllerAddressOf(record), record))) return "acknowledged";
+    if (!hasRemoteController(record))
+      return record.controller?.goneAt === undefined ? "acknowledged" : "gone";
+    if (this.#acknowledged.has(acknowledgementKey(controllerAddressOf(record), record)))
+      return "acknowledged";
     const since = this.#deafSince.get(record.controller?.lease?.taskId ?? "0x") ?? Infinity;
     return this.#owner.host.clock.now() >= since + UNRESPONSIVE_TIMEOUT_MS ? "silent" : "pending";
   }
@@ -205,7 +208,12 @@ export class Controllers {
       );
       const isNew = records.every(({ controller }) => controller?.witnesses === undefined);
       const status = isNew ? await askStatus(links, lease).catch(ignoreRequestFailure) : undefined;
-      return this.#take(post, told, isStopping ? await copied() : undefined, status && (status.witnesses ?? []));
+      return this.#take(
+        post,
+        told,
+        isStopping ? await copied() : undefined,
+        status && (status.witnesses ?? []),
+      );
     }
     const { clock } = owner.host;
     const since = this.#deafSince.get(lease.taskId) ?? clock.now();
@@ -307,7 +315,8 @@ export class Controllers {
     const parent = withSponsoredStops(owner.access(post.parent), owner.signers[0]);
     if (controller.state === "running") await stopOnChain(parent, controller.leases);
     // A lease that is stopped in its first minute lasts until that minute ends, and the controller may run that long too.
-    const goneAt = (await parent.market.lease(controller.taskId))?.endsAt ?? controller.endedAt ?? owner.now();
+    const goneAt =
+      (await parent.market.lease(controller.taskId))?.endsAt ?? controller.endedAt ?? owner.now();
     const { key, market } = owner.access(post.consumer);
     const orders = ordersBetween(await market.runs(addressOf({ key })), controller.orderedAt, goneAt);
     const known = (await this.#recordsOf(post)).map(({ name }) => labelOf(name));
@@ -381,7 +390,8 @@ function controllerAddressOf({ controller, consumer, parent }: RunRecord): Contr
 }
 
 /** A run that was cancelled before its first order can be submitted again with the same id, under another controller. */
-const acknowledgementKey = ({ lease }: ControllerAddress, { id }: RunRecord): string => `${lease?.taskId} ${id}`;
+const acknowledgementKey = ({ lease }: ControllerAddress, { id }: RunRecord): string =>
+  `${lease?.taskId} ${id}`;
 
 const comparableJsonOf = (record: RunRecord): string =>
   JSON.stringify(

@@ -1,9 +1,8 @@
 /** Creates an allowance for new managed runs, and launches their controller. */
 import { DekuperError, type SourceFile } from "@dekuper/protocol";
-import { bytesFile } from "../../data/sources.ts";
-import { MAX_PRESIGN_SECONDS } from "../../data/bucket-checkpoints.ts";
-import { ownerOf, presignFolders } from "./bucket.ts";
 import { bytesToHex, type Hex, stringToBytes } from "viem";
+import { MAX_PRESIGN_SECONDS } from "../../data/bucket-checkpoints.ts";
+import { bytesFile } from "../../data/sources.ts";
 import { startRun } from "../../lease/order/order.ts";
 import type { Run } from "../../model/run.ts";
 import { leaseAt } from "../../model/run.ts";
@@ -17,6 +16,7 @@ import type { StartingPoint } from "../starting-point.ts";
 import { storedError } from "../stored-error.ts";
 import { type RunOptions, reportActivity } from "../submission.ts";
 import { CONTROLLER_PATHS, type ControllerBrief, controllerInputsOf, controllerTaskFile } from "./brief.ts";
+import { ownerOf, presignFolders } from "./bucket.ts";
 import { launchLockOf, newManagedName } from "./control.ts";
 import type { ControllerProposal } from "./proposal.ts";
 
@@ -52,7 +52,8 @@ export async function beginDelegation(
   const access = await open().catch((error: unknown) => Promise.reject(error).finally(release));
   const parent = addressOf(account.signers[0]);
   const { bucket } = proposal;
-  const until = bucket?.seconds === undefined || bucket.hasFallback ? undefined : account.now() + bucket.seconds;
+  const until =
+    bucket?.seconds === undefined || bucket.hasFallback ? undefined : account.now() + bucket.seconds;
   return {
     release,
     startOf: async ({ task, ...start }) => ({

@@ -1,10 +1,10 @@
 import { costOf, DekuperError, formatSeconds, HAND_OVER_SECONDS, MAX_RUN_SECONDS } from "@dekuper/protocol";
-import { readExtensionGas } from "./gas.ts";
 import { extendRun } from "../../lease/order/extend.ts";
 import { transferToAccount } from "../../transport/signer.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
 import { hasRemoteController } from "./control.ts";
+import { readExtensionGas } from "./gas.ts";
 import { controllerMarginSeconds } from "./proposal.ts";
 
 /** The extra controller time and allowance that a managed run needs when it is extended. */
@@ -31,7 +31,9 @@ export async function planControllerExtension(
     throw new DekuperError(
       "NOT_ALLOWED",
       `The run would outlast the presigned URLs for its bucket, which expire in ${formatSeconds(Math.max(0, until - now))}.`,
-      { hint: "Extend it by less. After its end, `dekuper run --managed --resume` continues it with new URLs." },
+      {
+        hint: "Extend it by less. After its end, `dekuper run --managed --resume` continues it with new URLs.",
+      },
     );
   // Nodes do not extend a lease beyond 30 days from now.
   const wanted =

@@ -60,7 +60,11 @@ export async function readExtensionGas(account: Signer, providers: number, secon
 }
 
 /** Sends a key's transactions, with gas from `sponsor` if its own is spent, returned or stolen. */
-export async function sponsored<Result>(holder: Signer, sponsor: Signer, send: () => Promise<Result>): Promise<Result> {
+export async function sponsored<Result>(
+  holder: Signer,
+  sponsor: Signer,
+  send: () => Promise<Result>,
+): Promise<Result> {
   try {
     return await send();
   } catch (error) {
@@ -72,6 +76,7 @@ export async function sponsored<Result>(holder: Signer, sponsor: Signer, send: (
 
 export function withSponsoredStops<Holder extends Signer>(holder: Holder, sponsor: Signer): Holder {
   const { market } = holder;
-  const stopLeases: Market["stopLeases"] = (...leases) => sponsored(holder, sponsor, () => market.stopLeases(...leases));
+  const stopLeases: Market["stopLeases"] = (...leases) =>
+    sponsored(holder, sponsor, () => market.stopLeases(...leases));
   return { ...holder, market: { ...market, stopLeases } };
 }

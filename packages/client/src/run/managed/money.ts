@@ -1,10 +1,9 @@
 import { CLAIM_SECONDS, costOf, isDekuperError } from "@dekuper/protocol";
-import { sponsored } from "./gas.ts";
-import { readCommitments, unfundedCostOf } from "../../chain/balance.ts";
 import type { Address, Hex } from "viem";
 import type { Allowance } from "../../account/allowance.ts";
 import type { Allowances } from "../../account/allowances.ts";
 import { moveBalance } from "../../account/move-balance.ts";
+import { readCommitments, unfundedCostOf } from "../../chain/balance.ts";
 import type { RunSummary } from "../../chain/runs.ts";
 import { runName } from "../../model/keys.ts";
 import { addressOf, type Signer, transferToAccount } from "../../transport/signer.ts";
@@ -13,6 +12,7 @@ import { type RunRecord, stopRequestOf } from "../record.ts";
 import type { RecordSelector } from "../record-heads.ts";
 import type { RecordAccess } from "./catch-up.ts";
 import { isManagedName, launchLockOf } from "./control.ts";
+import { sponsored } from "./gas.ts";
 
 /** An unfinished run can resume only with its allowance's key, so the allowance stays open as long as copies are kept. */
 const ALLOWANCE_RETENTION_SECONDS = 30 * 86_400;
@@ -77,7 +77,9 @@ export class ManagedAllowances {
   /** Returns the orders of an allowance's controllers, oldest first. Each managed resume adds one. */
   async controllersOf({ name }: Pick<Allowance, "name">): Promise<RunSummary[]> {
     const orders = this.#owner.signers.map(async (signer) =>
-      (await signer.market.runs(addressOf(signer))).filter(({ order }) => runName(signer.key, order) === name),
+      (await signer.market.runs(addressOf(signer))).filter(
+        ({ order }) => runName(signer.key, order) === name,
+      ),
     );
     return (await Promise.all(orders)).flat().sort((one, other) => one.orderedAt - other.orderedAt);
   }
@@ -111,7 +113,8 @@ export class ManagedAllowances {
         ]);
         const unused = costOf(ratePerHour, order.duration + (leases[0]?.extendedSeconds ?? 0)) - paid;
         const spare = free + tokens - unfundedCostOf(running);
-        if (spare > 0n && unused > 0n) await transferToAccount(market, to, unused < spare ? unused : spare, 0n);
+        if (spare > 0n && unused > 0n)
+          await transferToAccount(market, to, unused < spare ? unused : spare, 0n);
         await owner.update(run.id, ({ controller, ...now }) => ({
           ...now,
           controller: controller && { ...controller, isForwarded: true },
@@ -157,11 +160,14 @@ export class ManagedAllowances {
       record.isClosed &&
       (record.task || !record.controller?.goneAt || stopRequestOf(record) || record.end?.outcome);
     if (!isOld && !isClosed && (records.length === 0 || !records.every(isDone))) return;
-    const isWhole = own.every(({ taskId }) => records.some((one) => one.controller?.lease?.taskId === taskId));
+    const isWhole = own.every(({ taskId }) =>
+      records.some((one) => one.controller?.lease?.taskId === taskId),
+    );
     const { free, tokens } = await market.funds(address);
     const hasRest = free + tokens > 0n || hasOverdueClaim(orders, owner.now());
     if (isClosed ? hasRest : isOld || (isWhole && areFinished(records)))
       await owner.allowances?.close(address);
-    else if (!isClosed) await sponsored(owner.access(address), current, () => moveBalance(market, addressOf(current)));
+    else if (!isClosed)
+      await sponsored(owner.access(address), current, () => moveBalance(market, addressOf(current)));
   }
 }

@@ -9,9 +9,15 @@ import {
   type Network,
   parseMiB,
 } from "@dekuper/protocol";
-import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
-import { expectedOrders, FEE_HEADROOM, readGasPlan } from "./gas.ts";
-import { formatCoinNeeded, lacksCoin, SMALL_CONTROLLER, inTaskFile, type Message, msg, setting } from "@dekuper/protocol/internal";
+import {
+  formatCoinNeeded,
+  inTaskFile,
+  lacksCoin,
+  type Message,
+  msg,
+  SMALL_CONTROLLER,
+  setting,
+} from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 import { type FoundOffers, findOffers } from "../../lease/order/find.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -20,6 +26,8 @@ import { type PreparedTask, prepareTask } from "../../task/task.ts";
 import { addressOf, type Signer } from "../../transport/signer.ts";
 import { labelOf } from "../record.ts";
 import { type ControllerSize, controllerTaskFile } from "./brief.ts";
+import { type BucketPlan, ownerOf, planBucketAccess } from "./bucket.ts";
+import { expectedOrders, FEE_HEADROOM, readGasPlan } from "./gas.ts";
 
 const [MIB, HOUR] = [2 ** 20, 3_600];
 /** How long a managed run waits for its first provider: if it is meant to wait, if one is free now, and at the least. */
@@ -231,9 +239,12 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const allowance = (task.budget ?? 0n) * BigInt(trials);
   const { roomMiB, memoryMiB, storageMiB } = found;
   const warnings = [
-    roomMiB < wantedMiB && diskMiB === undefined && bucket === undefined &&
+    roomMiB < wantedMiB &&
+      diskMiB === undefined &&
+      bucket === undefined &&
       `The controller can keep checkpoints and files of about ${formatBytes(Math.floor((roomMiB * MIB) / trials / 2))}${trials > 1 ? " from each trial" : ""}. For larger ones, give --controller-disk, or name a bucket in \`checkpoints\`.`,
-    gas.has >= gas.needs && gas.has < gas.wants &&
+    gas.has >= gas.needs &&
+      gas.has < gas.wants &&
       `The controller may run out of gas if fees rise more than ${gas.feeHeadroom} times. Add ${formatCoinNeeded(gas.wants - gas.has, network)} to your account to allow for ${FEE_HEADROOM} times.`,
     time.seconds < first.task.order.duration + HOUR &&
       `The controller ends after ${formatSeconds(time.seconds)}, perhaps before the run. Your next command then takes the run over.`,
@@ -331,7 +342,9 @@ async function findController(
     small = await ask(Math.max(MIN_COPY_SPACE_MIB, Math.floor(small.roomMiB / 2)));
   if (small.roomMiB < DEFAULT_COPY_SPACE_MIB || spec.checkpoints !== undefined) return small;
   const large = await ask(wantedMiB);
-  const offers = large.offers.filter(({ node, ratePerHour }) => small.offers.some((one) => one.node === node && one.ratePerHour >= ratePerHour));
+  const offers = large.offers.filter(({ node, ratePerHour }) =>
+    small.offers.some((one) => one.node === node && one.ratePerHour >= ratePerHour),
+  );
   // With fewer offers, the controller might have to take the provider that the run needs.
   return offers.length === small.offers.length ? { ...large, offers } : small;
 }
@@ -344,7 +357,11 @@ function noControllerError({ declined }: FoundOffers, diskMiB: number | undefine
   });
 }
 
-function insufficientFundsError({ total: needs, atMost }: Pick<ControllerProposal, "total" | "atMost">, free: bigint, token: BaseProposal["token"]): DekuperError {
+function insufficientFundsError(
+  { total: needs, atMost }: Pick<ControllerProposal, "total" | "atMost">,
+  free: bigint,
+  token: BaseProposal["token"],
+): DekuperError {
   const money = (amount: bigint) => formatAmount(amount, token);
   return new DekuperError(
     "INSUFFICIENT_FUNDS",

@@ -6,7 +6,7 @@ import { fetchCheckpoint } from "../../lease/resume/fetch-checkpoint.ts";
 import { newerRecordError } from "../../model/record-format.ts";
 import type { NodeLeaseRef } from "../../model/run.ts";
 import type { Signer } from "../../transport/signer.ts";
-import { isOpenRequest, stopRequestOf, ordersIn, type RunRecord, type RunRequest, runOf } from "../record.ts";
+import { isOpenRequest, ordersIn, type RunRecord, type RunRequest, runOf, stopRequestOf } from "../record.ts";
 import { RUN_RECORD_FORMAT, recordText } from "../record-format.ts";
 
 /** The port that the controller listens on in its pod. Only its consumer can connect to it. */
@@ -104,7 +104,11 @@ export const acknowledgesStop = (saved: RunRecord): boolean =>
   (stopRequestOf(saved) !== undefined && saved.pending === undefined && saved.unsureUntil === undefined);
 
 /** Like `withReport`, for one of the user's machines. No report can settle or postpone a stop that it has recorded. */
-export function withControllerReport(record: RunRecord, reported: RunRecord, isAcknowledged: boolean): RunRecord {
+export function withControllerReport(
+  record: RunRecord,
+  reported: RunRecord,
+  isAcknowledged: boolean,
+): RunRecord {
   const merged = withReport(record, reported);
   const own = record.wishes.filter((request) => request.kind === "stop" && !request.isRelayed);
   const wishes = merged.wishes.map(

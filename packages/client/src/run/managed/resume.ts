@@ -1,9 +1,9 @@
 import { DekuperError } from "@dekuper/protocol";
-import { bucketOf } from "./bucket.ts";
 import { findSavedWork, type SavedWork } from "../../lease/resume/find-saved.ts";
 import type { Account } from "../account.ts";
 import type { RunOverview } from "../overview.ts";
 import { type RunOptions, shortIdOf } from "../submission.ts";
+import { bucketOf } from "./bucket.ts";
 import { untilControllerEnds } from "./held.ts";
 
 /**
@@ -40,7 +40,13 @@ export async function requireResumable(
       { hint },
     );
   const bucket = from.record && bucketOf(account.host.files, from.record);
-  const far = await findSavedWork({ ...account.access(from.consumer), run: saved.run, bucket, earlier, signal });
+  const far = await findSavedWork({
+    ...account.access(from.consumer),
+    run: saved.run,
+    bucket,
+    earlier,
+    signal,
+  });
   if (far === undefined || (far.checkpointAt ?? 0) < (saved.checkpointAt ?? 0))
     throw new DekuperError("INPUT_MISSING", `Only this machine has the newest work of run ${id}.`, { hint });
 }

@@ -8,10 +8,10 @@
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Address, bytesToHex, type Hex, hexToBytes, stringToBytes } from "viem";
-import { senderOf, sendTransfer } from "../../chain/send.ts";
 import { untilNextBlock } from "../../chain/confirmation.ts";
 import { failedTo } from "../../chain/errors.ts";
 import type { Market } from "../../chain/market.ts";
+import { senderOf, sendTransfer } from "../../chain/send.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 
 const ADDRESS_BYTES = 20;
@@ -29,6 +29,7 @@ export async function isStopFlagSet({ publicClient, network }: Market, address: 
 /** Sets a flag, again if the chain drops the block. Sends nothing if it is set already. */
 export async function setStopFlag(payer: Market, flag: Address, signal: AbortSignal): Promise<void> {
   do {
-    if (!(await isStopFlagSet(payer, flag))) await sendTransfer(senderOf(payer), "record the stop", { to: flag, value: 1n });
+    if (!(await isStopFlagSet(payer, flag)))
+      await sendTransfer(senderOf(payer), "record the stop", { to: flag, value: 1n });
   } while ((await untilNextBlock(payer, signal)) && !(await isStopFlagSet(payer, flag)));
 }

@@ -14,7 +14,14 @@ import { runName } from "../../model/keys.ts";
 import { leaseAt, leaseKey } from "../../model/run.ts";
 import { addressOf } from "../../transport/signer.ts";
 import type { AccountSigner } from "../account.ts";
-import { isOpenRequest, labelOf, ordersIn, type RunRecord, type StopRequest, stopRequestOf } from "../record.ts";
+import {
+  isOpenRequest,
+  labelOf,
+  ordersIn,
+  type RunRecord,
+  type StopRequest,
+  stopRequestOf,
+} from "../record.ts";
 import type { StepContext } from "../steps/context.ts";
 import { hasRemoteController, isManagedName, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { withSponsoredStops } from "./gas.ts";
@@ -58,7 +65,8 @@ export async function stopManagedRun(
   const told = account.controllers.refresh(context.record, true);
   told.catch(() => undefined);
   const scope = await findScope(context);
-  if (scope !== undefined) return new ManagedStop({ ...context, access }, request, scope).run(stopRecordedLeases);
+  if (scope !== undefined)
+    return new ManagedStop({ ...context, access }, request, scope).run(stopRecordedLeases);
   const record = await told;
   if (hasRemoteController(record))
     throw new DekuperError("TIMED_OUT", "The run's controller is still being launched.");
@@ -180,7 +188,13 @@ class ManagedStop {
       .flatMap((order) => (isOwn(order) ? order.leases : []))
       .filter((lease) => lease.state === "running" && !this.#stopped.has(leaseKey(lease)));
     const { now, why } = this.#request;
-    await stopRun({ ...allowance, run: { leases, spec: (record.task ?? record.run)?.spec }, now, why, signal });
+    await stopRun({
+      ...allowance,
+      run: { leases, spec: (record.task ?? record.run)?.spec },
+      now,
+      why,
+      signal,
+    });
     for (const lease of leases) this.#stopped.add(leaseKey(lease));
   }
 

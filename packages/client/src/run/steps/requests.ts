@@ -1,11 +1,11 @@
 import { DekuperError, isDekuperError } from "@dekuper/protocol";
-import { isManagedStop, stopManagedRun } from "../managed/stop.ts";
 import { readMinedOrders } from "../../chain/runs.ts";
 import { type ExtendedRun, extendRun } from "../../lease/order/extend.ts";
 import { wasOrdered } from "../../lease/order/mining.ts";
 import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { leaseKey } from "../../model/run.ts";
 import { catchUp } from "../managed/catch-up.ts";
+import { isManagedStop, stopManagedRun } from "../managed/stop.ts";
 import {
   budgetOf,
   type ExtendRequest,

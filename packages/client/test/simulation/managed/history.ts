@@ -158,8 +158,10 @@ class ManagedHistory {
         soon(),
       ],
       stop: () => [this.#stop(random.chance(0.5)), soon()],
-      "stop among faults": () => this.#amongFaults("stops", (dekuper, program) => this.#stopNewest(dekuper, program)),
-      "allowance close among faults": () => this.#amongFaults("closes the allowance", (dekuper, program) => this.#close(dekuper, program)),
+      "stop among faults": () =>
+        this.#amongFaults("stops", (dekuper, program) => this.#stopNewest(dekuper, program)),
+      "allowance close among faults": () =>
+        this.#amongFaults("closes the allowance", (dekuper, program) => this.#close(dekuper, program)),
       drain: () => {
         const provider = random.chance(0.7) ? hired : trusted;
         provider.drainAt ??= now + random.between(5, 90);
@@ -246,22 +248,34 @@ class ManagedHistory {
       if (program.isAlive) world.fail("a stop needs only the chain", `Process ${program.pid} still waits.`);
     });
     /** Changes something until the command has returned. */
-    const meanwhile = <Target extends object>(target: Target | undefined, faulty: Partial<Target>, sound: Partial<Target>) => {
+    const meanwhile = <Target extends object>(
+      target: Target | undefined,
+      faulty: Partial<Target>,
+      sound: Partial<Target>,
+    ) => {
       Object.assign(target ?? {}, faulty);
       program.atEnd(() => Object.assign(target ?? {}, sound));
     };
     const faults: Record<(typeof STOP_FAULTS)[number], () => unknown> = {
-      "the controller has no RPC": () => meanwhile(controller.program, { outageUntil: Infinity }, { outageUntil: 0 }),
-      "the controller ignores requests": () => meanwhile(controller, { ignoresRequests: true }, { ignoresRequests: false }),
+      "the controller has no RPC": () =>
+        meanwhile(controller.program, { outageUntil: Infinity }, { outageUntil: 0 }),
+      "the controller ignores requests": () =>
+        meanwhile(controller, { ignoresRequests: true }, { ignoresRequests: false }),
       "the controller's provider is lost": () => this.#happen("lost provider of the controller"),
-      "the controller's provider is lost after the stop": () => program.atEnd(() => this.#happen("lost provider of the controller")),
+      "the controller's provider is lost after the stop": () =>
+        program.atEnd(() => this.#happen("lost provider of the controller")),
       "the run's provider is lost": () => this.#happen("lost provider"),
-      "providers ignore stops": () => providers.map((one) => meanwhile(one, { ignoresStops: true }, { ignoresStops: false })),
+      "providers ignore stops": () =>
+        providers.map((one) => meanwhile(one, { ignoresStops: true }, { ignoresStops: false })),
       "the user reaches no provider": () => meanwhile(program, { isCutOff: true }, {}),
       "the token is paused": () => meanwhile(chain, { pausedUntil: Infinity }, { pausedUntil: now + 400 }),
       "the allowance is blacklisted": () => chain.blacklistedUntil.set(allowance, now + STOP_SECONDS),
-      "the allowance has no gas": () => [chain.withoutGas.add(allowance), program.atEnd(() => chain.withoutGas.delete(allowance))],
-      "blocks are dropped": () => meanwhile(chain, { blocksToDrop: random.between(1, 3) }, { blocksToDrop: 0 }),
+      "the allowance has no gas": () => [
+        chain.withoutGas.add(allowance),
+        program.atEnd(() => chain.withoutGas.delete(allowance)),
+      ],
+      "blocks are dropped": () =>
+        meanwhile(chain, { blocksToDrop: random.between(1, 3) }, { blocksToDrop: 0 }),
     };
     for (const fault of new Set([1, 2, 3].map(() => random.pick(STOP_FAULTS)))) {
       world.note(fault, fault);
@@ -297,7 +311,9 @@ class ManagedHistory {
     const records = [...this.#machines.home.records.values()];
     const open = records.filter(
       ({ id, isClosed, wishes, isDelivered }) =>
-        !isClosed || wishes.some((wish) => isOpenRequest(wish) && !("isRelayed" in wish)) || (invariants.hasSucceeded(id) && !isDelivered),
+        !isClosed ||
+        wishes.some((wish) => isOpenRequest(wish) && !("isRelayed" in wish)) ||
+        (invariants.hasSucceeded(id) && !isDelivered),
     );
     // While a controller works, the user need not be there.
     const isAway = world.now < calmSince + 600 && this.#controllers.some(({ pod }) => pod.isWorking);

@@ -132,15 +132,19 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
     if (!this.#closedAt.has(allowance)) this.#closedAt.set(allowance, this.#world.now);
     const controller = this.#controllers.get(allowance);
     this.#requireUnpaid(
-      ({ taskId, consumer, orderedAt }) => orderedAt < beganAt && (consumer === allowance || taskId === controller),
+      ({ taskId, consumer, orderedAt }) =>
+        orderedAt < beganAt && (consumer === allowance || taskId === controller),
     );
   }
 
   /** Checks now, and again once a dropped block would show. */
   #requireUnpaid(isStopped: (lease: Lease) => boolean): void {
     const check = (): void => {
-      const paid = [...this.#chain.leases.values()].find((lease) => isStopped(lease) && this.#chain.isPaid(lease));
-      if (paid) this.#world.fail("a stop ends the pay", `Lease ${short(paid.taskId)} is still paid after its stop.`);
+      const paid = [...this.#chain.leases.values()].find(
+        (lease) => isStopped(lease) && this.#chain.isPaid(lease),
+      );
+      if (paid)
+        this.#world.fail("a stop ends the pay", `Lease ${short(paid.taskId)} is still paid after its stop.`);
     };
     check();
     this.#world.clock.after(5_000, check);
