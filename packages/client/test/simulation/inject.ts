@@ -46,13 +46,15 @@ export async function injectModelledAllowances(): Promise<void> {
   const { ledgersOf, isMarkedClosed, markClosed, AllowanceReader } = await import(
     "./managed/allowance-stand-ins.ts"
   );
+  const { prepareKey, sendTransfer } = await import("./managed/coin-stand-ins.ts");
   const nothing = async (): Promise<void> => undefined;
   inject(inPackages("client/src/account/allowance-ledgers.ts"), { ledgersOf, isMarkedClosed, markClosed });
   inject(inPackages("client/src/account/released-allowances.ts"), {
     vouchFor: nothing,
     revokeVoucher: nothing,
   });
-  inject(inPackages("client/src/account/allowance-gas.ts"), { prepareKey: nothing });
+  inject(inPackages("client/src/account/allowance-gas.ts"), { prepareKey });
+  inject(inPackages("client/src/chain/send.ts"), { sendTransfer });
   inject(inPackages("client/src/account/allowance-reader.ts"), { AllowanceReader });
   inject(inPackages("client/src/account/move-balance.ts"), { sendAllCoin: async () => 0n });
 }
