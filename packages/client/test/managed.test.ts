@@ -19,6 +19,7 @@ import { exportControllerCopies, importControllerCopies } from "../src/node/host
 import { readOutputCopy } from "../src/node/output-copy.ts";
 import { CONTROLLER_PATHS, controllerInputsOf } from "../src/run/managed/brief.ts";
 import { expectedOrders, planGas } from "../src/run/managed/gas.ts";
+import { hasOutlivedRuns } from "../src/run/managed/lost.ts";
 import {
   controllerTime,
   proposeManaged,
@@ -272,6 +273,15 @@ describe("a controller's report", () => {
     const rotations = [{ from: [first, second], to: third }, { from: [first], to: second }, undefined];
     const refundTo = rotations.reduce(refundAddressAfter, first);
     equal(decodeReport(encodeReport({ at: 1, records: [], refundTo })).refundTo, third);
+  });
+
+  it("that closes the last run leaves the controller twenty minutes to end", () => {
+    const closed = aRecord({ isClosed: true, controller: { ...controller, runs: 2, toldAt: NOW * 1_000 } });
+    deepEqual(
+      [1_200, 1_201].map((seconds) => hasOutlivedRuns([closed, closed], NOW + seconds)),
+      [false, true],
+    );
+    for (const runs of [[], [closed], [closed, aRecord({})]]) ok(!hasOutlivedRuns(runs, NOW + HOUR));
   });
 
   it("leaves a wish that the controller lacks, and an answer that it has forgotten", () => {

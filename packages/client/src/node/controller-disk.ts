@@ -49,7 +49,9 @@ export class ControllerDisk {
       file: async (entry) => {
         const opened = await file(entry);
         const close = opened.close.bind(opened);
-        return Object.assign(opened, { close: () => close().then(() => this.#written(name, entry.size ?? 0)) });
+        return Object.assign(opened, {
+          close: () => close().then(() => this.#written(name, entry.size ?? 0)),
+        });
       },
       commit: () => commit().finally(release),
       abort: () => abort().finally(release),

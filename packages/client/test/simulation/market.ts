@@ -9,7 +9,9 @@ import type { Call, Chain } from "./chain.ts";
 import type { Program } from "./program.ts";
 
 const { images } = aNetwork();
-export const NETWORK = aNetwork({ images: { ...images, dekuper: `ghcr.io/dekuper/node@sha256:${"ab".repeat(32)}` } });
+export const NETWORK = aNetwork({
+  images: { ...images, dekuper: `ghcr.io/dekuper/node@sha256:${"ab".repeat(32)}` },
+});
 export const TOKEN = { symbol: "USDC", decimals: 6 };
 const SENT: SentTransaction = { hash: zeroHash, gasUsed: 0n, block: 0n };
 

@@ -24,7 +24,7 @@ import { isOpenRequest, labelOf, type RunRecord, stopRequestOf, unassignedSitesO
 import { adoptOrders, ordersBetween } from "./catch-up.ts";
 import { hasRemoteController, isManagedName, launchLockOf, ORDER_IN_FLIGHT_SECONDS } from "./control.ts";
 import { withSponsoredStops } from "./gas.ts";
-import { isControllerLost } from "./lost.ts";
+import { hasOutlivedRuns, isControllerLost } from "./lost.ts";
 import { ManagedAllowances, mayNeedCollecting, type ParentAccount } from "./money.ts";
 import {
   acknowledgesStop,
@@ -86,6 +86,12 @@ export class Controllers {
         if (!known.has(taskId) && owner.now() < endedAt + KEPT_SECONDS)
           posts.push({ allowance: name, consumer: address, parent: consumer, lease: leases[0] });
     await Promise.all(posts.map((post) => this.#look(post)));
+    for (const order of controllers.flatMap(([, own]) => own.filter(({ state }) => state === "running"))) {
+      const runs = records.filter(({ controller }) => controller?.lease?.taskId === order.taskId);
+      if (!hasOutlivedRuns(runs, owner.now())) continue;
+      const parent = withSponsoredStops(owner.access(order.consumer), owner.signers[0]);
+      await stopOnChain(parent, order.leases).catch(ignoreRequestFailure);
+    }
     const isDue = (one: Allowance) =>
       mayNeedCollecting(one, owner.now()) && !named.get(one.name)?.some(({ state }) => state === "running");
     // Refund one at a time, because each refund may need gas from the account.
@@ -244,7 +250,9 @@ export class Controllers {
   /** Every poll repeats the rotation, because a restarted controller may have forgotten it. */
   #rotation(): KeyRotation | undefined {
     const [current, ...former] = this.#owner.signers;
-    return former.length === 0 ? undefined : { from: former.map(addressOf), to: addressOf(current) };
+    // In a lab's view of a member's run, which has no allowances, the second key is the member's and was not replaced.
+    if (former.length === 0 || this.#owner.allowances === undefined) return undefined;
+    return { from: former.map(addressOf), to: addressOf(current) };
   }
 
   /**

@@ -1,4 +1,4 @@
-import { MAX_WITNESSES } from "@dekuper/protocol";
+import { HAND_OVER_SECONDS, MAX_WITNESSES } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type Clock, unixSecondsOf } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
@@ -6,6 +6,7 @@ import type { LeaseSummary, RunSummary } from "../../chain/runs.ts";
 import { PeerProbes } from "../../lease/watch/peer-probes.ts";
 import type { Signer } from "../../transport/signer.ts";
 import { askStatus, isResponseError } from "../../transport/status.ts";
+import type { RunRecord } from "../record.ts";
 
 /** A controller that has not received its key after this time never will. */
 const KEY_TIMEOUT_SECONDS = 240;
@@ -41,4 +42,11 @@ export async function isControllerLost(
     return (await witnesses.isGone(asked, [])) ? "lost" : undefined;
   };
   return (await poll(look, { everyMs: 1_000, forMs: PEER_PROBE_TIMEOUT_MS, clock })) === "lost";
+}
+
+/** Tells whether a controller should have ended long ago. Nobody polls it once it has reported all its `runs` as closed. */
+export function hasOutlivedRuns(runs: readonly RunRecord[], now: number): boolean {
+  const isLongClosed = ({ isClosed, controller }: RunRecord): boolean =>
+    isClosed === true && Math.abs(now - (controller?.toldAt ?? 0) / 1_000) > 2 * HAND_OVER_SECONDS;
+  return runs.length === runs[0]?.controller?.runs && runs.every(isLongClosed);
 }

@@ -100,6 +100,7 @@ export class ManagedAllowances {
    */
   async forwardPrepayments(orders: readonly RunSummary[], records: readonly RunRecord[]): Promise<void> {
     const owner = this.#owner;
+    if (owner.allowances === undefined) return;
     const to = addressOf(owner.signers[0]);
     for (const { taskId, consumer, state, leases, order, ratePerHour, paid } of orders) {
       if (consumer === to || state === "running") continue;

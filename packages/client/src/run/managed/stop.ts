@@ -77,9 +77,10 @@ export async function stopManagedRun(
 async function findScope({ account, record }: StepContext): Promise<StopScope | undefined> {
   const { allowances } = account.controllers;
   const isController = isManagedName(record.name);
+  const named = record.controller && { name: record.controller.allowance, address: record.consumer };
   const allowance = isController
     ? (await allowances.list()).findLast(({ name }) => name === record.name)
-    : allowances.at(record.consumer);
+    : (named ?? allowances.at(record.consumer));
   if (allowance === undefined) return undefined;
   const controllers = await allowances.controllersOf(allowance);
   const at = controllers.findLastIndex(({ taskId, orderedAt }) =>

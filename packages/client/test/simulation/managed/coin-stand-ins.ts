@@ -6,6 +6,7 @@ interface Payer {
   readonly wallet: { sendCoin(to: Address): Promise<unknown> };
 }
 
-export const sendTransfer = ({ wallet }: Payer, _what: string, { to }: { readonly to: Address }) => wallet.sendCoin(to);
+export const sendTransfer = ({ wallet }: Payer, _what: string, { to }: { readonly to: Address }) =>
+  wallet.sendCoin(to);
 
 export const prepareKey = ({ wallet }: Payer, { account }: SpendingKey) => wallet.sendCoin(account.address);
