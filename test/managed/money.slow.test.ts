@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { LOCAL_MARKET } from "@dekuper/protocol";
 import type { Address } from "viem";
+import { sendAllCoin } from "../../packages/client/src/account/move-balance.ts";
 import { startWebhook } from "../../packages/client/test/webhook-server.ts";
 import { killDaemon, restartDaemon } from "../kit/faults.ts";
 import { TestMarket } from "../kit/market.ts";
@@ -24,14 +25,13 @@ const MANAGED = managedBy(trusted);
 const HOLDING = { env: { HOLD: "1" } };
 
 describe("a managed run", { concurrency: true }, () => {
-  it("on an H100 fits an allowance of 20, pays under 5 % for its controller, and returns its gas", async (t) => {
+  it("on an H100 fits an allowance of 20, pays under 5 % for its controller, and returns its gas", async () => {
     const { user, market } = await aTraining(network, "unused");
     user.write({ "h100.yaml": "name: h100\ntemplate: batch\ncommand: echo done\ngpu: H100\nduration: 1h\n" });
     await user.json("allowance", "give", "ci", "20", "--export", user.path("ci.key"));
     const ci = user.otherMachine().with({ env: { DEKUPER_KEY: user.path("ci.key") } });
     const task = [user.path("h100.yaml"), ...MANAGED, "--budget", "5"];
     const plan = await ci.run("plan", ...task);
-    t.diagnostic(plan);
     assert.match(plan, /^gas +[\d.]+ ETH, enough for/m);
     await ci.json("run", ...task, "--detach");
     const { controller } = await ci.json<Shown>("show", "h100");
@@ -55,7 +55,7 @@ describe("a managed run", { concurrency: true }, () => {
     await owner.json("account", "key", "--export", owner.path("key"));
     const env = {
       DEKUPER_NETWORK: owner.path("market/network.json"),
-      DEKUPER_RPC_URL: `${market.network.rpcUrls[0]}?key=my-password`,
+      DEKUPER_RPC_URL: `${market.network.rpcUrls[0]}#my-password`,
     };
     const user = elsewhere.with({ env });
     const { account: old } = await user.json<{ account: Address }>(
@@ -94,12 +94,19 @@ describe("a managed run", { concurrency: true }, () => {
 });
 
 it("another machine ends all billing when the controller's provider is gone and the allowance has no gas", async (t) => {
-  const { user, path, market, when } = await aTraining(network, "orphan", HOLDING);
+  const {
+    user,
+    path,
+    market,
+    when,
+    consumer: { session },
+  } = await aTraining(network, "orphan", HOLDING);
   await user.json("run", path, ...MANAGED, "--detach");
   const other = user.otherMachine();
   const { controller, leases } = await when("a provider", ({ phase }) => phase === "running", other);
   const { taskId, consumer } = await market.run(leases[0]?.taskId ?? assert.fail());
-  await market.publicClient.request({ method: "anvil_setBalance", params: [consumer, "0x0"] } as never);
+  await session.dekuper.allowances.list();
+  await sendAllCoin(session.dekuper.account.access(consumer).market, session.key.account.address);
   t.after(() => restartDaemon(network, trusted));
   await killDaemon(network, trusted);
   await using stop = other.start("stop", "orphan", "--now");

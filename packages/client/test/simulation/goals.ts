@@ -28,10 +28,12 @@ export const GOALS = [
 export const MANAGED_GOALS = [
   ...Object.keys(MANAGED_EVENTS).map((event) => `event ${event}`),
   ...STOP_FAULTS,
-  ...[...MANAGED_EFFECTS, "sending a transfer", "sending the order"].flatMap((effect) => [
-    `crash before ${effect}`,
-    `crash after ${effect}`,
-  ]),
+  // Few histories have a process that sends coin and may crash.
+  ...[
+    ...MANAGED_EFFECTS.filter((effect) => effect !== "sending coin"),
+    "sending a transfer",
+    "sending the order",
+  ].flatMap((effect) => [`crash before ${effect}`, `crash after ${effect}`]),
   ...["order first", "order replace", "order move", "extended", "moved", "stopped", "delivery"],
   ...[
     "restart with a stale report",

@@ -64,6 +64,9 @@ class ManagedHistory {
       );
     };
     observer.onControllerEnded = (pod) => this.#controllers.find((one) => one.pod === pod)?.onLeaseEnded();
+    observer.onControllerPaid = () => {
+      if (world.isUnlucky(0.2)) this.#controllers.at(-1)?.losePod();
+    };
     const env = { STEPS: `${random.pick([60, 200, 9_999])}`, SAVES: "25" };
     const [budget, inputs] = [random.pick(["0.6", "1.5", "3"]), random.chance(0.5) ? INPUTS : undefined];
     const names = random.chance(0.25) ? ["train-1", "train-2"] : ["train"];
@@ -288,7 +291,10 @@ class ManagedHistory {
     const [newest] = await dekuper.list();
     if (newest === undefined) return;
     const run = await dekuper.attach(newest);
-    await run.stop({ now: this.#world.random.chance(0.5) });
+    const now = this.#world.random.chance(0.5);
+    // A graceful stop gives a provider two minutes to make progress.
+    this.#invariants.requireEndWithin(now ? 45 : 200, newest.leases);
+    await run.stop({ now });
     program.note(`has stopped ${newest.name}`, "stopped");
     this.#invariants.onStopped(await run.record());
   }

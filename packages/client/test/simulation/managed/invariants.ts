@@ -28,6 +28,8 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
   /** The plans' totals, and what extensions may add. */
   agreed = 0n;
   onController: (pod: Pod) => void = () => undefined;
+  /** Called when a controller's later order or its extension is mined, which its saved report cannot have yet. */
+  onControllerPaid: () => void = () => undefined;
   onControllerEnded: (pod: Pod) => void = () => undefined;
   /** When `allowance close` has returned, and the controllers' orders, by allowance. */
   readonly #closedAt = new Map<Address, number>();
@@ -92,10 +94,12 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
         world.fail("nothing is paid twice", `Lease ${short(other.taskId)} is paid too.`);
     }
     entry.leases.push(lease);
+    if (!isAtHome && kind !== "first") this.onControllerPaid();
   }
 
   onExtended({ taskId }: Lease): void {
     const entry = this.entries.get(this.#pending.get(taskId)?.record.id ?? "0x");
+    if (entry !== undefined) this.onControllerPaid();
     const added = entry?.leases.reduce((sum, lease) => sum + lease.extendedSeconds, 0) ?? 0;
     if (entry !== undefined && added > entry.extensionSeconds)
       this.#world.fail(
@@ -134,6 +138,12 @@ export class ManagedInvariants implements ChainObserver, PodObserver, MachineObs
     this.#requireUnpaid(
       ({ taskId, consumer, orderedAt }) =>
         orderedAt < beganAt && (consumer === allowance || taskId === controller),
+    );
+  }
+
+  requireEndWithin(seconds: number, leases: readonly { readonly taskId: Hex }[]): void {
+    this.#world.clock.after(seconds * 1_000, () =>
+      this.#requireUnpaid((lease) => leases.some(({ taskId }) => taskId === lease.taskId)),
     );
   }
 
