@@ -25,6 +25,7 @@ function controllerFacts(controller: NonNullable<Proposal["controller"]>, token:
     ["Controller", `${provider} (${shortHex(node)})`],
     ["Its price", `${formatCost(ratePerHour, token)} an hour, ${formatCost(atMost, token)} at most`],
     ["Its disk for checkpoints", formatBytes(roomBytes)],
+    ["Its gas", `${controller.coinText} at most`],
   ];
 }
 

@@ -63,7 +63,7 @@ export async function stopOnChain(options: ChainStopOptions, leases: readonly No
 }
 
 /** Stops the leases again whose stop was in a block that the chain has dropped. */
-async function confirmStop(options: ChainStopOptions, leases: readonly NodeLeaseRef[]): Promise<void> {
+export async function confirmStop(options: ChainStopOptions, leases: readonly NodeLeaseRef[]): Promise<void> {
   const { market, signal } = options;
   if (leases.length === 0 || !(await untilNextBlock(market, signal))) return;
   // A lease that is stopped in its first minute lasts until that minute ends.

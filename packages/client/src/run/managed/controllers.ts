@@ -12,7 +12,7 @@ import type { Allowance } from "../../account/allowance.ts";
 import { timeoutSignal } from "../../base/clock.ts";
 import { type RunSummary, readMinedOrders } from "../../chain/runs.ts";
 import { canBeMined } from "../../lease/order/mining.ts";
-import { stopOnChain } from "../../lease/order/stop.ts";
+import { confirmStop, stopOnChain } from "../../lease/order/stop.ts";
 import { END_RULES } from "../../model/ends.ts";
 import { runName } from "../../model/keys.ts";
 import { leaseAt, type NodeLeaseRef } from "../../model/run.ts";
@@ -322,6 +322,7 @@ export class Controllers {
     const owner = this.#owner;
     const parent = withSponsoredStops(owner.access(post.parent), owner.signers[0]);
     if (controller.state === "running") await stopOnChain(parent, controller.leases);
+    else if (controller.state === "stopped") await confirmStop(parent, controller.leases);
     // A lease that is stopped in its first minute lasts until that minute ends, and the controller may run that long too.
     const goneAt =
       (await parent.market.lease(controller.taskId))?.endsAt ?? controller.endedAt ?? owner.now();

@@ -9,7 +9,7 @@ import { DekuperError, QUOTE_SECONDS } from "@dekuper/protocol";
 import { poll } from "../../base/polling.ts";
 import { untilNextBlock } from "../../chain/confirmation.ts";
 import type { RunSummary } from "../../chain/runs.ts";
-import { isBillingStopped, stopRun } from "../../lease/order/stop.ts";
+import { confirmStop, isBillingStopped, stopRun } from "../../lease/order/stop.ts";
 import { runName } from "../../model/keys.ts";
 import { leaseAt, leaseKey } from "../../model/run.ts";
 import { addressOf } from "../../transport/signer.ts";
@@ -214,7 +214,8 @@ class ManagedStop {
     // The trials of a sweep share the controller.
     const release = await account.host.locks.take(`stop of ${lease.taskId}`, { signal });
     try {
-      if (await isBillingStopped(parent.market, lease)) return;
+      if (await isBillingStopped(parent.market, lease))
+        return await confirmStop({ ...parent, signal }, [lease]);
       const now = this.#request.now || parent.links.isSilent(lease.node);
       await stopRun({ ...parent, run: controller, now, why: this.#request.why, signal });
     } finally {
