@@ -101,6 +101,12 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 		}
 		wanted, _ := strconv.Atoi(words[0])
 		return 0, stats.CheckGPUs(string(root), wanted)
+	case command == "gpus-idle" && len(words) == 1: // The same.
+		idleMiB, err := strconv.ParseInt(words[0], 10, 64)
+		if err != nil {
+			return 2, err
+		}
+		return 0, stats.CheckGPUsIdle(idleMiB)
 	}
 	return 2, errors.New(usage)
 }

@@ -18,16 +18,23 @@ const gpusVariable = "DEKUPER_GPUS"
 // rdmaVariable is set if it must have RDMA too.
 const rdmaVariable = "DEKUPER_RDMA"
 
+// idleVariable has the MiB that may be in use on an idle GPU. Without it, nothing checks whether the GPUs are idle.
+const idleVariable = "DEKUPER_GPU_IDLE_MIB"
+
 const (
 	checkGPUsEvery = 5 * time.Second
 	mostProblem    = 4096
 )
 
-// becomeReady reports the worker as ready, once its container has the GPUs that were ordered.
+// becomeReady reports the worker as ready, once its container has the GPUs that were ordered, and they are idle.
 func (a *Attempts) becomeReady() {
 	for {
-		problem := a.gpuProblem()
-		a.change(func(state *State) { state.Ready, state.GPUProblem = problem == "", problem })
+		problem, isInUse := a.gpuProblem(), false
+		if idleMiB := os.Getenv(idleVariable); problem == "" && idleMiB != "" {
+			problem = a.runCheck([]string{a.root.Agent(), "gpus-idle", idleMiB})
+			isInUse = problem != ""
+		}
+		a.change(func(state *State) { state.Ready, state.GPUProblem, state.IsGPUInUse = problem == "", problem, isInUse })
 		if problem == "" {
 			return
 		}
@@ -48,6 +55,11 @@ func (a *Attempts) gpuProblem() string {
 	if os.Getenv(rdmaVariable) != "" {
 		command = append(command, "rdma")
 	}
+	return a.runCheck(command)
+}
+
+// runCheck runs a command in the task's container, and returns why it failed, or "".
+func (a *Attempts) runCheck(command []string) string {
 	check, err := a.container.Start(container.Order{Command: command})
 	if err != nil {
 		return err.Error()

@@ -28,6 +28,8 @@ type State struct {
 	IsCommitting bool `json:"isCommitting,omitempty"`
 	// GPUProblem says why the container is not ready although it runs.
 	GPUProblem string `json:"gpuProblem,omitempty"`
+	// IsGPUInUse is true if that problem is only another program on one of the GPUs.
+	IsGPUInUse bool `json:"isGpuInUse,omitempty"`
 }
 
 // IsQuickTry tells whether the command has run for less than a minute, and nothing has cut it short.

@@ -48,6 +48,29 @@ func CheckGPUs(root string, wanted int) error {
 	return nil
 }
 
+// A GPU under at least this load, in percent, is in use even by a program that takes little memory.
+const busyLoad = 50
+
+// CheckGPUsIdle returns which GPU another program is using, before the container has run any. Up to idleMiB may belong to the
+// driver or a display. It finds nothing where nvidia-smi cannot start, and skips MIG, whose figures cover the other slices too.
+func CheckGPUsIdle(idleMiB int64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), gpuCheckWithin)
+	defer cancel()
+	// A container cannot list the processes of other PID namespaces, but it sees their memory.
+	rows, _ := askDriver(ctx, "--query-gpu=memory.used,utilization.gpu,mig.mode.current", "--format=csv,noheader,nounits")
+	for at, row := range strings.Split(rows, "\n") {
+		cells := strings.Split(row, ",")
+		if len(cells) != 3 || strings.TrimSpace(cells[2]) == "Enabled" {
+			continue
+		}
+		// Load alone proves nothing: a driver that has just been loaded scrubs the memory.
+		if used := number(cells[0]); used > idleMiB || (used > idleMiB/4 && number(cells[1]) >= busyLoad) {
+			return fmt.Errorf("GPU %d has %d MiB in use outside Kubernetes", at, used)
+		}
+	}
+	return nil
+}
+
 var errNoDriverTool = errors.New("nvidia-smi cannot start")
 
 func askDriver(ctx context.Context, words ...string) (string, error) {

@@ -50,3 +50,26 @@ func TestGPUsAreCountedAndTheirHealthIsChecked(t *testing.T) {
 		})
 	}
 }
+
+func TestGPUsThatAnotherProgramUsesAreFound(t *testing.T) {
+	for name, given := range map[string]struct{ rows, problem string }{
+		"idle, with a display": {`1, 0, Disabled\n700, 3, [N/A]`, "<nil>"},
+		"memory is taken":      {`1, 0, Disabled\n78000, 0, Disabled`, "GPU 1 has 78000 MiB in use outside Kubernetes"},
+		"small but busy":       {`600, 95, [N/A]`, "GPU 0 has 600 MiB in use outside Kubernetes"},
+		"driver starts":        {`0, 100, Disabled`, "<nil>"},
+		"another MIG slice":    {`9000, [N/A], Enabled`, "<nil>"},
+		"no figures":           {`[N/A], [N/A], [N/A]`, "<nil>"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := t.TempDir()
+			t.Setenv("PATH", root)
+			script := fmt.Sprintf("#!/bin/sh\nprintf '%s'", given.rows)
+			if err := os.WriteFile(filepath.Join(root, "nvidia-smi"), []byte(script), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			if problem := fmt.Sprint(CheckGPUsIdle(1024)); problem != given.problem {
+				t.Errorf("got %q, wanted %q", problem, given.problem)
+			}
+		})
+	}
+}
