@@ -23,6 +23,7 @@ const MEASURES: Readonly<Record<string, Part["measure"]>> = {
   app: async () => (await import("./app.ts")).measureApp(),
   gas: async () => (await import("./gas.ts")).measureGas(),
   chain: async ({ runs }) => (await import("./chain.ts")).measureChain(runs),
+  "chain/waiting": async () => (await import("./waiting.ts")).measureWaiting(),
   scale: async () => (await import("./scale.ts")).measureScale(),
   "training/reserved": async ({ rounds }) => (await import("./training/speed.ts")).measureReserved(rounds),
   "training/shared": async ({ rounds }) => (await import("./training/speed.ts")).measureShared(rounds),

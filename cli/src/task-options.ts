@@ -39,6 +39,7 @@ export const machineOptions = (about: { readonly gpu: string; readonly duration:
     ],
     ["--never <node>", "never use this node; can be repeated", REPEATABLE_OPTION],
     ["--region <name>", "use only nodes in this region; can be repeated", REPEATABLE_OPTION],
+    ["--interruptible", "also use nodes whose owners may preempt the run"],
   ] as const;
 
 export const resultFolderOption = ["--to <folder>", "where the result goes (default: ./NAME-ID)"] as const;

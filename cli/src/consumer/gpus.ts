@@ -17,6 +17,7 @@ interface GpuListing {
   readonly provider: string;
   readonly node: Address;
   readonly region: string | undefined;
+  readonly interruptible?: { readonly noticeSeconds: number };
 }
 
 /** How many offers of each model the overview shows. */
@@ -55,6 +56,7 @@ export function gpuListingsOf(nodes: readonly MarketNode[], wanted?: GpuWish): G
         provider: offer.name,
         node: address,
         region: offer.region,
+        ...(offer.interruptible && { interruptible: offer.interruptible }),
       }));
   });
   return listings.sort((one, other) => Number(one.gpuHour - other.gpuHour));
@@ -81,7 +83,7 @@ export function printGpuListings(
       { title: "REGION", spare: 3 },
     ],
     shown.map((listing) => [
-      gpuLabelOf(listing),
+      `${gpuLabelOf(listing)}${listing.interruptible ? "*" : ""}`,
       `${listing.gpusPerMachine}`,
       `${listing.gpusPerMachine * listing.machines}`,
       formatCost(listing.gpuHour, token),
@@ -93,6 +95,8 @@ export function printGpuListings(
   if (shown.length < listings.length)
     out.line(out.dim(`and ${listings.length - shown.length} more; name a model to see all its offers`));
   out.line();
+  if (shown.some(({ interruptible }) => interruptible))
+    out.paragraph("* Its owner may preempt runs. Accept that with --interruptible.");
   out.paragraph("vCPUs cost extra, and some GPUs may be in use. A plan has the full price.");
   out.next("dekuper plan --gpu MODEL -- COMMAND");
 }

@@ -6,8 +6,10 @@ import {
   describeShortfall,
   describeStatementLine,
   describeStop,
+  describeWait,
   gpusOfOffers,
   isEarlierSaveSuperseded,
+  isPreempted,
   type PaymentLine,
   readCommitments,
   shortfallOfRunning,
@@ -310,7 +312,8 @@ function describeStateDetail(
   const { end, phase, record } = run;
   if (phase === "waiting" || phase === "replacing") {
     const [last] = Object.values(record?.retries ?? {}).filter(({ againAt }) => againAt !== undefined);
-    const why = last && `. ${last.error.details.busy ?? last.error.message}`;
+    const why = last && `. ${describeWait(last.error, Date.now() / 1000)}`;
+    if (isPreempted(record)) return ` a provider that preempted the run${why ?? ""}`;
     return `${phase === "waiting" ? " for a free provider" : " a provider"}${why ?? ""}`;
   }
   // The description of an ordinary stop would only repeat the state.

@@ -71,6 +71,7 @@ export function withSetting(command: string, setting: Setting, value: string): s
 const PYTHON_OPTIONS: Readonly<Record<OptionName, string>> = {
   wait: "`wait=True`",
   to: "`to=`",
+  interruptible: "`interruptible=True`",
   resume: "`resume=True`",
   replace: '`if_running="replace"`',
   new: '`if_running="new"`',

@@ -22,7 +22,7 @@ export async function taskOptionsOf(
     controller,
     controllerDisk: options.controllerDisk,
     shareBucketLogin: options.shareBucketLogin,
-    choice: { only, never, region: options.region },
+    choice: { only, never, region: options.region, interruptible: options.interruptible },
     file: await withNetworkAccess(context, { ...task, file }, isLaunch),
   };
 }

@@ -9,6 +9,7 @@ import {
   describeCommand,
   describeSetup,
   describeShortfall,
+  type FoundOffer,
   type InputSummary,
   networkMessage,
   type ProviderTrackRecord,
@@ -159,6 +160,7 @@ function providerAndCostFields(out: Terminal, found: Proposal): PlanField[] {
         ? `needs no new order: it uses the machine that ${providers} keeps for you`
         : `${providers}${size}, starts ${start}${others}`,
     ],
+    ...interruptionFields(chosen),
     skippedProvidersField(found),
     [
       "cost",
@@ -182,6 +184,14 @@ function describeStartTime(
   if (isWaiting) return "when it is free";
   if (hasImage) return "at once";
   return task.spec.login ? "once it has the image, on paid time" : "after it has the image";
+}
+
+function interruptionFields(chosen: readonly FoundOffer[]): PlanField[] {
+  return chosen.map(({ provider, interruptible }) => [
+    "notice",
+    interruptible &&
+      `${formatSeconds(interruptible.noticeSeconds)} to save, because ${provider} is interruptible`,
+  ]);
 }
 
 function skippedProvidersField({ offers, hires }: Proposal): PlanField {
@@ -216,8 +226,8 @@ function printOffers(out: Terminal, found: Proposal): void {
     ],
     offers
       .slice(0, MAX_SHOWN_OFFERS)
-      .map(({ provider, node, region, gpu, workers, ratePerHour, hasImage }) => [
-        provider || shortAddress(node),
+      .map(({ provider, node, region, gpu, workers, ratePerHour, hasImage, interruptible }) => [
+        `${provider || shortAddress(node)}${interruptible ? " (interruptible)" : ""}`,
         region ?? "-",
         ...(hasGpus ? [gpu ?? "-"] : []),
         ...(isElastic ? [`${workers}`] : []),
@@ -242,6 +252,7 @@ function printOffers(out: Terminal, found: Proposal): void {
       ["address", node] as const,
       ["your runs", record && describeTrackRecord(record)] as const,
     ]),
+    ...interruptionFields(hired.chosen),
     ...offers
       .slice(found.hires, MAX_SHOWN_OFFERS)
       .map(({ provider, node }, at) => [at === 0 ? "fallback" : "", `${node} ${provider}`] as const),

@@ -3,11 +3,12 @@ import type { CommandContext } from "../context.ts";
 import { shellQuote } from "../invocation.ts";
 import { providerLookupOf, resolveProvider } from "./provider-lookup.ts";
 
-/** The flags of `run` and `plan` that choose providers. Each can be repeated. */
+/** The flags of `run` and `plan` that choose providers. */
 export interface ProviderFlags {
   readonly only?: readonly string[] | undefined;
   readonly never?: readonly string[] | undefined;
   readonly region?: readonly string[] | undefined;
+  readonly interruptible?: boolean | undefined;
 }
 
 const NODE_FLAGS = ["only", "never", "controller"] as const;
@@ -26,8 +27,11 @@ export async function resolveNodeFlags(context: CommandContext): Promise<Resolve
   return nodes;
 }
 
-/** Turns `--only`, `--never` and `--region` back into arguments for a suggested command. */
+/** Turns the flags that choose providers back into arguments for a suggested command. */
 export function providerFlagsToArgs(flags: ProviderFlags): string[] {
   const names = ["only", "never", "region"] as const;
-  return names.flatMap((name) => (flags[name] ?? []).flatMap((value) => [`--${name}`, shellQuote(value)]));
+  const lists = names.flatMap((name) =>
+    (flags[name] ?? []).flatMap((value) => [`--${name}`, shellQuote(value)]),
+  );
+  return flags.interruptible ? [...lists, "--interruptible"] : lists;
 }

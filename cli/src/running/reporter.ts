@@ -27,6 +27,7 @@ export const WARNING_NOTICES: readonly string[] = [
   "money-short",
   "unreadable",
   "draining",
+  "preempted",
   "began-again",
   "gpu-unused",
   "disk-full",
@@ -105,10 +106,16 @@ export class Reporter {
     if (isWarning || !out.json) out.warn(words);
   }
 
-  #showStatus({ phase, workers, lastLogAt, pause }: (SupervisorEvent & { kind: "status" })["status"]): void {
+  #showStatus({
+    phase,
+    workers,
+    lastLogAt,
+    pause,
+    ended,
+  }: (SupervisorEvent & { kind: "status" })["status"]): void {
     const { out, progress } = this.#context;
     for (const [rank, state] of workers.entries())
-      if (state === "lost" && this.#states[rank] !== "lost")
+      if (state === "lost" && this.#states[rank] !== "lost" && ended === undefined)
         this.#note(`worker-${rank} is lost. A new pod replaces it.`);
     if (this.#state !== `${phase} ${workers}`) out.event("status", { phase, workers });
     this.#states = workers;

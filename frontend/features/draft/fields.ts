@@ -146,6 +146,10 @@ export const FIELD_GROUPS = {
     only: textField("Only these providers", "All", commaListCodec, "Their addresses"),
     never: textField("Never these providers", "None", commaListCodec, "Their addresses"),
     region: textField("Regions", "All", commaListCodec),
+    interruptible: {
+      ...booleanField("Interruptible", "No"),
+      hint: "Owners may take their GPUs back. The run saves, and resumes later",
+    },
     rate: textField("Most for an hour", "No limit", scalarCodec, "With it, you can wait for a machine"),
     prepaid: textField("Paid ahead", "1h", scalarCodec, "You get the unused part back"),
     keep: textField("Keep the machine for", "Not at all", scalarCodec, "For the next run. You pay meanwhile"),

@@ -1,5 +1,5 @@
 import { type FoundOffer, sizedSpec, TRACK_RECORD_CAVEAT } from "@dekuper/client/internal";
-import { formatCost, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
+import { formatCost, formatSeconds, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
 import { counted } from "../../ui/count.ts";
@@ -84,6 +84,16 @@ function Offers({ plan, draft, onChange }: Props) {
   const canChoose = hires === 1 && offers.length > 1 && isFormEditable(draft);
   return (
     <>
+      {offers.length === 0 &&
+        declined.some(({ isInterruptible }) => isInterruptible) &&
+        isFormEditable(draft) && (
+          <Notice tone="info">
+            <p>Some owners lend their GPUs until they need them back. A run then saves, and resumes later.</p>
+            <Button size="small" onClick={() => onChange(withFields(draft, { interruptible: true }))}>
+              Accept interruption
+            </Button>
+          </Notice>
+        )}
       <div className="muted">
         <ul className={styles.offers}>
           {listed.map((offer, at) => (
@@ -147,6 +157,7 @@ function OfferSummary({
   gpu,
   workers,
   hasImage,
+  interruptible,
   among,
   token,
   gets,
@@ -156,6 +167,7 @@ function OfferSummary({
       <strong>{[provider, region].filter(Boolean).join(", ")}</strong>
       {gpu && `${gpu}${workers > 1 ? " per worker" : ""}, `}
       {formatCost(ratePerHour, token)} an hour. {!hasImage && "Downloads the image first. "}
+      {interruptible && `Interruptible, with ${formatSeconds(interruptible.noticeSeconds)} of notice. `}
       {gets && `Gets ${gets}.`}
       <TrackRecordLine node={node} among={among} />
     </p>

@@ -1,5 +1,5 @@
 import type { RunOverview } from "@dekuper/client";
-import { formatProviderNames, type StartProgress } from "@dekuper/client/internal";
+import { describeExpectedRoom, formatProviderNames, type StartProgress } from "@dekuper/client/internal";
 import { formatBytes } from "@dekuper/protocol";
 import { isAbandonedOrder } from "./run-states.ts";
 
@@ -9,7 +9,10 @@ export function describeOrder(run: RunOverview, doing?: string): string {
   if (isAbandonedOrder(run)) return "This order was left unfinished. Nothing is paid.";
   if (run.supervisor?.isController) return "Its controller looks for a machine. You pay only the controller.";
   if (pending) return "Waiting for the chain. After a reload, that can take two minutes.";
-  if (phase === "waiting" && retries?.hire) return "Waiting for a free machine at this price. This is free.";
+  if (phase === "waiting" && retries?.hire) {
+    const room = describeExpectedRoom(retries.hire.error, Date.now() / 1000);
+    return `Waiting for a free machine at this price. This is free.${room ? ` ${room}` : ""}`;
+  }
   return `${doing ?? "Looking for a machine."} This is free.`;
 }
 

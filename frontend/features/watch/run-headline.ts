@@ -1,5 +1,5 @@
 import type { Phase, RunOverview } from "@dekuper/client";
-import { describeStop, endKindOf, endRuleOf, stopRequestOf } from "@dekuper/client/internal";
+import { describeStop, endKindOf, endRuleOf, isPreempted, stopRequestOf } from "@dekuper/client/internal";
 import { formatSeconds } from "@dekuper/protocol";
 import type { Tone } from "../../ui/notice.tsx";
 import type { EndSummary, RunView } from "./run-view.ts";
@@ -62,6 +62,8 @@ export function runHeadline(
   if (phase === "waiting") return live("Waiting", "info");
   if (phase === "hiring") return live("Launching", "info", doing);
   if (phase === "moving") return live("Moving", "info", keepOpen(doing ?? "It goes to another provider."));
+  if (phase === "replacing" && isPreempted(run.record))
+    return live("Preempted", "warning", keepOpen(doing ?? "It resumes when a provider is free."));
   if (phase === "replacing")
     return live(
       "Replacing a lost provider",

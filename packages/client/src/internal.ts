@@ -147,6 +147,7 @@ export { RunReader, requireNotSuperseded } from "./run/read/reader.ts";
 export { type RunRecord, stopRequestOf } from "./run/record.ts";
 export { recordText } from "./run/record-format.ts";
 export { type RunSpending, type Spending, spendingCsv, spendingOf } from "./run/spending.ts";
+export { describeExpectedRoom, describeWait, isPreempted } from "./run/waiting.ts";
 export { withoutInstaller, withRebuild } from "./task/command/installer.ts";
 export { interpreterPrefixFor } from "./task/command/interpreter.ts";
 export { describeMissingNetwork, networkMessage } from "./task/command/missing-network.ts";

@@ -1,4 +1,4 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { findOffers, type MarketNode, type ProviderChoice } from "@dekuper/client";
 import {
@@ -11,6 +11,9 @@ import {
 } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { type NodeRow, sampleNodes } from "../src/chain/nodes.ts";
+import { noProviderError } from "../src/lease/order/no-provider.ts";
+import { describeWait } from "../src/run/waiting.ts";
+import { shortNoticeWarnings } from "../src/task/fit-warnings.ts";
 import { address, aNetwork, aSpec } from "./builders.ts";
 import { anOffer } from "./operator.ts";
 
@@ -84,6 +87,51 @@ describe("the GPUs of an offer", () => {
   it("include every possible model if workers may be mixed, or the price is not a published one", async () => {
     for (const gpu of [await gpuAt(120n, 2), await gpuAt(21n)]) equal(gpu, "2x H100 80GB or L40S 48GB");
     equal(await gpuAt(40n, 2), "2x L40S 48GB");
+  });
+});
+
+describe("an interruptible node", () => {
+  const interruptible = { noticeSeconds: 120 };
+  const answer = { ...offered(1n), interruptible };
+
+  it("is declined by default, even if only its answer has the mark, and the error names the flag", async () => {
+    const { offers, declined, asked } = await search([{ offer: { interruptible }, answer }, { answer }]);
+    deepEqual([offers, asked], [[], [1]]);
+    match(noProviderError({}, declined).hint, /--interruptible/);
+  });
+
+  it("serves a task that accepts it, with a warning if the task needs longer than the notice", async () => {
+    const { offers } = await search([{ offer: { interruptible }, answer }], {}, undefined, {
+      interruptible: true,
+    });
+    deepEqual(offers[0]?.interruptible, interruptible);
+    const warnings = (spec: Partial<TaskSpec>) =>
+      offers.flatMap((offer) => shortNoticeWarnings(aSpec(spec), offer));
+    deepEqual(warnings({ grace: 30 }), []);
+    match(warnings({ longGrace: 600 })[0]?.message ?? "", /p0 gives 2m of notice/);
+  });
+});
+
+describe("a full market", () => {
+  const nodes = [undefined, 7_200, 1_790].map((freeAt) => ({
+    answer: { refused: { reason: "busy", freeAt } },
+  }));
+  const waitOf = async (providers?: number, now = 0) => {
+    const { declined } = await search(nodes, providers ? { providers, workers: providers } : {});
+    return describeWait(noProviderError({}, declined), now);
+  };
+
+  it("says when its first provider expects room, until that time has passed", async () => {
+    equal(
+      await waitOf(),
+      "p2: all machines that fit are in use. Room is expected within 30m, unless others come first.",
+    );
+    equal(await waitOf(undefined, 1_790), "p2: all machines that fit are in use");
+  });
+
+  it("has room for a run with several providers when the last of them has", async () => {
+    match(await waitOf(2), /within 2h/);
+    match(await waitOf(3), /in use$/);
   });
 });
 

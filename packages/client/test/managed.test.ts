@@ -99,7 +99,14 @@ describe("a controller's size", () => {
   /** Two trusted nodes with this much disk. The run prefers the first. */
   async function proposed(
     diskMiB: number,
-    { free = 10n ** 9n, duration = HOUR, coin = 10n ** 18n, mibHour = 0n, settings = {} } = {},
+    {
+      free = 10n ** 9n,
+      duration = HOUR,
+      coin = 10n ** 18n,
+      mibHour = 0n,
+      settings = {},
+      interruptible = false,
+    } = {},
   ) {
     const [key, token] = [newSpendingKey(), { symbol: "USDC", decimals: 6 }];
     const nodes = [1, 2].map((number) => ({
@@ -107,6 +114,7 @@ describe("a controller's size", () => {
       offer: {
         ...{ name: `provider${number}`, addresses: [], region: "", isolation: "user-namespace" },
         machines: [{ gpus: 0, vCpus: 8, memoryMiB: 8_192, storageMiB: diskMiB, count: 1 }],
+        ...(interruptible && number === 2 && { interruptible: { noticeSeconds: 120 } }),
         rates: { gpuHour: 0n, vCpuHour: 36_000n * BigInt(number) },
       },
     }));
@@ -125,7 +133,7 @@ describe("a controller's size", () => {
       hasImage: true,
     });
     const spec = aSpec({ duration, resources: { ...aSpec().resources, storageMiB: 2 ** 20 } });
-    const task = aTask(await encryptSpecForOrder(key, spec, HOUR));
+    const task = aTask({ ...(await encryptSpecForOrder(key, spec, HOUR)), choice: { interruptible } });
     const signer = { key, market, links: { ask, isSilent: () => false } } as never;
     return proposeManaged(signer, task, settings, async (own) => {
       const offers = nodes.flatMap(({ address: node }) =>
@@ -144,6 +152,11 @@ describe("a controller's size", () => {
       };
     });
   }
+
+  it("never goes to an interruptible node, although its run may", async () => {
+    const { controller, task } = await proposed(2 ** 22, { interruptible: true });
+    deepEqual([controller?.node, task.choice?.interruptible], [address(1), true]);
+  });
 
   it("holds two copies of a terabyte where disk is free, at another provider than the run, and adds its price to the budget", async () => {
     const { controller: own, task, problem } = await proposed(2 ** 22);

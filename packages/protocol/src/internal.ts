@@ -71,6 +71,7 @@ export { tidyCurves } from "./task/curves/libraries.ts";
 export { LogCurves } from "./task/curves/log.ts";
 export { MAX_NOTE_BYTES, type RunNote, runNoteSchema } from "./task/note.ts";
 export { describeGpu } from "./task/resources.ts";
+export { MAX_LONG_GRACE_SECONDS } from "./task/spec.ts";
 export { slugify } from "./task-file/name.ts";
 export { taskFileProblemsOf } from "./task-file/problem.ts";
 export { endedBecause, type KnownEndReason, type KnownStopper } from "./wire/end-reasons.ts";

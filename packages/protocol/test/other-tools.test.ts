@@ -11,7 +11,7 @@ describe("a file of SkyPilot", () => {
   it("gives its GPUs, sizes, image and variables as they are written", () => {
     const { resources, image, workers, env, network, translated } = sky(`num_nodes: 2
 envs: { PYTHON: 3.10, HF_TOKEN: , NNODES: 5 }
-resources: { accelerators: [A100-80GB:8, H100:8, L4:1], memory: 32+, disk_size: 512, image_id: "docker:org/app:1", use_spot: true }`);
+resources: { accelerators: [A100-80GB:8, H100:8, L4:1], memory: 32+, disk_size: 512, image_id: "docker:org/app:1", cloud: aws }`);
     assert.deepEqual(resources, {
       gpu: ["8x A100-80GB", "8x H100"],
       cpu: 32,
@@ -23,7 +23,7 @@ resources: { accelerators: [A100-80GB:8, H100:8, L4:1], memory: 32+, disk_size: 
     assert.deepEqual(translated, {
       tool: "SkyPilot",
       commandText: "python train.py",
-      notes: ["Dekuper ignores use_spot."],
+      notes: ["Dekuper ignores cloud."],
       defaults: { cpu: "32" },
     });
   });
@@ -154,4 +154,31 @@ it("what Dekuper cannot do is refused in a sentence that names it", () => {
     [() => dstack("resources: { gpu: MI300X }"), /no MI300X/],
   ] as const)
     assert.throws(task, { code: "TASK_FILE_INVALID", message });
+});
+
+describe("spot machines", () => {
+  it("make a task of SkyPilot interruptible, also as one of its alternatives", () => {
+    const resources = [
+      "use_spot: True",
+      "any_of: [{ use_spot: false }, { use_spot: true }]",
+      "use_spot: false",
+      "cpus: 2",
+    ];
+    assert.deepEqual(
+      resources.map((fields) => sky(`resources: { ${fields} }`).interruptible),
+      [true, true, false, undefined],
+    );
+  });
+
+  it("make a task of dstack interruptible, and the plan names a policy that it does not know", () => {
+    const files = ["spot", "auto", "on-demand", "cheap"].map((policy) => dstack(`spot_policy: ${policy}`));
+    assert.deepEqual(
+      files.map(({ interruptible }) => interruptible),
+      [true, true, false, false],
+    );
+    assert.deepEqual(
+      files.map(({ translated }) => translated?.notes.length),
+      [0, 0, 0, 1],
+    );
+  });
 });

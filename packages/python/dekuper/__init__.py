@@ -134,6 +134,7 @@ def plan(
     only: Words = (),
     never: Words = (),
     region: Words = (),
+    interruptible: bool = False,
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -142,7 +143,7 @@ def plan(
     """Returns the price of a task file, a script or a command, and who would take it. Launches nothing."""
     flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _flags(input=input, allow_host=allow_host, resume=resume, earlier=earlier)
+    flags += _flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
     flags += _flags(managed=managed, controller=controller)
     flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return answer(["plan", *flags, "--", os.fspath(file), *args], _own(env))
@@ -172,6 +173,7 @@ def run(
     only: Words = (),
     never: Words = (),
     region: Words = (),
+    interruptible: bool = False,
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -190,7 +192,7 @@ def run(
     """
     flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _flags(input=input, allow_host=allow_host, resume=resume, earlier=earlier)
+    flags += _flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
     flags += _flags(managed=managed, controller=controller)
     flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     submitted = _submit(file, args, env, if_running, [*flags, *_flags(to=to, wait=wait)])
@@ -228,6 +230,7 @@ def sweep(
     only: Words = (),
     never: Words = (),
     region: Words = (),
+    interruptible: bool = False,
     managed: bool = False,
     controller: Words = (),
     controller_disk: str | None = None,
@@ -241,7 +244,8 @@ def sweep(
     swept = [f"{name}={','.join(some)}" for name, some in texts.items()]
     flags = _flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=swept)
     flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _flags(input=input, allow_host=allow_host, managed=managed, controller=controller)
+    flags += _flags(input=input, allow_host=allow_host, interruptible=interruptible)
+    flags += _flags(managed=managed, controller=controller)
     flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
     return [_run_of(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]]
 

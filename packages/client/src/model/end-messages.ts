@@ -50,6 +50,10 @@ export function describeDrain(at: number | undefined, canMove = false): string {
   return `The provider drains its machines at ${time} UTC. If the run has not ended by then, it saves its work and stops.`;
 }
 
+/** Announces a preemption while the commands are saving. */
+export const describePreemption = (canMove: boolean): string =>
+  `${END_RULES.preempted.words} It saves its work and stops paying${canMove ? ", and resumes when a provider is free" : ""}.`;
+
 /** Describes how a run ended. */
 export const describeEnd = (status: EndReport | undefined): string => plainText(endMessage(status));
 
@@ -80,10 +84,13 @@ export const errorMessageOf = (error: unknown): string =>
 
 /** Describes a site's move to another provider, and which saved state it took along. */
 export function describeMove(run: Run, site: number): string {
-  const { provider, checkpoint, output } = run.leases[site] ?? {};
+  const { node, provider, checkpoint, output } = run.leases[site] ?? {};
   const what = [checkpoint && "checkpoint", output && "files"].filter(Boolean).join(" and ");
   const old = leaseHistoryAt(run, site).at(-2);
-  const moved = `The run has moved from ${old?.provider} to ${provider}`;
+  const moved =
+    old?.node === node
+      ? `The run has resumed at ${provider}`
+      : `The run has moved from ${old?.provider} to ${provider}`;
   const killed = old?.progress?.wasKilled
     ? " The command had not ended within its `grace`, so it may repeat steps."
     : "";

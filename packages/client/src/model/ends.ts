@@ -25,6 +25,8 @@ export interface EndRule {
   readonly next: "nothing" | "resume" | "replace" | "move";
 }
 
+const PREEMPTED_MESSAGE = "The run was preempted: the provider's owner needs the machines.";
+
 const RULES = {
   succeeded: { isFailure: false, label: "done", next: "nothing", words: "The command succeeded." },
   failed: {
@@ -90,6 +92,9 @@ const RULES = {
     next: "move",
     cause: "its machines are drained for maintenance",
   },
+  preempted: { isFailure: true, label: "preempted", next: "move", words: PREEMPTED_MESSAGE },
+  /** The node has no result to move, so the run resumes from the client's copies. */
+  "preempted-unsaved": { isFailure: true, label: "preempted", next: "replace", words: PREEMPTED_MESSAGE },
   moved: { isFailure: true, label: "moved", next: "move", cause: "it moved to another provider" },
   lost: { isFailure: true, label: "lost", next: "replace", cause: "the provider did not answer" },
   "never-started": {
@@ -126,6 +131,9 @@ export const END_RULES: Readonly<Record<EndKind, EndRule>> = RULES;
 /** Returns the rule for a stored kind, or the `unknown` rule for a kind that only a newer release knows. */
 export const endRuleOf = (kind: string): EndRule => getOwnEntry(END_RULES, kind) ?? END_RULES.unknown;
 
+export const isPreemption = (kind: EndKind | undefined): boolean =>
+  kind === "preempted" || kind === "preempted-unsaved";
+
 const KIND_BY_OUTCOME: Readonly<Record<KnownOutcome, EndKind>> = {
   Success: "succeeded",
   NonZeroExit: "failed",
@@ -142,6 +150,7 @@ const KIND_BY_REASON: Readonly<Record<KnownEndReason, EndKind>> = {
   replaced: "replaced",
   idle: "idle",
   drained: "drained",
+  preempted: "preempted",
   moved: "moved",
   lost: "lost",
   "never-started": "never-started",
@@ -191,6 +200,7 @@ export function endKindOf({ result, left, ended }: EndReport = {}): EndKind {
   }
   if (left === undefined) return reason ?? (ended === undefined ? "silent" : "stopped");
   const kind = getOwnEntry(KIND_BY_REFUSAL, left.reason) ?? "lost";
+  if (reason === "preempted" && (kind === "stopped" || kind === "lost")) return "preempted-unsaved";
   // A lease without a result has no saved state, so it cannot count as a move.
   return kind === "stopped" && reason !== undefined && END_RULES[reason].next !== "move" ? reason : kind;
 }

@@ -30,6 +30,8 @@ export interface FoundOffer {
   readonly volumeSeconds?: number | undefined;
   /** Hosts that the task needs, but that resolve to no permitted address on this node. Unset if the node does not know. */
   readonly unreachable?: readonly string[] | undefined;
+  /** Set if the node's owner may preempt the run, which then has `noticeSeconds` to save. */
+  readonly interruptible?: { readonly noticeSeconds: number } | undefined;
   /** How files would reach the node. Set only if the run would use this node, and it has no reachable open port. */
   readonly files?: FileRoute | undefined;
 }
@@ -41,6 +43,10 @@ export interface DeclinedOffer {
   readonly words: string;
   /** True if the node may accept the task later. */
   readonly isForNow: boolean;
+  /** The Unix time by which a busy node expects room, unless its runs are extended or others come first. */
+  readonly freeAt?: number | undefined;
+  /** Set if the node serves only tasks that are `interruptible`. */
+  readonly isInterruptible?: true | undefined;
   /** Set if the node or this client is too old. The message in `words` says which. */
   readonly mustUpgrade?: true | undefined;
   /** Set if the price is above the task's `rate` or `budget`. */

@@ -2,7 +2,7 @@ import type { TaskFile } from "@dekuper/protocol";
 import { checksummed } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 
-/** Restricts which providers may receive a task and its data. The client applies it, and never sends it to nodes. */
+/** Restricts which providers may receive a task and its data. The client applies it. Nodes learn only `interruptible`. */
 export interface ProviderChoice {
   /** If set, only these nodes may be chosen. */
   readonly only?: readonly Address[] | undefined;
@@ -12,6 +12,8 @@ export interface ProviderChoice {
    * unverified.
    */
   readonly region?: readonly string[] | undefined;
+  /** Whether nodes may be chosen whose owners can preempt the run. Default: false. */
+  readonly interruptible?: boolean | undefined;
 }
 
 /** Returns a task file's provider restrictions, or undefined if it has none. */
@@ -19,18 +21,20 @@ export function providerChoiceOf({
   only,
   never,
   region,
-}: Pick<TaskFile, "only" | "never" | "region">): ProviderChoice | undefined {
+  interruptible,
+}: Pick<TaskFile, "only" | "never" | "region" | "interruptible">): ProviderChoice | undefined {
   const addresses = (key: string, texts?: readonly string[]) => texts?.map((text) => checksummed(text, key));
   return mergeProviderChoices(undefined, {
     only: addresses("only", only),
     never: addresses("never", never),
     region,
+    interruptible,
   });
 }
 
 /**
- * Merges two sets of restrictions. The later `only` and `region` override the earlier ones, and the `never` lists are
- * combined.
+ * Merges two sets of restrictions. The later `only`, `region` and `interruptible` override the earlier ones, and the
+ * `never` lists are combined.
  */
 export function mergeProviderChoices(
   earlier: ProviderChoice = {},
@@ -38,6 +42,12 @@ export function mergeProviderChoices(
 ): ProviderChoice | undefined {
   const [only, region] = [later.only ?? earlier.only, later.region ?? earlier.region];
   const never = [...new Set([...(earlier.never ?? []), ...(later.never ?? [])])];
-  const choice = { ...(only && { only }), ...(never.length > 0 && { never }), ...(region && { region }) };
+  const interruptible = later.interruptible ?? earlier.interruptible;
+  const choice = {
+    ...(only && { only }),
+    ...(never.length > 0 && { never }),
+    ...(region && { region }),
+    ...(interruptible !== undefined && { interruptible }),
+  };
   return Object.keys(choice).length > 0 ? choice : undefined;
 }

@@ -7,7 +7,9 @@
  */
 import { KEPT_SECONDS } from "@dekuper/protocol";
 import { backoff } from "../base/polling.ts";
+import { searchBackoff } from "../lease/order/capacity-watch.ts";
 import { type ObservedSite, planSites, type SiteChange } from "../lease/watch/plan-sites.ts";
+import { isPreemption } from "../model/ends.ts";
 import { leaseAt, leaseKey } from "../model/run.ts";
 import { hasRemoteController } from "./managed/control.ts";
 import {
@@ -181,9 +183,7 @@ export function retryKeyOf(record: RunRecord, step: Step): string {
   return `${kind} ${leaseKey(leaseAt(requireOrdered(record), step.site))}`;
 }
 
-/** Seconds between two searches for a provider. */
-const searchBackoff = backoff(5, 60);
-/** Seconds between retries of any other step. */
+/** Seconds between retries of a step, unless it searches for a provider. */
 const defaultBackoff = backoff(2, 15);
 
 /** Decides whether a step that has failed is tried again, and when. */
@@ -195,16 +195,18 @@ export function planRetry(
   now: number,
 ): RetryState {
   const tries = (record.retries[key]?.tries ?? 0) + 1;
-  const wait = "site" in step && !("request" in step) ? searchBackoff : defaultBackoff;
+  const wait =
+    step.kind === "hire" || ("site" in step && !("request" in step)) ? searchBackoff : defaultBackoff;
   return { tries, error, ...(shouldRetry(record, step, error, now) && { againAt: now + wait(tries) }) };
 }
 
 function shouldRetry(
-  { terms, end }: RunRecord,
+  record: RunRecord,
   step: Step,
   { code, retryable, details }: StoredError,
   now: number,
 ): boolean {
+  const { terms, end } = record;
   const isMarkets = code === "NO_NODE_FITS" || code === "TRANSACTION_REVERTED";
   switch (step.kind) {
     case "hire":
@@ -214,8 +216,13 @@ function shouldRetry(
         (retryable || (isMarkets && !("declined" in details)))
       );
     case "replace":
-    case "move":
+    case "move": {
+      // A preempted run has its extra days only to wait for room, not for money or for a provider that it can afford.
+      const { kind, until = 0 } = unassignedSitesOf(record)[step.site] ?? {};
+      const isOvertime = isPreemption(kind) && now > until - KEPT_SECONDS;
+      if (isOvertime && (code === "INSUFFICIENT_FUNDS" || details.isForNow === false)) return false;
       return retryable || isMarkets || code === "INSUFFICIENT_FUNDS";
+    }
     case "drain":
       // If the failed move had already paused the workers, each retry would restart their commands.
       if (details.wasPaused === true) return false;

@@ -213,6 +213,7 @@ async function busyOffers(
         node,
         provider,
         region: offer.region,
+        ...(offer.interruptible && { interruptible: offer.interruptible }),
         workers,
         ratePerHour,
         paid,

@@ -10,6 +10,7 @@ import { isDekuperError } from "@dekuper/protocol";
 import type { Hex } from "viem";
 import { poll, retry } from "../base/polling.ts";
 import { isLocalDiskFull } from "../data/sink.ts";
+import type { PendingOffer } from "../lease/order/capacity-watch.ts";
 import type { ExtendedRun } from "../lease/order/extend.ts";
 import { leaseAt } from "../model/run.ts";
 import type { Account } from "./account.ts";
@@ -19,6 +20,7 @@ import type { Delivery, ReleaseLock } from "./host.ts";
 import { adoptStop, catchUp } from "./managed/catch-up.ts";
 import { describeTakeover, hasRemoteController } from "./managed/control.ts";
 import { POLL_INTERVAL_MS, RunObserver } from "./observer.ts";
+import { PausedSearches } from "./paused-searches.ts";
 import { planRequest, planRetry, planRun, retryKeyOf, type Step } from "./plan.ts";
 import {
   isOpenRequest,
@@ -42,6 +44,7 @@ import { moveEndedSite, moveSite, replaceLostProvider, unassignSites } from "./s
 import { extend, MOVE_UNCONFIRMED_ERROR, stop, withSettledRequest } from "./steps/requests.ts";
 import { errorOf, type StoredError, storedError } from "./stored-error.ts";
 import { withLegacyTask } from "./stored-task.ts";
+import { describeWait } from "./waiting.ts";
 
 /** These steps change a run's leases, so only one process may take them at a time. A stop request aborts them. */
 const LEASE_CHANGING_STEPS: readonly Step["kind"][] = [
@@ -70,6 +73,7 @@ export class Supervisor {
   readonly #id: Hex;
   readonly #options: SupervisorOptions;
   readonly #observer: RunObserver;
+  readonly #searches = new PausedSearches();
   #submitted: SubmittedTask | undefined;
   #lock: ReleaseLock | undefined;
   /** The lock that makes a sweep's trials launch in turn, because a node prepares only a few orders per account at a time. */
@@ -247,7 +251,7 @@ export class Supervisor {
         return { kind: "answer", request, refusal: MOVE_UNCONFIRMED_ERROR };
     }
     return planRun(
-      record,
+      this.#searches.apply(record, now),
       { sites: this.#observer.watch?.sites, taken, canDeliver: files.deliver !== undefined },
       now,
     );
@@ -259,10 +263,19 @@ export class Supervisor {
     const over = new AbortController();
     const signal = AbortSignal.any([outer, over.signal]);
     const releases: ReleaseLock[] = [];
+    let pending: readonly PendingOffer[] = [];
+    const onSearched = (requests: readonly PendingOffer[]): void => {
+      pending = requests;
+    };
     try {
       this.#endIfOvertaken(step, record, over, signal);
       if (!(await this.#enter(step, record, releases, signal))) return;
-      await this.#act(step, this.#contextFor(record, signal), record.retries[key] === undefined);
+      this.#searches.end(key);
+      await this.#act(
+        step,
+        { ...this.#contextFor(record, signal), onSearched },
+        record.retries[key] === undefined,
+      );
       await this.#update((now) => {
         const { [key]: failed, ...retries } = now.retries;
         return failed || (now.isPreparing && LEASE_CHANGING_STEPS.includes(step.kind))
@@ -272,6 +285,7 @@ export class Supervisor {
     } catch (error) {
       outer.throwIfAborted();
       if (!over.signal.aborted) await this.#fail(step, key, error);
+      this.#searches.pause(key, this.#account.access(record.consumer).links, pending, this.#account.now());
     } finally {
       over.abort(null);
       for (const release of releases) release();
@@ -404,7 +418,7 @@ export class Supervisor {
           : isSearch
             ? "looking for another provider"
             : "trying again";
-      this.#emit({ kind: "activity", doing: activity, detail: `${error.details.busy ?? error.message}` });
+      this.#emit({ kind: "activity", doing: activity, detail: describeWait(error, account.now()) });
     }
     if (isSearch && error.code === "INSUFFICIENT_FUNDS" && before !== error.message) {
       emitMessage(context, `${error.message} Add money, and the run continues.`, true);

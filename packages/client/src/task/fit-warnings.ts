@@ -1,4 +1,4 @@
-import { formatMiB, type TaskSpec } from "@dekuper/protocol";
+import { formatMiB, formatSeconds, graceOf, type TaskSpec } from "@dekuper/protocol";
 import { inTaskFile, type Message, msg, setting, subject } from "@dekuper/protocol/internal";
 import { SIZE_FIELDS, SIZE_KINDS, type WorkerSize } from "../model/default-resources.ts";
 import type { FoundOffer } from "../model/offer.ts";
@@ -57,4 +57,15 @@ export function fitWarnings(
       ),
     );
   return warnings;
+}
+
+/** Warns if a preemption would not leave the task the time that it asks for to save. */
+export function shortNoticeWarnings(
+  spec: TaskSpec,
+  { provider, interruptible }: Pick<FoundOffer, "provider" | "interruptible">,
+): TaskWarning[] {
+  if (interruptible === undefined || graceOf(spec) < interruptible.noticeSeconds) return [];
+  const [notice, grace] = [formatSeconds(interruptible.noticeSeconds), formatSeconds(graceOf(spec))];
+  const message = `${provider} gives ${notice} of notice, and the task's \`grace\` is ${grace}. If saving and copying take longer than the notice, a preempted run resumes from an earlier checkpoint.`;
+  return [{ kind: "short-notice", message }];
 }

@@ -5,7 +5,7 @@ import { volumeWarnings } from "../data/volumes/warnings.ts";
 import type { FoundOffer } from "../model/offer.ts";
 import type { TaskWarning } from "../model/task-problems.ts";
 import { withoutInstaller } from "./command/installer.ts";
-import { fitWarnings } from "./fit-warnings.ts";
+import { fitWarnings, shortNoticeWarnings } from "./fit-warnings.ts";
 import { unreachableWarning } from "./needed-hosts.ts";
 import type { PreparedTask } from "./task.ts";
 
@@ -36,13 +36,17 @@ export function describeSetup(task: PreviewTask): string | undefined {
 /** Returns the warnings to show before a task is ordered from these providers. */
 export function warningsOf(
   task: PreviewTask,
-  hired: readonly Pick<FoundOffer, "provider" | "features" | "files" | "unreachable" | "fit">[],
+  hired: readonly Pick<
+    FoundOffer,
+    "provider" | "features" | "files" | "unreachable" | "fit" | "interruptible"
+  >[],
 ): TaskWarning[] {
   const own = [
     ...(task.warnings ?? []).map((warning) => maskedWarning(task, warning)),
     ...volumeWarnings(task.project, task.spec),
     ...unreachableWarning(hired),
     ...hired.flatMap((offer) => fitWarnings(task, offer)),
+    ...hired.flatMap((offer) => shortNoticeWarnings(task.spec, offer)),
     ...hired.flatMap(slowTransferWarnings),
     ...hired.flatMap((offer) => bucketLimitWarnings(task, offer)),
   ];

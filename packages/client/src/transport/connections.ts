@@ -355,10 +355,14 @@ class ConnectionPool {
     }
   }
 
-  private async connect(node: Address, signal: AbortSignal): Promise<Connection> {
+  private async connect(
+    node: Address,
+    signal: AbortSignal,
+    maxAgeMs = ADDRESS_MAX_AGE_MS,
+  ): Promise<Connection> {
     const [dialer, entry] = await Promise.all([
       this.dialer(),
-      this.options.directory.lookUp(node, this.isSilent(node) ? ADDRESS_MAX_AGE_MS : undefined),
+      this.options.directory.lookUp(node, this.isSilent(node) ? maxAgeMs : undefined),
     ]);
     if (entry !== undefined) return dialer.connect(entry, signal);
     throw new DekuperError("PEER_UNREACHABLE", `The node ${node} is not registered, or has been retired.`);
@@ -418,7 +422,8 @@ class ConnectionPool {
   private async listen(): Promise<void> {
     const { network, directory } = this.options;
     const [{ libp2p }, heartbeats] = await Promise.all([this.dialer(), import("./heartbeats.ts")]);
-    const connect = (node: Address, signal: AbortSignal) => this.connect(node, signal);
+    // The listener keeps dialling nodes that are down, which must not keep costing RPC calls.
+    const connect = (node: Address, signal: AbortSignal) => this.connect(node, signal, UNREACHABLE_TTL_MS);
     const stopped = this.stopped.signal;
     const ask = this.ask.bind(this);
     this.present = heartbeats.hearHeartbeats({ libp2p, network, directory, connect, ask, stopped });

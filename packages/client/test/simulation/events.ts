@@ -9,6 +9,7 @@ export const EVENTS = {
   kill: 2,
   interrupt: 1,
   drain: 3,
+  preemption: 3,
   "lost provider": 4,
   "silent provider": 2,
   "stalled provider": 1,

@@ -103,6 +103,17 @@ class History {
           change({ drainAt: undefined }),
         );
       },
+      preemption: () => {
+        const busy = random.chance(0.5) ? [provider] : this.#providers;
+        provider.preempt();
+        change({ isBusy: true }, busy)();
+        lasting(
+          `${provider.name} preempts, and ${busy.length} are busy`,
+          10,
+          120,
+          change({ isBusy: false }, busy),
+        );
+      },
       "lost provider": () => {
         provider.lose();
         lasting(`${provider.name} is lost`, 30, 400, change({ state: "up" }));

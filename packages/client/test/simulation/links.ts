@@ -101,7 +101,12 @@ export function linksOf(
     isSilent: (node: Address) => at(node).state !== "up" || program.isCutOff,
     presence: () => {
       const present = providers.filter(({ state }) => state === "up");
-      return new Map(present.map(({ address }) => [address, { receivedAt: world.clock.now() }]));
+      return new Map(
+        present.map(({ address, isBusy }) => [
+          address,
+          { receivedAt: world.clock.now(), heartbeat: { freeGpus: Number(!isBusy), leases: 0 } },
+        ]),
+      );
     },
     stop: async () => undefined,
   };

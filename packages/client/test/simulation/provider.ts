@@ -58,6 +58,13 @@ export class Provider implements Site {
     for (const pod of this.pods.values()) if (pod.lease !== undefined) pod.leave("pod-lost");
   }
 
+  preempt(): void {
+    for (const pod of this.pods.values()) {
+      if (pod.isOver) pod.keepsUntil = undefined;
+      else if (pod.lease !== undefined) pod.stopped ??= { why: { reason: "preempted", by: "node" } };
+    }
+  }
+
   advance(): void {
     if (this.state !== "up") this.silentAt = this.world.now;
     if (this.state !== "lost") for (const pod of this.pods.values()) pod.advance(this.state === "up");

@@ -11,6 +11,7 @@ const fieldSynonyms: Readonly<Record<string, readonly string[]>> = {
   providers: ["clusters", "sites"],
   rate: ["max price", "price"],
   budget: ["max cost"],
+  interruptible: ["spot", "use spot", "preemptible"],
   "resources.gpu": ["gpus", "accelerator", "accelerators"],
   "resources.cpu": ["cpus", "vcpu", "vcpus", "num cpus"],
   "resources.memory": ["mem", "ram", "mem limit"],

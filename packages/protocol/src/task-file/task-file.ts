@@ -222,6 +222,12 @@ export const taskFileSchema = z
       .describe(
         "Regions of which a node must name one. DE and Berlin both match `Berlin, DE`. Nothing checks a node's word.",
       ),
+    interruptible: z
+      .boolean("expected true or false")
+      .optional()
+      .describe(
+        "Also accepts providers whose owners may take their GPUs back. A preempted run saves, stops paying, and resumes when a provider is free. Default: false.",
+      ),
     grace: durationSchema(MAX_LONG_GRACE_SECONDS, "30s")
       .optional()
       .describe(

@@ -10,6 +10,7 @@ export type KnownEndReason =
   | "replaced"
   | "idle"
   | "drained"
+  | "preempted"
   | "moved"
   | "lost"
   | "never-started"

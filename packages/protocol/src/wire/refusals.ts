@@ -24,6 +24,7 @@ const refusalMessages = (needs: string, has: string) =>
     disk: msg`needs ${needs} of the node's own disk, which has ${has}; lower ${setting("storage")}, which counts twice for each worker`,
     "disk-reserved": msg`the node's disk is reserved for other runs; less ${setting("storage")} may fit`,
     busy: "all machines that fit are in use",
+    interruptible: "its owner may preempt runs, and the task is not interruptible",
     "inputs-too-large": `has ${needs} of inputs, the node takes ${has}`,
     "inputs-exceed-storage": `has ${needs} of inputs, its storage holds ${has}`,
     "inputs-unfit": `the inputs cannot be downloaded: ${has}`,

@@ -2,6 +2,7 @@ import { DekuperError, isDekuperError, type RunStatus, taskIdOf } from "@dekuper
 import type { Address } from "viem";
 import { withRestoreFeatures } from "../../data/restore.ts";
 import { openTrees } from "../../data/saved-tree.ts";
+import { kindOfReason } from "../../model/ends.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { withStorageFor } from "../../model/sizing.ts";
 import { encryptSpecForOrder, fitToProviders, type PreparedTask } from "../../task/task.ts";
@@ -21,10 +22,12 @@ import {
 export async function prepareDestination(
   options: SuccessorOptions & { readonly to?: Address | undefined },
   { spec, limits, members, without: partners }: SuccessorPlan,
-  { checkpoint, output }: Pick<RunStatus, "checkpoint" | "output"> = {},
+  { checkpoint, output, result, ended }: Pick<RunStatus, "checkpoint" | "output" | "result" | "ended"> = {},
 ): Promise<PrepareNodeOptions & { readonly task: PreparedTask }> {
-  const { market, links, key, otherKeys, run, to, onProgress, signal } = options;
-  const without = [...partners, currentLeaseOf(options).node];
+  const { market, links, key, otherKeys, run, to, onProgress, onSearched, signal } = options;
+  // A provider that has preempted the run is a candidate again once it has room.
+  const mayStay = result !== undefined && kindOfReason(ended) === "preempted";
+  const without = mayStay ? partners : [...partners, currentLeaseOf(options).node];
   if (to !== undefined && without.includes(to))
     throw new DekuperError("USAGE", "The run is at that provider already.");
   if (to !== undefined && limits.choice?.only?.includes(to) === false)
@@ -50,7 +53,7 @@ export async function prepareDestination(
     { ...options.task, ...work, ...limits, choice, restore: undefined },
     savedBytes,
   );
-  const found = await findOffers({ market, links, task: wanted, members, without, signal });
+  const found = await findOffers({ market, links, task: wanted, members, without, onSearched, signal });
   const declined = [...found.declined];
   for (const offer of found.offers) {
     await options.confirmProvider?.(offer);

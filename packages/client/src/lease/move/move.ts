@@ -15,6 +15,7 @@ import { poll } from "../../base/polling.ts";
 import type { RestoreData } from "../../data/restore.ts";
 import { openTrees, type SavedTrees } from "../../data/saved-tree.ts";
 import { describeEnd } from "../../model/end-messages.ts";
+import { kindOfReason } from "../../model/ends.ts";
 import { taskKeyOf } from "../../model/keys.ts";
 import { type OrderedLease, type Run, withProgress } from "../../model/run.ts";
 import { distributeTaskKey, sendTaskKey } from "../order/hand-over.ts";
@@ -50,7 +51,7 @@ const POLL_MS = 100;
 /**
  * Moves one site of a run to another provider, within the run's remaining time and budget. It prepares the new provider,
  * lets the commands save as they would on any stop, streams their checkpoint and files from pod to pod, starts them there,
- * and ends the old lease. This also works for a run that a draining provider has just ended.
+ * and ends the old lease. This also works for a run that a provider has drained or preempted.
  *
  * If the move fails, the run continues at the old provider, and the error's `details.wasPaused` says whether its commands
  * restart. Change only one of a run's providers at a time.
@@ -77,7 +78,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
       "Stop the run, and resume elsewhere with `dekuper run TASK --resume`.",
     );
   const options = { ...given, task: await requireUnchangedTask(given) };
-  const succession = await currentSuccessorPlan(options);
+  const succession = await currentSuccessorPlan(options, status);
   const destination = await prepareDestination(options, succession, status);
   const paused = new PausedLease(links, old);
   const waiting = new AbortController();
@@ -108,7 +109,7 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
     moved = await orderLeases(order, async (_, [lease]) => {
       // Check the budget again, because the old provider kept billing while the new one was being prepared.
       const words = describeExceededLimit(
-        { ...task, ...(await currentSuccessorPlan(options)).limits },
+        { ...task, ...(await currentSuccessorPlan(options, status)).limits },
         lease.ratePerHour,
         await market.token(),
       );
@@ -146,10 +147,20 @@ export async function moveRun(given: MoveOptions): Promise<Run> {
   return moved;
 }
 
-async function currentSuccessorPlan(options: MoveOptions): Promise<SuccessorPlan> {
+async function currentSuccessorPlan(options: MoveOptions, status: RunStatus): Promise<SuccessorPlan> {
   // On an idle chain, the latest block's timestamp lags behind the real time.
   const now = Math.max(Number((await options.market.head()).timestamp), Math.floor(Date.now() / 1000));
-  return planSuccessor(options, now, now + BILLING_OVERLAP_SECONDS);
+  return planSuccessor(options, Math.min(now, savedUntil(status) ?? now), now + BILLING_OVERLAP_SECONDS);
+}
+
+/**
+ * Returns the Unix time up to which an ended lease's work is saved. The time after that, spent on lost steps or on waiting
+ * for a provider, does not count against the run's time limit.
+ */
+export function savedUntil({ result, ended, checkpoint, output }: RunStatus): number | undefined {
+  const endedAt = result?.statement.endedAt;
+  if (endedAt === undefined || kindOfReason(ended) !== "preempted") return endedAt;
+  return Math.min(endedAt, (checkpoint ?? output)?.takenAt ?? 0); // the notice may have been too short for a last save
 }
 
 /** Reads the file indexes of the old node's snapshot. Throws if the snapshot omits files because they were too large. */

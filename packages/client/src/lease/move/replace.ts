@@ -31,6 +31,8 @@ export interface ReplaceOptions extends SuccessorOptions {
   readonly checkpoints?: Checkpoints | undefined;
   /** The sink into which `watchRun` copied the output. Without it, the new provider begins without the run's files. */
   readonly output?: Pick<ResultSink, "copy"> | undefined;
+  /** @internal True if the old provider preempted the run, and so has not failed. */
+  readonly wasPreempted?: boolean | undefined;
 }
 
 /**
@@ -44,7 +46,7 @@ export interface ReplaceOptions extends SuccessorOptions {
  * reached the maximum cost of its first order.
  */
 export async function replaceRun(options: ReplaceOptions): Promise<Run> {
-  const { market, links, key, run, site = 0, signal } = options;
+  const { market, links, key, run, site = 0, onSearched, signal } = options;
   const lost = currentLeaseOf(options);
   const task = await requireUnchangedTask(options, lost.node);
   const { bucket } = task;
@@ -54,7 +56,7 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
   const { spec, limits, without, members, isBlameless } = await planSuccessor(options, saved?.checkpointAt);
   // The old provider can be a candidate too. It may have lost only one machine, and still have capacity for fewer workers. And
   // if it delivered a result, it was merely partitioned from the other providers.
-  const mayStay = spec.minWorkers !== undefined || isBlameless;
+  const mayStay = spec.minWorkers !== undefined || isBlameless || options.wasPreempted;
   const restore = await chooseRestoreData(task, saved);
   const hasFiles = restore !== undefined && ranksOfSite(spec, site).some((rank) => restore.outputs[rank]);
   /** `refusal` is the error from a first attempt, in which no provider accepted the run with its files. */
@@ -66,7 +68,15 @@ export async function replaceRun(options: ReplaceOptions): Promise<Run> {
       task.prepaid,
     );
     const next = withStorageFor({ ...task, ...work, ...limits, restore }, savedBytesOf(restore));
-    const { offers, declined } = await findOffers({ market, links, task: next, members, without, signal });
+    const { offers, declined } = await findOffers({
+      market,
+      links,
+      task: next,
+      members,
+      without,
+      onSearched,
+      signal,
+    });
     // Never start without the files on a provider that can restore them: it may only have been busy for a moment.
     const able = offers.filter((offer) => !hasFiles || restoresFiles(offer) === sendsFiles);
     if (refusal !== undefined && able.length === 0 && offers.length > 0) throw refusal;

@@ -5,6 +5,7 @@
  */
 
 import {
+  type AnswerOf,
   closedTo,
   DekuperError,
   destinationsOf,
@@ -36,6 +37,7 @@ import {
   partition,
   prioritizeCandidates,
 } from "./asking.ts";
+import type { PendingOffer } from "./capacity-watch.ts";
 import { eligibleNodes, type NodeSource } from "./chosen-nodes.ts";
 import { isLastResort, negotiateSize, type SizeRange, sizeRangeAt, smallestSpec } from "./fit.ts";
 import { affordableOffers, type PriceLimits, priceRefusal, totalRateOf } from "./limits.ts";
@@ -81,6 +83,8 @@ interface FindOffersOptions {
   readonly members?: readonly Address[] | undefined;
   /** Nodes to leave out. */
   readonly without?: readonly Address[] | undefined;
+  /** @internal Called after the search with the requests worth repeating. There are none if it found providers. */
+  readonly onSearched?: ((pending: readonly PendingOffer[]) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -91,8 +95,11 @@ interface FindOffersOptions {
  */
 export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> {
   let found: FoundOffers = { offers: [], hires: 0, ways: [], declined: [] };
+  const pending: PendingOffer[] = [];
   for (const shape of workerLayoutsOf(from.task.spec)) {
-    found = await chooseProviders(from, shape, await askForOffers(from, shape));
+    const asked = await askForOffers(from, shape);
+    pending.push(...asked.pending);
+    found = await chooseProviders(from, shape, asked);
     // Extra vCPUs can use up each provider's share of the price limits, leaving too little for a more expensive provider. In
     // that case, search again with the minimum of vCPUs.
     const { sizing, rateCap, budget } = from.task;
@@ -103,6 +110,7 @@ export async function findOffers(from: FindOffersOptions): Promise<FoundOffers> 
     }
     if (found.offers.length > 0) break;
   }
+  from.onSearched?.(found.offers.length > 0 ? [] : pending);
   return found;
 }
 
@@ -147,7 +155,23 @@ async function chooseProviders(
   const free = offers
     .filter((offer) => !apart.some((each) => each.offer === offer))
     .map((offer) => ({ ...nameOf(offer), ...reason }));
-  return { offers: [], hires: 0, ways: [], declined: [...free, ...declined, ...refused] };
+  return {
+    offers: [],
+    hires: 0,
+    ways: [],
+    declined: [...free, ...withCommonFreeTime(declined, fewest - offers.length), ...refused],
+  };
+}
+
+/** A task that lacks several providers has room at none of them before the last of those is free. */
+function withCommonFreeTime(declined: readonly DeclinedOffer[], lacking: number): readonly DeclinedOffer[] {
+  if (lacking <= 1) return declined;
+  const earliest = declined.flatMap(({ freeAt }) => freeAt ?? []).sort((one, other) => one - other)[
+    lacking - 1
+  ];
+  return declined.map(({ freeAt, ...one }) =>
+    freeAt === undefined || earliest === undefined ? one : { ...one, freeAt: Math.max(freeAt, earliest) },
+  );
 }
 
 async function withFileRoute(links: FindOffersOptions["links"], offer: FoundOffer): Promise<FoundOffer> {
@@ -162,12 +186,15 @@ async function askForOffers(
   from: FindOffersOptions,
   shape: WorkerLayout,
   isFrugal = false,
-): Promise<Pick<FoundOffers, "offers" | "declined">> {
+): Promise<Pick<FoundOffers, "offers" | "declined"> & { readonly pending: readonly PendingOffer[] }> {
   const { market, links, without = [], signal } = from;
   const task = { ...from.task, spec: withWorkerLayout(smallestSpec(from.task), shape.most, shape.each) };
   const envelope = envelopeOf(task.spec);
   const { resources } = task.spec;
   const hosts = neededHosts(task);
+  const acceptsInterruption = task.choice?.interruptible === true;
+  const interruptionRefusal = ({ interruptible }: Pick<FoundOffer, "interruptible">): Refusal | undefined =>
+    interruptible && !acceptsInterruption ? { reason: "interruptible" } : undefined;
   const [chosen, token, records] = await Promise.all([
     eligibleNodes(market, resources.isolation, task.choice),
     market.token(),
@@ -194,13 +221,15 @@ async function askForOffers(
         ? { reason: "no-machines" }
         : (misfitOf(resources, fewest, node.offer) ??
           closedTo(destinationsOf(task.spec), node.offer.network) ??
-          sizes?.refusal);
+          sizes?.refusal ??
+          interruptionRefusal(node.offer));
     const reason = misfit ? toDeclineReason(misfit) : priceRefusal(task, candidate.announcedRate, token);
     if (reason === undefined) candidates.push(candidate);
     else declined.push({ node: node.address, provider: candidate.provider, ...reason });
   }
 
   const answers = new Map<Candidate, FoundOffer | DeclineReason>();
+  const lastRequests = new Map<Address, PendingOffer["request"]>();
   const isOffer = (answer: FoundOffer | DeclineReason): answer is FoundOffer => !("words" in answer);
   const countOffers = (counts = (_: FoundOffer) => true) =>
     [...answers.values()].filter((answer) => isOffer(answer) && !hasFailedRecently(answer) && counts(answer))
@@ -214,17 +243,18 @@ async function askForOffers(
     try {
       const volumes = task.project?.idsAt(address);
       const inTime = AbortSignal.any([until, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
-      const ask = (size: OfferedSize | undefined) =>
-        links.ask(
-          address,
-          "offer",
-          {
-            envelope: { ...envelopeOf(withSize(task, size)), workers },
-            ...(volumes?.length && { volumes }),
-            ...(hosts.length > 0 && { hosts }),
-          },
-          inTime,
-        );
+      const ask = async (size: OfferedSize | undefined): Promise<AnswerOf<"offer">> => {
+        const request = {
+          envelope: { ...envelopeOf(withSize(task, size)), workers },
+          ...(volumes?.length && { volumes }),
+          ...(hosts.length > 0 && { hosts }),
+          ...(acceptsInterruption && { acceptsInterruption }),
+        };
+        lastRequests.set(address, request);
+        const answer = await links.ask(address, "offer", request, inTime);
+        const refused = "refused" in answer ? undefined : interruptionRefusal(answer);
+        return refused === undefined ? answer : { refused };
+      };
       const isTooDear = (rate: bigint) => priceRefusal(task, rate, token) !== undefined;
       const { alive, spareStorageMiB: _, ...answer } = await negotiateSize(sizes, ask, isTooDear);
       const reason =
@@ -280,7 +310,11 @@ async function askForOffers(
   const offers = rankOffers([...answers.values()].filter(isOffer), task.spec.duration);
   for (const [{ address: node, provider }, answer] of answers)
     if (!isOffer(answer)) declined.push({ node, provider, ...answer });
-  return { offers, declined };
+  const pending = declined.flatMap(({ node, isForNow }) => {
+    const request = lastRequests.get(node);
+    return isForNow && request !== undefined ? { node, request } : [];
+  });
+  return { offers, declined, pending };
 }
 
 /** Returns how many workers a task can pay for at this hourly price. Never fewer than the task needs. */
@@ -299,6 +333,8 @@ function toDeclineReason(refusal: Refusal): DeclineReason {
   return {
     words: plainText(parts),
     isForNow: isPassing(refusal),
+    ...(refusal.freeAt !== undefined && { freeAt: refusal.freeAt }),
+    ...(refusal.reason === "interruptible" && { isInterruptible: true }),
     ...(typeof parts !== "string" && { parts }),
   };
 }

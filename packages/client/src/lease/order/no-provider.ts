@@ -6,22 +6,29 @@ import type { PreparedTask } from "../../task/task.ts";
 /** The reason given for skipping a node that the network file does not list. */
 export const UNLISTED_NODE_REASON = "is not among this market's providers";
 
+const INTERRUPTIBLE_HINT = msg`If the task can resume from a checkpoint, accept preemption with ${option("interruptible", "`--interruptible`")}.`;
+
 /** Builds the error that explains why no provider accepts a task. It is retryable if a provider may accept it later. */
 export function noProviderError(
   { choice, budget, rateCap }: Pick<PreparedTask, "choice" | "budget" | "rateCap">,
   declined: readonly DeclinedOffer[],
 ): DekuperError {
-  const busy = declined.find(({ isForNow }) => isForNow);
+  const busy = firstToBeFree(declined);
   const outdated = declined.find(({ mustUpgrade }) => mustUpgrade);
-  const details = { declined: declined.length, ...(busy && { busy: `${busy.provider}: ${busy.words}` }) };
+  const details = {
+    declined: declined.length,
+    ...(busy && { busy: `${busy.provider}: ${busy.words}` }),
+    ...(busy?.freeAt && { freeAt: busy.freeAt }),
+  };
   if (outdated !== undefined && busy === undefined)
     return new DekuperError(
       "VERSION_UNSUPPORTED",
       `${outdated.provider}: ${outdated.words.replace(/\.$/, "")}.`,
       { details },
     );
+  const isRestricted = (choice?.only ?? choice?.never ?? choice?.region) !== undefined;
   const message =
-    choice !== undefined && declined.length > 0
+    isRestricted && declined.length > 0
       ? "No provider that you allow can run this task."
       : declined.length === 0
         ? "There is no provider on the market now."
@@ -37,13 +44,22 @@ export function noProviderError(
       ? msg`${option("wait", "`dekuper run --wait FILE`")} starts it as soon as a provider is free.`
       : choice?.only !== undefined && declined.some(({ words }) => words === UNLISTED_NODE_REASON)
         ? "If the founder has added it since, run `dekuper market join` with the newest network file."
-        : choice !== undefined
+        : isRestricted
           ? "Change only, never or region, in the flags or the task file, or lower the task's requirements."
           : budget === undefined && rateCap === undefined
             ? "Lower the task's requirements, or wait for other providers."
             : msg`Lower the task's requirements${change}.`;
-  return new DekuperError("NO_NODE_FITS", message, { details, hint, retryable: busy !== undefined });
+  const hints = declined.some(({ isInterruptible }) => isInterruptible)
+    ? msg`${INTERRUPTIBLE_HINT}${busy ? msg` ${hint}` : ""}`
+    : hint;
+  return new DekuperError("NO_NODE_FITS", message, { details, hint: hints, retryable: busy !== undefined });
 }
+
+/** Returns the provider that expects room first, or else any that may accept the task later. */
+export const firstToBeFree = (declined: readonly DeclinedOffer[]): DeclinedOffer | undefined =>
+  declined
+    .filter(({ isForNow }) => isForNow)
+    .sort((one, other) => (one.freeAt ?? Number.MAX_VALUE) - (other.freeAt ?? Number.MAX_VALUE))[0];
 
 /**
  * Builds the error for a launch whose providers failed before the order. `remaining` of them are left, the task needs

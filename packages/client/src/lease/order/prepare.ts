@@ -87,10 +87,11 @@ export async function keepReady(from: PrepareNodeOptions, done: AbortSignal): Pr
   }
 }
 
-const buildPrepareRequest = ({ task, lease }: PrepareNodeOptions) => ({
+const buildPrepareRequest = ({ task, lease, offer }: PrepareNodeOptions) => ({
   order: task.order,
   index: lease.index,
   envelope: envelopeOf(task.spec),
+  ...(offer.interruptible && { acceptsInterruption: true }),
 });
 
 /** Uploads a task's data, and uploads it again if the node loses it. */

@@ -8,6 +8,7 @@ import type { OrderedLease, Run, RunStore } from "../../model/run.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import type { PeerConnections } from "../../transport/connections.ts";
 import type { Signer } from "../../transport/signer.ts";
+import type { PendingOffer } from "./capacity-watch.ts";
 
 interface NodeEventFields {
   readonly node: Address;
@@ -41,6 +42,8 @@ export interface StartOptions {
   readonly store: RunStore;
   /** The result of `prepareTask`, or of `resumeTask` to resume an earlier run. */
   readonly task: PreparedTask & ResumableTask;
+  /** @internal Passed on to `findOffers`. */
+  readonly onSearched?: ((pending: readonly PendingOffer[]) => void) | undefined;
   /** Offers from `findOffers`, the preferred ones first. */
   readonly offers: readonly FoundOffer[];
   readonly onProgress?: ((progress: StartProgress) => void) | undefined;

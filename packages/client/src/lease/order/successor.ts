@@ -20,6 +20,7 @@ import { withInputLayoutOfRun } from "../../task/same-work.ts";
 import type { PreparedTask } from "../../task/task.ts";
 import { withCompatibleTorch } from "../../task/torch-needs.ts";
 import { totalRateOf } from "./limits.ts";
+import { firstToBeFree } from "./no-provider.ts";
 import type { StartOptions } from "./start-options.ts";
 import { isBillingStopped } from "./stop.ts";
 
@@ -170,8 +171,14 @@ export function noSuccessorError(
     .flatMap(
       ({ provider, words, parts }, index) => msg`${index === 0 ? " " : "; "}${provider}: ${parts ?? words}`,
     );
+  const { freeAt, isForNow = false } = firstToBeFree(declined) ?? {};
   return new DekuperError("NO_NODE_FITS", msg`No other provider can take over the run.${why}`, {
-    details: { taskId, ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }) },
+    details: {
+      taskId,
+      isForNow,
+      ...(freeAt && { freeAt }),
+      ...(declined.some(({ limit }) => limit === "budget") && { limit: "budget" }),
+    },
     hint: declined.some(({ exceedsLimit }) => exceedsLimit)
       ? msg`A higher ${inTaskFile("`rate`")} or ${setting("budget")} admits dearer providers, from the next \`dekuper run --resume\` on. Until then, the rest of the first budget counts. ${hint}`
       : hint,

@@ -8,8 +8,14 @@ import {
 import { endedBecause, type KnownEndReason } from "@dekuper/protocol/internal";
 import { Alarm } from "../../base/clock.ts";
 import { restoresFiles } from "../../data/restore.ts";
-import { describeDrain, describeEnd, errorMessageOf, isStoppedForMove } from "../../model/end-messages.ts";
-import { END_RULES, type EndKind, endKindOf } from "../../model/ends.ts";
+import {
+  describeDrain,
+  describeEnd,
+  describePreemption,
+  errorMessageOf,
+  isStoppedForMove,
+} from "../../model/end-messages.ts";
+import { END_RULES, type EndKind, endKindOf, kindOfReason } from "../../model/ends.ts";
 import type { NodeLeaseRef, OrderedLease } from "../../model/run.ts";
 import { detectProgressReset } from "../../model/steps.ts";
 import { askStatus, isResponseError } from "../../transport/status.ts";
@@ -234,6 +240,8 @@ export class LeaseWatch {
       await this.#notify("restarted", describeRestart(lease, last, status));
     if (status.drainAt !== last?.drainAt && status.phase !== "over")
       await this.#notify("draining", describeDrain(status.drainAt, options.canMove));
+    if (kindOfReason(status.ended) === "preempted" && last?.ended === undefined)
+      await this.#notify("preempted", describePreemption(options.canMove));
     if (status.pause !== undefined && last?.pause === undefined)
       await this.#notify(
         "moving",

@@ -36,6 +36,7 @@ export type RunEvent =
 export type Notice =
   | "money-short"
   | "draining"
+  | "preempted"
   | "moving"
   | "not-copied"
   | "disk-full"

@@ -48,7 +48,7 @@ async function reconcileSites(watch: RunWatch, { replace, move }: WatchOptions):
   const may = (change: SiteChange) => {
     const { againAt = 0 } = failures.get(keyOf(change)) ?? {};
     const { wasLive, end } = watch.sites[change.site] ?? {};
-    const isStale = end?.kind === "drained" && !wasLive; // do not revive a run that was drained before this watch
+    const isStale = (end?.kind === "drained" || end?.kind === "preempted") && !wasLive; // it ended before this watch
     if (!hireFor(change) || !isOwnRun(watch.run) || isStale || againAt === Number.POSITIVE_INFINITY)
       return "never";
     return againAt > Date.now() ? "later" : "now";

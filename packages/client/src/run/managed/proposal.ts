@@ -222,7 +222,7 @@ export async function proposeManaged<Proposal extends BaseProposal>(
   const longest = time.waitSeconds + first.task.order.duration;
   const bucket = await proposeBucketAccess(task, longest, options);
   // A node that the user named for the controller does not have to be in the run's region.
-  const choice = named?.length ? { only } : mergeProviderChoices(task.choice, { only });
+  const choice = named?.length ? { only } : mergeProviderChoices(task.choice, { only, interruptible: false });
   const [{ wantedMiB, ...found }, gas] = await Promise.all([
     findController(signer, first, { seconds: time.seconds, diskMiB, choice, signal }),
     readGasPlan(signer, expectedOrders(first.task.spec, trials)),

@@ -24,7 +24,9 @@ export interface SubmittedTask {
 }
 
 /** The state and services that a supervisor passes to each step. */
-export interface StepContext<Planned extends RunRecord = RunRecord> extends ConfirmCallbacks {
+export interface StepContext<Planned extends RunRecord = RunRecord>
+  extends ConfirmCallbacks,
+    Pick<StartOptions, "onSearched"> {
   readonly account: Account;
   readonly access: AccountSigner;
   /** The record as it was when the step was planned. */
@@ -88,6 +90,7 @@ export function orderOptionsFor(
     signal,
     noteFor: (run, site) => encryptNote(context.account, planned, run, site),
     confirmRate: context.confirmRate,
+    onSearched: context.onSearched,
     confirmProvider: async (offer: FoundOffer): Promise<void> => {
       await context.confirmProvider?.(offer, task);
       // The flag only changes the phase of a moving or waiting run, so other orders do not need to set it.

@@ -19,9 +19,9 @@ export const DSTACK_ENV_EXPORTS = [
 ].join("; ");
 
 const TASK_FIELD_SUPPORT = {
-  read: "type name image nvcc commands env nodes resources files repos volumes working_dir max_duration max_price ports stop_criteria",
+  read: "type name image nvcc commands env nodes resources files repos volumes working_dir max_duration max_price ports stop_criteria spot_policy",
   ignored:
-    "python shell spot_policy retry backends regions availability_zones fleets idle_duration creation_policy startup_order priority tags",
+    "python shell retry backends regions availability_zones fleets idle_duration creation_policy startup_order priority tags",
   refused: {
     privileged: "runs no privileged container",
     docker: "runs no Docker inside a task",
@@ -116,10 +116,19 @@ export function fromDstack(task: YamlFields, to: Translation): YamlFields {
   return {
     name: task.name,
     workers: task.nodes,
+    interruptible: acceptsSpot(task.spot_policy, to),
     rate,
     resources: { ...resources, duration },
     ...to.finish({ variables, run: run.join("\n"), image }),
   };
+}
+
+function acceptsSpot(policy: unknown, to: Translation): boolean | undefined {
+  if (policy == null) return undefined;
+  if (policy === "spot" || policy === "auto") return true;
+  if (policy !== "on-demand")
+    to.notes.push("spot_policy: expected spot, auto or on-demand. Any other value counts as on-demand.");
+  return false;
 }
 
 /** Returns where a repository comes from, and its path in the pod. */

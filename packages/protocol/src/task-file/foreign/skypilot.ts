@@ -23,9 +23,9 @@ const TASK_FIELD_SUPPORT = {
   },
 };
 const RESOURCE_FIELD_SUPPORT = {
-  read: "accelerators gpus cpus memory disk_size image_id any_of ordered instance_type ports",
+  read: "accelerators gpus cpus memory disk_size image_id any_of ordered instance_type ports use_spot",
   ignored:
-    "infra cloud region zone use_spot spot_recovery job_recovery disk_tier network_tier labels autostop priority",
+    "infra cloud region zone spot_recovery job_recovery disk_tier network_tier labels autostop priority",
   refused: { accelerator_args: "has no TPUs" },
 };
 
@@ -90,9 +90,18 @@ export function fromSkyPilot(task: YamlFields, to: Translation, local: (path: st
   return {
     name: task.name,
     workers: task.num_nodes,
+    interruptible: acceptsSpot([first, ...choices], to),
     resources,
     ...to.finish({ variables, setup, run, image: imageOf(first.image_id, to) }),
   };
+}
+
+/** Tells whether any of a task's alternatives sets `use_spot`. Returns undefined if none has the field. */
+function acceptsSpot(choices: readonly YamlFields[], to: Translation): boolean | undefined {
+  const values = choices.flatMap(({ use_spot }) => toArray(use_spot)).map(String);
+  if (!values.every((value) => /^(true|yes|on|false|no|off)$/i.test(value)))
+    to.notes.push("resources.use_spot: expected true or false. Any other value counts as false.");
+  return values.length === 0 ? undefined : values.some((value) => /^(true|yes|on)$/i.test(value));
 }
 
 /** Parses `H100`, `H100:8`, `{H100: 8}`, and lists and sets of them. Fractional GPUs are rounded up. */

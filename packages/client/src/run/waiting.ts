@@ -1,0 +1,24 @@
+/** Says why a run has no provider, and when it can expect one. */
+
+import { formatSeconds } from "@dekuper/protocol";
+import { isPreemption } from "../model/ends.ts";
+import { type RunRecord, unassignedSitesOf } from "./record.ts";
+import type { StoredError } from "./stored-error.ts";
+
+/** Says when a failed search expects room, if its providers know. `now` is Unix time. */
+export function describeExpectedRoom({ details }: StoredError, now: number): string | undefined {
+  const minutes = Math.ceil((Number(details.freeAt) - now) / 60);
+  return minutes > 0
+    ? `Room is expected within ${formatSeconds(60 * minutes)}, unless others come first.`
+    : undefined;
+}
+
+/** Says why a step is waiting for its next try. */
+export function describeWait(error: StoredError, now: number): string {
+  const [reason, room] = [`${error.details.busy ?? error.message}`, describeExpectedRoom(error, now)];
+  return room === undefined ? reason : `${reason.replace(/\.?$/, ".")} ${room}`;
+}
+
+/** Tells whether a run lacks a provider because it was preempted. */
+export const isPreempted = (record: RunRecord | undefined): boolean =>
+  record !== undefined && unassignedSitesOf(record).some((site) => isPreemption(site?.kind));
