@@ -21,6 +21,9 @@ proxy: ""
 noProxy: []
 # Your own authority, if it signs for those hosts or for the proxy: --set-file privateCa=ca.pem
 privateCa: ""
+# Lets your own pods preempt runs, which then have `maxNotice` to save. The node serves only tasks that accept that.
+ownerFirst: false
+maxNotice: 2m
 # Further settings of node.yaml, such as { maxDuration: 72h, nodeSelector: { pool: rented } }.
 settings: {}
 

@@ -56,6 +56,18 @@ describe("the chart", () => {
   ] as const)
     it(`refuses ${value}`, () => assert.match(helm("template", "--set", value).stderr, said));
 
+  it("gives runs a priority below ordinary pods with one value", () => {
+    const { find, config } = render("--set", "ownerFirst=true");
+    const { value, preemptionPolicy } = find("PriorityClass", config.guestPriorityClass);
+    assert.deepEqual(
+      [config.ownerFirst, config.maxNotice, value, preemptionPolicy],
+      [true, 120, -10, "Never"],
+    );
+    assert.equal(render("--set", "ownerFirst=true,maxNotice=10m").config.maxNotice, 600);
+    assert.throws(() => render("--set", "ownerFirst=true,maxNotice=1s"), /maxNotice.*10s to 6h/);
+    assert.equal(render().config.ownerFirst, false);
+  });
+
   it("names the network file's coin in its alert", () => {
     const alertFor = (chain?: object) => {
       const network = JSON.stringify(JSON.stringify({ deployment, chain }));

@@ -33,6 +33,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if .Values.pullSecret }}
 {{- $_ = set $config "pullSecretFile" "/etc/dekuper-pull/.dockerconfigjson" }}
 {{- end }}
+{{- if or .Values.ownerFirst .Values.settings.ownerFirst }}
+{{- $_ = set $config "ownerFirst" true }}
+{{- $_ = set $config "maxNotice" (.Values.maxNotice | default "2m") }}
+{{- $_ = set $config "guestPriorityClass" (printf "%s-guest" .Release.Name) }}
+{{- end }}
 {{- $internet := dict }}
 {{- with .Values.privateHosts }}
 {{- $_ = set $internet "privateHosts" . }}

@@ -8,7 +8,7 @@ import type { Isolation, LeaseRef } from "@dekuper/protocol";
 import type { V1ResourceRequirements } from "@kubernetes/client-node";
 import type { AsJson, KubeNodeJson, KubernetesApi, PodJson } from "./api/kubernetes-api.ts";
 import type { ClusterCapacity, ClusterImages } from "./driver.ts";
-import { type GpuVerdicts, gpuSetOf } from "./gpu-verdicts.ts";
+import { type GpuVerdicts, gpuSetOf, machineHostnameOf } from "./gpu-verdicts.ts";
 import { type MachineSelection, machinesForSale, rdmaFabricOf } from "./objects/for-sale.ts";
 import { driverCudaVersionOf, gpuKindsOf } from "./objects/gpus.ts";
 import { namespaceOf } from "./objects/names.ts";
@@ -43,13 +43,24 @@ export async function readCapacity(
     ),
   ]);
   const pods = [...listed, ...(known?.pods ?? []).filter(({ status }) => !hasEnded(status?.phase))];
-  const yielding = new Set(without.map(namespaceOf));
-  return capacityOf(
-    nodes,
-    pods.filter(({ metadata }) => !yielding.has(metadata?.namespace ?? "")),
-    isolation,
-    options,
-  );
+  const capacityWithout = (leases: readonly LeaseRef[], among = nodes): ClusterCapacity => {
+    const ignored = new Set([...without, ...leases].map(namespaceOf));
+    const counted = pods.filter(({ metadata }) => !ignored.has(metadata?.namespace ?? ""));
+    return capacityOf(among, counted, isolation, options);
+  };
+  return {
+    ...capacityWithout([]),
+    freeWithout: (leases) => capacityWithout(leases).free,
+    unallocatedGpusOn: (name) => {
+      const node = nodes.find((one) => one.metadata?.name === name || machineHostnameOf(one) === name);
+      if (node === undefined) return [];
+      return capacityWithout([], [node]).free.map(({ gpus, withheld, gpuModel }) => ({
+        host: machineHostnameOf(node),
+        gpus: withheld?.gpus ?? gpus,
+        gpuModel,
+      }));
+    },
+  };
 }
 
 /**
@@ -62,7 +73,8 @@ export function capacityOf(
   isolation: Isolation,
   options: CapacityOptions = {},
 ): ClusterCapacity {
-  const podsOn = Map.groupBy(pods, ({ spec }) => spec?.nodeName);
+  // A pod that has preempted others is nominated for their machine, and gets it once they have left.
+  const podsOn = Map.groupBy(pods, ({ spec, status }) => spec?.nodeName ?? status?.nominatedNodeName);
   const roomOf = (node: KubeNodeJson, isCounted: (pod: PodJson) => boolean) =>
     freeResourcesOf(node, podsOn.get(node.metadata?.name)?.filter(isCounted) ?? [], options);
   return {

@@ -40,6 +40,8 @@ export interface LeasePodsRequest extends LeaseRef {
   readonly pools?: readonly string[] | undefined;
   /** The hostname of the machine to which a test's pods are pinned. */
   readonly host?: string | undefined;
+  /** Whether the owner's pods may preempt these. Default: the driver's `ownerFirst`. */
+  readonly isInterruptible?: boolean | undefined;
   /** Registry credentials for a private image. They are known only after the consumer has ordered. */
   readonly login?: RegistryLogin | undefined;
 }
@@ -210,6 +212,9 @@ export type SessionTarget =
   | Omit<RequestOf<"shell">, "taskId" | "index" | "rank">
   | Pick<RequestOf<"dial">, "port">;
 
+/** GPUs of one model on the machine with the hostname `host`. */
+export type UnallocatedGpus = Pick<ClusterMachine, "gpus" | "gpuModel"> & { readonly host: string };
+
 /** The cluster's total and free resources, and how well it isolates pods. */
 export interface ClusterCapacity {
   /** @internal True if some GPUs are simulated, so that no program can use them. */
@@ -220,6 +225,10 @@ export interface ClusterCapacity {
   readonly machines: readonly ClusterMachine[];
   /** The free resources of each schedulable machine. */
   readonly free: readonly ClusterMachine[];
+  /** @internal Returns what would be free if these leases had ended too. */
+  readonly freeWithout?: (leases: readonly LeaseRef[]) => readonly ClusterMachine[];
+  /** @internal Returns the GPUs that no pod has on a machine, tested or not. It takes the machine's name or hostname. */
+  readonly unallocatedGpusOn?: (machine: string) => readonly UnallocatedGpus[];
 }
 
 /** The images on the schedulable machines, as their kubelets last reported them. */

@@ -143,9 +143,10 @@ class KubernetesDriver implements ClusterDriver {
 
   async prepare(order: LeasePodsRequest, signal: AbortSignal): Promise<void> {
     const { options, userNamespaces, gangs } = this;
+    const ownerFirst = order.isInterruptible ?? options.ownerFirst;
     requireIsolation(order.envelope.resources.isolation, this.isolation);
     await this.write(order, "make the lease's pods", () =>
-      this.leases.make(order, { ...options, userNamespaces, gangs }, signal),
+      this.leases.make(order, { ...options, userNamespaces, gangs, ownerFirst }, signal),
     );
   }
 

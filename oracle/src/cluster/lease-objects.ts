@@ -66,7 +66,7 @@ export class LeaseStore {
     await applyAgentPullSecret(api, namespaceOf(order), options, signal);
     if (order.login !== undefined) await api.apply(renderTaskPullSecret(node, order, order.login), signal);
     const gangs = options.gangs && order.envelope.workers > 1;
-    if (gangs) await this.createOrGet(renderPodGroup(node, order), signal);
+    if (gangs) await this.createOrGet(renderPodGroup(node, order, options), signal);
     const hasGateway = order.envelope.network !== undefined;
     const nodes = await api.list<KubeNodeJson>("/api/v1/nodes", {}, signal);
     const place = podPlacementOf(order, nodes, options);

@@ -78,6 +78,10 @@ export interface LeaseObservation extends LeaseRef {
   readonly message?: string;
   /** A worker exceeded its storage. Its agent has ended the command, or the kubelet has deleted the pod with its files. */
   readonly diskFull?: boolean;
+  /** @internal The scheduler is deleting a pod of this lease, to make room for one of higher priority. */
+  readonly isPreempted?: boolean;
+  /** @internal The machines on which a worker waits because its GPUs are in use outside Kubernetes. */
+  readonly gpusInUseOn?: readonly string[];
   /** @internal Why the next snapshot should be taken early: a checkpoint was written, or a program is waiting for a commit. */
   readonly news?: "save" | "commit";
   /** Seconds by which the time limit of all running commands was extended. */

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { oracleConfigSchema } from "./schema.ts";
 
-const { owner, rates, provider, agentImage, internet } = oracleConfigSchema.shape;
+const { owner, rates, provider, agentImage, internet, maxNotice } = oracleConfigSchema.shape;
 const { privateHosts, proxy } = internet.unwrap().shape;
 const stringSchema = z.string();
 const anyObjectSchema = z.looseObject({});
@@ -14,6 +14,8 @@ const chartValuesSchema = z
     rates,
     provider: stringSchema.max(provider.maxLength ?? Number.NaN),
     address: stringSchema.regex(/^[0-9A-Za-z.:-]*$/),
+    ownerFirst: z.boolean(),
+    maxNotice,
     tlsSecret: stringSchema,
     privateHosts,
     privateCa: stringSchema,

@@ -1,5 +1,5 @@
 import { closedTo, destinationSchema, endpointSchema, namesOf, networkSchema } from "@dekuper/protocol";
-import { typedAddress } from "@dekuper/protocol/internal";
+import { MAX_LONG_GRACE_SECONDS, typedAddress } from "@dekuper/protocol/internal";
 import { Secret } from "@dekuper/protocol/node";
 import { z } from "zod";
 import { parsePrivateHost, privateCaSchema, privateHostsSchema } from "./private-hosts.ts";
@@ -94,6 +94,24 @@ export const oracleConfigSchema = z.strictObject({
   maxDuration: durationSchema("72h")
     .optional()
     .describe("The longest run, with its extensions, such as `72h`. Default: 30 days at a time."),
+  ownerFirst: z
+    .boolean()
+    .default(false)
+    .describe(
+      "Lets your own pods preempt new runs. The node then serves only tasks that are `interruptible`.",
+    ),
+  maxNotice: durationSchema("2m")
+    .refine((seconds) => seconds >= 10 && seconds <= MAX_LONG_GRACE_SECONDS, "expected 10s to 6h")
+    .prefault("2m")
+    .describe("With `ownerFirst`, the longest that your pod waits for a preempted run to save: 10s to 6h."),
+  guestPriorityClass: z
+    .string()
+    .min(1)
+    .default("dekuper-guest")
+    .describe("With `ownerFirst`, the PriorityClass of the runs' pods. The chart creates one and sets this."),
+  maxIdleGpuMemory: sizeSchema
+    .prefault("1Gi")
+    .describe("A GPU with more memory in use outside Kubernetes is not sold. `none` turns the check off."),
   runtimeClass: z
     .string()
     .optional()

@@ -6,6 +6,7 @@ import type { GpuSet, GpuVerdict } from "../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../cluster/kubernetes-driver.ts";
 import type { ClusterMachine } from "../cluster/pools.ts";
 import { helmOwnerReferences } from "../cluster/settings-secret.ts";
+import { GPUS_IN_USE_REASON } from "../cluster/workers/reasons.ts";
 import { kernelCommand, kernelResultOf } from "./gpu-kernel.ts";
 import {
   LeaseProbe,
@@ -45,6 +46,8 @@ export interface GpuTestOptions extends Omit<KubernetesDriverOptions, "node"> {
   /** The timeout for a pod to start. Default: 60. `pullSeconds` applies to the `torchImage` pod, and defaults to this value. */
   readonly startSeconds?: number;
   readonly pullSeconds?: number;
+  /** Called if the test cannot run, because a GPU is in use outside Kubernetes. */
+  readonly onGpusInUse?: () => void;
 }
 
 /** Lists the machines whose GPUs can be tested now. `free` must have been computed with the `gpuVerdicts` option. */
@@ -124,7 +127,14 @@ type CreateTestLease = (image: string, more?: TestLeaseOptions) => LeaseProbe;
 
 async function runGpuTestPods(
   begin: CreateTestLease,
-  { agentImage, torchImage, isQuick, startSeconds = 60, pullSeconds = startSeconds }: GpuTestOptions,
+  {
+    agentImage,
+    torchImage,
+    isQuick,
+    onGpusInUse,
+    startSeconds = 60,
+    pullSeconds = startSeconds,
+  }: GpuTestOptions,
   { host, gpus, gpuModel, memoryMiB, isSimulated }: GpuMachine,
   signal: AbortSignal,
 ): Promise<GpuFindings | undefined> {
@@ -161,6 +171,7 @@ async function runGpuTestPods(
     signal.throwIfAborted();
     if (isDekuperError(error, "CLUSTER_UNREACHABLE")) throw error;
     const reason = String(isDekuperError(error) && error.details.reason);
+    if (reason === GPUS_IN_USE_REASON) return void onGpusInUse?.();
     if (reason === "Unschedulable" || (isKernel && reason === STILL_STARTING_REASON)) return undefined;
     const isOfImage = /Image|Registry/.test(reason);
     return failure(

@@ -15,7 +15,7 @@ import { bytesToHex, type Hex } from "viem";
 import { taskPaths } from "../cluster/agents/environment.ts";
 import type { KubernetesApi, PodJson } from "../cluster/api/kubernetes-api.ts";
 import type { ClusterDriver, LeaseObservation, LeaseStage } from "../cluster/driver.ts";
-import { GPUS_FAILED_REASON } from "../cluster/workers/reasons.ts";
+import { GPUS_FAILED_REASON, GPUS_IN_USE_REASON } from "../cluster/workers/reasons.ts";
 import {
   PROBE_DONE_MARKER,
   type ProbeOutput,
@@ -34,7 +34,7 @@ export const STILL_STARTING_REASON = "StillStarting";
 const TEST_TIME_LIMIT_SECONDS = 240;
 const INPUT_FILE_NAME = "probe";
 /** The reason codes of a pending pod that waiting will not fix. */
-const PERMANENT_FAILURE_REASONS = [GPUS_FAILED_REASON, "StartError", "RunContainerError"];
+const PERMANENT_FAILURE_REASONS = [GPUS_FAILED_REASON, GPUS_IN_USE_REASON, "StartError", "RunContainerError"];
 
 export interface TestLeaseOptions {
   /** The isolation class to request. Default: `container`. */

@@ -156,6 +156,7 @@ export type StopCause =
   | "cut-off"
   | "disk-full"
   | "drained"
+  | "preempted"
   | "moved"
   | "idle";
 
@@ -177,6 +178,8 @@ export interface LeaseRecord {
   readonly envelope: Envelope;
   /** The machine pools (instance types) that the price covers. Leases from Dekuper 0.1.0 have none and may use any pool. */
   readonly pools?: readonly string[] | undefined;
+  /** True if the consumer has accepted that the owner's pods may preempt this lease. */
+  readonly isInterruptible?: boolean | undefined;
   /** When the lease was first prepared, in Unix milliseconds. */
   readonly createdAt: number;
   /** True if the node has nothing left to do for the lease. */

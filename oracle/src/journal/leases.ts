@@ -54,9 +54,12 @@ export class LeaseJournal {
 
   /** Records what a consumer wants to order. Later calls change nothing. */
   prepare(
-    lease: Pick<LeaseRecord, "taskId" | "index" | "consumer" | "order" | "envelope" | "pools">,
+    lease: Pick<
+      LeaseRecord,
+      "taskId" | "index" | "consumer" | "order" | "envelope" | "pools" | "isInterruptible"
+    >,
   ): LeaseRecord {
-    const { taskId, index, consumer, order, envelope, pools } = lease;
+    const { taskId, index, consumer, order, envelope, pools, isInterruptible } = lease;
     this.db.run(
       `INSERT OR IGNORE INTO leases (task_id, lease_index, consumer, terms, facts, created_at)
        VALUES (?, ?, ?, ?, ?, ?)`,
@@ -64,7 +67,13 @@ export class LeaseJournal {
       index,
       getAddress(consumer),
       toJson({ order, envelope }),
-      toJson({ steps: [], attempt: 1, strikes: 0, ...(pools && { pools }) } satisfies StoredLeaseState),
+      toJson({
+        steps: [],
+        attempt: 1,
+        strikes: 0,
+        ...(pools && { pools }),
+        ...(isInterruptible && { isInterruptible }),
+      } satisfies StoredLeaseState),
       this.now(),
     );
     this.did("prepared");
@@ -242,8 +251,8 @@ export class LeaseJournal {
     next: Pick<LeaseRecord, "envelope" | "key">,
     at: number,
   ): void {
-    const { taskId, index, order, pools, quote, hiredAt, fetched, volumes } = lease;
-    const kept = { pools, quote, hiredAt, fetched, volumes };
+    const { taskId, index, order, pools, isInterruptible, quote, hiredAt, fetched, volumes } = lease;
+    const kept = { pools, isInterruptible, quote, hiredAt, fetched, volumes };
     const facts = {
       ...kept,
       steps: ["hired"],

@@ -108,11 +108,20 @@ export class LeaseActions {
 
   /** Creates the pods. Gives up the lease if the cluster still refuses them after `POD_REFUSAL_TIMEOUT_SECONDS`. */
   private async prepare(record: LeaseRecord, signal: AbortSignal): Promise<void> {
-    const { taskId, index, envelope, pools, key, hiredAt = 0, restartedAt = 0 } = record;
+    const {
+      taskId,
+      index,
+      envelope,
+      pools,
+      isInterruptible = false,
+      key,
+      hiredAt = 0,
+      restartedAt = 0,
+    } = record;
     if (envelope.isPrivate && key === undefined) return; // the registry login cannot be decrypted without the key
     const { login } = envelope.isPrivate && key ? await this.deps.material.spec(record, key) : {};
     try {
-      await this.deps.driver.prepare({ taskId, index, envelope, pools, login }, signal);
+      await this.deps.driver.prepare({ taskId, index, envelope, pools, isInterruptible, login }, signal);
     } catch (error) {
       const isLate = this.now() >= Math.max(hiredAt, restartedAt) + POD_REFUSAL_TIMEOUT_SECONDS;
       if (!isDekuperError(error, "CLUSTER_REFUSED") || !isLate) throw error;

@@ -106,7 +106,9 @@ export class RunService
       attempt: attempt - (round?.firstAttempt ?? 1) + Number(steps.has("started")),
       ...(round && { round: round.number }),
       ...(keepsUntil && { keepsUntil }),
-      workers: [...(run?.workers ?? workerStatesOf(this.deps.seen(lease), envelope.workers))],
+      workers: [
+        ...(run?.workers ?? workerStatesOf(this.deps.seen(lease), envelope.workers, record.isInterruptible)),
+      ],
       ...(startedAt === undefined ? {} : { startedAt }),
       ...(lastLogAt === undefined ? {} : { lastLogAt }),
       ...(fundedUntil === undefined ? {} : { fundedUntil }),

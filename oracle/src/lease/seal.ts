@@ -70,7 +70,7 @@ async function* withEvictionNotice(
 
 /** Describes how a run ended. `now` (Unix seconds) is used as the end time if the run was stopped while a worker was missing. */
 function summarizeEndedRun(
-  { startedAt, envelope, stopCause }: LeaseRecord,
+  { startedAt, envelope, stopCause, isInterruptible }: LeaseRecord,
   seen: LeaseObservation,
   now: number,
 ): EndedRun {
@@ -86,7 +86,7 @@ function summarizeEndedRun(
     imageDigest,
     startedAt: Math.min(startedAt ?? endedAt, endedAt),
     endedAt,
-    workers: workerStatesOf(seen, envelope.workers).map((state) =>
+    workers: workerStatesOf(seen, envelope.workers, isInterruptible).map((state) =>
       stopCause && state === "failed" ? "ended" : state,
     ),
     ...(seen.traffic === undefined ? {} : { traffic: seen.traffic }),

@@ -101,6 +101,7 @@ export class SnapshotScheduler {
     for (let tries = 1; ; tries++) {
       try {
         const taken = await this.take(lease, places, limit, tries === FINAL_SNAPSHOT_TRIES);
+        if (taken === undefined) await this.fallBackToGiven(lease);
         return (taken ?? this.deps.journal.find(lease))?.output;
       } catch (error) {
         limit.signal.throwIfAborted();
@@ -130,6 +131,15 @@ export class SnapshotScheduler {
 
   async settled(): Promise<void> {
     await Promise.all([...this.schedules.values()].map(({ taking }) => taking?.done));
+  }
+
+  /** If the pods went before their first snapshot, the lease hands on the one that it started from. */
+  private async fallBackToGiven(lease: LeaseRecord): Promise<void> {
+    const { journal, clock } = this.deps;
+    await this.bundles.keepGiven(journal.find(lease) ?? lease);
+    const { snapshot, earlier } = journal.find(lease) ?? lease;
+    if (snapshot === undefined && earlier?.attempt === 0)
+      journal.recordSnapshot(lease, { kind: "unsaved", takenAt: Math.floor(clock.now() / 1000) }, false);
   }
 
   /** Takes one snapshot. Returns undefined if no safe moment came, or if a file changed during the copy. */

@@ -19,6 +19,7 @@ import type { LeaseFacts } from "../plan/facts.ts";
 import { maxBytesLoadedAtStart, planLease } from "../plan/lease.ts";
 import { billingDeadlinesOf, isClaimDue } from "../plan/money.ts";
 import type { LeaseAction, Plan } from "../plan/plan.ts";
+import { isLeasePreempted } from "../plan/preemption.ts";
 import type { AttemptTimes } from "../progress/attempt-times.ts";
 import type { CopyProgress } from "../progress/copy-progress.ts";
 import { StallTimeout } from "../progress/silence.ts";
@@ -83,7 +84,7 @@ export class LeaseReconciler {
     for (const lease of leases) {
       const met = this.meet(lease, this.deps.chain.of(lease));
       if (!met.steps.has("hired")) continue;
-      const record = this.drain(met);
+      const record = this.reclaim(met);
       const { links, cluster, chain, idle } = this.deps;
       links?.consider(record, cluster.find(record), chain.termsOf(record), signal);
       idle.consider(record, cluster.find(record), signal);
@@ -134,22 +135,23 @@ export class LeaseReconciler {
     return journal.find(record) ?? record;
   }
 
-  /** Stops a lease's commands once the node's drain deadline has passed, just as if the consumer had stopped them. */
-  private drain(record: LeaseRecord): LeaseRecord {
-    const { health, clock, cluster, journal } = this.deps;
-    const { stopCause, run, result, left } = record;
-    const isDue = clock.now() / 1000 >= (health.drain?.by ?? Number.POSITIVE_INFINITY);
-    if (isDue && record.keepsUntil !== undefined) {
-      journal.recordRelease(record);
-      return journal.find(record) ?? record;
-    }
-    if (
-      !isDue ||
-      (stopCause ?? run ?? result ?? left) !== undefined ||
-      cluster.find(record)?.stage === "ended"
-    )
-      return record;
-    journal.recordStop(record, "drained", endedBecause("drained", "node"));
+  /**
+   * Stops a lease whose machines the owner takes back, by a preemption or at a drain's deadline. This is recorded even while
+   * an action is in progress, because a preempted pod may be gone before that ends.
+   */
+  private reclaim(record: LeaseRecord): LeaseRecord {
+    const { health, clock, cluster, journal, log } = this.deps;
+    const { taskId, index, stopCause, run, result, left, keepsUntil } = record;
+    const isPreempted = isLeasePreempted({ record, cluster: cluster.factsOf(record) });
+    const isDrained =
+      clock.now() / 1000 >= (health.drain?.by ?? Number.POSITIVE_INFINITY) &&
+      (keepsUntil !== undefined || cluster.find(record)?.stage !== "ended");
+    if (!isPreempted && !isDrained) return record;
+    const cause = isPreempted ? "preempted" : "drained";
+    if (keepsUntil !== undefined) journal.recordRelease(record);
+    else if ((stopCause ?? run ?? result ?? left) !== undefined) return record;
+    else journal.recordStop(record, cause, endedBecause(cause, "node"));
+    log.info({ taskId, index, cause }, "lease-reclaimed");
     return journal.find(record) ?? record;
   }
 

@@ -1,7 +1,8 @@
-import type { Machine } from "@dekuper/protocol";
+import type { LeaseRef, Machine } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterCapacity, ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
+import type { LeaseExpiry } from "../plan/expected-room.ts";
 import type { OfferContext } from "../plan/quote.ts";
 import type { ResourceDemand } from "../plan/room.ts";
 
@@ -10,11 +11,17 @@ export interface CapacityDeps {
   readonly journal: Pick<LeaseJournal, "live">;
   /** Returns the leases last observed in the cluster, or undefined while the API server is unreachable. */
   readonly seen: () => readonly LeaseObservation[] | undefined;
+  /** Returns the Unix time at which a lease ends at the latest, with its extensions. */
+  readonly endOf?: (lease: LeaseRef) => number | undefined;
+  /** Returns the node's own short-lived pods, whose resources count as free. */
+  readonly probes?: () => readonly LeaseRef[];
   readonly clock: { now(): number };
 }
 
 /** The resources that a node can sell. */
-export type SellableCapacity = Pick<OfferContext, "isolation" | "machines" | "free" | "owed">;
+export type SellableCapacity = Pick<OfferContext, "isolation" | "machines" | "free" | "owed"> & {
+  readonly expiries?: readonly LeaseExpiry[];
+};
 
 /** How long to cache the cluster's capacity, in milliseconds. */
 const CAPACITY_CACHE_TTL_MS = 3_000;
@@ -49,18 +56,43 @@ export class Capacity {
       machines,
       free,
       hasSimulatedGpus = false,
+      freeWithout,
     } = await this.look(
-      live.filter((lease) => !isLeaseOrdered(lease)),
+      [...live.filter((lease) => !isLeaseOrdered(lease)), ...(this.deps.probes?.() ?? [])],
       signal,
       maxAgeMs,
     );
     this.free = free;
     this.hasSimulatedGpus = hasSimulatedGpus;
-    return { isolation, machines, free, owed: this.owed(live.filter(isLeaseOrdered)) };
+    const ordered = live.filter(isLeaseOrdered);
+    return {
+      isolation,
+      machines,
+      free,
+      owed: this.owed(ordered),
+      expiries: this.expiries(ordered, freeWithout),
+    };
+  }
+
+  private expiries(
+    ordered: readonly LeaseRecord[],
+    freeWithout: ClusterCapacity["freeWithout"],
+  ): LeaseExpiry[] {
+    if (freeWithout === undefined) return [];
+    const ends = ordered
+      .flatMap(({ taskId, index, result, left, keepsUntil }) => {
+        const isOver = (result ?? left) !== undefined; // its pods are about to go, unless they are kept
+        const at = isOver
+          ? (keepsUntil ?? Math.floor(this.deps.clock.now() / 1000))
+          : this.deps.endOf?.({ taskId, index });
+        return at === undefined ? [] : { taskId, index, at };
+      })
+      .sort((one, other) => one.at - other.at);
+    return ends.map(({ at }, position) => ({ at, free: () => freeWithout(ends.slice(0, position + 1)) }));
   }
 
   private look(
-    waiting: readonly LeaseRecord[],
+    waiting: readonly LeaseRef[],
     signal: AbortSignal,
     maxAgeMs: number,
   ): Promise<ClusterCapacity> {

@@ -25,6 +25,8 @@ export interface OfferSettings {
   /** The Internet hosts that tasks may connect to. */
   readonly network: readonly string[];
   readonly links?: LinksOffer | undefined;
+  readonly ownerFirst?: boolean;
+  readonly maxNotice?: number;
   /** The revision of the contracts. Default: 1. */
   readonly revision?: number;
   /** True if the node's network file names an allowance registry. */
@@ -70,6 +72,7 @@ export function buildEncodedOffer(
     machines: machines.slice(0, MAX_MACHINES),
     rates: { gpuHour, vCpuHour: rates.vCpuHour },
     ...(network.join() === "*" ? {} : { network: [...network] }),
+    ...interruptionTermsOf(settings),
     ...(relays.length > 0 && { relays: [...relays] }),
     ...(relay !== undefined && relay.filesPerDay > 0 && { relayBytesPerDay: relay.filesPerDay }),
     ...(settings.readsAllowances && { readsAllowances: true }),
@@ -78,6 +81,14 @@ export function buildEncodedOffer(
     links === undefined ? offer : { ...offer, links: roundBandwidth(links) },
     revision > 1 ? 2 * MAX_OFFER_BYTES : MAX_OFFER_BYTES,
   );
+}
+
+/** Returns the field that marks the offers of a node whose owner comes first. */
+export function interruptionTermsOf({
+  ownerFirst,
+  maxNotice = 0,
+}: Pick<OfferSettings, "ownerFirst" | "maxNotice">): Pick<NodeOffer, "interruptible"> {
+  return ownerFirst ? { interruptible: { noticeSeconds: maxNotice } } : {};
 }
 
 /** Rounds the upload bandwidth to one significant digit, because every change to the offer costs gas. */

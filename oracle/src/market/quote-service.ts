@@ -17,6 +17,7 @@ import {
   lacksFeatures,
   leaseSeconds,
   missingFeatures,
+  type NodeOffer,
   QUOTE_SECONDS,
   quoteTypedData,
   type Refusal,
@@ -31,6 +32,7 @@ import type { ChainReader } from "../chain/reader.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
 import type { Caller, RequestHandlers } from "../peer/peer.ts";
 import { type ControllerSlots, getsControllerSlot } from "../plan/controller-slots.ts";
+import { expectedRoomAt } from "../plan/expected-room.ts";
 import { placementOptionsFor } from "../plan/prices.ts";
 import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "../plan/quote.ts";
 import { planLeaseAdmission, type UnpaidLease } from "../plan/turns.ts";
@@ -75,6 +77,7 @@ export interface QuoteServiceDeps {
   /** Returns the current sales settings. If `consumers` is set, only those accounts and their allowances are served. */
   readonly settings: () => Pick<OfferContext, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
     readonly consumers?: readonly Address[] | undefined;
+    readonly interruptible?: NodeOffer["interruptible"];
   };
   /** Returns the node's connectivity for multi-provider runs, or undefined if it cannot take part in them. */
   readonly links: () => LinksOffer | undefined;
@@ -93,6 +96,9 @@ type OfferDecision =
   | (Exclude<Offer, { readonly refused: Refusal }> & { readonly room: OfferContext })
   | { readonly refused: Refusal };
 
+/** Clients that do not know this reason show it together with `has`. */
+const NOT_INTERRUPTIBLE: Refusal = { reason: "interruptible", has: "its owner may preempt runs" };
+
 /** Answers requests for offers, prepares orders, and signs prices. */
 export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" | "quote"> {
   private readonly deps: QuoteServiceDeps;
@@ -103,7 +109,14 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
   }
 
   /** Makes an offer. It does not query the image's registry, or anonymous callers could make the node send requests to others. */
-  async offer({ envelope, volumes, hosts }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
+  async offer({
+    envelope,
+    volumes,
+    hosts,
+    acceptsInterruption,
+  }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
+    const { interruptible } = this.deps.settings();
+    if (interruptible && !acceptsInterruption) return this.refuse(NOT_INTERRUPTIBLE);
     const judged = await this.judge(envelope);
     if ("refused" in judged) {
       const isOfDisk = /^disk(-reserved)?$/.test(judged.refused.reason);
@@ -120,6 +133,7 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
       hasImage: image.isHere,
       features: [...(this.deps.pods.features() ?? FEATURES)],
       ...links,
+      ...(interruptible && { interruptible }),
       ...(unreachable && { unreachable }),
       ...(volumes && this.deps.volumes.offerFor(volumes)),
       ...(await this.spareStorage({ ...envelope, workers })),
@@ -149,10 +163,13 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
     const known = journal.find(lease);
     if (known?.steps.has("hired") === true)
       return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
+    const isInterruptible = this.deps.settings().interruptible !== undefined;
+    if ((isInterruptible || known?.isInterruptible) && !request.acceptsInterruption)
+      return this.refuse(NOT_INTERRUPTIBLE);
     const judged = await this.judge(withAllWorkersRequired(envelope), consumer, known);
     if ("refused" in judged) return this.refuse(judged.refused);
     const { ratePerHour, pools, room } = judged;
-    const wanted = { ...lease, consumer, order, envelope, pools };
+    const wanted = { ...lease, consumer, order, envelope, pools, isInterruptible };
     const balance = await this.freeFor(wanted, room);
     const terms = checkOrderTerms(order, envelope, ratePerHour, balance);
     if (terms !== undefined) return this.refuse(terms);
@@ -227,7 +244,10 @@ export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" |
         ),
       };
       const offer = planOffer(envelope, room, known?.pools);
-      if ("refused" in offer) return offer;
+      if ("refused" in offer) {
+        const freeAt = offer.refused.reason === "busy" ? expectedRoomAt(envelope, room) : undefined;
+        return { refused: { ...offer.refused, ...(freeAt !== undefined && { freeAt }) } };
+      }
       const refused =
         (await this.deps.room.refusalOf({ ...envelope, workers: offer.workers })) ??
         this.deps.gas.refusalOf(leaseSeconds(envelope));

@@ -24,6 +24,7 @@ import { errorFields, type OracleLog, sanitizeText } from "../service/log.ts";
 import type { BlobStore } from "../store/blob-store.ts";
 import { inputPinPrefix, isUploadPin, workerRankOfPin } from "../store/pins.ts";
 import type { Pin } from "../store/store-process.ts";
+import type { GpuHolds } from "./gpu-holds.ts";
 
 export interface WaitingPodsDeps {
   readonly driver: Pick<ClusterDriver, "prepare" | "preload" | "tearDown">;
@@ -36,6 +37,7 @@ export interface WaitingPodsDeps {
   readonly journal: Pick<LeaseJournal, "live" | "find" | "forget" | "recordFetched">;
   /** Returns the capacity that active leases leave free. */
   readonly room: (signal: AbortSignal) => Promise<Pick<OfferContext, "free" | "owed">>;
+  readonly gpuHolds?: Pick<GpuHolds, "look" | "claims" | "isCheckingFor">;
   /** Returns the chain's time, in Unix seconds. */
   readonly now: () => number;
   readonly log: Pick<OracleLog, "info" | "warn">;
@@ -133,6 +135,8 @@ export class WaitingPods {
     const { fate, refused, download } = this.entryOf(lease);
     if (refused !== undefined) return { kind: "refused", refused };
     if (download !== undefined && download.kind !== "ready") return download;
+    if (this.deps.gpuHolds?.isCheckingFor(lease))
+      return { kind: "coming", doing: "Checking which GPUs are in use." };
     if (fate === "yield") return { kind: "yielding" };
     const leases = this.deps.seen();
     if (leases === undefined) return { kind: "coming", doing: "The node cannot reach its cluster." };
@@ -144,7 +148,7 @@ export class WaitingPods {
 
   /** Runs one reconcile pass, which creates missing pods and deletes unwanted ones. It does not wait for those operations. */
   async look(signal: AbortSignal): Promise<void> {
-    const { journal, now } = this.deps;
+    const { journal, gpuHolds, now } = this.deps;
     for (const record of this.waiting())
       this.entryOf(record).given = await this.deps.blobs.pins(inputPinPrefix(record));
     const seen = this.deps.seen();
@@ -157,9 +161,11 @@ export class WaitingPods {
       this.entries.delete(name);
     }
     if (seen === undefined) return;
+    gpuHolds?.look(seen, signal);
     const live = new Set(journal.live().map(leaseName));
     for (const lease of seen)
-      if (!live.has(leaseName(lease)) && journal.find(lease) === undefined) this.tearDown(lease, signal);
+      if (!live.has(leaseName(lease)) && journal.find(lease) === undefined && !gpuHolds?.claims(lease))
+        this.tearDown(lease, signal);
     if (waiting.length === 0) return;
     const seenOf = new Map(seen.map((lease) => [leaseName(lease), lease]));
     const leases = waiting.map((record): WaitingLease & { readonly record: LeaseRecord } => ({
@@ -200,7 +206,7 @@ export class WaitingPods {
     if (fate === "forget" && seen === undefined) {
       this.deps.journal.forget(record);
       this.entries.delete(leaseName(record));
-    } else if (fate !== "hold" || entry.refused !== undefined) {
+    } else if (fate !== "hold" || entry.refused !== undefined || this.deps.gpuHolds?.isCheckingFor(record)) {
       if (seen !== undefined) this.tearDown(record, signal);
     } else if (seen === undefined) this.make(record, entry, signal);
     else if (seen.stage === "gone")
@@ -233,10 +239,10 @@ export class WaitingPods {
 
   private make(record: LeaseRecord, entry: WaitingLeaseState, signal: AbortSignal): void {
     const { driver } = this.deps;
-    const { taskId, index, envelope, pools } = record;
+    const { taskId, index, envelope, pools, isInterruptible = false } = record;
     entry.isNew = true;
     this.inBackground("pod-not-made", record, () =>
-      driver.prepare({ taskId, index, envelope, pools }, signal).catch((error: unknown) => {
+      driver.prepare({ taskId, index, envelope, pools, isInterruptible }, signal).catch((error: unknown) => {
         if (!isDekuperError(error, "CLUSTER_REFUSED")) throw error;
         this.refuse(record, entry, "Refused", error.message);
       }),

@@ -22,6 +22,7 @@ export type JournalFacts = Pick<
   LeaseRecord,
   | "order"
   | "envelope"
+  | "isInterruptible"
   | "steps"
   | "quote"
   | "key"
@@ -49,7 +50,15 @@ export type JournalFacts = Pick<
 /** The workers of a lease, as the cluster shows them. */
 export type ObservedLease = Pick<
   LeaseObservation,
-  "stage" | "attempt" | "workers" | "end" | "reason" | "diskFull" | "terminating" | "extendedSeconds"
+  | "stage"
+  | "attempt"
+  | "workers"
+  | "end"
+  | "reason"
+  | "diskFull"
+  | "terminating"
+  | "extendedSeconds"
+  | "isPreempted"
 >;
 
 /**

@@ -72,7 +72,8 @@ function planEnd({ chain, record, cluster, node }: LeaseFacts): Plan {
     return node.maySign ? actionPlan("complete") : waitPlan("signing-stopped");
   if (!record.steps.has("torn_down")) {
     if (!cluster.isReachable) return waitPlan("cluster-unreachable");
-    if (!node.keepFinishedPods || record.result === undefined) return actionPlan("tearDown");
+    if (!node.keepFinishedPods || record.result === undefined || record.stopCause === "preempted")
+      return actionPlan("tearDown");
     if (cluster.lease?.stage === "ended") return actionPlan("release");
   }
   return isOverOnChain(chain, record)

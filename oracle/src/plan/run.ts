@@ -120,9 +120,10 @@ export function planStopWithMissingWorker(
     return now < (record.stopSentAt ?? 0) + STOP_RESEND_SECONDS ? waitPlan("workers") : stopPlan(cause);
   if (node.diskFull) return waitPlan("disk-full");
   // After the daemon starts, the pod agents are unreachable for a few seconds.
-  const patience = workers.some(({ state }) => state === "ended")
-    ? AGENT_REPORT_TIMEOUT_SECONDS
-    : UNSCHEDULABLE_WAIT_SECONDS;
+  const patience =
+    cause === "preempted" || workers.some(({ state }) => state === "ended")
+      ? AGENT_REPORT_TIMEOUT_SECONDS
+      : UNSCHEDULABLE_WAIT_SECONDS;
   const isEarly = stage === "pending" && cluster.isReachable && cluster.pendingFor < patience;
   return isEarly ? waitPlan("workers") : actionPlan("seal");
 }

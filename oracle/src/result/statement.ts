@@ -4,10 +4,12 @@ import type { PrivateKeyAccount } from "viem/accounts";
 import type { EndedRun, LeaseRecord, LeaseSecrets, SignedResult, StopCause } from "../journal/leases.ts";
 import type { ResultBundle } from "./delivery.ts";
 
+/** The causes that have no outcome of their own. */
+const PLAIN_STOPS: readonly StopCause[] = ["consumer", "drained", "preempted", "moved", "idle"];
+
 /** Returns the outcome to report in a run's signed result. */
 export function outcomeOf(run: EndedRun, stopped: StopCause | undefined): Outcome {
-  if (stopped === "consumer" || stopped === "drained" || stopped === "moved" || stopped === "idle")
-    return "Stopped";
+  if (stopped !== undefined && PLAIN_STOPS.includes(stopped)) return "Stopped";
   if (stopped === "money") return "OutOfMoney";
   if (stopped === "cut-off") return "CutOff";
   if (stopped === "disk-full") return "NonZeroExit";

@@ -9,6 +9,7 @@ import { testCluster } from "../doctor/doctor.ts";
 import { findFormerKeys } from "../doctor/former-keys.ts";
 import { testGpus } from "../doctor/gpu-probe.ts";
 import { ClusterView } from "../lease/cluster-view.ts";
+import { GpuHolds } from "../market/gpu-holds.ts";
 import { FormerKeyWatch } from "../operations/former-key-watch.ts";
 import { SelfTest } from "../operations/self-test.ts";
 import { retryUntilReachable } from "../service/start.ts";
@@ -16,6 +17,8 @@ import type { ChainServices, ClusterServices, DaemonContext } from "./components
 
 /** Time limit for pulling the market's PyTorch image. After a timeout, the next test reuses the layers already pulled. */
 const PULL_TIMEOUT_SECONDS = 4 * 3_600;
+/** How long a stopping daemon waits for the deletion of its placeholder pods. The cluster then finishes that by itself. */
+const RELEASE_TIMEOUT_MS = 3_000;
 
 /** Waits for the cluster and acquires the leader lock, which ensures that only one daemon uses an operator key at a time. */
 export async function connectCluster(
@@ -38,9 +41,12 @@ export async function connectCluster(
   const onLost = () =>
     fail(new DekuperError("LEADER_LOCK_HELD", "The leader lock was lost: another daemon may use this key."));
   lock.lost.addEventListener("abort", onLost, { once: true });
-  const selfTest = gpuVerdicts && startSelfTest(base, driver, gpuVerdicts);
+  const images = { agent: base.config.agentImage, torch: base.network.images.torch };
+  const gpuHolds = new GpuHolds({ driver, images, clock, log });
+  life.onStop(() => gpuHolds.stop(AbortSignal.timeout(RELEASE_TIMEOUT_MS)));
+  const selfTest = gpuVerdicts && startSelfTest(base, driver, gpuVerdicts, gpuHolds);
   const formerKeys = given === undefined ? watchFormerKeys(base, chain) : undefined;
-  return { driver, view: new ClusterView(driver, clock), selfTest, formerKeys };
+  return { driver, view: new ClusterView(driver, clock), gpuHolds, selfTest, formerKeys };
 }
 
 function watchFormerKeys(base: DaemonContext, { reader }: ChainServices): FormerKeyWatch {
@@ -56,6 +62,7 @@ function startSelfTest(
   base: DaemonContext,
   driver: ClusterDriver,
   gpuVerdicts: Map<string, GpuVerdict>,
+  gpuHolds: GpuHolds,
 ): SelfTest {
   const { config, settings, network, life } = base;
   const kernel = { torchImage: network.images.torch, pullSeconds: PULL_TIMEOUT_SECONDS };
@@ -64,12 +71,25 @@ function startSelfTest(
     driver,
     test: (signal) => testCluster({ ...settings(), signal }),
     gpuVerdicts,
-    testGpus: (machine, { isQuick, userNamespaces }, signal) =>
-      testGpus(
-        { ...settings(), ...kernel, isQuick, userNamespaces: userNamespaces && config.userNamespaces },
+    testGpus: async (machine, { isQuick, userNamespaces }, signal) => {
+      let isInUse = false;
+      const onGpusInUse = (): void => {
+        isInUse = true;
+      };
+      const found = await testGpus(
+        {
+          ...settings(),
+          ...kernel,
+          isQuick,
+          onGpusInUse,
+          userNamespaces: userNamespaces && config.userNamespaces,
+        },
         machine,
         signal,
-      ),
+      );
+      if (isInUse) gpuHolds.suspect(machine.host); // only now, when the test's pods have released the GPUs
+      return found;
+    },
   });
   life.run(selfTest.run(life.signal));
   return selfTest;

@@ -13,6 +13,7 @@ import type { OracleConfig } from "../config/schema.ts";
 import type { ClusterView } from "../lease/cluster-view.ts";
 import type { NodeDirectory } from "../market/directory.ts";
 import type { GasWatch } from "../market/gas-watch.ts";
+import type { GpuHolds } from "../market/gpu-holds.ts";
 import type { FormerKeyWatch } from "../operations/former-key-watch.ts";
 import type { SelfTest } from "../operations/self-test.ts";
 import type { Ledger } from "../sales/ledger.ts";
@@ -55,6 +56,7 @@ export interface ChainServices {
 export interface ClusterServices {
   readonly driver: ClusterDriver;
   readonly view: ClusterView;
+  readonly gpuHolds: GpuHolds;
   /** Undefined if the self-test is disabled. */
   readonly selfTest: SelfTest | undefined;
   /** Undefined if the cluster is not Kubernetes. */

@@ -9,6 +9,7 @@ import { Accounts } from "../market/accounts.ts";
 import { Capacity } from "../market/capacity.ts";
 import { HostCheck } from "../market/host-check.ts";
 import { ImageChecker } from "../market/images.ts";
+import { interruptionTermsOf } from "../market/offer.ts";
 import { QuoteService } from "../market/quote-service.ts";
 import { QuoteNonceAllocator } from "../market/slots.ts";
 import { WaitingPods } from "../market/waiting-pods.ts";
@@ -30,7 +31,7 @@ export function egressAllowlistOf({ allow, sets }: OracleConfig["internet"]): re
 export function createMarketServices(
   base: DaemonContext,
   { reader, gas }: ChainServices,
-  { driver, view, selfTest }: ClusterServices,
+  { driver, view, gpuHolds, selfTest }: ClusterServices,
   links: NodeMesh | undefined,
 ) {
   const { config, network, state, clock, log, life, metrics, health } = base;
@@ -38,7 +39,11 @@ export function createMarketServices(
   const { leases: journal, account, blobs } = state;
   const shared = { ...base, deployment, account, reader, driver, journal, seen: () => view.leases };
   const accounts = new Accounts(reader, deployment, clock);
-  const capacity = new Capacity(shared);
+  const capacity = new Capacity({
+    ...shared,
+    endOf: (lease) => gas.termsOf(lease)?.endsAt,
+    probes: () => gpuHolds.probes(),
+  });
   const ownAddresses = async () => [...announcedIpsOf(config), ...(await driver.addresses(life.signal))];
   const disk = diskLimitsOf(config, measureDisk(config.stateDir));
   if (disk.isShared)
@@ -82,6 +87,7 @@ export function createMarketServices(
     ...shared,
     blobs,
     downloads,
+    gpuHolds,
     room: (signal) => capacity.read(signal),
     now: () => reader.now(),
     onFailure: ({ taskId, index }, reason, message) => {
@@ -112,7 +118,14 @@ export function createMarketServices(
     controllerSlots: { count: config.controllerSlots, image: network.images.dekuper },
     settings: () => {
       const { rates, consumers, maxDuration, maxInputBytes, internet } = base.settings();
-      return { rates, consumers, maxDuration, maxInputBytes, network: egressAllowlistOf(internet) };
+      return {
+        rates,
+        consumers,
+        maxDuration,
+        maxInputBytes,
+        network: egressAllowlistOf(internet),
+        ...interruptionTermsOf(config),
+      };
     },
     links: () => links?.offer(),
     problem: () => health.problem,

@@ -24,6 +24,13 @@ function aPodOn(nodeName: string, requests: Record<string, string>, owner = "Rep
 }
 
 describe("what tasks can have of a cluster", () => {
+  it("excludes what a pod waits for whose victims are still leaving", () => {
+    const containers = [{ name: "main", resources: { requests: { "nvidia.com/gpu": "6" } } }];
+    const waiting = { spec: { containers }, status: { nominatedNodeName: "a" } };
+    const { free } = capacityOf([aMachine("a", { "nvidia.com/gpu": "8" }, H100)], [waiting], "container");
+    assert.equal(free[0]?.gpus, 2);
+  });
+
   it("is what each machine can allocate, less the requests of all pods on it", () => {
     const nodes = [aMachine("a", { "nvidia.com/gpu": "8" }, H100), aMachine("b")];
     const pods = [

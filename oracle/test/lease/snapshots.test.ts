@@ -293,6 +293,16 @@ describe("a superseded checkpoint", () => {
     assert.deepEqual([await onDisk("epoch 52"), record().earlier], [[], undefined]);
   });
 
+  it("that a lease was started from is handed on if the pods go before their first snapshot", async (t) => {
+    const saved = await key.seal(Buffer.from("epoch 52"));
+    const bundle = await sealBundle(key, [{ tree: saved.name }]);
+    const { blobs, record, snapshots } = await running(t, { checkpoint: bundle.name });
+    for (const { name, bytes } of [saved, bundle]) await blobs.put(uploadPinOf(record()), name, bytes);
+    const limit = new StallTimeout(signal, 60_000);
+    await snapshots.last(record(), [undefined, undefined], limit).finally(() => limit.end());
+    assert.deepEqual([record().snapshot?.kind, record().checkpoint?.digest], ["start", bundle.name]);
+  });
+
   it("that a lease was started from stays readable without its uploads, but no input and no stranger's part", async (t) => {
     const stranger = new TaskKey(hexToBytes(bytes32(1)), bytes32(2));
     const [saved, input] = [await key.seal(Buffer.from("epoch 52")), await key.seal(Buffer.from("data"))];

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Envelope, envelopeOf, isPassing } from "@dekuper/protocol";
 import fc from "fast-check";
+import { expectedRoomAt } from "../../src/plan/expected-room.ts";
 import {
   checkOrderTerms,
   chooseNonceSlot,
@@ -28,6 +29,14 @@ const node = (change: Partial<OfferContext> = {}): OfferContext => ({
   maxInputBytes: 1_000,
   network: ["*"],
   ...change,
+});
+
+it("a busy node expects room when enough leases have ended, and not if the owner has the rest", () => {
+  const free = (gpus: number) => [{ ...aMachine(), gpus }];
+  const expiries = [1, 3, 7].map((gpus, at) => ({ at: 100 * (at + 1), free: () => free(gpus) }));
+  const roomAt = (gpus: number) =>
+    expectedRoomAt(envelope(need(gpus)), { ...node({ free: free(0) }), expiries });
+  assert.deepEqual([1, 2, 3, 4, 8].map(roomAt), [100, 200, 200, 300, undefined]);
 });
 
 describe("an offer", () => {

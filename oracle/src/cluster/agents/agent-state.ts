@@ -14,6 +14,8 @@ export const agentStateSchema = z.object({
   ready: z.boolean(),
   /** Why a running container is not ready: its GPUs are missing or unhealthy. */
   gpuProblem: z.string().optional(),
+  /** True if `gpuProblem` is only that another program is using a GPU. */
+  isGpuInUse: z.boolean().optional(),
   /** The number of the latest attempt, or 0 if none has started. */
   attempt: z.number().int().min(0),
   /** The ranks of the workers in the latest attempt. Default: all workers. */

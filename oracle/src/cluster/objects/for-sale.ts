@@ -22,6 +22,9 @@ export interface MachineSelection {
   /** The keys of the taints that pods tolerate, in addition to `nvidia.com/gpu`. */
   readonly tolerations?: readonly string[];
   readonly rdma?: RdmaSettings | undefined;
+  /** Whether pods get `guestPriorityClass`, so that the owner's pods preempt them. */
+  readonly ownerFirst?: boolean | undefined;
+  readonly guestPriorityClass?: string | undefined;
   /** GPU test results. If set, GPUs are for sale only once they have passed their test. */
   readonly gpuVerdicts?: GpuVerdicts | undefined;
 }
@@ -46,9 +49,17 @@ export function machinesForSale(nodes: readonly KubeNodeJson[], sale?: MachineSe
   return nodes.filter((node) => whyNotForSale(node, sale) === undefined);
 }
 
-/** Returns the node selector and tolerations that put a pod on the machines for sale. Workers, gateways and probes use them. */
-export function podSchedulingFields({ nodeSelector = {}, tolerations = [] }: MachineSelection) {
+/** Returns the priority of a pod or a PodGroup. */
+export function priorityFields({ ownerFirst, guestPriorityClass }: MachineSelection): {
+  priorityClassName?: string;
+} {
+  return ownerFirst && guestPriorityClass ? { priorityClassName: guestPriorityClass } : {};
+}
+
+/** Returns the priority, node selector and tolerations that put a pod on the machines for sale. Workers, gateways and probes use them. */
+export function podSchedulingFields({ nodeSelector = {}, tolerations = [], ...sale }: MachineSelection) {
   return {
+    ...priorityFields(sale),
     ...(Object.keys(nodeSelector).length > 0 && { nodeSelector }),
     tolerations: [GPU_RESOURCE, ...tolerations].map((key) => ({ key, operator: "Exists" })),
   } satisfies Partial<V1PodSpec>;

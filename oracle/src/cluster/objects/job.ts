@@ -2,6 +2,7 @@ import { CLAIM_SECONDS } from "@dekuper/protocol";
 import type { V1Job } from "@kubernetes/client-node";
 import type { Address } from "viem";
 import type { LeasePodsRequest } from "../driver.ts";
+import { type MachineSelection, priorityFields } from "./for-sale.ts";
 import { jobNameOf, leaseLabels, names, namespaceOf } from "./names.ts";
 import type { PodPlacement } from "./place.ts";
 import { type PodOptions, renderPodTemplate } from "./pod.ts";
@@ -54,11 +55,11 @@ export function renderJob(
 }
 
 /** Makes the scheduler place all pods of a lease or none. client-node has no type for this version. */
-export function renderPodGroup(node: Address, order: LeasePodsRequest) {
+export function renderPodGroup(node: Address, order: LeasePodsRequest, sale: MachineSelection = {}) {
   return {
     apiVersion: POD_GROUP_API,
     kind: "PodGroup",
     metadata: { name: names.worker, namespace: namespaceOf(order), labels: leaseLabels(node, order) },
-    spec: { schedulingPolicy: { gang: { minCount: order.envelope.workers } } },
+    spec: { ...priorityFields(sale), schedulingPolicy: { gang: { minCount: order.envelope.workers } } },
   };
 }

@@ -43,6 +43,10 @@ export interface PodOptions extends MachineSelection, AgentImage {
   readonly cpuRequestShare?: number;
   /** How far the pod's ephemeral storage limits exceed the ordered storage. Default: `STORAGE_HEADROOM_MIB`. */
   readonly storageHeadroomMiB?: number;
+  /** With `ownerFirst`, the seconds from a pod's preemption to its end. */
+  readonly maxNotice?: number | undefined;
+  /** A worker is not ready while more bytes than this are in use on one of its GPUs. Default: no limit. */
+  readonly maxIdleGpuMemory?: number | undefined;
   /** Named sets of hosts, defined by the provider, that a task's `network` allowlist can refer to. */
   readonly networkSets?: Readonly<Record<string, readonly string[]>>;
   /** The provider's IP addresses other than those of its machines, such as its router's. Tasks must not reach them. */
@@ -139,6 +143,11 @@ function podSpec(order: LeasePodsRequest, place: PodPlacement, options: PodOptio
   serve.env?.push({ name: "DEKUPER_VCPUS", value: String(resources.vCpus) });
   // The agent reports the worker as ready only if the task's container has these GPUs.
   if (resources.gpus > 0) serve.env?.push({ name: "DEKUPER_GPUS", value: String(resources.gpus) });
+  if (resources.gpus > 0 && options.maxIdleGpuMemory)
+    serve.env?.push({
+      name: "DEKUPER_GPU_IDLE_MIB",
+      value: String(Math.ceil(options.maxIdleGpuMemory / 2 ** 20)),
+    });
   if (rdma !== undefined) serve.env?.push({ name: "DEKUPER_RDMA", value: "1" });
   return {
     // In a user namespace each image keeps its own user. `restricted` allows root there, because it has no rights on the machine.
@@ -149,7 +158,8 @@ function podSpec(order: LeasePodsRequest, place: PodPlacement, options: PodOptio
     dnsPolicy: "None",
     dnsConfig: { nameservers: ["127.0.0.1"], options: [{ name: "attempts", value: "1" }] },
     // The agent gives the command the task's own grace period, and then ends the pod at once.
-    terminationGracePeriodSeconds: (order.envelope.longGrace ?? MAX_GRACE_SECONDS) + 5,
+    terminationGracePeriodSeconds:
+      (options.ownerFirst && options.maxNotice) || (order.envelope.longGrace ?? MAX_GRACE_SECONDS) + 5,
     ...(place.terms && {
       affinity: {
         nodeAffinity: {

@@ -17,6 +17,14 @@ const hasEvictionGracePeriod = ({ metadata }: PodJson): boolean =>
 export const isEvicted = ({ pod, state }: Worker): boolean =>
   pod !== undefined && state !== undefined && (hasEvictionGracePeriod(pod) || state.reason === "evicted");
 
+/** Tells whether the scheduler has deleted a pod for one of higher priority. The condition alone only announces that. */
+export const isPreempted = ({ metadata, status }: PodJson): boolean =>
+  metadata?.deletionGracePeriodSeconds !== undefined &&
+  (status?.conditions ?? []).some(
+    ({ type, status, reason }) =>
+      type === "DisruptionTarget" && status === "True" && reason === "PreemptionByScheduler",
+  );
+
 /** Presents evicted pods as live while their files can still be read, and hides their replacements. */
 export function retainEvicted(pods: readonly PodJson[], holdsWork: (podUid: string) => boolean): PodJson[] {
   const retained = pods.filter(

@@ -12,7 +12,7 @@ import type { LeaseEnd, LeaseObservation, LeaseStage, WorkerObservation } from "
 import { findGatewayPod, gatewayEndpointOf } from "../objects/gateway.ts";
 import { annotations, leaseFromAnnotations, names } from "../objects/names.ts";
 import { activeWorkersOf, newestAttempt, type Worker } from "./active-ranks.ts";
-import { isEvicted } from "./eviction.ts";
+import { isEvicted, isPreempted } from "./eviction.ts";
 import {
   containerStatusOf,
   hasFailedToStart,
@@ -62,6 +62,7 @@ export function observationOf(lease: LeaseObjects, stateOf: AgentStateLookup): L
   );
   const areWaiting = states.length > 0 && states.every((state) => state?.phase === "waiting" && state.ready);
   const isShort = stage === "pending" || seen.some(isAbsent);
+  const gpusInUseOn = workers.flatMap(({ pod, state }) => (state?.isGpuInUse && pod?.spec?.nodeName) || []);
   return omitUndefined({
     ...key,
     namespace: metadata.name,
@@ -72,6 +73,8 @@ export function observationOf(lease: LeaseObjects, stateOf: AgentStateLookup): L
     end: stage === "ended" ? attemptOutcomeOf(crew) : undefined,
     ...(gone ?? (isClosed ? whyPodPending(gateway) : isShort ? whyWorkersMissing(workers, seen) : {})),
     ...(crew.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
+    isPreempted: lease.pods.some(isPreempted) || undefined,
+    gpusInUseOn: gpusInUseOn.length > 0 ? [...new Set(gpusInUseOn)] : undefined,
     news: stage === "running" ? earlySnapshotReason(crew) : undefined,
     extendedSeconds: extendedSecondsOf(crew),
     features: commonFeaturesOf(states),
@@ -179,7 +182,7 @@ function whyWorkersMissing(workers: readonly Worker[], seen: readonly WorkerObse
   const reasons = absent.map((worker) =>
     isWorkerLost(worker)
       ? { message: "A new pod is replacing a lost one." }
-      : whyPodPending(worker.pod, worker.state?.gpuProblem),
+      : whyPodPending(worker.pod, worker.state?.gpuProblem, worker.state?.isGpuInUse),
   );
   return reasons.find(({ reason }) => reason !== undefined) ?? reasons[0] ?? whyPodPending(undefined);
 }

@@ -30,9 +30,16 @@ const MAX_DETAIL_LENGTH = 300;
 
 /** Our own reason for a pod whose agent has not found the GPUs that were ordered. */
 export const GPUS_FAILED_REASON = "GpusFailed";
+/** Our own reason for a pod whose GPUs a program outside Kubernetes is using. */
+export const GPUS_IN_USE_REASON = "GpusInUse";
 
 /** Returns why a pod is not ready for a command yet. `gpuProblem` is the GPU error that its agent reported, if any. */
-export function whyPodPending(pod: PodJson | undefined, gpuProblem?: string): PodStatusReason {
+export function whyPodPending(
+  pod: PodJson | undefined,
+  gpuProblem?: string,
+  isGpuInUse = false,
+): PodStatusReason {
+  if (isGpuInUse) return describePodProblem(GPUS_IN_USE_REASON, "The pod's GPUs are not free", gpuProblem);
   if (gpuProblem !== undefined)
     return describePodProblem(GPUS_FAILED_REASON, "The pod's GPUs do not work", gpuProblem);
   if (pod === undefined) return { message: "The pod has not been created yet." };

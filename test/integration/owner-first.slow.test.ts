@@ -1,0 +1,219 @@
+/** Owners take their GPUs back: with a plain Job, which Kubernetes' own scheduler prefers, or with a program outside Kubernetes. */
+
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { envelopeOf, MIN_SECONDS, type RunStatus } from "@dekuper/protocol";
+import { BatchV1Api, KubeConfig, SchedulingV1Api } from "@kubernetes/client-node";
+import { coreOf, restartDaemon } from "../kit/faults.ts";
+import { FollowedRun } from "../kit/followed-run.ts";
+import { TestMarket } from "../kit/market.ts";
+import { HOLD, smallTask } from "../kit/tasks.ts";
+import { until } from "../kit/until.ts";
+
+const NOTICE_SECONDS = 45;
+
+const market = await TestMarket.open({ providers: 2 });
+after(() => market[Symbol.asyncDispose]());
+/** The lab has four GPUs, and becomes the cheaper provider. */
+const [other, lab] = [market.provider(0), market.provider(1)];
+const kubeconfig = new KubeConfig();
+kubeconfig.loadFromFile(lab.kubeconfig);
+before(async () => {
+  await kubeconfig.makeApiClient(SchedulingV1Api).createPriorityClass({
+    body: { metadata: { name: "dekuper-guest" }, value: -10, preemptionPolicy: "Never" },
+  });
+  await restartDaemon(market, lab, {
+    DEKUPER_ORACLE_OWNER_FIRST: "true",
+    DEKUPER_ORACLE_MAX_NOTICE: `${NOTICE_SECONDS}s`,
+    DEKUPER_ORACLE_RATES: '{ gpuHour: "1.50", vCpuHour: "0.05" }',
+  });
+});
+const atLab = { only: [lab.operator.address], interruptible: true };
+
+/** Submits a Job that knows nothing of Dekuper, and waits until it runs. Disposing deletes it. */
+async function ownerJob(
+  name: string,
+  gpus: number,
+): Promise<AsyncDisposable & { readonly waitedSeconds: number }> {
+  const [jobs, namespace] = [kubeconfig.makeApiClient(BatchV1Api), "default"];
+  const container = {
+    name,
+    image: market.record.network.images.busybox ?? "",
+    command: ["sleep", "3600"],
+    resources: { limits: { "nvidia.com/gpu": `${gpus}` } },
+  };
+  const spec = {
+    containers: [container],
+    restartPolicy: "Never",
+    tolerations: [{ key: "nvidia.com/gpu", operator: "Exists" }],
+    terminationGracePeriodSeconds: 1,
+    automountServiceAccountToken: false,
+  };
+  const job = await jobs.createNamespacedJob({
+    namespace,
+    body: { metadata: { name }, spec: { template: { spec } } },
+  });
+  const startedAt = await until(
+    `the Job ${name}`,
+    async () => {
+      const { items } = await coreOf(lab.kubeconfig).listNamespacedPod({
+        namespace,
+        labelSelector: `job-name=${name}`,
+      });
+      return items[0]?.status?.containerStatuses?.[0]?.state?.running?.startedAt;
+    },
+    { intervalMs: 1_000 },
+  );
+  return {
+    waitedSeconds: (Number(startedAt) - Number(job.metadata?.creationTimestamp)) / 1000,
+    [Symbol.asyncDispose]: async () =>
+      void (await jobs.deleteNamespacedJob({ namespace, name, propagationPolicy: "Background" })),
+  };
+}
+
+/**
+ * Each of two workers fits a weight by SGD in fixed point, so that a lost or repeated step would change the result. It saves
+ * only on SIGTERM. With PAUSE, its first start is slow enough to be preempted.
+ */
+const TRAINING = `shard=$CHECKPOINT_DIR/rank-$NODE_RANK; step=0; weight=0
+if [ -e $shard ]; then read step weight < $shard; PAUSE=0; fi
+trap 'told=1' TERM
+echo "rank $NODE_RANK begins after step $step"
+while [ $step -lt 2000 ] && [ -z "$told" ]; do
+  step=$((step + 1)); x=$(((step * 37 + NODE_RANK * 11) % 19 + 1))
+  weight=$((weight - (weight - 1000000000) * x * x / 200000))
+  if [ $step = 3 ]; then echo training; fi
+  if [ $PAUSE != 0 ]; then sleep $PAUSE || true; fi
+done
+if [ -z "$told" ]; then echo "rank $NODE_RANK has weight $weight"; exit; fi
+echo $step $weight > $shard; echo "rank $NODE_RANK saved step $step"`;
+
+const train = (name: string, fields: object): Promise<FollowedRun> =>
+  FollowedRun.start(market, {
+    task: smallTask(name, TRAINING, { workers: 2, gpu: 2, env: { PAUSE: 0.5 }, ...fields }),
+  });
+
+async function weightsOf(run: FollowedRun): Promise<string> {
+  const weights = (await run.command.output()).match(/rank \d has weight \d+/g) ?? [];
+  assert.equal(weights.length, 2);
+  return weights.toSorted().join();
+}
+
+/** Checks that a run's first lease ended as preempted, and that its billing ended with its last snapshot. */
+async function assertPreempted(run: FollowedRun): Promise<void> {
+  const { taskId } = await run.record();
+  const { links, market: chain } = run.consumer.session;
+  const { ended, snapshot }: RunStatus = await links.ask(lab.operator.address, "status", {
+    taskId,
+    index: 0,
+  });
+  const { orderedAt, endedAt = Number.NaN, state } = await chain.run(taskId);
+  assert.deepEqual([ended, snapshot?.kind, state], [{ reason: "preempted", by: "node" }, "end", "completed"]);
+  const late = endedAt - Math.max(snapshot?.takenAt ?? 0, orderedAt + MIN_SECONDS);
+  assert.ok(late < NOTICE_SECONDS / 2, `billing ended ${late} s after the snapshot`);
+  const said = run.command.stdout() + run.command.stderr();
+  assert.match(said, /was preempted/);
+  assert.doesNotMatch(said, /\blost\b/);
+  for (const rank of [0, 1])
+    assert.match(
+      said,
+      new RegExp(`rank ${rank} saved step (\\d+)\\b.*rank ${rank} begins after step \\1\\b`, "s"),
+    );
+}
+
+let undisturbed: FollowedRun;
+let weights: string;
+
+describe("a lab whose owner comes first", { concurrency: 1 }, () => {
+  before(async () => {
+    undisturbed = await train("undisturbed", { env: { PAUSE: 0 } });
+    weights = await weightsOf(undisturbed);
+  });
+
+  it("serves only requests that accept interruption, and its plan names the notice", async () => {
+    assert.equal((await undisturbed.provider()).name, other.name);
+    const { spec, order } = await undisturbed.record();
+    const request = { envelope: envelopeOf(spec), order, index: 0 };
+    for (const kind of ["offer", "prepare"] as const) {
+      const answer = await market.session.links.ask(lab.operator.address, kind, request);
+      assert.equal("refused" in answer && answer.refused.reason, "interruptible");
+    }
+    assert.match(
+      await undisturbed.user.run("plan", "task.yaml", "--interruptible"),
+      /45s to save, because provider2 is interruptible/,
+    );
+  });
+
+  it("gets one GPU back within the notice, and the whole gang resumes at another provider", async () => {
+    await using run = await train("moves", { interruptible: true });
+    await run.line(/training$/, 0);
+    await using job = await ownerJob("one-gpu", 1);
+    assert.ok(job.waitedSeconds <= NOTICE_SECONDS, `the Job waited ${job.waitedSeconds} s`);
+    assert.equal(await weightsOf(run), weights);
+    assert.equal((await run.provider()).name, other.name);
+    await assertPreempted(run);
+  });
+});
+
+describe("with one provider", { concurrency: true }, () => {
+  describe("a lab", { concurrency: 1 }, () => {
+    it("gets all GPUs back, and a run without another provider returns when they are free", async () => {
+      await using run = await train("returns", atLab);
+      await run.line(/training$/, 0);
+      {
+        await using job = await ownerJob("all-gpus", 4);
+        assert.ok(job.waitedSeconds <= NOTICE_SECONDS, `the Job waited ${job.waitedSeconds} s`);
+        await run.command.until(/looking for another provider/);
+        assert.match(await run.user.run("show", run.name), /preempted the run/);
+      }
+      assert.equal(await weightsOf(run), weights);
+      await assertPreempted(run);
+      assert.match(run.command.stderr(), /has resumed at provider2/);
+    });
+
+    it("does not wait for a run that ignores the notice, which resumes from its earlier checkpoint", async () => {
+      const script =
+        "cd $CHECKPOINT_DIR; [ -e state ] && exec cat state; echo restored > state; trap '' TERM; echo begun; sleep 3600";
+      await using run = await FollowedRun.start(market, {
+        task: smallTask("deaf", script, { ...atLab, gpu: 4, grace: "1h" }),
+      });
+      await run.line(/begun$/, 0);
+      await until("a checkpoint", async () => (await run.status()).checkpoint);
+      const job = await ownerJob("impatient", 4);
+      await job[Symbol.asyncDispose]();
+      assert.ok(job.waitedSeconds < 2 * NOTICE_SECONDS, `the Job waited ${job.waitedSeconds} s`);
+      assert.match(await run.command.output(), /^restored$/m);
+    });
+  });
+
+  it("a GPU in use outside Kubernetes is not sold, the others are, and it returns once it is idle", async () => {
+    const device = join(other.clusterDir ?? "", "devices/nvidia0");
+    const idle = readFileSync(device, "utf8");
+    writeFileSync(device, JSON.stringify({ ...JSON.parse(idle), "memory.used": "40000" }));
+    const start = (name: string, gpu: number, then: string) =>
+      FollowedRun.start(market, {
+        task: smallTask(
+          name,
+          `echo used $(nvidia-smi --query-gpu=memory.used --format=csv,noheader); ${then}`,
+          { only: [other.operator.address], gpu },
+        ),
+      });
+    await using all = await start("all", 8, "true");
+    await until("a placeholder", () =>
+      readFileSync(join(other.nodeDir, "daemon.log"), "utf8").includes("gpus-in-use"),
+    );
+    await using rest = await start("rest", 7, HOLD);
+    assert.equal((await rest.line(/^used/, 0)).text, `used${" 0".repeat(7)}`);
+    await using next = await start("next", 7, "true");
+    await next.command.until(/waiting for a free provider/);
+    await until("the expected room", async () =>
+      /expected\s+within\s+[34]\dm/.test(await next.user.run("show", next.name)),
+    );
+    await rest.user.release(rest.name);
+    await next.command.output();
+    writeFileSync(device, idle);
+    assert.match(await all.command.output(), /^used( 0){8}$/m);
+  });
+});
