@@ -1,3 +1,4 @@
+import type { Heartbeat } from "@dekuper/protocol";
 import { claimsIn, coinSpentOn, gasOf, readGasPrices } from "@dekuper/protocol/internal";
 import { useQuery } from "@tanstack/react-query";
 import type { Address } from "viem";
@@ -9,7 +10,7 @@ import { usePolledQuery } from "../market/market-queries.ts";
 import { usePeerConnections } from "../peers/links-provider.tsx";
 
 /** Badges for what the browser can check by itself: whether it reaches a node, and how long the node's gas lasts. */
-export function NodeChecks({ address, leases }: { address: Address; leases: number | undefined }) {
+export function NodeChecks({ address, heartbeat }: { address: Address; heartbeat: Heartbeat | undefined }) {
   const { publicClient, network } = useMarket();
   const links = usePeerConnections();
   const reach = useQuery({
@@ -25,8 +26,14 @@ export function NodeChecks({ address, leases }: { address: Address; leases: numb
     ]);
     return Number(coin / (claimsIn(DAY_SECONDS) * coinSpentOn(gasOf("claim", prices), prices) || 1n));
   };
-  const { data: ofOne } = usePolledQuery(["gas of node", address], readDays, 10_000, 60_000);
-  const days = ofOne === undefined ? undefined : Math.floor(ofOne / (leases || 1));
+  // A change of health reads the gas again, so that the badge does not contradict it.
+  const { data: ofOne } = usePolledQuery(
+    ["gas of node", address, heartbeat?.health],
+    readDays,
+    10_000,
+    60_000,
+  );
+  const days = ofOne === undefined ? undefined : Math.floor(ofOne / (heartbeat?.leases || 1));
   return (
     <>
       {reach.isSuccess && <Badge tone="good">Browsers reach it</Badge>}

@@ -62,7 +62,7 @@ export function NodePanel(props: {
       {!isRetired && (
         <>
           <div className="row">
-            <NodeChecks address={address} leases={heartbeat?.leases} />
+            <NodeChecks address={address} heartbeat={heartbeat} />
             {offer?.interruptible && (
               <Badge>Owner first, {formatSeconds(offer.interruptible.noticeSeconds)} notice</Badge>
             )}

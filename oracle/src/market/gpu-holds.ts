@@ -68,6 +68,11 @@ export class GpuHolds {
     return [...this.undecided(), ...this.leaving];
   }
 
+  /** Returns the machine of each GPU that is held. */
+  inUse(): string[] {
+    return this.holds.map(({ machine }) => machine);
+  }
+
   claims({ taskId }: LeaseRef): boolean {
     return [...this.holds, ...this.undecided()].some((one) => one.taskId === taskId);
   }

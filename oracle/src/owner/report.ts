@@ -11,6 +11,8 @@ export type NodeReport = Omit<OwnerStatus, "nonce" | "rates" | "configuredRates"
 export interface NodeFacts {
   readonly health: Pick<Health, "summary" | "problems" | "gpuWarnings" | "drain">;
   readonly formerKeys: readonly HealthWarning[];
+  /** The machine of each GPU that is in use outside Kubernetes. */
+  readonly gpusInUse: readonly string[];
   /** The leases that hold machines. */
   readonly leases: readonly LeaseStatus[];
   /** Undefined if the cluster does not answer. */
@@ -25,26 +27,34 @@ const NO_MACHINES: HealthWarning = {
 };
 
 /** Describes a node to its owner, from the same facts as `dekuper node status`. */
-export function reportOf({ health, formerKeys, leases, cluster, rates }: NodeFacts): NodeReport {
-  const rented = leases.reduce((sum, { gpus }) => sum + gpus, 0);
+export function reportOf(facts: NodeFacts): NodeReport {
+  const { health, formerKeys, gpusInUse, leases, cluster, rates } = facts;
   return {
     health: health.summary,
     problems: findingsOf([
       ...health.problems.filter(({ reason }) => reason !== "draining"),
       ...(cluster?.machines.length === 0 ? [NO_MACHINES] : []),
     ]),
-    warnings: findingsOf([...formerKeys, ...health.gpuWarnings]),
+    warnings: findingsOf([...formerKeys, ...health.gpuWarnings, ...inUseWarningOf(gpusInUse)]),
     drain: health.drain,
     machines: cluster?.machines
       .slice(0, MAX_STATUS_ROWS)
       .map((machine) => ({ ...machine, gpuHour: gpuHourlyPrice(machine, rates) })),
-    gpus: cluster && gpuStatesOf(cluster, rented, rates),
+    gpus: cluster && gpuStatesOf(cluster, facts),
     leases: leases.slice(0, MAX_STATUS_ROWS).map(({ ratePerHour = "0", hiredAt = 0, ...lease }) => ({
       ...lease,
       ratePerHour: BigInt(ratePerHour),
       orderedAt: hiredAt,
     })),
   };
+}
+
+function inUseWarningOf(machines: readonly string[]): HealthWarning[] {
+  if (machines.length === 0) return [];
+  const words = `GPUs of ${new Intl.ListFormat("en").format(new Set(machines))} are in use outside Kubernetes`;
+  return [
+    { words, hint: "They are offered again once they are idle. `nvidia-smi` there shows the processes." },
+  ];
 }
 
 function findingsOf(found: readonly HealthWarning[]): OwnerStatus["warnings"] {
@@ -56,16 +66,17 @@ function findingsOf(found: readonly HealthWarning[]): OwnerStatus["warnings"] {
 
 function gpuStatesOf(
   { machines, free }: NonNullable<NodeFacts["cluster"]>,
-  rented: number,
-  rates: PriceList,
+  { leases, gpusInUse, rates }: NodeFacts,
 ): OwnerStatus["gpus"] {
   const countOf = (some: readonly ClusterMachine[]): number =>
     some.reduce((sum, { gpus, count }) => sum + gpus * count, 0);
+  const rented = leases.reduce((sum, { gpus }) => sum + gpus, 0);
   const withheld: Record<string, number> = {};
   const withhold = (reason: string, gpus: number): void => {
     if (gpus > 0) withheld[reason] = (withheld[reason] ?? 0) + gpus;
   };
   const unpriced = countOf(free.filter((machine) => gpuHourlyPrice(machine, rates) === 0n));
+  withhold("in-use", gpusInUse.length);
   withhold("unpriced", unpriced);
   for (const machine of free) if (machine.withheld) withhold(machine.withheld.state, machine.withheld.gpus);
   return { total: countOf(machines), rented, free: countOf(free) - unpriced, withheld };

@@ -14,7 +14,7 @@ const CLUSTER_TIMEOUT_MS = 5_000;
 export function createOwnerService(
   base: DaemonContext,
   { reader }: ChainServices,
-  { formerKeys }: ClusterServices,
+  { formerKeys, gpuHolds }: ClusterServices,
   { capacity }: MarketServices,
   watcher: ConfigWatcher,
 ): OwnerService {
@@ -28,6 +28,7 @@ export function createOwnerService(
       ]),
       health,
       formerKeys: formerKeys?.found ?? [],
+      gpusInUse: gpuHolds.inUse(),
       leases: state.leases.live().filter(holdsMachines).map(leaseStatusOf),
       rates: watcher.current.rates,
     });

@@ -58,6 +58,7 @@ describe("a GPU that is in use outside Kubernetes", () => {
     );
     assert.deepEqual(await report("idle", "starting", "idle"), [true, true, true]);
     assert.deepEqual(await report("idle", "in use", "idle"), [false, true, false]);
+    assert.deepEqual(holds.inUse(), ["box"]);
     assert.deepEqual([holds.isCheckingFor(order), holds.probes()], [false, [made[0], made[2]]]);
     assert.deepEqual(await report("idle", "idle", "idle"), [false, false, false]);
   });

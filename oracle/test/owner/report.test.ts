@@ -11,6 +11,7 @@ const health = Object.assign(new Health(Date), {
 const facts = {
   health,
   formerKeys: [],
+  gpusInUse: [],
   leases: [],
   rates: { gpuHour: 0n, vCpuHour: 1n, gpus: { H100: 5n } },
 };
@@ -25,6 +26,13 @@ describe("a node's report to its owner", () => {
     );
     assert.deepEqual(report.warnings, [{ cause: "a b", remedy: "c" }]);
     assert.deepEqual([report.drain, report.gpus, report.machines], [{ by: 7 }, undefined, undefined]);
+  });
+
+  it("counts the GPUs that are in use outside Kubernetes, and names their machines", () => {
+    const cluster = { machines: [h100], free: [] };
+    const { gpus, warnings } = reportOf({ ...facts, cluster, gpusInUse: ["a", "a", "b"] });
+    assert.deepEqual(gpus?.withheld, { "in-use": 3 });
+    assert.equal(warnings[0]?.cause, "GPUs of a and b are in use outside Kubernetes");
   });
 
   it("says why idle GPUs are not for sale", () => {

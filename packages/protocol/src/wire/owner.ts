@@ -72,7 +72,7 @@ const statusSchema = z.object({
       total: nonNegativeIntSchema,
       rented: nonNegativeIntSchema,
       free: nonNegativeIntSchema,
-      /** Idle GPUs that are not for sale, by reason, such as `failed` or `unpriced`. */
+      /** GPUs that the node keeps off the market, by reason, such as `failed` or `unpriced`. */
       withheld: z.record(z.string(), nonNegativeIntSchema),
     })
     .optional(),
