@@ -1,3 +1,6 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MARKET_REFRESH_SECONDS } from "../packages/client/src/run/paused-searches.ts";
 import { HOLD } from "../test/kit/tasks.ts";
@@ -14,7 +17,9 @@ export async function measureWaiting(): Promise<Report> {
   await using market = await openLocalMarket({ mode: "light", providers: 1 });
   const start = async (command: string) => {
     const rpc = market.use(await RpcCounter.open(market.record.network.rpcUrls[0] ?? ""));
-    const user = (await market.consumer()).user.with({ env: { DEKUPER_RPC_URL: rpc.url } });
+    const { user } = await market.consumer();
+    const file = join(user.stateDir, "network.json"); // a local market ignores DEKUPER_RPC_URL
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), rpcUrls: [rpc.url] }));
     return { rpc, user, run: user.start("run", user.task("job", command, { gpu: 8 }), "--yes", "--wait") };
   };
   const running = await start(`echo begun; ${HOLD}`);
@@ -25,6 +30,7 @@ export async function measureWaiting(): Promise<Report> {
     await shown.ended;
     return /Room\s+is\s+expected/.test(shown.stdout());
   });
+  assert.ok(waiting.rpc.calls > 0, "The command does not use the counting proxy.");
   say(`a waiting run, for ${WINDOW_SECONDS} seconds`);
   for (const { rpc } of [running, waiting]) rpc.calls = 0;
   await sleep(WINDOW_SECONDS * 1_000);
