@@ -19,6 +19,13 @@ export const marketCommands: readonly CommandDefinition[] = [
     load: async () => (await import("./choose.ts")).use,
   },
   {
+    usage: "show [subject]",
+    about: "show the market, or any task, node or account in it; needs no key",
+    options: [["--all", "read and list everything, even if the RPC needs many requests for that"]],
+    more: "The subject is a task's id or transaction, an address, or a node's name. A task has a timeline and a bill, and a node has a track record.",
+    load: async () => (await import("./show.ts")).show,
+  },
+  {
     usage: "issue <amount> <address>",
     about: "put new credits into a member's balance; needs the founder's --key",
     options: [["--coin <amount>", "also send this much of the chain's coin, for gas", "0"]],
