@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import type { MarketNode } from "@dekuper/client/internal";
 import type { Presence } from "@dekuper/protocol";
 import { zeroAddress } from "viem";
+import { anOffer } from "../../packages/client/test/operator.ts";
 import { paymentBarsOf } from "../features/explorer/payment-bars.ts";
+import { gpuModelsOf } from "../features/gpus/models.ts";
 import { CONNECTING, describeSilence, updatePresence } from "../features/peers/listening.ts";
 
 it("a silent node is offline only once the browser has heard other nodes for a while", () => {
@@ -17,6 +20,19 @@ it("a silent node is offline only once the browser has heard other nodes for a w
   assert.equal(after(10, true), "Connecting");
   assert.equal(after(10, true), "Offline");
   assert.equal(after(1, false), "Connecting", "the browser has lost its own connection");
+});
+
+it("a model's price comes from an interruptible node only if no other node has the model", () => {
+  const cheap = anOffer({ interruptible: { noticeSeconds: 60 }, rates: { gpuHour: 1n, vCpuHour: 0n } });
+  const priceAt = (...offers: MarketNode["offer"][]): unknown[] => {
+    const [model] = gpuModelsOf(
+      offers.map((offer) => ({ offer }) as MarketNode),
+      new Map(),
+    );
+    return [model?.from, model?.isInterruptible];
+  };
+  assert.deepEqual(priceAt(cheap, anOffer()), [2_000_000n, false]);
+  assert.deepEqual(priceAt(cheap), [1n, true]);
 });
 
 it("a chart of payments loses none at the edges of its period, whatever that period's length", () => {

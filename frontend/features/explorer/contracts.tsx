@@ -36,6 +36,9 @@ export function Contracts({ token }: { token: Token }) {
               contract("Task registry", deployment.taskRegistry),
               contract("Node registry", deployment.nodeRegistry),
               contract("Payment escrow", deployment.paymentEscrow),
+              ...(deployment.allowanceRegistry
+                ? [contract("Allowance registry", deployment.allowanceRegistry)]
+                : []),
               contract(`Token (${token.symbol})`, deployment.token),
             ]}
           />

@@ -83,12 +83,18 @@ function Totals({ nodes, peers, token }: Supply) {
             "GPUs free",
             live(
               total(({ gpus, freeGpus }) => Math.min(gpus, freeGpus)),
-              `of ${total(({ gpus }) => gpus)} online`,
+              `of ${total(({ gpus }) => gpus)}`,
             ),
           ],
-          ["Active leases", live(total(({ leases }) => leases))],
           [
-            "Paid to these nodes",
+            "Active leases",
+            live(
+              total(({ leases }) => leases),
+              online.length < nodes.length ? "at online nodes" : "",
+            ),
+          ],
+          [
+            "Paid to listed nodes",
             formatMoney(
               nodes.reduce((sum, { paid }) => sum + paid, 0n),
               token,
@@ -122,10 +128,19 @@ function GpusByModel({ nodes, peers, token }: Supply) {
         </>
       ),
     },
-    { title: "In use", cell: (model) => <GpuUse {...model} /> },
-    { title: "GPUs", isNumeric: true, isOptional: true, cell: ({ gpus }) => gpus.toLocaleString("en") },
+    { title: "Online", cell: (model) => <GpuUse {...model} /> },
+    { title: "Offered", isNumeric: true, isOptional: true, cell: ({ gpus }) => gpus.toLocaleString("en") },
     { title: "Nodes", isNumeric: true, isOptional: true, cell: (model) => model.nodes.length },
-    { title: "GPU hour from", isNumeric: true, cell: ({ from }) => formatCost(from, token) },
+    {
+      title: "GPU hour from",
+      isNumeric: true,
+      cell: ({ from, isInterruptible }) => (
+        <>
+          {formatCost(from, token)}
+          {isInterruptible && <small>interruptible</small>}
+        </>
+      ),
+    },
   ];
   return (
     <Section title="GPUs" aside={<span className="muted">As their providers report them</span>}>
@@ -148,7 +163,7 @@ function GpuUse({ onlineGpus, free, isFreeExact }: GpuModel) {
       <div className={styles.meter}>
         <span style={{ width: `${(100 * used) / onlineGpus}%` }} />
       </div>
-      {`${isFreeExact ? "" : "at least "}${used} of ${onlineGpus} online`}
+      {`${isFreeExact ? "" : "at least "}${used} of ${onlineGpus} in use`}
     </div>
   );
 }

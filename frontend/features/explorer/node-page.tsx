@@ -6,6 +6,7 @@ import { type Address, getAddress, isAddress } from "viem";
 import { HexText } from "../../ui/address.tsx";
 import { LinkButton } from "../../ui/button.tsx";
 import { Facts, Figures } from "../../ui/facts.tsx";
+import { Notice } from "../../ui/notice.tsx";
 import { Card, Empty, Section } from "../../ui/page.tsx";
 import { Time } from "../../ui/time.tsx";
 import { useNow } from "../../ui/use-now.ts";
@@ -116,6 +117,12 @@ function Hardware({ node: { address, offer, isRetired }, token }: { node: Market
   );
   return (
     <Section title="Hardware and prices" aside={order}>
+      {offer?.interruptible && (
+        <Notice tone="warning">
+          Interruptible: the owner may preempt a run with {formatSeconds(offer.interruptible.noticeSeconds)}{" "}
+          of notice. The node takes only runs that allow this.
+        </Notice>
+      )}
       {offer && largest ? (
         <HardwareTable offer={offer} token={token} />
       ) : (

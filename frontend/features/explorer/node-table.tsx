@@ -26,7 +26,11 @@ export function NodeTable({
           <strong>
             <ExplorerLink kind="node" id={address} name={offer?.name} />
           </strong>
-          <small>{[shortHex(address), offer?.region].filter(Boolean).join(" · ")}</small>
+          <small>
+            {[shortHex(address), offer?.region, offer?.interruptible && "Interruptible"]
+              .filter(Boolean)
+              .join(" · ")}
+          </small>
         </>
       ),
     },

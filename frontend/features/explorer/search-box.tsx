@@ -1,4 +1,5 @@
 import { searchMarket } from "@dekuper/client/internal";
+import { isDekuperError } from "@dekuper/protocol";
 import { useMutation } from "@tanstack/react-query";
 import Router from "next/router";
 import { useState } from "react";
@@ -16,7 +17,9 @@ export function SearchBox() {
   const market = useMarket();
   const [text, setText] = useState("");
   const search = useMutation({ mutationFn: (typed: string) => searchMarket(market, typed) });
-  const problem = search.error && describeError(search.error);
+  const problem = isDekuperError(search.error, "NOT_FOUND")
+    ? search.error
+    : search.error && describeError(search.error);
   const matches = search.data ?? [];
   return (
     <search className={styles.search}>

@@ -15,6 +15,7 @@ import { Card, Section } from "../../ui/page.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { useKey } from "../key/key-provider.tsx";
 import { usePaymentToken } from "../market/market-queries.ts";
+import { VerifyFiles } from "../verify/verify-files.tsx";
 import { BillCard } from "./bill-card.tsx";
 import styles from "./explorer.module.css";
 import { useMarketFee, usePublicTasks, useTimeline } from "./explorer-queries.ts";
@@ -83,19 +84,24 @@ function TaskDetails({ task, feeBps, token }: { task: PublicTask; feeBps: number
             {!timeline.data && !timeline.error && <Loading height="1.5rem" />}
             <HistoryLimit query={timeline} describe={describeMissingSteps} />
           </Section>
+          <Section title="Verify the result">
+            <VerifyFiles taskId={task.taskId} />
+          </Section>
+        </div>
+        <div>
+          <Section title="Bill">
+            {bills.map((bill) => (
+              <BillCard
+                key={bill.lease}
+                bill={bill}
+                token={token}
+                provider={<ExplorerLink kind="node" id={bill.node} name={task.providers[bill.lease]} />}
+              />
+            ))}
+            <p className="muted">Billing is by the second, with a one-minute minimum. Gas is extra.</p>
+          </Section>
           <Digests {...task} />
         </div>
-        <Section title="Bill">
-          {bills.map((bill) => (
-            <BillCard
-              key={bill.lease}
-              bill={bill}
-              token={token}
-              provider={<ExplorerLink kind="node" id={bill.node} name={task.providers[bill.lease]} />}
-            />
-          ))}
-          <p className="muted">Billing is by the second, with a one-minute minimum. Gas is extra.</p>
-        </Section>
       </div>
     </>
   );

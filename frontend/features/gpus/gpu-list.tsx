@@ -92,6 +92,7 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
         </span>
         <span className={styles.price}>
           from <strong>{formatCost(runFrom, token)}</strong> {model ? "an hour" : "a vCPU hour"}
+          {props.isInterruptible && ", interruptible"}
         </span>
         <LinkButton href={form()} variant="primary" aria-label={`Use ${name}`}>
           Use

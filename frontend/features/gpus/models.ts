@@ -28,6 +28,8 @@ export interface GpuModel {
   readonly from: bigint;
   /** The lowest hourly price of a minimal run, which pays for one vCPU as well as its GPU. */
   readonly runFrom: bigint;
+  /** True if these prices are from interruptible nodes. They count only if no other node does, because runs must opt in. */
+  readonly isInterruptible: boolean;
 }
 
 export const formatMbOrGb = (mib: number): string =>
@@ -67,8 +69,10 @@ export function gpuModelsOf(
     const hasSmaller = all.some((other) => other.machine.gpuModel === model && other.memoryGb < memoryGb);
     const freeAt = ([node, own]: (typeof byNode)[number]) =>
       Math.min(presence.get(node)?.heartbeat.freeGpus ?? 0, countGpus(own.map(({ machine }) => machine)));
+    const priced = heard.length > 0 ? heard : same;
+    const reliable = priced.filter(({ offer }) => offer.interruptible === undefined);
     const lowest = (vCpus: bigint): bigint =>
-      (heard.length > 0 ? heard : same)
+      (reliable.length > 0 ? reliable : priced)
         .map(
           ({ machine, offer: { rates } }) =>
             vCpus * rates.vCpuHour + (model === "" ? 0n : (machine.gpuHour ?? rates.gpuHour)),
@@ -89,6 +93,7 @@ export function gpuModelsOf(
       inOneMachine: Math.max(...same.map(({ machine }) => machine.gpus)),
       from: lowest(model === "" ? 1n : 0n),
       runFrom: lowest(1n),
+      isInterruptible: reliable.length === 0,
     };
   });
   return models.sort((one, other) => other.memoryGb - one.memoryGb || other.model.localeCompare(one.model));

@@ -36,6 +36,7 @@ export function NodeCard(props: {
             {offer?.region !== undefined && `${offer.region}, `}
             <HexText value={node.address} label="provider's address" />
           </p>
+          {offer?.interruptible && <Badge tone="warning">Interruptible</Badge>}
         </div>
         {offer && !isReachableFromBrowser(offer) ? (
           <Badge>Only with the command</Badge>

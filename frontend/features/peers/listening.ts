@@ -37,10 +37,7 @@ export function updatePresence(previous: PresenceState, presence: PresenceState[
 }
 
 /** Returns the status of a node that sends no heartbeats. */
-export function describeSilence(state: {
-  readonly hasListened: boolean;
-  readonly isCutOff?: boolean | undefined;
-}): "Offline" | "Unknown" | "Connecting" {
+export function describeSilence(state: PresenceState): "Offline" | "Unknown" | "Connecting" {
   if (state.hasListened) return "Offline";
   return state.isCutOff ? "Unknown" : "Connecting";
 }

@@ -116,7 +116,7 @@ function Offers({ plan, draft, onChange }: Props) {
             </li>
           ))}
         </ul>
-        {listed.length > 0 && <p>{TRACK_RECORD_CAVEAT}</p>}
+        {listed.length > 0 && <p>A node can rent itself to improve its record.</p>}
         {declined.length > 0 && (
           <details open={hires === 0 && plan.overBudget === undefined}>
             <summary>{counted(declined.length, "provider")} cannot take it</summary>

@@ -141,7 +141,14 @@ export function describeBill(bill: Bill, token: Token): BillLine[][] {
     ],
     [
       ...(refund
-        ? [line("Locked in total", cost + lockedAhead + refund.amount, undefined, refundBound)]
+        ? [
+            line(
+              "Locked in total",
+              cost + lockedAhead + refund.amount,
+              "at the order, plus top-ups",
+              refundBound,
+            ),
+          ]
         : []),
       ...unlessZero("Locked ahead", lockedAhead, "refunded if it is not used"),
       refund
