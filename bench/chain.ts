@@ -11,12 +11,14 @@ import { restartDaemon } from "../test/kit/faults.ts";
 import { User } from "../test/kit/user.ts";
 import { cleanedUp } from "./clean-up.ts";
 import { addEarlierRuns } from "./earlier-runs.ts";
+import { countExplorerCalls, EXPLORER_ROWS, type ExplorerCalls } from "./explorer-calls.ts";
 import { measureGas } from "./gas.ts";
 import { openLocalMarket } from "./local-market.ts";
 import { markdownTable, quantile, type Report, say } from "./report.ts";
 
 type Hooks = Parameters<typeof startChain>[0];
-type Calls = Record<"run" | "list" | "show" | "stop" | "withdraw" | "daemonStart", number>;
+type CommandCalls = Record<"run" | "list" | "show" | "stop" | "withdraw", number>;
+type Calls = CommandCalls & ExplorerCalls & { daemonStart: number };
 
 const EARLIER_RUNS = 100;
 const IDLE_MINUTES = 3;
@@ -31,7 +33,7 @@ const OTHER_UNITS = 20;
 const FREE_UNITS = 30_000_000;
 const MONTH_MINUTES = 31 * 24 * 60;
 
-/** Counts the RPC calls of everyday commands and of the daemon, in a market of an hour and in one of a year. */
+/** Counts the RPC calls of everyday commands, the explorer and the daemon, in a market of an hour and in one of a year. */
 export async function measureChain(runs = 3): Promise<Report> {
   const { life: gasOfLife } = (await measureGas()).figures as { life: number };
   await using ends = await cleanedUp(async () => new AsyncDisposableStack());
@@ -52,9 +54,15 @@ export async function measureChain(runs = 3): Promise<Report> {
       const rpc = await startStrictRpc(hooks, rpcUrl, BLOCKS[age]);
       const network = { ...chain.network, local: false, rpcUrls: [rpc.url] };
       const calls = await countCommands(network, consumer, node.address, () => rpc.asked.length);
+      const task = (await consumer.market.runs(consumer.address))[0]?.taskId ?? "0x";
+      const pages = await countExplorerCalls(network, {
+        task,
+        node: node.address,
+        account: consumer.address,
+      });
       const before = rpc.asked.length;
       await restartDaemon(fixture, fixture.provider(0), { DEKUPER_ORACLE_RPC_URLS: `[${rpc.url}]` });
-      samples[age].push({ ...calls, daemonStart: rpc.asked.length - before });
+      samples[age].push({ ...calls, ...pages, daemonStart: rpc.asked.length - before });
       asked = rpc.asked;
     }
   say(`an idle daemon, for ${IDLE_MINUTES} minutes`);
@@ -72,13 +80,14 @@ export async function measureChain(runs = 3): Promise<Report> {
     stop: "`stop --now`",
     withdraw: "`account withdraw`",
     daemonStart: "a daemon's restart",
+    ...EXPLORER_ROWS,
   };
   const rows = Object.entries(names).map(([key, name]) => [
     name,
     young[key as keyof Calls],
     old[key as keyof Calls],
   ]);
-  const method = `RPC calls of a consumer with ${EARLIER_RUNS} earlier runs and an empty state folder, the median of ${runs}. The chain is geth with a block each second. A proxy serves 10 blocks of logs at a time, has pruned all earlier history, and adds ${BLOCKS.hour.toLocaleString("en")} or ${BLOCKS.year.toLocaleString("en")} empty blocks. Counts that wait for a block vary by a few calls. \`run\` is a task that ends at once, at a provider whose pods are processes.\n\nAn idle daemon makes ${idlePerMinute} calls a minute, which is ${Math.round(100 * shareOfFreePlan)} % of Alchemy's free 30 million compute units a month.`;
+  const method = `RPC calls of a consumer with ${EARLIER_RUNS} earlier runs and an empty state folder, the median of ${runs}. The chain is geth with a block each second. A proxy serves 10 blocks of logs at a time, has pruned all earlier history, and adds ${BLOCKS.hour.toLocaleString("en")} or ${BLOCKS.year.toLocaleString("en")} empty blocks. Counts that wait for a block vary by a few calls. \`run\` is a task that ends at once, at a provider whose pods are processes. Pages are opened in Chromium with an empty profile, and counted without their later polls. History is the calls for logs and for earlier blocks.\n\nAn idle daemon makes ${idlePerMinute} calls a minute, which is ${Math.round(100 * shareOfFreePlan)} % of Alchemy's free 30 million compute units a month.`;
   const table = markdownTable(["", "a market of an hour", "of a year"], rows);
   return {
     figures: { young, old, idlePerMinute, shareOfFreePlan, gasOfLife },
@@ -91,7 +100,7 @@ async function countCommands(
   { key }: TestAccount,
   provider: Hex,
   calls: () => number,
-): Promise<Omit<Calls, "daemonStart">> {
+): Promise<CommandCalls> {
   const task = (name: string, command: string) =>
     JSON.stringify({
       name,
