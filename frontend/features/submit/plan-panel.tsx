@@ -1,4 +1,4 @@
-import { type FoundOffer, sizedSpec, TRACK_RECORD_CAVEAT } from "@dekuper/client/internal";
+import { type FoundOffer, sizedSpec } from "@dekuper/client/internal";
 import { formatCost, formatSeconds, handOverSeconds, isDekuperError, type Token } from "@dekuper/protocol";
 import type { Address } from "viem";
 import { Button } from "../../ui/button.tsx";
