@@ -39,14 +39,20 @@ it("a result from the app is verified by a visitor, after its provider has gone"
   });
 
   const page = await (await newProfile(browser)).newPage();
+  const verdict = (): Promise<string> =>
+    page
+      .getByRole("main")
+      .locator("[data-tone=good], [data-tone=warning], [data-tone=bad]")
+      .first()
+      .innerText();
   const sent: string[] = [];
   page.on("request", (request) => sent.push(request.url() + request.postData()));
 
   await t.test("a dropped folder passes, and nothing of it is uploaded", async () => {
     await page.goto(url);
-    await page.getByRole("contentinfo").getByRole("link", { name: "Verify a result" }).click();
+    await page.getByRole("contentinfo").getByRole("link", { name: "Verify a result" }).press("Enter");
     await dropFolder(page, result, "Drop a result folder here");
-    await page.getByText(/^Verified: 2 files in output\//).waitFor();
+    assert.match(await verdict(), /^Verified: 2 files in output\//);
     await page.getByText("recorded on the chain", { exact: true }).waitFor();
     await looksRight(page, "verified", { isThorough: true });
     assert.doesNotMatch(sent.join(), /weights|model\.pt/);
@@ -62,7 +68,7 @@ it("a result from the app is verified by a visitor, after its provider has gone"
 
   await t.test("a changed byte fails, and the file's name stays text", async () => {
     await writeFile(join(result, "output/<b>x"), "y\n");
-    await dropFolder(page, result, "Drop a result folder here");
+    await page.getByLabel("Choose a folder").setInputFiles(result);
     await page.getByText("output/<b>x was changed: its content differs.").waitFor();
     await looksRight(page, "not-verified");
   });

@@ -4,10 +4,13 @@ import { type PickedItem, pickedItemFromHandle, pickedItemsFromFiles } from "./p
 type DropItemWithHandle = DataTransferItem & { getAsFileSystemHandle?(): Promise<FileSystemHandle | null> };
 
 /** Returns the dropped files and folders. It must be called synchronously from the drop event. */
-export async function readDroppedItems({ items }: DataTransfer): Promise<PickedItem[]> {
+export async function readDroppedItems(
+  { items }: DataTransfer,
+  { usesHandles = true } = {},
+): Promise<PickedItem[]> {
   const found = [...items].map(async (item: DropItemWithHandle) => {
     const [entry, blob] = [item.webkitGetAsEntry(), item.getAsFile()];
-    const handle = await item.getAsFileSystemHandle?.().catch(() => undefined);
+    const handle = usesHandles && (await item.getAsFileSystemHandle?.().catch(() => undefined));
     if (handle) return pickedItemFromHandle(handle);
     return pickedItemsFromFiles(
       entry ? await listFilesRecursively(entry) : blob ? [{ path: blob.name, blob }] : [],

@@ -13,11 +13,13 @@ interface Props {
   /** The name of the item to add, which screen readers announce when the label alone is ambiguous. */
   readonly of?: string;
   readonly isFolder: boolean;
+  /** Handles can be read again later, but Chromium omits names that it considers unsafe from their folders. Default: true. */
+  readonly usesHandles?: boolean;
   readonly onPick: (picked: Promise<PickedItem[]>) => void;
 }
 
 /** A button that picks files or a folder. It uses file system handles where supported, and a plain file input otherwise. */
-export function FilePicker({ label, of, isFolder, onPick }: Props) {
+export function FilePicker({ label, of, isFolder, usesHandles = true, onPick }: Props) {
   const pickHandles = (event: MouseEvent): void => {
     const pickers = window as HandlePickers;
     const asked = isFolder
@@ -39,7 +41,7 @@ export function FilePicker({ label, of, isFolder, onPick }: Props) {
         multiple
         className="visually-hidden"
         {...(isFolder && { webkitdirectory: "" })}
-        onClick={pickHandles}
+        onClick={usesHandles ? pickHandles : undefined}
         onChange={({ target }) => {
           const files = [...(target.files ?? [])].map((blob) => ({
             path: blob.webkitRelativePath || blob.name,

@@ -25,7 +25,7 @@ export function VerifyFiles({ taskId }: { taskId?: Hex }) {
   const onDrag = (event: DragEvent): void => {
     event.preventDefault();
     setIsDragging(event.type === "dragover");
-    if (event.type === "drop") add(readDroppedItems(event.dataTransfer));
+    if (event.type === "drop") add(readDroppedItems(event.dataTransfer, { usesHandles: false }));
   };
   const names = items.slice(0, MAX_NAMED_ITEMS).map(({ name }) => name);
   return (
@@ -42,7 +42,7 @@ export function VerifyFiles({ taskId }: { taskId?: Hex }) {
           Drop a result folder here, or a file with its <code>receipt.json</code>.
         </p>
         <div className={styles.actions}>
-          <FilePicker label="Choose a folder" isFolder onPick={add} />
+          <FilePicker label="Choose a folder" isFolder usesHandles={false} onPick={add} />
           <FilePicker label="Choose files" isFolder={false} onPick={add} />
           {items.length > 0 && (
             <Button size="small" onClick={() => setItems([])}>
@@ -51,7 +51,8 @@ export function VerifyFiles({ taskId }: { taskId?: Hex }) {
           )}
         </div>
         <p className="muted">
-          {names.join(", ") || "Your browser reads the files. Nothing is uploaded."}
+          {names.join(", ") ||
+            "Your browser reads the files. Nothing is uploaded, even if its dialog uses that word."}
           {items.length > names.length && ` and ${items.length - names.length} more`}
         </p>
       </section>
