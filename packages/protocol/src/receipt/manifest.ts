@@ -5,7 +5,7 @@
  */
 
 import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils.js";
+import { concatBytes, hexToBytes } from "@noble/hashes/utils.js";
 import { canonicalJson } from "../base/canonical-json.ts";
 import { type Digest, digestOf } from "../base/digest.ts";
 import { DekuperError } from "../base/errors.ts";
@@ -15,6 +15,7 @@ import { type Bundle, joined, type ReadPart, type TreeIndex, type TreeRoot } fro
 
 export const LEAF_SALT_BYTES = 16;
 const DIGEST_BYTES = 32;
+const HEX_DIGITS = "0123456789abcdef";
 const textEncoder = new TextEncoder();
 
 /** A file or symlink of a manifest. Salts, digests and leaves are hex digits without `0x`, as in-toto writes them. */
@@ -37,13 +38,13 @@ export function leafOf({ path, size, digest, salt, target }: ManifestEntry): str
   kindAndSize[0] = (target === undefined ? "f" : "l").charCodeAt(0);
   new DataView(kindAndSize.buffer).setBigUint64(1, BigInt(size));
   const entry = concatBytes(hexToBytes(salt), kindAndSize, hexToBytes(digest), textEncoder.encode(path));
-  return bytesToHex(sha256(entry));
+  return flatHex(sha256(entry));
 }
 
 export function manifestRoot(leaves: readonly string[]): Digest {
   const hash = sha256.create();
   for (const leaf of leaves.toSorted()) hash.update(hexToBytes(leaf));
-  return `0x${bytesToHex(hash.digest())}`;
+  return `0x${flatHex(hash.digest())}`;
 }
 
 /** Returns the one digest that commits to all of a provider's files. `workers` has their manifests' roots, by rank. */
@@ -58,12 +59,12 @@ export async function contentDigest(file: Pick<SourceFile, "size" | "read">): Pr
     const block = await file.read(offset, Math.min(MAX_PART_BYTES, file.size - offset));
     blocks.set(await hashOf(block), DIGEST_BYTES * (offset / MAX_PART_BYTES));
   }
-  return bytesToHex(blocks.length === DIGEST_BYTES ? blocks : sha256(blocks));
+  return flatHex(blocks.length === DIGEST_BYTES ? blocks : sha256(blocks));
 }
 
 export function symlinkContent(target: string): Pick<ManifestEntry, "size" | "digest" | "target"> {
   const bytes = textEncoder.encode(target);
-  return { size: bytes.length, digest: bytesToHex(sha256(bytes)), target };
+  return { size: bytes.length, digest: flatHex(sha256(bytes)), target };
 }
 
 /** Lists the entries of a tree's manifest. Shadowed entries, and so private files, are not among them. Throws `BLOB_CORRUPT`. */
@@ -95,8 +96,15 @@ export async function openManifest(
   ];
 }
 
+/** Libraries build hex by concatenation, which V8 retains as a rope of about 1 KB for each digest. */
+function flatHex(bytes: Uint8Array): string {
+  const digits: number[] = [];
+  for (const byte of bytes) digits.push(HEX_DIGITS.charCodeAt(byte >> 4), HEX_DIGITS.charCodeAt(byte & 0x0f));
+  return String.fromCharCode(...digits);
+}
+
 const hexItem = (items: Uint8Array, size: number, at: number): string =>
-  bytesToHex(items.subarray(at * size, (at + 1) * size));
+  flatHex(items.subarray(at * size, (at + 1) * size));
 
 async function keyStream(seed: Digest, length: number): Promise<Uint8Array> {
   const raw = Uint8Array.from(hexToBytes(seed.slice(2)));
