@@ -5,7 +5,7 @@ import { root } from "../../test/lib/run-suite.ts";
 import { markdownTable, numberIn, type Report, rounded } from "../report.ts";
 
 /** Measures what the manifest for a receipt adds to the pod agent's snapshots of an output. */
-export async function measureReceipts(rounds = 4): Promise<Report> {
+export async function measureReceipts(rounds = 11): Promise<Report> {
   const only = ["-run=^$", "-bench=^BenchmarkManifest$", `-benchtime=${rounds}x`];
   const text = await runCommand("go", ["test", ...only, "./internal/sealed"], { cwd: join(root, "agent") });
   const receipts = [...text.matchAll(/^BenchmarkManifest\/(\d+)x(\d+).*ratio$/gm)].map(
@@ -24,6 +24,6 @@ export async function measureReceipts(rounds = 4): Promise<Report> {
       nextRatio,
     ]),
   );
-  const method = `The agent's code snapshots one output folder with a manifest and without, in ${rounds} alternating rounds. The files are in the page cache and the chunks are discarded, so neither disk nor network dilutes the ratio. Checkpoints and volumes have no manifest.`;
+  const method = `The agent's code snapshots one output folder with a manifest and without. The ratios are of the medians of ${rounds} alternating rounds. The files are in the page cache and the chunks are discarded, so neither disk nor network dilutes the ratio. Checkpoints and volumes have no manifest.`;
   return { figures: { receipts }, section: { title: "The cost of a receipt", table, method } };
 }

@@ -98,9 +98,11 @@ func cpuSeconds() float64 {
 	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 }
 
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
 // BenchmarkManifest compares the CPU time of snapshots with a manifest and without, in turns. `npm run bench -- data/receipts` runs it.
 func BenchmarkManifest(b *testing.B) {
-	for _, shape := range []struct{ files, size int }{{1, 256 << 20}, {1_000, 256 << 10}, {200_000, 1 << 10}} {
+	for _, shape := range []struct{ files, size int }{{1, 32 << 20}, {128, 256 << 10}, {10_000, 1 << 10}} {
 		b.Run(fmt.Sprintf("%dx%d", shape.files, shape.size), func(b *testing.B) {
 			box, content := newBox(b), make([]byte, shape.size)
 			for number := range shape.files {
@@ -109,24 +111,24 @@ func BenchmarkManifest(b *testing.B) {
 				}
 				box.write(fmt.Sprintf("shard-%03d/sample-%06d.bin", number/1000, number), string(content))
 			}
-			first, next, order := map[bool]float64{}, map[bool]float64{}, []bool{false, true}
+			first, next, order := map[bool][]float64{}, map[bool][]float64{}, []bool{false, true}
 			for b.Loop() {
 				for _, hasManifest := range order {
 					output := NewOutput(box.dir, b.TempDir())
 					output.hasManifest = hasManifest
 					var sent frameNames
-					for _, seconds := range []map[bool]float64{first, next} {
+					for _, seconds := range []map[bool][]float64{first, next} {
 						runtime.GC()
 						began := cpuSeconds()
 						_, err := output.Snapshot(b.Context(), box.key, &sent, Wish{MaxBytes: 1 << 40, Have: sent})
 						must(b, err)
-						seconds[hasManifest] += cpuSeconds() - began
+						seconds[hasManifest] = append(seconds[hasManifest], cpuSeconds()-began)
 					}
 				}
 				slices.Reverse(order)
 			}
-			b.ReportMetric(first[true]/first[false], "first-ratio")
-			b.ReportMetric(next[true]/next[false], "next-ratio")
+			b.ReportMetric(median(first[true])/median(first[false]), "first-ratio")
+			b.ReportMetric(median(next[true])/median(next[false]), "next-ratio")
 		})
 	}
 }
