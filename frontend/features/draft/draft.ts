@@ -65,7 +65,9 @@ export interface Draft {
   /** The id of the run whose saved files this run resumes from. */
   readonly resume?: Hex | undefined;
   /** Set for a managed run. A shared link never carries it, because the controller's provider is trusted with the budget. */
-  readonly managed?: { readonly controller?: Address | undefined } | undefined;
+  readonly managed?:
+    | { readonly controller?: Address | undefined; readonly disk?: string | undefined }
+    | undefined;
   /** A notice to show above the form. */
   readonly note?: string | undefined;
   /** True once the user has changed the draft. */

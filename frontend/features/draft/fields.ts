@@ -210,7 +210,7 @@ export function fieldErrorsOf(error: Error | null | undefined): Readonly<Record<
       got: withoutSubject(error.parts.message),
     },
   ];
-  const paths = [...Object.keys(ALL_FIELDS), "sweep"];
+  const paths = [...Object.keys(ALL_FIELDS), "sweep", "controllerDisk"];
   const found = problems.flatMap(({ field, got, expected }) => {
     const path =
       field === "resources" ? "resources.duration" : paths.find((one) => `${field}.`.startsWith(`${one}.`));

@@ -36,6 +36,7 @@ export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
   resume,
   managed: managed !== undefined,
   controller: managed?.controller && [managed.controller],
+  controllerDisk: managed?.disk?.trim() || undefined,
 });
 
 /**

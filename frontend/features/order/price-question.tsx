@@ -19,12 +19,13 @@ const describeBalanceShortfall = (shortfall: ExtensionProposal["shortfall"]): st
   shortfall && `Your balance lasts for only ${formatSeconds(shortfall.lastsSeconds)} of it.`;
 
 function controllerFacts(controller: NonNullable<Proposal["controller"]>, token: Token): Fact[] {
-  const { allowance, provider, node, ratePerHour, atMost, roomBytes } = controller;
+  const { allowance, provider, node, ratePerHour, atMost, roomBytes, coinText } = controller;
   return [
     ["Budget", formatCost(allowance, token)],
     ["Controller", `${provider} (${shortHex(node)})`],
     ["Its price", `${formatCost(ratePerHour, token)} an hour, ${formatCost(atMost, token)} at most`],
     ["Its disk for checkpoints", formatBytes(roomBytes)],
+    ["Its gas, returned if unused", coinText],
     ["Its gas", `${controller.coinText} at most`],
   ];
 }

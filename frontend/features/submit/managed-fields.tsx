@@ -1,5 +1,5 @@
 import type { Address } from "viem";
-import { SelectField } from "../../ui/field.tsx";
+import { SelectField, TextField } from "../../ui/field.tsx";
 import { listFieldOf } from "../draft/edit.ts";
 import { ProviderOptions } from "../market/provider-options.tsx";
 import { useNetwork } from "../network/network-provider.tsx";
@@ -7,7 +7,7 @@ import styles from "./submit.module.css";
 import type { DraftEditorProps } from "./use-draft.ts";
 
 /** The switch for a managed run, and the choice of the provider that is trusted with its controller. */
-export function ManagedFields({ draft, onChange }: DraftEditorProps) {
+export function ManagedFields({ draft, onChange, problems }: DraftEditorProps) {
   const { managed } = draft;
   const hasTrusted = useNetwork().providers !== undefined || listFieldOf(draft, "only").length > 0;
   return (
@@ -44,6 +44,14 @@ export function ManagedFields({ draft, onChange }: DraftEditorProps) {
             </option>
             <ProviderOptions />
           </SelectField>
+          <TextField
+            label="Controller's disk"
+            placeholder="Default"
+            hint="Twice the size of a checkpoint, such as 200Gi"
+            value={managed.disk ?? ""}
+            error={problems.controllerDisk}
+            onChange={({ target }) => onChange({ ...draft, managed: { ...managed, disk: target.value } })}
+          />
         </div>
       )}
     </div>

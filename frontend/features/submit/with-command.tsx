@@ -16,6 +16,7 @@ export function CliInstructions({ draft }: { draft: Draft }) {
     ...(resume ? ["--resume"] : []),
     ...(managed ? ["--managed"] : []),
     ...(managed?.controller ? ["--controller", managed.controller] : []),
+    ...(managed?.disk ? ["--controller-disk", managed.disk] : []),
   ];
   const files = Object.entries({ ...texts, [TASK_FILE]: yaml }).map(([name, input]) => ({ name, input }));
   return (

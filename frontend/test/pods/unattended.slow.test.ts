@@ -108,12 +108,14 @@ it("the form launches a managed run, which has a shell and moves", async () => {
   await page.getByLabel("Managed: my computer can be off").check();
   await page.getByText("A managed run needs a").first().waitFor();
   await looksRight(page, "managed-incomplete");
+  await field(page, "Controller's disk").fill("1Gi");
   await field(page, "Budget").fill("5");
   await field(page, "Controller's provider").selectOption(providers[2]?.operator.address ?? "");
   await page.getByText("plus a controller at").waitFor();
   await looksRight(page, "managed-form");
   await button(page, RUN).click();
   await page.getByText("Porto could take the whole budget").waitFor();
+  assert.match(await page.getByRole("dialog").innerText(), /checkpoints\s+1\.0 GiB\s+Its gas.*\s+[\d.]+ /);
   await looksRight(page, "managed-price");
   await button(page, PAY).click();
   await page.getByText("You may close this page.").waitFor();
