@@ -34,6 +34,8 @@ export function submissionsOf(
 /** Returns the SDK's options for the parts of a draft that are not in its task file. */
 export const runOptionsOf = ({ resume, managed }: Draft): RunOptions => ({
   resume,
+  // A managed run waits anyway. With this option, it would lock the price of a longer wait even if a provider is free.
+  wait: managed === undefined,
   managed: managed !== undefined,
   controller: managed?.controller && [managed.controller],
   controllerDisk: managed?.disk?.trim() || undefined,
@@ -51,7 +53,6 @@ export async function placeOrder(dekuper: Dekuper, draft: Draft, questions: Orde
   const submissions = submissionsOf((await readEncryptedDraft([key], sealed)) ?? draft, sealed, signal);
   const handles = await dekuper.submit(submissions, {
     ...runOptionsOf(draft),
-    wait: true,
     by: "app",
     ifRunning: async (namesakes, preset) =>
       preset && namesakes.every(({ run }) => run.phase !== "warm") ? preset : choose(),

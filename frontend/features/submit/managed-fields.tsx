@@ -47,7 +47,7 @@ export function ManagedFields({ draft, onChange, problems }: DraftEditorProps) {
           <TextField
             label="Controller's disk"
             placeholder="Default"
-            hint="Twice the size of a checkpoint, such as 200Gi"
+            hint="As --controller-disk: two checkpoints, such as 200Gi"
             value={managed.disk ?? ""}
             error={problems.controllerDisk}
             onChange={({ target }) => onChange({ ...draft, managed: { ...managed, disk: target.value } })}
