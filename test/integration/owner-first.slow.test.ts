@@ -162,6 +162,9 @@ describe("with one provider", { concurrency: true }, () => {
     it("gets all GPUs back, and a run without another provider returns when they are free", async () => {
       await using run = await train("returns", atLab);
       await run.line(/training$/, 0);
+      // Every lease pays for its first minute, which would hide a late end of the billing.
+      const { startedAt = 0 } = await run.status();
+      await until("the second minute", () => Date.now() / 1000 > startedAt + MIN_SECONDS);
       {
         await using job = await ownerJob("all-gpus", 4);
         assert.ok(job.waitedSeconds <= NOTICE_SECONDS, `the Job waited ${job.waitedSeconds} s`);
