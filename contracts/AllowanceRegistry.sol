@@ -29,7 +29,10 @@ contract AllowanceRegistry is EIP712 {
 
     /// @notice Each account's parent, state and encrypted name. The parent is zero if the account was never opened here.
     mapping(address account => Record) public records;
+    // Slither misses that these two are written through storage pointers.
+    // slither-disable-next-line uninitialized-state
     mapping(address parent => address[]) private _allowances;
+    // slither-disable-next-line uninitialized-state
     mapping(address account => FormerKey[]) private _formerKeys;
 
     /// @notice Emitted when an account becomes an allowance.

@@ -1,7 +1,7 @@
 /**
  * Mutation testing: puts one small fault after another into the contracts, and reports the faults that no test notices.
  * `node scripts/mutation.ts` writes `contracts/mutation.json`; with `--match TEXT` it judges only the faults whose line
- * contains this text, and writes nothing. `--file PATH` does the same for the faults of one contract.
+ * contains this text, and writes nothing.
  */
 import { globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,9 +26,7 @@ interface SyntaxNode {
   readonly [field: string]: unknown;
 }
 
-const options = { match: { type: "string", default: "" }, file: { type: "string" } } as const;
-const { match, file: only } = parseArgs({ options }).values;
-const files = globSync(only ?? "contracts/*.sol", { cwd: root }).sort();
+const files = globSync("contracts/*.sol", { cwd: root }).sort();
 /** These tests measure the optimized code, or do not deploy what is in memory. */
 const unfitTests = /(gas|deploy|released)\.test\.ts$|block\.number/;
 const sources = readSources(files);
@@ -150,6 +148,7 @@ async function passes(contracts: readonly CompiledContract[]): Promise<boolean> 
   return failed === undefined;
 }
 
+const { match } = parseArgs({ options: { match: { type: "string", default: "" } } }).values;
 const lineOf = ({ file, line }: Mutant) => (sources.get(file) ?? "").split("\n")[line - 1]?.trim() ?? "";
 if (!(await passes(compile(sources)))) throw new Error("The tests fail without any fault.");
 
@@ -169,7 +168,7 @@ for (const mutant of files.flatMap(mutantsOf).filter((each) => lineOf(each).incl
 }
 const score = Number((killed / (killed + survivors.length)).toFixed(3));
 console.log(`${killed} killed, ${survivors.length} survived: ${score}`);
-if (match === "" && only === undefined) {
+if (match === "") {
   const report = { mutants: killed + survivors.length, killed, score, survivors };
   writeFileSync(join(root, "contracts/mutation.json"), `${JSON.stringify(report, null, 2)}\n`);
 }

@@ -10,6 +10,7 @@ import {Cheats} from "./Cheats.t.sol";
 
 /// @title The rules of allowances
 /// @notice They hold after any sequence of calls by parents, holders and forgers.
+/// @dev Sequences are short, because all twelve accounts are soon in use or closed.
 contract AllowancesTest is Cheats {
     AllowanceActors private _actors;
     AllowanceRegistry private _registry;
@@ -30,6 +31,7 @@ contract AllowancesTest is Cheats {
     }
 
     /// @notice An account keeps the first parent and name that both sides agreed to. Either side can close it, and nobody else.
+    /// hardhat-config: invariant.depth = 50
     function invariant_RecordsHoldOnlyWhatWasAgreed() public view {
         for (uint256 i = 0; i < _accounts.length; ++i) {
             (address parent, bool isClosed, bytes32 name) = _registry.records(_accounts[i]);
@@ -39,6 +41,7 @@ contract AllowancesTest is Cheats {
     }
 
     /// @notice No account is its own ancestor, and the lists hold exactly the accounts that have a parent.
+    /// hardhat-config: invariant.depth = 50
     function invariant_AllowancesFormTrees() public view {
         (uint256 listed, uint256 withParent) = (0, 0);
         for (uint256 i = 0; i < _accounts.length; ++i) {

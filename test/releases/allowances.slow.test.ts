@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { startLightCluster, stopLightCluster } from "@dekuper/light-cluster";
+import { startLightCluster, stopLightCluster } from "../../devnet/light/src/cluster.ts";
 import type { ClusterSettings } from "../../devnet/light/src/settings.ts";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
