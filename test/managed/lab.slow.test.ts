@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { TestMarket } from "../kit/market.ts";
 import { until } from "../kit/until.ts";
-import { aTraining, managedBy } from "./training.ts";
+import { aTraining, managedBy, type Shown } from "./training.ts";
 
 it("a lab lists, reads, stops and accounts for a member's managed run", async () => {
   await using network = await TestMarket.open({ mode: "light", images: ["busybox", "dekuper"] });
@@ -12,12 +12,17 @@ it("a lab lists, reads, stops and accounts for a member's managed run", async ()
   await lab.json("allowance", "give", "ada", "50", "--export", "ada.key");
   const ada = lab.otherMachine().with({ env: { DEKUPER_KEY: lab.path("ada.key") } });
   await ada.json("run", path, ...managedBy(network.provider(1)), "--detach");
-  await ada.untilLogged("train", /step 10/);
 
   const listed = async () =>
     (await lab.json<[{ running: number; spent: string }]>("allowance", "list", "--all"))[0];
-  assert.equal((await listed()).running, 2);
-  assert.match(await lab.run("logs", "ada/train"), /step 10/);
+  await until("controller and run are billed", async () => (await listed()).running === 2);
+  const shared = await ada.with({ env: { DEKUPER_KEY: undefined } }).json<Shown[]>("list");
+  assert.deepEqual(
+    shared.map(({ phase }) => phase),
+    ["running", "running"],
+    "the member's stale record is ignored",
+  );
+  await lab.untilLogged("ada/train", /step 10/);
   await lab.json("stop", "ada/train", "--now");
   await until("the controller ends, with no replacement", async () => (await listed()).running === 0, {
     intervalMs: 3_000,

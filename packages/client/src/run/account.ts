@@ -16,7 +16,7 @@ import { runName } from "../model/keys.ts";
 import type { Run } from "../model/run.ts";
 import { addressOf, fundFormerKey, type Signer } from "../transport/signer.ts";
 import type { Host } from "./host.ts";
-import { withControllerLocks } from "./managed/control.ts";
+import { hasRemoteController, withControllerLocks } from "./managed/control.ts";
 import { Controllers } from "./managed/controllers.ts";
 import {
   type ConsumerOrders,
@@ -201,7 +201,10 @@ export class Account {
         .filter((one) => !own.some(({ consumer }) => consumer === one.consumer)),
     ];
     const consumers = new Set(ordered.map(({ consumer }) => consumer));
-    const records = stored.filter(({ consumer }) => consumers.has(consumer));
+    // Only a member's own commands refresh the record of their managed run, so trust the chain instead.
+    const isOwn = this.#isOwn();
+    const isCurrent = (record: RunRecord): boolean => isOwn(record) || !hasRemoteController(record);
+    const records = stored.filter((record) => consumers.has(record.consumer) && isCurrent(record));
     return this.#join(records.sort(newestFirst), ordered);
   }
 
