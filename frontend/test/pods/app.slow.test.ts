@@ -2,6 +2,7 @@
 
 import { after } from "node:test";
 import { openAppMarket } from "./app-market.ts";
+import { testAudit } from "./audit.ts";
 import { describeExamples } from "./examples.ts";
 import { testHistory } from "./history.ts";
 import { describeLosses } from "./losses.ts";
@@ -24,6 +25,7 @@ const market = await openAppMarket(
 describeOrders(market);
 describeResults(market);
 describeExamples(market);
+testAudit(market);
 describeUpgrade(market);
 testHistory(market);
 testManagedRun(market);
