@@ -203,7 +203,14 @@ async function attachOrStopDirectly(
   now: boolean,
 ): Promise<RunHandle[]> {
   try {
-    const handle = await session.dekuper.attach(run, runHandleOptions(context));
+    const handle = await session.dekuper.attach(run, {
+      ...runHandleOptions(context),
+      // A managed run's stop can take minutes after its billing has ended.
+      onEvent: (event) =>
+        run.controller &&
+        event.kind === "activity" &&
+        context.progress.step(`${runNameOrId(run)}: ${event.doing}`),
+    });
     await session.dekuper.account.update(handle.id, (record) => ({ ...record }));
     return [handle];
   } catch {
