@@ -10,13 +10,14 @@ it("a lab lists, reads, stops and accounts for a member's managed run", async ()
   const { user: lab, path, funds } = await aTraining(network, "train", { env: { HOLD: "1" } });
   const before = await funds();
   await lab.json("allowance", "give", "ada", "50", "--export", "ada.key");
-  const ada = lab.otherMachine().with({ env: { DEKUPER_KEY: lab.path("ada.key") } });
+  const workstation = lab.otherMachine();
+  const ada = workstation.with({ env: { DEKUPER_KEY: lab.path("ada.key") } });
   await ada.json("run", path, ...managedBy(network.provider(1)), "--detach");
 
   const listed = async () =>
     (await lab.json<[{ running: number; spent: string }]>("allowance", "list", "--all"))[0];
   await until("controller and run are billed", async () => (await listed()).running === 2);
-  const shared = await ada.with({ env: { DEKUPER_KEY: undefined } }).json<Shown[]>("list");
+  const shared = await workstation.json<Shown[]>("list");
   assert.deepEqual(
     shared.map(({ phase }) => phase),
     ["running", "running"],
