@@ -7,6 +7,7 @@ import { noise } from "@libp2p/noise";
 import { ping } from "@libp2p/ping";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
+import { browserCipher } from "./browser-cipher.ts";
 
 const PING_INTERVAL_MS = 10_000;
 
@@ -24,7 +25,7 @@ export async function createClientLibp2p(
   const libp2p = await createLibp2p({
     addresses: { listen: [] },
     transports: [...transports],
-    connectionEncrypters: [withWholeWrites(noise())],
+    connectionEncrypters: [withWholeWrites(noise("document" in globalThis ? { crypto: browserCipher } : {}))],
     ...livenessOptions(yamux(YAMUX_OPTIONS), PING_INTERVAL_MS),
     // In browsers, libp2p refuses ws:// and private addresses by default, but nodes of a local network have no others.
     connectionGater: { denyDialMultiaddr: () => false },

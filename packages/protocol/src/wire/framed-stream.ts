@@ -27,8 +27,11 @@ export const YAMUX_OPTIONS = { streamOptions: { maxStreamWindowSize: 2 * 2 ** 20
 
 /** Number of unread bytes above which the remote is asked to wait. */
 const HIGH_WATER_BYTES = 512 * 1024;
-/** Maximum number of bytes per write to the underlying stream. */
-const MAX_WRITE_BYTES = 64 * 1024;
+/**
+ * Maximum number of bytes per write to the underlying stream. The reader answers each write with a window update, so large
+ * ones are cheaper. This is half of yamux's initial window, which keeps two in flight.
+ */
+const MAX_WRITE_BYTES = 128 * 1024;
 const MAX_LENGTH_PREFIX_BYTES = 4;
 
 /**
