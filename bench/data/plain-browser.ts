@@ -49,7 +49,7 @@ export async function startPlainBrowser(): Promise<PlainBrowser> {
       return processInfo.reduce((sum, { cpuTime }) => sum + 1000 * cpuTime, 0);
     },
     [Symbol.asyncDispose]: async () => {
-      child.kill();
+      child.kill("SIGKILL"); // it can outlive a SIGTERM during a download
       await exited;
     },
   };
