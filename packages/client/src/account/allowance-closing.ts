@@ -6,7 +6,7 @@ import { DekuperError, inParallel, isDekuperError, MIN_SECONDS } from "@dekuper/
 import { endedBecause } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
 import { lockedForRuns, type RunSummary } from "../chain/runs.ts";
-import { stopRun } from "../lease/order/stop.ts";
+import { stopOnChain, stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
 import { addressOf, type Signer, transferToAccount } from "../transport/signer.ts";
 import { type Allowance, activeOrdersOf, controllerOrdersOf, withDescendants } from "./allowance.ts";
@@ -142,7 +142,12 @@ export class Closing {
     const why = endedBecause("requested", by);
     const stopping = inParallel(orders, now ? MAX_PARALLEL_STOPS : orders.length, async ({ signer, run }) => {
       this.#stopped.add(run.taskId);
-      const failure = await this.#failureOf(stopRun({ ...signer, run, now, why, signal }));
+      let failure = await this.#failureOf(stopRun({ ...signer, run, now, why, signal }));
+      // A thief may have emptied the former key that ordered a controller.
+      if (failure?.code === "INSUFFICIENT_GAS" && this.#account.signers.slice(1).includes(signer))
+        failure = await this.#failureOf(
+          this.#supplyGas(signer, 1).then(() => stopOnChain({ ...signer, signal }, run.leases)),
+        );
       this.#failures.stop ??= failure;
     });
     // Saving the output can take minutes, in which the holder must not be able to spend the rest.

@@ -162,4 +162,18 @@ describe("closing an allowance", () => {
     await allowances.close(name, { now: true });
     assert.deepEqual(await Promise.all(orders.map(stateOf)), ["stopped", "running"]);
   });
+
+  it("stops a controller whose key has been replaced and has no gas", async () => {
+    const [{ key, address }, next] = [
+      await chain.account({ balance: 10 }),
+      await chain.account({ balance: 1 }),
+    ];
+    const { name } = await openAllowances([key], { network: current }).give("managed.0123abcd", DOLLAR);
+    const launch = await prepareOrder(node, key, DOLLAR, (digest) => hideName(name, key.reveal(), digest));
+    const { taskId } = await launch();
+    await chain.pass(120);
+    await takeGas(address);
+    await openAllowances([next.key, key], { network: current }).close(name, { now: true });
+    assert.equal(await stateOf(taskId), "stopped");
+  });
 });
