@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { newSpendingKey } from "@dekuper/client";
+import { connect, newSpendingKey } from "@dekuper/client";
 import { type DekuperError, type Digest, digestOf, MAX_RUN_SECONDS, type RequestOf } from "@dekuper/protocol";
 import { type Hex, stringToBytes } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
@@ -365,9 +365,15 @@ describe("a controller's files", () => {
     await rejects(async () => sink.reserve?.(20_000), { message: /^The output needs 19.5 KiB/ });
   });
 
-  it("name the market's RPCs, and not the user's own", () => {
-    const own = aNetwork({ images: { dekuper: busybox }, rpcUrls: ["https://own.example/secret"] });
-    const { prelude } = cliTaskSettings({ ...own, publicRpcUrls: ["https://public.example"] }, "/state");
+  it("name the market's RPCs, and not the user's own", async () => {
+    const network = aNetwork({ images: { dekuper: busybox }, rpcUrls: ["https://own.example/secret"] });
+    const dekuper = await connect({
+      network,
+      key: newSpendingKey(),
+      publicRpcUrls: ["https://public.example"],
+    });
+    const { prelude } = cliTaskSettings(dekuper.account.access().market.network, "/state");
+    await dekuper.close();
     match(prelude, /"rpcUrls":\["https:..public.example"\]/);
     doesNotMatch(prelude, /own\.example/);
   });

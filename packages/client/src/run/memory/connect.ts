@@ -18,6 +18,8 @@ import { memoryHost } from "./host.ts";
 interface BrowserConnectOptions extends Pick<ConnectionOptions, "webRtc"> {
   /** The content of a network file, as text or parsed. */
   readonly network: unknown;
+  /** The RPC URLs for the controllers of managed runs. Set this if those of `network` are private. */
+  readonly publicRpcUrls?: readonly string[] | undefined;
   /** The spending key, or the text of its file. */
   readonly key: SpendingKey | string;
 }
@@ -40,11 +42,13 @@ interface BrowserTaskOptions extends RunOptions {
  */
 export async function connect({
   network: content,
+  publicRpcUrls,
   key,
   webRtc,
 }: BrowserConnectOptions): Promise<BrowserDekuper> {
-  const network =
+  const parsed =
     typeof content === "string" ? parseNetworkText(content, "network") : parseNetwork(content, "network");
+  const network = publicRpcUrls === undefined ? parsed : { ...parsed, publicRpcUrls };
   const signerOf = (key: SpendingKey): Signer => {
     const market = createMarket({ network, wallet: walletClientOf(network, key.account) });
     return {
