@@ -100,6 +100,11 @@ describe("an interruptible node", () => {
     match(noProviderError({}, declined).hint, /--interruptible/);
   });
 
+  it("does not hide the remedy for the other providers", async () => {
+    const { declined } = await search([{ answer }, { answer: { refused: { reason: "memory" } } }]);
+    match(noProviderError({ budget: 1n }, declined).hint, /^Lower the task's .*budget.*--interruptible/);
+  });
+
   it("serves a task that accepts it, with a warning if the task needs longer than the notice", async () => {
     const { offers } = await search([{ offer: { interruptible }, answer }], {}, undefined, {
       interruptible: true,

@@ -156,6 +156,8 @@ describe("a controller's size", () => {
   it("never goes to an interruptible node, although its run may", async () => {
     const { controller, task } = await proposed(2 ** 22, { interruptible: true });
     deepEqual([controller?.node, task.choice?.interruptible], [address(1), true]);
+    const named = await proposed(2 ** 22, { interruptible: true, settings: { controller: [address(2)] } });
+    match(named.problem?.message ?? "", /provider2: its owner could preempt the controller\.$/);
   });
 
   it("holds two copies of a terabyte where disk is free, at another provider than the run, and adds its price to the budget", async () => {

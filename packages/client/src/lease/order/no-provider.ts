@@ -49,9 +49,13 @@ export function noProviderError(
           : budget === undefined && rateCap === undefined
             ? "Lower the task's requirements, or wait for other providers."
             : msg`Lower the task's requirements${change}.`;
-  const hints = declined.some(({ isInterruptible }) => isInterruptible)
-    ? msg`${INTERRUPTIBLE_HINT}${busy ? msg` ${hint}` : ""}`
-    : hint;
+  const others = declined.filter(({ isInterruptible }) => !isInterruptible).length;
+  const hints =
+    others === declined.length
+      ? hint
+      : others === 0
+        ? INTERRUPTIBLE_HINT
+        : msg`${hint} ${INTERRUPTIBLE_HINT}`;
   return new DekuperError("NO_NODE_FITS", message, { details, hint: hints, retryable: busy !== undefined });
 }
 

@@ -350,7 +350,12 @@ async function findController(
 }
 
 function noControllerError({ declined }: FoundOffers, diskMiB: number | undefined): DekuperError {
-  const why = declined.slice(0, 4).map(({ provider, words }) => ` ${provider}: ${words}.`);
+  const why = declined
+    .slice(0, 4)
+    .map(
+      ({ provider, words, isInterruptible }) =>
+        ` ${provider}: ${isInterruptible ? "its owner could preempt the controller" : words}.`,
+    );
   return new DekuperError("NO_NODE_FITS", `No provider that you trust takes the controller.${why.join("")}`, {
     details: { field: "controller" },
     hint: `Name another one with --controller${diskMiB === undefined ? "" : ", or lower --controller-disk"}. It needs one vCPU, and must let tasks reach all hosts.`,
