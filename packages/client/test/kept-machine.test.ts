@@ -35,6 +35,11 @@ describe("a kept machine", () => {
     assert.equal(whyNotKept(able, task as unknown as PreparedTask), undefined);
   });
 
+  it("treats `interruptible: false` as the default", () => {
+    assert.equal(whyNot({}, { choice: { interruptible: false } }), undefined);
+    assert.equal(whyNot({}, { choice: { interruptible: true } }), "choice of providers");
+  });
+
   it("does not take a task that chooses other providers, or allows a lower price", () => {
     assert.equal(whyNot({}, { choice: { never: [address(1)] } }), "choice of providers");
     assert.deepEqual([whyNot({}, { rateCap: 9n }), whyNot({}, { rateCap: 10n })], ["rate", undefined]);

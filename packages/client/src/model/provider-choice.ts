@@ -51,3 +51,10 @@ export function mergeProviderChoices(
   };
   return Object.keys(choice).length > 0 ? choice : undefined;
 }
+
+/** Tells whether two sets of restrictions are equal, whether or not they spell out the defaults. */
+export function isSameProviderChoice(one: ProviderChoice = {}, other: ProviderChoice = {}): boolean {
+  const keyOf = ({ only, never = [], region, interruptible = false }: ProviderChoice): string =>
+    JSON.stringify([only, never, region, interruptible]);
+  return keyOf(one) === keyOf(other);
+}

@@ -14,6 +14,7 @@ import { timeoutSignal } from "../../base/clock.ts";
 import { poll } from "../../base/polling.ts";
 import { maxOrderCostOf } from "../../chain/runs.ts";
 import { hasStaleVolumes } from "../../data/volumes/project.ts";
+import { isSameProviderChoice } from "../../model/provider-choice.ts";
 import type { OrderedLease, Run } from "../../model/run.ts";
 import {
   initialDataMiBOf,
@@ -74,7 +75,7 @@ export function whyNotReusable(run: Run, task: PreparedTask): string | undefined
       : "need for a newer release") ??
     (isSameProject ? undefined : "project") ??
     (hasStaleVolumes(lease, project) ? "volumes" : undefined) ??
-    (JSON.stringify(choice) === JSON.stringify(run.choice) ? undefined : "choice of providers") ??
+    (isSameProviderChoice(choice, run.choice) ? undefined : "choice of providers") ??
     (rateCap === undefined || lease.ratePerHour <= rateCap ? undefined : "rate")
   );
 }
