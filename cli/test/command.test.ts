@@ -339,6 +339,12 @@ describe("dekuper", () => {
       );
     });
 
+    it("warns that retiring strands results, before it asks for confirmation", async () => {
+      const key = await market.write("retiring", await market.newAccount());
+      const { stderr } = await market.run(["node", "retire", market.node.address, "--key", key]);
+      assert.match(stderr.replace(/\s+/g, " "), /results that they have not fetched.*needs a confirmation/);
+    });
+
     it("withdraws and retires only with the owner's key", async () => {
       assert.match((await errorOf("node", "withdraw", "all")).message, /needs the key of the node's owner/);
       const key = await market.write("stranger", await market.newAccount());

@@ -5,7 +5,11 @@ import type { Handler } from "../run.ts";
 export const retire: Handler = async (context, [text = ""]) => {
   const { market } = await context.ownersMarket();
   const node = readAddress(text, "node");
-  await context.confirm(`Remove ${node} from the market for ever? Its current runs continue.`);
+  context.out.warn(
+    "Consumers cannot connect to a retired node, so they lose its current runs and any results that they have not fetched. " +
+      "Unless its key is stolen, run `dekuper node drain` first, and give them time.",
+  );
+  await context.confirm(`Remove ${node} from the market for ever?`);
   context.progress.step("retiring the node");
   const sent = await market.retire(node);
   return {
