@@ -68,6 +68,25 @@ describe("the chart", () => {
     assert.equal(render().config.ownerFirst, false);
   });
 
+  it("changes remoteControl without a restart, and restarts for ownerFirst", () => {
+    const podWith = (value: string): unknown => render("--set", value).find("Deployment").spec.template;
+    const usual = podWith("ownerFirst=false");
+    assert.deepEqual(podWith("settings.remoteControl=read-only"), usual);
+    assert.notDeepEqual(podWith("ownerFirst=true"), usual);
+    assert.equal(render("--set", "settings.remoteControl=false").config.remoteControl, false);
+  });
+
+  it("mentions the console in its notes only if that can change the node", () => {
+    const mentions = (...flags: string[]): boolean => {
+      const { status, stdout, stderr } = helm("install", "--generate-name", "--dry-run=client", ...flags);
+      assert.equal(status, 0, stderr);
+      return stdout.includes("Provide page");
+    };
+    assert.ok(mentions());
+    for (const value of ["false", "read-only"])
+      assert.ok(!mentions("--set", `settings.remoteControl=${value}`));
+  });
+
   it("names the network file's coin in its alert", () => {
     const alertFor = (chain?: object) => {
       const network = JSON.stringify(JSON.stringify({ deployment, chain }));
