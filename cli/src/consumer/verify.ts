@@ -5,8 +5,8 @@ import {
   describeLooseFiles,
   describeSignedOutcome,
   encodeReceipt,
+  extractReceipt,
   RECEIPT_DISCLAIMER,
-  revealOnly,
   type TokenInfo,
   type Verdict,
   type Verification,
@@ -40,8 +40,7 @@ export const verify: Handler<{ receipt?: string; strict?: boolean; extract?: str
   const verdict = verdictOf(found, { isStrict: strict });
   const extractedTo = verdict.isVerified ? extract : undefined;
   if (extractedTo !== undefined) {
-    const names = new Set(found.verified.map(({ signedAs }) => signedAs));
-    const partial = revealOnly(receipt, (name) => names.has(name));
+    const partial = extractReceipt(receipt, found);
     await writeFile(extractedTo, encodeReceipt(partial), { flag: "wx" }).catch(explainFileError);
   }
   const { isVerified, problems, warnings } = verdict;

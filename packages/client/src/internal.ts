@@ -60,9 +60,9 @@ export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { SkippedEntry } from "./data/layout.ts";
 export { describeSkippedFile } from "./data/layout.ts";
-export { type FileSelection, scopeOfCopy, WHOLE_OUTPUT } from "./data/receipt/compare.ts";
+export { extractReceipt, type FileSelection, scopeOfCopy, WHOLE_OUTPUT } from "./data/receipt/compare.ts";
 export { decodeReceipt, encodeReceipt } from "./data/receipt/in-toto.ts";
-export { type Receipt, revealOnly } from "./data/receipt/receipt.ts";
+export type { Receipt } from "./data/receipt/receipt.ts";
 export {
   CHAIN_RECORD_MESSAGES,
   describeLooseFiles,

@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 import { MAX_PART_BYTES } from "@dekuper/protocol";
 import { bytesToHex, zeroAddress, zeroHash } from "viem";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
+import { extractReceipt } from "../src/data/receipt/compare.ts";
 import { decodeReceipt, encodeReceipt } from "../src/data/receipt/in-toto.ts";
 import { revealOnly } from "../src/data/receipt/receipt.ts";
 import { describeLooseFiles, verdictOf } from "../src/data/receipt/verdict.ts";
@@ -199,6 +200,22 @@ describe("verifying files", () => {
     assert.deepEqual(verdictOf(await verify(), { isStrict: true }).problems, []);
     writeFileSync(at("output/latest/weights"), "321");
     assert.ok(!(await verify()).isVerified);
+    rmSync(at("output/latest/weights"));
+    assert.deepEqual((await verify()).problems, ["output/latest/weights is missing."]);
+  });
+
+  it("checks the file behind a symlink that leaves the verified folder, also with an extracted receipt", async () => {
+    const links = [{ path: "snapshot/weights", target: "../model/weights" }];
+    const { verify, at, folder } = await aResult({ workers: [{ files: { ...folderOf(FILES), links } }] });
+    const partial = extractReceipt((await openWithReceipt(folder)).receipt, await verify("output/snapshot"));
+    writeFileSync(at("partial.json"), Buffer.concat([...encodeReceipt(partial)]));
+    const { isVerified, withheld } = await verify("output/snapshot", "partial.json");
+    assert.deepEqual([isVerified, withheld], [true, 3]);
+    writeFileSync(at("output/model/weights"), "321");
+    for (const given of ["receipt.json", "partial.json"])
+      assert.deepEqual((await verify("output/snapshot", given)).problems, [
+        "output/snapshot/weights was changed: its content differs.",
+      ]);
   });
 
   it("recognises a renamed file or folder, but takes no emptied file for another empty one", async () => {

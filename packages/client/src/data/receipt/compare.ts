@@ -4,7 +4,7 @@ import { inParallel, type SourceFile } from "@dekuper/protocol";
 import { contentDigest } from "@dekuper/protocol/internal";
 import { baseNameOf, parentsOf } from "../../base/paths.ts";
 import { OUTPUT_PREFIX } from "../sink.ts";
-import { type Receipt, type SignedEntry, signedEntries } from "./receipt.ts";
+import { type Receipt, revealOnly, type SignedEntry, signedEntries } from "./receipt.ts";
 
 const PARALLEL_READS = 4;
 /** As many symlinks as Linux follows in one path. */
@@ -57,7 +57,7 @@ export async function compareFiles(
   await inParallel(entries, PARALLEL_READS, async (local) => {
     const { path } = local;
     const digest = lazily(() => digestOf(local as LocalFile));
-    const expected = scope === undefined ? await recognise(local, all, digest) : locate(local, signed);
+    const expected = scope === undefined ? await recognise(local, all, digest) : locate(local, signed, scope);
     if (expected === undefined) return void found.unsigned.push(path);
     const cause = await differenceOf(local, expected, digest);
     if (cause !== undefined) found.changed.push({ path, cause });
@@ -74,6 +74,7 @@ export async function compareFiles(
     if (scope === undefined || !`${name}/`.startsWith(`${scope}/`) || present.has(name)) continue;
     if (target === undefined) found.missing.push(name);
     else if (!folders.has(name)) found.absentSymlinks.push(name);
+    else for (const path of filesBehind(name, signed)) if (!present.has(path)) found.missing.push(path);
   }
   for (const list of [found.verified, found.changed])
     list.sort((one, other) => (one.path < other.path ? -1 : 1));
@@ -95,9 +96,33 @@ export function scopeOfCopy(receipt: Receipt, folderName: string, paths: readonl
   );
 }
 
+/** Returns a receipt that reveals only the verified entries, and the symlinks that lead to them. */
+export function extractReceipt(receipt: Receipt, { verified }: FileComparison): Receipt {
+  const signed = new Map(Array.from(signedEntries(receipt), (entry) => [entry.name, entry]));
+  const names = new Set(
+    verified.flatMap(({ path, signedAs }) =>
+      path === signedAs ? [path] : [signedAs, ...followSymlinks(path, signed).symlinks],
+    ),
+  );
+  return revealOnly(receipt, (name) => names.has(name));
+}
+
 /** Finds the entry for a path of the result. */
-function locate({ path, target }: LocalEntry, signed: SignedByName): SignedEntry | undefined {
-  return target === undefined ? (followSymlinks(path, signed) ?? signed.get(path)) : signed.get(path);
+function locate(local: LocalEntry, signed: SignedByName, scope: string): SignedEntry | undefined {
+  const own = signed.get(local.path);
+  const reached = signed.get(followSymlinks(local.path, signed).path);
+  if (local.target === undefined) return reached ?? own;
+  if (scope === WHOLE_OUTPUT || local.target !== own?.target) return own;
+  // A symlink can lead out of a subfolder, where nothing else would compare the file that it opens.
+  return reached ?? ("read" in local ? undefined : own);
+}
+
+/** Yields the files that a copy in place of a symlink to a folder must have. */
+function* filesBehind(symlink: string, signed: SignedByName): Generator<string> {
+  const folder = followSymlinks(symlink, signed).path;
+  for (const { name, target } of signed.values())
+    if (target === undefined && `${name}/`.startsWith(`${folder}/`))
+      yield symlink + name.slice(folder.length);
 }
 
 /** Finds the entry for a loose file: the best one of its name, or else, as it may have been renamed, one with its content. */
@@ -126,19 +151,21 @@ async function differenceOf(
   return (await digest()) === signed.digest ? undefined : "its content differs";
 }
 
-/** Returns the signed file that a path leads to. Many tools copy a symlink's target in its place. */
-function followSymlinks(path: string, signed: SignedByName): SignedEntry | undefined {
+/** Resolves the signed symlinks in a path, because many tools copy a symlink's target in its place. A loop stays unresolved. */
+function followSymlinks(path: string, signed: SignedByName): { path: string; symlinks: string[] } {
+  const symlinks: string[] = [];
   const resolved: string[] = [];
   const rest = path.split("/");
-  for (let hops = 0; rest.length > 0; ) {
+  while (rest.length > 0) {
     const name = rest.shift() as string;
-    const target = signed.get([...resolved, name].join("/"))?.target;
-    if (target !== undefined && ++hops > MAX_SYMLINK_HOPS) return undefined;
+    const next = [...resolved, name].join("/");
+    const target = signed.get(next)?.target;
+    if (target !== undefined && symlinks.push(next) > MAX_SYMLINK_HOPS) return { path, symlinks };
     if (target !== undefined) rest.unshift(...target.split("/"));
     else if (name === "..") resolved.pop();
     else if (name !== "." && name !== "") resolved.push(name);
   }
-  return signed.get(resolved.join("/"));
+  return { path: resolved.join("/"), symlinks };
 }
 
 function meteredDigest(
