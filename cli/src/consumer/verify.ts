@@ -4,6 +4,7 @@ import {
   CHAIN_RECORD_MESSAGES,
   describeLooseFiles,
   describeSignedOutcome,
+  describeSignedShare,
   encodeReceipt,
   extractReceipt,
   RECEIPT_DISCLAIMER,
@@ -60,7 +61,7 @@ function printVerification(out: Terminal, found: Verification, verdict: Verdict,
   for (const warning of verdict.warnings) out.paragraph(warning, "yellow");
   if (!verdict.isVerified) return;
   for (const line of describeLooseFiles(found)) out.paragraph(line);
-  for (const result of found.results) printSignedResult(out, result, token);
+  for (const result of found.results) printSignedResult(out, found, result, token);
   if (found.earlierLeases.length > 0) {
     out.line();
     out.paragraph("The payer says that the run also had these leases:");
@@ -70,12 +71,18 @@ function printVerification(out: Terminal, found: Verification, verdict: Verdict,
   out.paragraph(RECEIPT_DISCLAIMER);
 }
 
-function printSignedResult(out: Terminal, result: VerifiedResult, token: TokenInfo): void {
+function printSignedResult(
+  out: Terminal,
+  found: Verification,
+  result: VerifiedResult,
+  token: TokenInfo,
+): void {
   const { taskId, node, provider, payer, statement, record, orderedAt, endedAt, paid, ratePerHour } = result;
   out.line();
   printFields(out, [
     ["task", taskId],
     ["provider", provider === undefined ? node : `${node} (${provider})`],
+    ["signed", describeSignedShare(found, result)],
     ["payer", payer],
     ["outcome", describeSignedOutcome(statement)],
     ["result", CHAIN_RECORD_MESSAGES[record]],

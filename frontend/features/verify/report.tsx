@@ -3,6 +3,7 @@ import {
   CHAIN_RECORD_MESSAGES,
   describeLooseFiles,
   describeSignedOutcome,
+  describeSignedShare,
   RECEIPT_DISCLAIMER,
   type Verification,
   type VerifiedResult,
@@ -39,7 +40,7 @@ export function VerificationReport({ found }: { found: Verification }) {
       {isVerified && (
         <>
           {found.results.map((result) => (
-            <SignedResult key={leaseKey(result)} result={result} />
+            <SignedResult key={leaseKey(result)} result={result} share={describeSignedShare(found, result)} />
           ))}
           {found.earlierLeases.map((lease) => (
             <p key={leaseKey(lease)}>
@@ -54,7 +55,7 @@ export function VerificationReport({ found }: { found: Verification }) {
   );
 }
 
-function SignedResult({ result }: { result: VerifiedResult }) {
+function SignedResult({ result, share }: { result: VerifiedResult; share: string | undefined }) {
   const { payer, statement, record, orderedAt, endedAt, paid, ratePerHour } = result;
   return (
     <Card>
@@ -62,6 +63,7 @@ function SignedResult({ result }: { result: VerifiedResult }) {
         facts={[
           ["Task", <TaskLink key="task" lease={result} />],
           ["Provider", <Provider key="provider" lease={result} />],
+          ...(share === undefined ? [] : [["Signed", share] as const]),
           ["Payer", <HexText key="payer" value={payer} label="payer's address" />],
           ["Outcome", describeSignedOutcome(statement)],
           ["Result", CHAIN_RECORD_MESSAGES[record]],

@@ -67,6 +67,7 @@ export {
   CHAIN_RECORD_MESSAGES,
   describeLooseFiles,
   describeSignedOutcome,
+  describeSignedShare,
   missingReceiptError,
   RECEIPT_DISCLAIMER,
   type Verdict,

@@ -9,7 +9,7 @@ import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { extractReceipt } from "../src/data/receipt/compare.ts";
 import { decodeReceipt, encodeReceipt } from "../src/data/receipt/in-toto.ts";
 import { revealOnly } from "../src/data/receipt/receipt.ts";
-import { describeLooseFiles, verdictOf } from "../src/data/receipt/verdict.ts";
+import { describeLooseFiles, describeSignedShare, verdictOf } from "../src/data/receipt/verdict.ts";
 import { verifyFiles } from "../src/data/receipt/verify.ts";
 import { memorySink } from "../src/data/sink.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
@@ -254,6 +254,23 @@ describe("verifying files", () => {
       ["output/a", "output/worker-1/a", "output/worker-3/a"],
     );
     assert.deepEqual([isVerified, results.length, withheld], [true, 2, 1]);
+  });
+
+  it("names the share of a provider that took over, and refuses one from another run", async () => {
+    const taskId = `0x${sha256("another task")}` as const;
+    const { verify, tasks, leases } = await aResult(
+      { ...siteWith({ a: "0" }), taskId },
+      siteWith({ a: "1" }),
+    );
+    await assert.rejects(verify(), /results of different runs/);
+    const successor = Object.assign(tasks.get(taskId) ?? {}, { leases: leases.slice(0, 1) });
+    const found = await verify("output/a");
+    assert.deepEqual(
+      found.results.map((result) => describeSignedShare(found, result)),
+      ["1 file in output/", "none of these files"],
+    );
+    Object.assign(successor, { consumer: zeroAddress });
+    await assert.rejects(verify(), /results of different runs/);
   });
 
   it("vouches only for the files of providers that have signed theirs", async () => {

@@ -26,9 +26,11 @@ export interface Site {
   readonly workers: readonly Written[];
   /** An `outdated` provider commits to no files, and a `lying` one to others. */
   readonly fault?: "outdated" | "lying";
+  /** Set for a provider that was ordered in another task. */
+  readonly taskId?: Digest;
 }
 
-/** A run that has ended, with real signatures and bundles. Tests may change `leases`, which stand in for the chain. */
+/** A run that has ended, with real signatures and bundles. Tests may change `leases` and `tasks`, which stand in for the chain. */
 export async function aSignedRun(...sites: readonly Site[]) {
   const [network, taskId, key] = [aNetwork(), digest(1), spendingKeyOf(new Uint8Array(32).fill(3))];
   const taskKey = taskKeyOf(key, digest(2));
@@ -63,7 +65,7 @@ export async function aSignedRun(...sites: readonly Site[]) {
         delivery: await deliver(site, index),
       };
       const statement: ResultStatement = {
-        taskId,
+        taskId: site.taskId ?? taskId,
         index,
         outcome: "Success",
         exitCode: 0,
@@ -76,7 +78,7 @@ export async function aSignedRun(...sites: readonly Site[]) {
     }),
   );
   const leases = results.map(({ node, statement }, index) => ({
-    taskId,
+    taskId: statement.taskId,
     index,
     node,
     state: "completed",
@@ -84,12 +86,13 @@ export async function aSignedRun(...sites: readonly Site[]) {
     result: resultDigest(statement),
   }));
   const onChain = { leases, consumer: key.account.address, orderedAt: 1, order: { specDigest: zeroHash } };
+  const tasks = new Map(leases.map((lease) => [lease.taskId, { ...onChain, taskId: lease.taskId }]));
   const market = {
     network,
     lease: async () => undefined,
     node: async () => ({ offer: { name: "gpu.farm" } }),
     run: async (id: Digest) =>
-      id === taskId ? onChain : Promise.reject(new DekuperError("NOT_FOUND", "No such task.")),
+      tasks.get(id) ?? Promise.reject(new DekuperError("NOT_FOUND", "No such task.")),
   } as unknown as Market;
   const links = {
     ask: async (node: Address) => ({ phase: "over", result: results.find((one) => one.node === node) }),
@@ -97,5 +100,5 @@ export async function aSignedRun(...sites: readonly Site[]) {
   } as never;
   const fetch = (sink: ResultSink, some = leases) =>
     fetchRun({ market, links, key, sink, run: { taskId, leases: some } });
-  return { market, leases, taskKey, fetch };
+  return { market, leases, tasks, taskKey, fetch };
 }

@@ -26,7 +26,12 @@ export interface FileSelection {
 
 export interface FileComparison {
   /** `signedAs` is the name in the receipt, which differs for a loose file, and for a copy in place of a symlink. */
-  readonly verified: { readonly path: string; readonly size: number; readonly signedAs: string }[];
+  readonly verified: {
+    readonly path: string;
+    readonly size: number;
+    readonly signedAs: string;
+    readonly rank: number;
+  }[];
   readonly changed: { readonly path: string; readonly cause: string }[];
   readonly missing: string[];
   /** Files that the receipt does not list. */
@@ -66,6 +71,7 @@ export async function compareFiles(
         path,
         size: expected.target === undefined ? expected.size : 0,
         signedAs: expected.name,
+        rank: expected.rank,
       });
   });
   const present = new Set(entries.map(({ path }) => path));

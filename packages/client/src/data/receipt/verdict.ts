@@ -3,7 +3,8 @@
 import { DekuperError, formatBytes, type ResultStatement } from "@dekuper/protocol";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";
-import type { ChainRecord, Verification } from "./verify.ts";
+import { outputFolderOf } from "./receipt.ts";
+import type { ChainRecord, Verification, VerifiedResult } from "./verify.ts";
 
 /** How many files are named for each kind of finding. */
 const MAX_NAMED_FILES = 10;
@@ -75,6 +76,17 @@ export const describeLooseFiles = ({ folder, verified }: Verification): string[]
     "file",
     ({ path, signedAs }) => `${path} is the signed ${signedAs}.`,
   );
+
+/** Says which of the verified files a provider has signed. Returns undefined if it is the receipt's only one. */
+export function describeSignedShare(
+  { results, verified }: Verification,
+  { ranks }: VerifiedResult,
+): string | undefined {
+  if (results.length === 1) return undefined;
+  const own = verified.filter(({ rank }) => ranks.includes(rank));
+  const folders = ranks.map(outputFolderOf).join(", ");
+  return own.length === 0 ? "none of these files" : `${counted(own.length, "file")} in ${folders}`;
+}
 
 export const describeSignedOutcome = ({ outcome, exitCode }: ResultStatement): string =>
   `${outcome}, exit code ${exitCode}`;

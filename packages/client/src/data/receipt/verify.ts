@@ -14,9 +14,9 @@ import {
 } from "@dekuper/protocol";
 import { type Address, isAddressEqual } from "viem";
 import type { Market } from "../../chain/market.ts";
-import { isOver, type LeaseSummary } from "../../chain/runs.ts";
+import { isOver, type LeaseSummary, type RunSummary } from "../../chain/runs.ts";
 import { type CompareOptions, compareFiles, type FileComparison, type FileSelection } from "./compare.ts";
-import { matchesStatement, type Receipt, type ReceiptResult } from "./receipt.ts";
+import { matchesStatement, type Receipt, type ReceiptResult, rankOf } from "./receipt.ts";
 
 const PARALLEL_CALLS = 4;
 
@@ -41,6 +41,8 @@ export interface BilledLease
 export interface VerifiedResult extends BilledLease {
   readonly statement: ResultStatement;
   readonly record: ChainRecord;
+  /** The workers whose files this provider has signed. */
+  readonly ranks: readonly number[];
 }
 
 export interface Verification extends FileComparison {
@@ -65,7 +67,9 @@ export async function verifyFiles(
   options?: CompareOptions,
 ): Promise<Verification> {
   requireSameMarket(market, receipt);
-  const results = await mapInParallel(receipt.results, (result) => verifyResult(market, result));
+  const shares = await mapInParallel(receipt.results, (result) => verifyResult(market, result));
+  requireOneRun(shares.map(({ task }) => task));
+  const results = shares.map(({ verified }) => verified);
   const earlier = await mapInParallel(receipt.earlierLeases, (lease) => readLease(market, lease));
   const { scope, entries } = selection;
   return {
@@ -102,30 +106,44 @@ function requireSameMarket(
   );
 }
 
-async function verifyResult(market: ChainReader, result: ReceiptResult): Promise<VerifiedResult> {
+/** Each provider signs only its own share. But a run has one payer, and only its first task has several leases. */
+function requireOneRun(tasks: readonly RunSummary[]): void {
+  const payers = new Set(tasks.map(({ consumer }) => consumer));
+  const firstTasks = new Set(tasks.filter(({ leases }) => leases.length > 1).map(({ taskId }) => taskId));
+  if (payers.size > 1 || firstTasks.size > 1) throw forgedError("it combines the results of different runs");
+}
+
+async function verifyResult(
+  market: ChainReader,
+  result: ReceiptResult,
+): Promise<{ readonly task: RunSummary; readonly verified: VerifiedResult }> {
   const { statement, signature } = result;
   const found = await readLease(market, statement);
   if (found === undefined)
     throw forgedError(`the chain has no lease ${statement.index} of task ${statement.taskId}`);
-  const { lease, billed } = found;
+  const { task, lease, billed } = found;
   const signer = await resultSigner(market.network.deployment, statement, signature);
   if (signer === undefined || !isAddressEqual(signer, lease.node))
     throw forgedError(`the task's provider, ${lease.node}, has not signed this statement`);
   if (!matchesStatement(result))
     throw forgedError("its list of files is not the one that the provider signed");
-  return { ...billed, statement, record: chainRecordOf(lease, statement) };
+  const ranks = result.workers.map((_, position) => rankOf(result, position));
+  return { task, verified: { ...billed, statement, record: chainRecordOf(lease, statement), ranks } };
 }
 
 async function readLease(
   market: ChainReader,
   { taskId, index }: LeaseRef,
-): Promise<{ readonly lease: LeaseSummary; readonly billed: BilledLease } | undefined> {
+): Promise<
+  { readonly task: RunSummary; readonly lease: LeaseSummary; readonly billed: BilledLease } | undefined
+> {
   const run = await market.run(taskId).catch(ignoreNotFound);
   const lease = run?.leases[index];
   if (run === undefined || lease === undefined) return undefined;
   const { node, ratePerHour, paid, endedAt } = lease;
   const provider = (await market.node(node).catch(() => undefined))?.offer?.name;
   return {
+    task: run,
     lease,
     billed: {
       taskId,
