@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { parseTaskFile, type SourceFolder } from "@dekuper/protocol";
@@ -105,6 +105,17 @@ describe("a result in a repository", () => {
       await (await sink.file({ path, content: zeroHash, size: 0, mode: 0o644, mtime: 0 } as never)).close();
     await sink.commit();
   }
+
+  it("hides private files in a folder that an earlier release began", async () => {
+    const project = new Project(["train.py"]);
+    project.git("init");
+    const folder = join(project.folder, "result");
+    await deliver(folder);
+    const rules = join(folder, ".gitignore");
+    writeFileSync(rules, readFileSync(rules, "utf8").replace(/\/snapshot.*/s, ""));
+    await deliver(folder);
+    equal(project.git("status", "--porcelain", "result"), "");
+  });
 
   it("stays out of `git status`, the next upload and its copies, but hides no file of the user", async () => {
     const project = new Project(["train.py"]);

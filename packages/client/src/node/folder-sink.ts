@@ -44,7 +44,7 @@ import {
   readState,
   writeState,
 } from "./folder-state.ts";
-import { GIT_IGNORE, hideFromGit, isHiddenFromGit, unhideFromGit } from "./git-ignore.ts";
+import { GIT_IGNORE, hideFromGit, isHiddenFromGit, unhideFromGit, updateGitIgnore } from "./git-ignore.ts";
 import { readOutputCopy } from "./output-copy.ts";
 import { localPathIn, localSymlinkTarget } from "./place-in.ts";
 
@@ -124,6 +124,7 @@ export class FolderSink implements ResultSink {
     this.files = [];
     await mkdir(this.incoming, { recursive: true }).catch(this.failed);
     if (this.state === undefined) await hideFromGit(this.folder);
+    await updateGitIgnore(this.folder).catch(this.failed);
   }
 
   expect(bytes: number): void {

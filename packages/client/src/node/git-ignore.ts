@@ -24,6 +24,12 @@ export async function hideFromGit(folder: string): Promise<void> {
   await writeFile(join(folder, GIT_IGNORE), RULES, { flag: "wx" }).catch(() => undefined);
 }
 
+/** Replaces the rules of an earlier release, under which git would offer `private/` for a commit. */
+export async function updateGitIgnore(folder: string): Promise<void> {
+  const file = join(folder, GIT_IGNORE);
+  if ((await readFile(file, "utf8").catch(() => "")) === RELEASED_RULES) await writeFile(file, RULES);
+}
+
 export const isHiddenFromGit = async (folder: string): Promise<boolean> =>
   [RULES, RELEASED_RULES].includes(await readFile(join(folder, GIT_IGNORE), "utf8").catch(() => ""));
 
