@@ -26,7 +26,6 @@ function controllerFacts(controller: NonNullable<Proposal["controller"]>, token:
     ["Its price", `${formatCost(ratePerHour, token)} an hour, ${formatCost(atMost, token)} at most`],
     ["Its disk for checkpoints", formatBytes(roomBytes)],
     ["Its gas, returned if unused", coinText],
-    ["Its gas", `${controller.coinText} at most`],
   ];
 }
 
