@@ -128,7 +128,7 @@ describe("a result in a repository", () => {
     equal(project.git("status", "--porcelain"), "");
     const found = await project.read(["."]);
     deepEqual([pathsOf(found), foldersOf(found)], [["train.py"], []]);
-    equal((await resultFiles(join(project.folder, "mine"))).length, 3);
+    equal((await resultFiles(join(project.folder, "mine"))).length, 4);
     project.write(["mine/notes.md"]);
     equal(project.git("status", "--porcelain", "--untracked-files"), "?? mine/notes.md\n");
   });
