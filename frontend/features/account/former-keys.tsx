@@ -21,15 +21,19 @@ import { useSupervision } from "../supervisor/supervision-provider.tsx";
 import { WalletConnection } from "../wallet/wallet-connection.tsx";
 import styles from "./account.module.css";
 import { downloadKeyFile, useSignInWithRandomKey } from "./key-file.tsx";
+import { markReplacedOnce } from "./use-replaced-marks.ts";
 
 /** Returns a function that transfers the balance and the allowances from an old key to its replacement. */
 export function useMoveBalance(): (from: SpendingKey, to: SpendingKey) => Promise<MovedBalance> {
   const { network, publicClient } = useMarket();
   const allowances = useSupervision()?.dekuper.allowances;
+  const marketOf = ({ account }: SpendingKey) =>
+    createMarket({ network, publicClient, wallet: walletClientOf(network, account) });
   return async (from, to) => {
-    const market = createMarket({ network, publicClient, wallet: walletClientOf(network, from.account) });
-    const moved = await moveBalance(market, to.account.address);
+    const moved = await moveBalance(marketOf(from), to.account.address);
     await allowances?.handOver(to);
+    // The user may close the page next. If the new key has no gas yet, `useReplacedKeyMarks` tries again later.
+    await markReplacedOnce(marketOf(to), from).catch(() => undefined);
     return moved;
   };
 }

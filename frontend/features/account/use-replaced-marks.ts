@@ -1,8 +1,13 @@
-import { markReplaced } from "@dekuper/client/internal";
+import { type Market, markReplaced, type SpendingKey } from "@dekuper/client/internal";
 import { useQuery } from "@tanstack/react-query";
 import { useKey } from "../key/key-provider.tsx";
 import { useMarket } from "../market/market-provider.tsx";
 import { useFunds } from "../market/market-queries.ts";
+
+/** Marks a key as replaced. The lock keeps several tabs from paying for the same mark. */
+export async function markReplacedOnce(market: Market, key: SpendingKey): Promise<void> {
+  await navigator.locks.request(`dekuper.replaced.${key.account.address}`, () => markReplaced(market, key));
+}
 
 /** Marks the former keys as replaced as soon as the current key can pay for that, so that no sign-in stops at one of them. */
 export function useReplacedKeyMarks(): void {
@@ -12,7 +17,7 @@ export function useReplacedKeyMarks(): void {
   useQuery({
     queryKey: ["replaced keys", ...former.map(({ account }) => account.address)],
     queryFn: async () => {
-      for (const key of former) await markReplaced(market, key);
+      for (const key of former) await markReplacedOnce(market, key);
       return true;
     },
     // Tokens that have just arrived are deposited only while the key sends no other transaction.

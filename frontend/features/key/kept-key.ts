@@ -55,13 +55,21 @@ function readStoredKey(slot: string): StoredKey | undefined {
 
 const isSecret = (value: unknown): value is Hex => isHex(value) && size(value) === 32;
 
-/** Returns the stored keys other than the current key. Replaced keys are omitted, since they belong to their successor. */
-export function readSignedOutKeys(deployment: Deployment, current: StoredKey | undefined): StoredKey[] {
+function readKeyring(deployment: Deployment): StoredKey[] {
   const prefix = keyringPrefixOf(deployment);
-  const all = storageKeysStartingWith(prefix)
+  return storageKeysStartingWith(prefix)
     .filter((slot) => isAddress(slot.slice(prefix.length)))
     .sort()
     .flatMap((slot) => readStoredKey(slot) ?? []);
+}
+
+/** Tells whether this browser stores a key that has replaced the one with this secret. */
+export const hasStoredSuccessor = (deployment: Deployment, secret: Hex): boolean =>
+  readKeyring(deployment).some(({ former }) => former?.includes(secret));
+
+/** Returns the stored keys other than the current key. Replaced keys are omitted, since they belong to their successor. */
+export function readSignedOutKeys(deployment: Deployment, current: StoredKey | undefined): StoredKey[] {
+  const all = readKeyring(deployment);
   const hasReplaced = (one: StoredKey | undefined, other: StoredKey) => one?.former?.includes(other.secret);
   return all
     .filter((key) => key.secret !== current?.secret && !hasReplaced(current, key))

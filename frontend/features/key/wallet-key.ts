@@ -6,7 +6,8 @@ import {
   type SpendingKey,
   signIn,
 } from "@dekuper/client/internal";
-import { readLegacyAccount } from "./kept-key.ts";
+import { bytesToHex } from "viem";
+import { hasStoredSuccessor, readLegacyAccount } from "./kept-key.ts";
 
 export interface WalletKeyOptions {
   /** Selects the derivation that Dekuper 0.1.0 used. */
@@ -23,6 +24,9 @@ export async function deriveKeyFromWallet(
 ): Promise<SignInResult> {
   const earlier = readLegacyAccount(market.network.deployment, wallet.account.address);
   const hasMoney = earlier !== undefined && (await market.funds(earlier)).free > 0n;
-  const isNewest = isThorough ? undefined : (key: SpendingKey) => isKeyInUse(market, key);
+  const isNewest = async (key: SpendingKey): Promise<boolean> =>
+    !isThorough &&
+    !hasStoredSuccessor(market.network.deployment, bytesToHex(key.reveal())) &&
+    isKeyInUse(market, key);
   return signIn({ market, wallet, origin: location.origin, isNewest }, { isLegacy: isReleased || hasMoney });
 }
