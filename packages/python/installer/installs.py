@@ -90,7 +90,8 @@ class Installer:
             if name == foreign:
                 self.environment.note(f"Skipping {line}, which does not exist for Linux.")
                 return others
-            if name == missing and (wanted.is_export or line.endswith("==0.0.0") or SKIPPED_BY_RELEASES.fullmatch(name)):
+            is_optional = wanted.is_export or line.endswith("==0.0.0") or SKIPPED_BY_RELEASES.fullmatch(name)
+            if name == missing and is_optional:
                 public = re.sub(r"(==[\w.]+)\+[\w.]+", r"\1", line)
                 action = "it is skipped" if public == line else f"{public} is installed"
                 self.environment.note(f"The index lacks {line}, which another machine has exported, so {action}.")
