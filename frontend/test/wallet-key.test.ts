@@ -31,17 +31,19 @@ function aMarket(): Market {
   } as unknown as Market;
 }
 
-it("a sign-in passes a refilled key without a mark if this browser has its successor", async () => {
+it("a sign-in skips a refilled key without a mark, and asks for no unused key in a browser that knows the account", async (t) => {
   const market = aMarket();
   const account = privateKeyToAccount(generatePrivateKey());
-  const wallet = { account, signMessage: account.signMessage } as unknown as MarketWallet;
-  const signIn = (isThorough: boolean) =>
-    deriveKeyFromWallet(market, wallet, { isReleased: false, isThorough });
+  const signMessage = t.mock.fn(account.signMessage);
+  const wallet = { account, signMessage } as unknown as MarketWallet;
+  const signIn = () => deriveKeyFromWallet(market, wallet, { isReleased: false, isThorough: false });
   const secretOf = (key: SpendingKey) => bytesToHex(key.reveal());
-  const { key, former } = await signIn(true);
+  const { key, former } = await signIn();
   assert.equal(former.length, 1);
   const { deployment } = market.network;
   storeCurrentKey(deployment, { secret: secretOf(key), isSafe: true, former: former.map(secretOf) });
   storeCurrentKey(deployment, undefined);
-  assert.equal((await signIn(false)).key.account.address, key.account.address);
+  signMessage.mock.resetCalls();
+  assert.equal((await signIn()).key.account.address, key.account.address);
+  assert.equal(signMessage.mock.callCount(), 2);
 });

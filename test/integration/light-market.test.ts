@@ -46,7 +46,7 @@ it("what a command saves at home comes back in a private folder, and a resume fi
   assert.equal(statSync(user.path("second/private")).mode & 0o777, 0o700);
   assert.deepEqual(
     (await resultFiles(user.path("first"))).map(({ path }) => path.join("/")),
-    ["log"],
+    ["log", "receipt.json"],
   );
 
   // This is what replaces the snapshot of a provider that is gone.

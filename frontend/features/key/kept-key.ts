@@ -63,9 +63,11 @@ function readKeyring(deployment: Deployment): StoredKey[] {
     .flatMap((slot) => readStoredKey(slot) ?? []);
 }
 
-/** Tells whether this browser stores a key that has replaced the one with this secret. */
-export const hasStoredSuccessor = (deployment: Deployment, secret: Hex): boolean =>
-  readKeyring(deployment).some(({ former }) => former?.includes(secret));
+/** Tells whether this browser stores the key with this secret, and no key that has replaced it. */
+export function isNewestStoredKey(deployment: Deployment, secret: Hex): boolean {
+  const keys = readKeyring(deployment);
+  return keys.some((key) => key.secret === secret) && !keys.some(({ former }) => former?.includes(secret));
+}
 
 /** Returns the stored keys other than the current key. Replaced keys are omitted, since they belong to their successor. */
 export function readSignedOutKeys(deployment: Deployment, current: StoredKey | undefined): StoredKey[] {

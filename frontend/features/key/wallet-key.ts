@@ -7,7 +7,7 @@ import {
   signIn,
 } from "@dekuper/client/internal";
 import { bytesToHex } from "viem";
-import { hasStoredSuccessor, readLegacyAccount } from "./kept-key.ts";
+import { isNewestStoredKey, readLegacyAccount } from "./kept-key.ts";
 
 export interface WalletKeyOptions {
   /** Selects the derivation that Dekuper 0.1.0 used. */
@@ -24,9 +24,10 @@ export async function deriveKeyFromWallet(
 ): Promise<SignInResult> {
   const earlier = readLegacyAccount(market.network.deployment, wallet.account.address);
   const hasMoney = earlier !== undefined && (await market.funds(earlier)).free > 0n;
+  // The chain alone is not enough: released apps replace a key without marking it.
   const isNewest = async (key: SpendingKey): Promise<boolean> =>
     !isThorough &&
-    !hasStoredSuccessor(market.network.deployment, bytesToHex(key.reveal())) &&
+    isNewestStoredKey(market.network.deployment, bytesToHex(key.reveal())) &&
     isKeyInUse(market, key);
   return signIn({ market, wallet, origin: location.origin, isNewest }, { isLegacy: isReleased || hasMoney });
 }
