@@ -5,6 +5,7 @@
 import { DekuperError, inParallel, isDekuperError, MIN_SECONDS } from "@dekuper/protocol";
 import { endedBecause } from "@dekuper/protocol/internal";
 import type { Address, Hex } from "viem";
+import { untilNextBlock } from "../chain/confirmation.ts";
 import { lockedForRuns, type RunSummary } from "../chain/runs.ts";
 import { stopOnChain, stopRun } from "../lease/order/stop.ts";
 import type { SpendingKey } from "../model/keys.ts";
@@ -86,6 +87,8 @@ export class Closing {
       this.#failures = {};
       await this.#stop(orders);
       await this.#markAndRefund();
+      // A lease that somebody else has just stopped runs again if the chain drops that block.
+      await untilNextBlock(this.#parent.market, this.#options.signal);
       orders = await this.#findBilledOrders();
     } while (orders.length > 0 && ++rounds < MAX_ROUNDS);
     const { stop, mark, refund } = this.#failures;
