@@ -75,7 +75,9 @@ describe("the documents", () => {
         if (!name.endsWith(".ts")) continue;
         const text = await read(join(folder, name));
         // What is encoded or hashed is the label of a derived key.
-        for (const [, hint = ""] of text.matchAll(/(?<!(?:encode|update)\()[`"](dekuper [^`"\n]*)/g)) {
+        for (const [, hint = ""] of text.matchAll(
+          /(?<!(?:encode|update|stringToBytes)\()[`"](dekuper [^`"\n]*)/g,
+        )) {
           count += checkCommands(hint, `${folder}/${name}`);
         }
       }

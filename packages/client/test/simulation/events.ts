@@ -18,3 +18,18 @@ export const EVENTS = {
   "rotated key": 2,
   "deleted task file": 2,
 } as const;
+
+/** Sequences that chance alone rarely produces, with the seconds before each event. Some histories begin with one. */
+export const OPENINGS: readonly (readonly (readonly [number, keyof typeof EVENTS])[])[] = [
+  [
+    [15, "extend"],
+    [10, "move"],
+    [180, "attach"],
+  ],
+  [
+    [35, "stop"],
+    [35, "order"],
+    [3, "stop"],
+    [70, "resume"],
+  ],
+];

@@ -1,6 +1,6 @@
 import { stopRequestOf } from "../../src/run/record.ts";
 import { Chain } from "./chain.ts";
-import { EVENTS } from "./events.ts";
+import { EVENTS, OPENINGS } from "./events.ts";
 import { takeOverGlobals } from "./globals.ts";
 import { Invariants } from "./invariants.ts";
 import type { Entry } from "./ledger.ts";
@@ -54,6 +54,10 @@ class History {
     if (this.#user.keeps) clock.after(random.between(20_000, 90_000), () => this.#happen("order"));
     if (this.#user.keeps && random.chance(0.3)) world.fragile = "the request rerun";
     let ms = 0;
+    for (const [seconds, event] of random.chance(0.2) ? random.pick(OPENINGS) : []) {
+      ms += seconds * 1_000;
+      clock.after(ms, () => this.#happen(event));
+    }
     for (let left = random.between(3, 9); left > 0; left--) {
       ms += random.between(0, random.pick([3_000, 20_000, 60_000]));
       clock.after(ms, () => this.#happen(random.weighted(EVENTS)));
