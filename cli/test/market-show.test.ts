@@ -23,7 +23,8 @@ describe("dekuper market show", () => {
   before(async () => {
     const machines = anOffer().machines.map((machine) => ({ ...machine, gpuModel: "H100\u001b[2J" }));
     payer = await fixture.market.account({ balance: 10 });
-    node = await registerNode(fixture.market, payer.address, anOffer({ name: "Fjord GPUs", machines }));
+    const owner = await fixture.market.account();
+    node = await registerNode(fixture.market, owner.address, anOffer({ name: "Fjord GPUs", machines }));
     taskId = await orderTask(payer, [node]);
     await fixture.market.pass(1_800);
     await node.claim(taskId, randomDigest());
