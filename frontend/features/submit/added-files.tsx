@@ -84,8 +84,8 @@ export function AddedFiles({ draft, change, onPick }: Props) {
       {sources.some(({ handle }) => handle?.kind === "directory") && (
         <li>
           <p className="muted">
-            Your browser hides names that Windows forbids, such as those with a colon. If the folder has any,
-            drop it here to upload a complete copy.
+            Your browser hides files whose names it considers unsafe, such as 12:00.csv or notes~. If the
+            folder has any, drop it here to upload a complete copy.
           </p>
         </li>
       )}
