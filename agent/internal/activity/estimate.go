@@ -80,7 +80,7 @@ func (h *history) terminate(now time.Time) {
 		h.term.isBetweenFiles = position == inMiddle && now.Sub(h.changedAt) < rest
 	}
 	for _, path := range h.beingWritten(now) {
-		h.term.unfinished[path], h.term.opened[path] = h.open[path].replaced, h.open[path]
+		h.term.unfinished[path], h.term.opened[path] = h.open[path].replaced.size, h.open[path]
 		if own := h.series[SeriesOf(path)]; own != nil {
 			h.term.unfinished[path] = own.newestSize
 		}
@@ -210,7 +210,7 @@ func (h *history) isStream(path string, file *openFile, now time.Time) bool {
 		printedAt = h.term.printedAt
 	}
 	hasLasted := file.isRegular() || hasOutlivedSave || printedAt.Sub(file.first) > streamAge
-	isRefilled := file.replaced >= largeBytes && isShorter(size, file.replaced) && now.Sub(file.first) < longestDoubt
+	isRefilled := file.replaced.size >= largeBytes && isShorter(size, file.replaced.size) && now.Sub(file.first) < longestDoubt
 	return isSlow && hasLasted && !isRefilled && endOf(path) == unknown
 }
 

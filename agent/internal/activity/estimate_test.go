@@ -171,6 +171,62 @@ func TestWhatADeadWorkerHasLeftIsNoSaveWhileItsLauncherLives(t *testing.T) {
 	}
 }
 
+func TestLateEventsDoNotHideAnInterruptedRewrite(t *testing.T) {
+	large := strings.Repeat("w", largeBytes)
+	for about, test := range map[string]struct{ saved, left string }{
+		"small and emptied": {whole, ""}, "large and emptied": {large, ""}, "large and half-written": {large, large[:largeBytes/2]},
+	} {
+		for _, isKilled := range []bool{false, true} {
+			dir := t.TempDir()
+			os.WriteFile(dir+"/state", []byte(test.saved), 0o644)
+			w := Watch(Options{Roots: []string{dir}, Skips: func(string) bool { return false }, OnSave: func() {}, PrintedAt: time.Now}, nil)
+			w.do(func() { // No event is read until all three writes are over.
+				for _, content := range []string{test.saved, test.saved, test.left} {
+					os.WriteFile(dir+"/state", []byte(content), 0o644)
+				}
+			})
+			if !isKilled {
+				w.Terminate()
+			}
+			if got := w.Estimate(&End{At: time.Now(), IsKilled: isKilled}).Phase; got != Saving {
+				t.Errorf("%s, killed %t: got %s", about, isKilled, got)
+			}
+			w.Stop()
+		}
+	}
+}
+
+func TestASlowTruncationDuringAStopIsNoSave(t *testing.T) {
+	s := newScript(t)
+	s.save("state", strings.Repeat("w", largeBytes), 30)
+	s.save("state", "", 1) // Measured while the next write was truncating it.
+	s.terminate(s.now)
+	s.wait(5)
+	s.save("state", "", 0)
+	s.expect("after the stop", Saving, &End{})
+}
+
+func TestAFileThatStaysSmallerIsTrustedAgain(t *testing.T) {
+	s := newScript(t)
+	s.save("model", strings.Repeat("w", largeBytes), 10)
+	s.save("model", whole, 10)
+	s.save("model", whole, 10)
+	s.expect("after a second small save", Calm, nil)
+
+	s = newScript(t)
+	s.save("errors", "a warning", 1)
+	for range 70 {
+		s.save("errors", "", 1)
+	}
+	s.expect("after a minute of empty rewrites", Calm, nil)
+
+	s = newScript(t)
+	for _, size := range []int{900, 800, 800} {
+		s.save("status", strings.Repeat("s", size), 0.1)
+	}
+	s.expect("after a kill, with a status that was once longer", Calm, &End{IsKilled: true})
+}
+
 func TestTheScriptsWordEndsASave(t *testing.T) {
 	s := newScript(t)
 	s.save("model", whole, 0.01)

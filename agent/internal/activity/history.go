@@ -32,6 +32,36 @@ type version struct {
 	changedAt time.Time
 	isLink    bool
 	wasFound  bool // In a new folder. Its events may still come.
+	// These are set if the file was shorter at its close than before that write.
+	shrunkFrom baseline
+	measuredAt time.Time
+}
+
+// baseline is the size that a rewritten file is expected to reach again, and the start of the first write that has not.
+type baseline struct {
+	size  int64
+	since time.Time
+}
+
+// baselineFor returns the baseline for a write that replaces this version.
+//
+// Events arrive late, so the size measured for one write's close may be that of the next write, which has already truncated the
+// file. Taking it as the baseline would make any half-written file look complete. The earlier baseline therefore carries over if
+// the next write follows at once, but only for a while, because the file may really have shrunk.
+func (v version) baselineFor(now time.Time) baseline {
+	var maxGap, maxAge time.Duration
+	switch wasLarge, isEmpty := v.shrunkFrom.size >= largeBytes, v.size == 0; {
+	case wasLarge && isEmpty: // A truncation shows in the size at once, but its event waits for the disk.
+		maxGap, maxAge = longestDoubt, longestSave
+	case wasLarge:
+		maxGap, maxAge = shortRest, longestSave
+	case isEmpty: // Any other size of a small file may be by design.
+		maxGap, maxAge = usualRest, longestDoubt
+	}
+	if now.Sub(v.measuredAt) < maxGap && now.Sub(v.shrunkFrom.since) < maxAge {
+		return v.shrunkFrom
+	}
+	return baseline{v.size, now}
 }
 
 func versionOf(path string) version {
@@ -73,7 +103,7 @@ func (r *rhythm) isRegular() bool {
 type openFile struct {
 	rhythm
 	modifiedAt time.Time
-	replaced   int64
+	replaced   baseline
 	kept       int64 // Bytes that it had already, if the writer appends.
 }
 
@@ -149,8 +179,8 @@ func (h *history) modified(path string, now time.Time) {
 			h.add(write{path: path, began: now, ended: now})
 			return
 		}
-		file = &openFile{replaced: before.size}
-		if current.size >= before.size {
+		file = &openFile{replaced: before.baselineFor(now)}
+		if current.size >= file.replaced.size {
 			file.kept = before.size
 		}
 		h.open[path] = file
@@ -165,6 +195,9 @@ func (h *history) closed(path string, now time.Time) {
 		return
 	}
 	current := versionOf(path)
+	if isShorter(current.size, file.replaced.size) {
+		current.shrunkFrom, current.measuredAt = file.replaced, now
+	}
 	if len(h.versions) >= maxPaths {
 		clear(h.versions)
 	}
@@ -181,7 +214,7 @@ func (h *history) closed(path string, now time.Time) {
 	if h.term != nil && file.modifiedAt.After(h.term.at) { // But it comes from a coarser clock.
 		ended = latest(ended, h.term.at.Add(time.Nanosecond))
 	}
-	h.add(write{path: path, began: earliest(file.first, ended), ended: ended, size: current.size, replaced: file.replaced})
+	h.add(write{path: path, began: earliest(file.first, ended), ended: ended, size: current.size, replaced: file.replaced.size})
 }
 
 // appeared notes a file that has got its name by a rename.
