@@ -90,6 +90,21 @@ func (w *Watcher) Changes() (paths map[string]bool, isComplete bool) {
 	return paths, isComplete
 }
 
+// NoteEmpty takes files that a listing has found empty, and counts those that last had content as being rewritten. A truncation
+// shows in a file's size at once, but its event comes only after the blocks are freed, which takes seconds for a large checkpoint.
+func (w *Watcher) NoteEmpty(paths []string) {
+	if w == nil {
+		return
+	}
+	w.do(func() {
+		for _, path := range paths {
+			if w.history.open[path] == nil && w.history.versions[path].size > 0 && leaseError(path) == syscall.EAGAIN {
+				w.history.modified(path, time.Now())
+			}
+		}
+	})
+}
+
 // IsBlind reports whether some writes cause no event, because the kernel has refused a watch.
 func (w *Watcher) IsBlind() (isBlind bool) {
 	if w == nil {

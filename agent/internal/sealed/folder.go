@@ -105,6 +105,8 @@ type Wish struct {
 	// Partial has the whole paths of the files that look half-written. IsCut marks them in a tree from which no run restarts.
 	Partial []string
 	IsCut   bool
+	// Watcher finds the files of a volume whose rewrite has begun by the time they are listed. It may be nil.
+	Watcher *activity.Watcher
 	// LeftBehind has the paths in the pod that no snapshot includes, for the tree to name.
 	LeftBehind []string
 }
@@ -157,6 +159,10 @@ func (f *Folder) Snapshot(ctx context.Context, key *Key, out io.Writer, wish Wis
 		return len(wish.Partial) > 0 && slices.Contains(wish.Partial, filepath.Join(file.root.Name(), file.Path))
 	}
 	if f.isVolume {
+		if !wish.Ended {
+			wish.Watcher.NoteEmpty(found.emptyFiles())
+			wish.Partial = slices.Concat(wish.Partial, wish.Watcher.Estimate(nil).Partial)
+		}
 		report.HalfWritten = f.keepLastVersions(found, isPartial, s.has)
 	}
 	if report.LeftOut = found.fit(wish.MaxBytes); wish.IsWhole && report.LeftOut > 0 {

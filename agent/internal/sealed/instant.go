@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -67,6 +68,9 @@ func Freeze(watcher *activity.Watcher, wish Wish, ordinary ...*Folder) (*Instant
 		}
 		// A result must not depend on programs that a command has left in the background.
 		if err == nil && (isExact || wish.Ended && count == maxListings) {
+			for _, f := range folders {
+				watcher.NoteEmpty(f.frozen.emptyFiles())
+			}
 			return describe(ordinary, wish, watcher.IsBlind()), nil
 		}
 		for _, f := range folders {
@@ -78,6 +82,16 @@ func Freeze(watcher *activity.Watcher, wish Wish, ordinary ...*Folder) (*Instant
 		}
 	}
 	return nil, nil
+}
+
+// emptyFiles returns the absolute paths of the files without content.
+func (l *listing) emptyFiles() (paths []string) {
+	for _, file := range l.Files {
+		if file.Size == 0 {
+			paths = append(paths, filepath.Join(file.root.Name(), file.Path))
+		}
+	}
+	return paths
 }
 
 // catchUp reports whether a round has passed without a change.

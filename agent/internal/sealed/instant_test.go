@@ -83,6 +83,26 @@ func TestAJobThatNeverPausesHasItsRowsAndItsPositionOfOneInstant(t *testing.T) {
 	}
 }
 
+func TestATruncationCountsAsASaveBeforeItsEventArrives(t *testing.T) {
+	b, unwatched := newBox(t), t.TempDir()+"/link"
+	b.write("last.pt", "weights")
+	b.write("empty", "")
+	must(t, os.Link(b.path("last.pt"), unwatched))
+	output := NewOutput(b.dir, t.TempDir())
+	defer output.Thaw()
+	watcher := watch(t, output)
+	if freeze(t, watcher, output); watcher.Estimate(nil).Phase != activity.Calm {
+		t.Fatal("a file that was always empty counts as a save")
+	}
+	writer, err := os.Create(unwatched) // The watched folder gets no event for this name.
+	must(t, err)
+	defer writer.Close()
+	freeze(t, watcher, output)
+	if got := watcher.Estimate(nil); got.Phase != activity.Saving || !slices.Equal(got.Partial, []string{b.path("last.pt")}) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestEventsGiveTheSameTreeAsAWalk(t *testing.T) {
 	b := newBox(t)
 	b.write("data/a", "input")
@@ -188,6 +208,20 @@ func TestAHalfWrittenFileOfAVolumeStaysAtTheVersionThatTheReceiverHas(t *testing
 		t.Errorf("got %s", encode(files))
 	}
 	if fmt.Sprint(report.HalfWritten, report.Skipped) != "[model] [new (unfinished)]" {
+		t.Errorf("got %+v", report)
+	}
+}
+
+func TestAVolumeKeepsAFileWhoseTruncationHasNoEventYet(t *testing.T) {
+	b, unwatched := newBox(t), t.TempDir()+"/link"
+	b.write("model", "first")
+	must(t, os.Link(b.path("model"), unwatched))
+	volume, watcher := NewVolume(b.dir), watch(t, NewOutput(b.dir, t.TempDir()))
+	first := b.snapshot(volume, 100)
+	writer, err := os.Create(unwatched)
+	must(t, err)
+	defer writer.Close()
+	if _, report := b.snapshotWith(volume, Wish{Have: first.tree, Watcher: watcher}); fmt.Sprint(report.HalfWritten) != "[model]" {
 		t.Errorf("got %+v", report)
 	}
 }

@@ -38,7 +38,7 @@ func (s *server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	}
 	wish, state, _ := s.estimate(watched)
 	wish.MaxBytes, wish.Have, wish.IsFrozen, wish.IsCut = order.MaxBytes, order.Have, order.IsFrozen, order.IsCut
-	wish.Stamp = order.Stamp
+	wish.Stamp, wish.Watcher = order.Stamp, s.watcher(watched)
 	wish.IsWhole = isCache(order.Folder) || order.Folder == "checkpoint"
 	report, err := folder.Snapshot(r.Context(), key, w, wish)
 	if err != nil {
