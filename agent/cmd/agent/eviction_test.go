@@ -1,8 +1,12 @@
 package main
 
 import (
+	"io"
+	"net/url"
 	"syscall"
 	"testing"
+
+	"dekuper.io/agent/internal/sessions/frames"
 )
 
 func TestEvictedAgentStaysUntilTheDaemonLetsGo(t *testing.T) {
@@ -21,4 +25,24 @@ func TestEvictedAgentStaysUntilTheDaemonLetsGo(t *testing.T) {
 	equal(t, "log", p.log(), "saved\n")
 	must(t, hold.Body.Close())
 	must(t, p.helper.Wait())
+}
+
+// Without an exit code, the client reconnects and learns what has happened to the pod.
+func TestEvictedShellHasNoExitCodeWhicheverContainerIsSignalledFirst(t *testing.T) {
+	for _, first := range []string{"helper", "task"} {
+		t.Run(first, func(t *testing.T) {
+			p := startPod(t)
+			p.start(1, "sleep 600", nil)
+			shell := p.join("/exec?argv=sh&argv=-c&argv=" + url.QueryEscape("echo begun; sleep 600"))
+			shell.until("begun\n")
+			signalled := p.run
+			if first == "helper" {
+				signalled = p.helper
+			}
+			must(t, signalled.Process.Signal(syscall.SIGTERM))
+			if exitCode, err := frames.Join(shell.answer.Body, io.Discard, io.Discard); err == nil {
+				t.Errorf("got exit code %d", exitCode)
+			}
+		})
+	}
 }

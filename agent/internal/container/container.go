@@ -24,6 +24,9 @@ import (
 // ErrGone means that the task's container has ended.
 var ErrGone = errors.New("the task's container has ended")
 
+// evictionNotice may follow an Order on its pipe.
+const evictionNotice = "evicted"
+
 // Order says which command to start, and how.
 type Order struct {
 	Command []string
@@ -120,6 +123,12 @@ func (c *Container) Start(order Order) (*Command, error) {
 
 // End sends SIGTERM to the command's process group, and SIGKILL after the grace period.
 func (c *Command) End() { c.order.Close() }
+
+// Evict is End for a pod that is being deleted. The kubelet's own signal may reach the task's container later.
+func (c *Command) Evict() {
+	_, _ = c.order.WriteString(evictionNotice)
+	c.End()
+}
 
 // CloseWrite ends the input of an unframed command.
 func (c *Command) CloseWrite() {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -36,6 +37,8 @@ type first struct {
 	redirect func() (*redirect.Redirect, error)
 	// writtenBefore is unsaved.WrittenBytes at the start of the newest attempt.
 	writtenBefore atomic.Int64
+	// isEvicted: the kubelet has signalled this container or the helper's.
+	isEvicted atomic.Bool
 }
 
 // Run starts commands for the helper until the kubelet ends the container. It returns the container's exit code.
@@ -73,6 +76,7 @@ func Run(root paths.Root) (int, error) {
 			case syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT: // The kubelet sends the image's own stop signal.
 				if commands != nil {
 					commands = nil // No other command may start now.
+					f.isEvicted.Store(true)
 					close(f.ends)
 					go func() {
 						f.commands.Wait()
@@ -139,12 +143,15 @@ func (f *first) follow(socket string, commands chan<- command) error {
 	}
 }
 
-// serve runs one command, and reports how it ended, unless the kubelet has ended it without the helper's knowledge.
+// serve runs one command, and reports how it ended, unless it died with the pod and the helper had not asked it to end.
 func (f *first) serve(c command) {
 	defer closeAll(c.orders, c.streams)
 	told := make(chan struct{})
 	go func() {
-		io.Copy(io.Discard, c.orders) // Returns when the pipe closes.
+		rest, _ := io.ReadAll(c.orders) // Returns when the pipe closes.
+		if strings.HasSuffix(string(rest), evictionNotice) {
+			f.isEvicted.Store(true)
+		}
 		close(told)
 	}()
 	if c.IsUnframed {
@@ -158,7 +165,7 @@ func (f *first) serve(c command) {
 	} else {
 		exitCode = f.runBeside(c.Order, c.streams, answer, told)
 	}
-	if !isClosed(f.ends) || isClosed(told) {
+	if !f.isEvicted.Load() || isClosed(told) {
 		answer.End(exitCode)
 	}
 }

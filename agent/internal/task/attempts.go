@@ -294,6 +294,10 @@ func (a *Attempts) endSaying(reason, line string) {
 		if line != "" {
 			a.log.Write([]byte(line))
 		}
-		command.End()
+		if reason == evicted {
+			command.Evict()
+		} else {
+			command.End()
+		}
 	}
 }
