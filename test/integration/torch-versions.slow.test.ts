@@ -24,6 +24,6 @@ for (const [torch, python] of [
     await run(conda ?? "", [...create, `pytorch=${torch}=cpu*`, `python=${python}`], { maxBuffer: 2 ** 26 });
     await run(join(prefix, "bin/python"), ["-B", "-m", "unittest"], {
       cwd: join(library, "test"),
-      env: { ...process.env, PYTHONPATH: library, OMP_NUM_THREADS: "1" },
+      env: { ...process.env, PYTHONPATH: library, OMP_NUM_THREADS: "1", TMPDIR: folder },
     });
   });
