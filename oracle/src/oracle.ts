@@ -74,7 +74,7 @@ export async function runOracle(options: OracleOptions): Promise<OracleHandle> {
     signal?.throwIfAborted();
     const state = await openState(config, network.deployment, life, log, onStep);
     const node = state.account.address;
-    const followed = new ConfigWatcher(config, log);
+    const followed = new ConfigWatcher(config, log, health);
     const onError = (error: unknown) => log.warn({ error: errorFields(error) }, "sale-not-recorded");
     const base: DaemonContext = {
       config,

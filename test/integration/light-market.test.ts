@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { globSync, statSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { TaskKey } from "@dekuper/protocol";
@@ -28,6 +28,16 @@ it("a volume reaches the run that replaces its writer at another provider, with 
   await user.untilSaved();
   assert.equal(foundIn(await textOf(user.start("train", trusted, SHOW, "--replace"))), "state=last");
   await old.ended;
+});
+
+it("`node status` warns an owner who has set ownerFirst without restarting the daemon", async (t) => {
+  const { user } = await network.consumer();
+  const config = join(trusted.nodeDir, "node.yaml");
+  const original = await readFile(config, "utf8");
+  t.after(() => writeFile(config, original));
+  await writeFile(config, JSON.stringify({ ...JSON.parse(original), ownerFirst: true }));
+  const warning = /^warning +changes to ownerFirst are not in effect\n +Restart the daemon/m;
+  await until("it warns", async () => warning.test(await user.run("node", "status", "--config", config)));
 });
 
 it("what a command saves at home comes back in a private folder, and a resume finds it", async () => {

@@ -17,7 +17,7 @@ export const drain: Handler<{ config: string; by?: string }> = async (context, _
     print: (out) => {
       out.line("The node takes no more orders.");
       if (running === undefined) out.warn("Its daemon does not answer. The drain begins when it starts.");
-      if (running === 0) out.line("No run is going on.");
+      if (running === 0) out.line("No runs are active.");
       else if (by === undefined)
         out.line(`${describeRunCount(running)} may continue until the end. --by sets a deadline.`);
       else

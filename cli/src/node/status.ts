@@ -84,7 +84,7 @@ async function showNode(
       else printDaemonStatus(out, own, daemon, fields);
       if (daemon !== undefined) out.line();
       if (running.length > 0) printLeases(out, running, token);
-      else if (daemon !== undefined) out.line("No run is going on.");
+      else if (daemon !== undefined) out.line("No runs are active.");
       // Do not suggest `withdraw` inside the daemon's pod, because the owner's key must never be copied there.
       const isInPod = own !== undefined && helmReleaseOf(own.config) !== undefined;
       const withdraw = owner.free > 0n && !isInPod ? ["dekuper node withdraw all --key OWNER_KEY_FILE"] : [];
@@ -128,7 +128,7 @@ export function printDaemonStatus(
   daemon: NodeStatus | undefined,
   fields: StatusFields,
 ): void {
-  const { problems = [], gpuWarnings = [], formerKeys = [], drain } = daemon ?? {};
+  const { problems = [], configWarnings = [], gpuWarnings = [], formerKeys = [], drain } = daemon ?? {};
   const state =
     daemon === undefined
       ? out.paint("red", "does not answer")
@@ -151,7 +151,7 @@ export function printDaemonStatus(
         ["", out.typed(hint)],
       ],
     ),
-    ...gpuWarnings.flatMap(
+    ...[...configWarnings, ...gpuWarnings].flatMap(
       ({ words, hint }): StatusFields => [
         ["warning", out.paint("yellow", words)],
         ["", out.typed(hint)],
@@ -187,7 +187,7 @@ function nodeStatusFields(
   const amount = (value: bigint) => formatAmount(value, token);
   const state = node.isRetired
     ? out.paint("red", "retired")
-    : `on the market, last sign ${formatTime(node.seenAt)}`;
+    : `on the market, last seen ${formatTime(node.seenAt)}`;
   const machines = (offer?.machines ?? []).map((machine) => describeMachine(machine, token));
   const from = offer?.machines.some(({ gpuHour = 0n }) => gpuHour > offer.rates.gpuHour) ? "from " : "";
   return [

@@ -22,6 +22,8 @@ export interface NodeStatus {
   readonly problems: readonly HealthProblem[];
   /** Not reported by release 0.2.0 of the daemon or earlier. */
   readonly gpuWarnings?: readonly HealthWarning[];
+  /** Not reported by release 0.3.0 of the daemon or earlier. */
+  readonly configWarnings?: readonly HealthWarning[];
   readonly drain: Drain | undefined;
   /** Not reported by release 0.2.0 of the daemon or earlier. */
   readonly formerKeys?: readonly FormerOperatorKey[];

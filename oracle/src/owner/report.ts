@@ -9,7 +9,7 @@ import { sanitizeText } from "../service/log.ts";
 export type NodeReport = Omit<OwnerStatus, "nonce" | "rates" | "configuredRates">;
 
 export interface NodeFacts {
-  readonly health: Pick<Health, "summary" | "problems" | "gpuWarnings" | "drain">;
+  readonly health: Pick<Health, "summary" | "problems" | "configWarnings" | "gpuWarnings" | "drain">;
   readonly formerKeys: readonly HealthWarning[];
   /** The machine of each GPU that is in use outside Kubernetes. */
   readonly gpusInUse: readonly string[];
@@ -35,7 +35,12 @@ export function reportOf(facts: NodeFacts): NodeReport {
       ...health.problems.filter(({ reason }) => reason !== "draining"),
       ...(cluster?.machines.length === 0 ? [NO_MACHINES] : []),
     ]),
-    warnings: findingsOf([...formerKeys, ...health.gpuWarnings, ...inUseWarningOf(gpusInUse)]),
+    warnings: findingsOf([
+      ...formerKeys,
+      ...health.configWarnings,
+      ...health.gpuWarnings,
+      ...inUseWarningOf(gpusInUse),
+    ]),
     drain: health.drain,
     machines: cluster?.machines
       .slice(0, MAX_STATUS_ROWS)

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { systemClock } from "../chain/clock.ts";
 import type { OracleConfig } from "../config/schema.ts";
 import { readConsolePrices, writeConsolePrices } from "./console-prices.ts";
+import type { Health } from "./health.ts";
 import { errorFields, type OracleLog } from "./log.ts";
 
 /** The settings that take effect without a restart when the configuration file changes. */
@@ -19,16 +20,22 @@ export const RELOADABLE_SETTINGS: readonly (keyof OracleConfig)[] = [
 /** Applies changes to the configuration file while the daemon runs. An invalid file is ignored with a warning. */
 export class ConfigWatcher {
   private readonly log: Pick<OracleLog, "info" | "warn">;
+  private readonly health: Pick<Health, "configWarnings">;
   private warned = "";
   /** The settings as the configuration file has them. */
   configured: OracleConfig;
   /** The prices that the owner has set in the app, while they are in force. */
   consolePrices: OracleConfig["rates"] | undefined;
 
-  constructor(config: OracleConfig, log: Pick<OracleLog, "info" | "warn">) {
+  constructor(
+    config: OracleConfig,
+    log: Pick<OracleLog, "info" | "warn">,
+    health: Pick<Health, "configWarnings">,
+  ) {
     this.configured = config;
     this.consolePrices = readConsolePrices(config);
     this.log = log;
+    this.health = health;
   }
 
   /** The settings in force. */
@@ -64,15 +71,31 @@ export class ConfigWatcher {
       this.configured = { ...this.configured, ...Object.fromEntries(live.map((key) => [key, fresh[key]])) };
       if (live.length > 0) this.log.info({ settings: live }, "settings-changed");
       this.refreshConsolePrices();
-      const settings = changed.filter((key) => !live.includes(key));
-      if (settings.length === 0) this.warned = "";
-      else this.warnOnce({ settings, hint: "Restart the daemon to apply them." }, "settings-not-applied");
+      this.reportUnapplied(changed.filter((key) => !live.includes(key)));
     } catch (error) {
+      // The error may quote a secret from the file, so it stays out of /status.
+      this.health.configWarnings = [
+        {
+          words: "the settings cannot be reloaded, so the previous ones still apply",
+          hint: "Look for settings-invalid in the daemon's log.",
+        },
+      ];
       this.warnOnce(
         { error: errorFields(error), hint: "The former settings stay in force." },
         "settings-invalid",
       );
     }
+  }
+
+  private reportUnapplied(settings: readonly string[]): void {
+    if (settings.length === 0) {
+      this.health.configWarnings = [];
+      this.warned = "";
+      return;
+    }
+    const hint = "Restart the daemon to apply them.";
+    this.health.configWarnings = [{ words: `changes to ${settings.join(", ")} are not in effect`, hint }];
+    this.warnOnce({ settings, hint }, "settings-not-applied");
   }
 
   private refreshConsolePrices(): void {

@@ -20,7 +20,7 @@ export const SUGGESTED_FIXES = {
   "disk-full": "Free some space on the disk of the state folder, or enlarge it.",
   "no-gas": "Send the node some of the chain's coin.",
   "gas-too-dear": "Raise gas.maxFeePerGas, or wait until gas is cheaper.",
-  draining: "`dekuper node resume` sells again.",
+  draining: "`dekuper node resume` puts the node back on sale.",
   "test-failed": "`dekuper node doctor` shows more.",
   untested: "This takes a minute, and a machine for sale with room for three small pods.",
   "not-registered": "It registers by itself, after the test of its cluster.",
@@ -61,6 +61,8 @@ export class Health {
   maySign = true;
   gasProblem: GasProblem | undefined;
   testProblem: "untested" | "test-failed" | undefined;
+  /** Why the settings in effect differ from the configuration file. */
+  configWarnings: readonly HealthWarning[] = [];
   gpuWarnings: readonly HealthWarning[] = [];
   /** True if the GPUs of any machine have failed their test. */
   hasFailedGpus = false;

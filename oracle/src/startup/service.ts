@@ -32,6 +32,7 @@ export async function serveMonitoring(
       problem: health.problems[0]?.words,
       problems: health.problems,
       gpuWarnings: health.gpuWarnings,
+      configWarnings: health.configWarnings,
       drain: health.drain,
       formerKeys: formerKeys?.found ?? [],
       leases: state.leases.live().map(leaseStatusOf),

@@ -49,10 +49,16 @@ describe("a node on its second day", () => {
     await until("it asks the new price", async () => (await answerTo("2h")) === 3_000_000n);
     await until("it takes no longer run", async () => (await answerTo("3h")) === "too-long");
     assert.ok(said.some((line) => /^settings-not-applied .*partsPort/.test(line)));
+    const warnings = async () => (await (await fetch(`${daemon.oracle.url}/status`)).json()).configWarnings;
+    assert.deepEqual(await warnings(), [
+      { words: "changes to partsPort are not in effect", hint: "Restart the daemon to apply them." },
+    ]);
     Object.assign(settings, { maxDuration: "soon", partsPort: 0 });
     await until("it names the mistake", () => said.some((line) => line.startsWith("settings-invalid")));
     await until("it keeps the former settings", async () => (await answerTo("3h")) === "too-long");
+    assert.match((await warnings())[0].words, /cannot be reloaded/);
     settings.maxDuration = "2h";
+    await until("the warning is gone", async () => (await warnings()).length === 0);
 
     const by = Math.floor(Date.now() / 1000) + 7_200;
     writeDrain(daemon.stateDir(), { by });

@@ -18,6 +18,12 @@ const facts = {
 const h100 = { gpus: 8, gpuModel: "H100", vCpus: 64, memoryMiB: 1, storageMiB: 1, count: 1 };
 
 describe("a node's report to its owner", () => {
+  it("warns about settings that are not in effect", () => {
+    const stale = Object.assign(new Health(Date), { configWarnings: [{ words: "a", hint: "b" }] });
+    const { warnings } = reportOf({ ...facts, health: stale, cluster: undefined });
+    assert.deepEqual(warnings, [{ cause: "a", remedy: "b" }]);
+  });
+
   it("names each fault with its remedy, and counts no GPUs while the cluster is unreachable", () => {
     const report = reportOf({ ...facts, formerKeys: [{ words: "a\u001bb", hint: "c" }], cluster: undefined });
     assert.deepEqual(
