@@ -23,7 +23,7 @@ export const give: Handler<{ export?: string }> = async (context, [name = "", te
   const file = options.export === undefined ? null : resolve(options.export);
   const isWritten = file !== null && before !== undefined && fileContainsKey(file, before);
   if (file !== null && !isWritten) refuseToOverwrite(file, "Nothing was given. Choose another file.");
-  context.progress.step(`giving ${formatAmount(amount, token)} to ${name}`);
+  context.progress.step(`giving ${amount === 0n ? "gas" : formatAmount(amount, token)} to ${name}`);
   const allowance = await dekuper.allowances.give(name, amount);
   const again = `dekuper allowance give ${name} --export ${name}.key`;
   try {

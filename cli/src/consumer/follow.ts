@@ -49,7 +49,7 @@ export async function detachAndReport(
         leases.length === 0 && run.isActive ? "waits for a provider" : run.isActive ? "runs" : "ends";
       out.paragraph(
         run.supervisor?.isController
-          ? `${typed} ${doing} under its controller, so this machine can be off. \`dekuper attach ${typed}\` brings its result.`
+          ? `${typed} ${doing} under its controller, so this machine can be off. \`dekuper attach ${typed}\` downloads its result.`
           : `${typed} ${doing} in the background. Its result will be in ${folder && displayPath(folder)}.`,
       );
       out.next(`dekuper logs ${typed} -f`, `dekuper show ${typed}`, `dekuper stop ${typed}`);

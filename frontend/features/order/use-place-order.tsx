@@ -76,7 +76,7 @@ export function usePlaceOrder(onPlaced?: () => void) {
       )}
       <Dialog
         open={namesake.asked !== undefined}
-        title="A run of this name is going on"
+        title="A run with this name is already active"
         onClose={namesake.dismiss}
       >
         <div className="stack">
