@@ -49,7 +49,10 @@ describe("a node on its second day", () => {
     await until("it asks the new price", async () => (await answerTo("2h")) === 3_000_000n);
     await until("it takes no longer run", async () => (await answerTo("3h")) === "too-long");
     assert.ok(said.some((line) => /^settings-not-applied .*partsPort/.test(line)));
-    const warnings = async () => (await (await fetch(`${daemon.oracle.url}/status`)).json()).configWarnings;
+    const warnings = async () => {
+      const response = await fetch(`${daemon.oracle.url}/status`);
+      return JSON.parse(await response.text()).configWarnings;
+    };
     assert.deepEqual(await warnings(), [
       { words: "changes to partsPort are not in effect", hint: "Restart the daemon to apply them." },
     ]);
