@@ -127,7 +127,7 @@ func (h *history) phaseAt(now time.Time) Phase {
 		rest, position = longest/2, atEnd
 	}
 	switch {
-	case now.Sub(h.changedAt) < rest:
+	case now.Sub(h.changedAt) < rest || h.mayBeStalled(now, h.PrintedAt()):
 		return Saving
 	case position == atEnd:
 		return Calm
@@ -167,6 +167,8 @@ func (h *history) phaseAtEnd(end End, now time.Time, hasModel bool) Phase {
 		return Saving
 	case hasSavedOnTerm && h.committedAt.IsZero():
 		return Finished
+	case h.mayBeStalled(now, printedAt):
+		return Unsure
 	case !isRecent || position == atEnd || !hasModel:
 		return Calm
 	case (h.term != nil || end.IsKilled) && printedAt.Before(h.changedAt) && h.saves[len(h.saves)-1].replaced > 0:
@@ -175,6 +177,15 @@ func (h *history) phaseAtEnd(end End, now time.Time, hasModel bool) Phase {
 		return Calm
 	}
 	return Unsure
+}
+
+// mayBeStalled reports whether a command has fallen silent after a file that earlier saves followed with others.
+func (h *history) mayBeStalled(now, printedAt time.Time) bool {
+	if len(h.saves) == 0 || h.settledAt.After(h.changedAt) || printedAt.After(h.changedAt) {
+		return false
+	}
+	rest, position := restWithSlack(h.saves[len(h.saves)-1], h.pauses(), longestStall)
+	return position == inMiddle && now.Sub(h.changedAt) < rest
 }
 
 // beingWritten returns the open files that are no streams.

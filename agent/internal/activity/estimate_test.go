@@ -82,6 +82,30 @@ func TestEarlierSavesTellWhereOneEnds(t *testing.T) {
 	s.expect("soon after its last file", Calm, nil)
 }
 
+func TestASaveThatStallsBetweenFilesKeepsItsFallback(t *testing.T) {
+	for about, test := range map[string]struct {
+		interval, stall  float64
+		prints           bool
+		running, stopped Phase
+	}{
+		"a silent stall":             {600, 10, false, Saving, Unsure},
+		"training has continued":     {600, 10, true, Unsure, Calm},
+		"too long for a stall":       {600, 40, false, Unsure, Calm},
+		"the next save is about due": {12, 10, false, Unsure, Calm},
+	} {
+		s := newScript(t)
+		s.save("config-1", "{}", 0)
+		s.save("model-1", whole, test.interval)
+		s.save("config-2", "{}", test.stall)
+		if test.prints {
+			s.printedAt = s.now
+		}
+		s.expect(about, test.running, nil)
+		s.terminate(s.now)
+		s.expect(about+", after a stop", test.stopped, &End{})
+	}
+}
+
 func TestASummaryOnTermCompletesNoSave(t *testing.T) {
 	s := newScript(t)
 	s.save("model", whole, 5)

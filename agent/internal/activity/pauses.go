@@ -8,6 +8,8 @@ import (
 const (
 	// A save counts as complete after so long without a write: in general, and after the file with which earlier saves ended.
 	usualRest, shortRest = 2 * time.Second, 400 * time.Millisecond
+	// A busy disk or a slow rank may hold up a save for this much longer than usual.
+	longestStall = 30 * time.Second
 	// A script that has not rested in this time never does, so half of its longest pause must do.
 	restlessSpan = 8 * time.Second
 	// The number of a series' earlier writes that predict what follows the next one.
@@ -50,6 +52,11 @@ func (h *history) pauses() []pause {
 
 // restAfter returns how long nothing must be written after a file before its save counts as complete.
 func restAfter(last write, pauses []pause) (time.Duration, position) {
+	return restWithSlack(last, pauses, usualRest)
+}
+
+// restWithSlack is restAfter with a given allowance for delays in the middle of a save.
+func restWithSlack(last write, pauses []pause, slack time.Duration) (time.Duration, position) {
 	var same []time.Duration
 	var longest, longestSinceSame time.Duration
 	for at := len(pauses) - 1; at >= 0 && len(same) < precedents; at-- {
@@ -60,7 +67,7 @@ func restAfter(last write, pauses []pause) (time.Duration, position) {
 	switch {
 	case len(same) == 0 || longestSinceSame < shortRest:
 	case slices.Max(same) < longestSinceSame/2:
-		return min(3*slices.Max(same)+usualRest, longestSinceSame/2), inMiddle
+		return min(3*slices.Max(same)+slack, longestSinceSame/2), inMiddle
 	case last.size >= largeBytes && slices.Min(same) < longestDoubt && mayBeShard(last, pauses):
 	case slices.Min(same) >= min(longestSinceSame/2, 2*shortRest):
 		return min(shortRest, slices.Min(same)/2), atEnd
