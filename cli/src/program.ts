@@ -25,7 +25,7 @@ const EXAMPLES: readonly string[] = [
 export function buildProgram(runtime: Runtime): Command {
   const program = new Command("dekuper")
     .description("An open market of GPU clusters: run training tasks on it, or rent out your own cluster.")
-    .version("0.4.0")
+    .version("0.5.0")
     .option(
       "--network <file|name>",
       "network file or name (default: DEKUPER_NETWORK, else the market in use)",
