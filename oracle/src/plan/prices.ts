@@ -25,7 +25,7 @@ export function gpuHourlyPrice(kind: GpuKind, { gpuHour, gpus = {} }: PriceList)
   const memoryOf = (model: string) => Number(/(\d+)GB\+$/.exec(model)?.[1] ?? 0);
   const isNamed = (model: string) => Number(!/^\d+GB\+$/.test(model));
   const [best] = Object.entries(gpus)
-    .filter(([model]) => isGpuWanted(model, kind))
+    .filter(([model]) => isGpuWanted(model, { ...kind, isByNameOnly: false }))
     .sort(([one], [other]) => isNamed(other) - isNamed(one) || memoryOf(other) - memoryOf(one));
   return best?.[1] ?? gpuHour;
 }

@@ -92,6 +92,15 @@ describe("GPUs that a task asks for", () => {
       assert.ok(isGpuWanted(model, { gpuModel: "RTX-4090" }));
   });
 
+  it("must name the model of a GPU that is offered by name only", () => {
+    const kind = { gpuModel: "H100", gpuMemoryMiB: 81_559, isByNameOnly: true };
+    const requests = ["", "24GB+", "H100", "H100 80GB+", "24GB+ or H100"];
+    assert.deepEqual(
+      requests.filter((model) => isGpuWanted(model, kind)),
+      requests.slice(2),
+    );
+  });
+
   it("are slices only if they are named, and of known memory only if the provider says so", () => {
     const slice = { gpuModel: "H100-MIG-1g.10gb", gpuMemoryMiB: 9_856 };
     assert.deepEqual(

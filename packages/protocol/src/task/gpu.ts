@@ -80,17 +80,23 @@ export interface GpuKind {
   readonly gpuModel: string;
   /** The memory of each GPU, if the provider reports it. */
   readonly gpuMemoryMiB?: number | undefined;
+  /** True if the GPU is only scheduled and billed, and no device exists. */
+  readonly isSimulated?: boolean | undefined;
+  /** True if only a request that names the model gets this GPU. */
+  readonly isByNameOnly?: boolean | undefined;
 }
 
 /**
  * Tells whether a GPU satisfies a task's requested `model`. Case and spaces are ignored, and `4090` matches `RTX-4090`.
  * `24GB` means 24 billion bytes, as in product names. A MIG slice matches only if the task names it explicitly.
  */
-export function isGpuWanted(model: string, { gpuModel, gpuMemoryMiB = 0 }: GpuKind): boolean {
+export function isGpuWanted(model: string, { gpuModel, gpuMemoryMiB = 0, isByNameOnly }: GpuKind): boolean {
   return model.split(MODEL_SEPARATOR).some((kind) => {
     const [, name = "", memory = "0"] = /^(.*?) ?(?:(\d+)GB\+)?$/.exec(kind) ?? [];
     const isNamed =
-      name === "" ? !/-MIG-/i.test(gpuModel) : normalizeModelName(name) === normalizeModelName(gpuModel);
+      name === ""
+        ? !isByNameOnly && !/-MIG-/i.test(gpuModel)
+        : normalizeModelName(name) === normalizeModelName(gpuModel);
     return isNamed && gpuMemoryMiB * 2 ** 20 >= Number(memory) * 1e9;
   });
 }

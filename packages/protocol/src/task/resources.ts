@@ -43,6 +43,10 @@ export const machineSchema = z.object({
   gpuModel: z.string().max(63),
   /** Memory of each GPU. */
   gpuMemoryMiB: count(2 ** 30).optional(),
+  /** True if the GPUs are only scheduled and billed, and no devices exist. */
+  isSimulated: z.boolean().optional(),
+  /** True if only a request that names the model gets these GPUs. See `isGpuWanted`. */
+  isByNameOnly: z.boolean().optional(),
   /** The newest CUDA version that the machine's driver supports. */
   cuda: cudaVersionSchema.optional(),
   /** Set to `rdma` if InfiniBand or RoCE is available to workers that take all of the machine's GPUs. */
