@@ -23,6 +23,7 @@ import { isNodeAtLeast } from "../cli/bin/launcher/machine.mjs";
 import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/messages.mjs";
 import { installNode } from "../cli/bin/launcher/newer-node.mjs";
 import { handOn, run, withNode } from "../cli/bin/launcher/programs.mjs";
+import { installSystemPackages, warnOfRegistryService } from "../devnet/machine/apt.mjs";
 import { chooseMode, kubernetesBlockers } from "../devnet/machine/check.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -37,11 +38,10 @@ try {
   const withKubernetes = options.includes("--with-cluster") && needsEmbeddedKubernetes(withBench);
   // Elsewhere, the tests that lack a program are skipped.
   const canInstall = withTests && process.getuid?.() === 0 && !kubernetesBlockers().includes("Debian");
-  await installDebianPackages([
-    ...(withKubernetes ? ["devnet/kubernetes/debian-packages.txt"] : []),
-    ...(canInstall ? ["test/debian-packages.txt"] : []),
-    ...(withBench ? ["bench/debian-packages.txt"] : []),
-  ]);
+  if (options.includes("--with-cluster")) warnOfRegistryService();
+  if (withKubernetes) await installSystemPackages(join(root, "devnet/kubernetes/debian-packages.txt"));
+  if (canInstall) await installSystemPackages(join(root, "test/debian-packages.txt"));
+  if (withBench) await installSystemPackages(join(root, "bench/debian-packages.txt"));
   const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
   await installPackages(node);
   if (withTests || withBench || options.includes("--with-go")) provideGo(node);
@@ -61,37 +61,6 @@ function needsEmbeddedKubernetes(isRequired) {
   return (
     chooseMode({ light: has("--light"), kubernetes: isRequired || has("--kubernetes") }) === "kubernetes"
   );
-}
-
-/** Installs the missing packages of these lists. */
-async function installDebianPackages(lists) {
-  const wanted = new Set(
-    lists
-      .filter((list) => existsSync(join(root, list)))
-      .flatMap((list) => readFileSync(join(root, list), "utf8").split("\n"))
-      .map((line) => line.split("#")[0].trim())
-      .filter(Boolean),
-  );
-  const isMissing = (name) => !isInstalled(name);
-  const lacks = [...wanted].filter(isMissing);
-  if (lacks.length === 0) return;
-  await withLock("debian-packages", async (lock) => {
-    const missing = lacks.filter(isMissing);
-    if (missing.length === 0) return;
-    say(`installing ${missing.length} Debian packages: ${missing.join(" ")}`);
-    const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
-    const apt = ["-qq", "-o", "DPkg::Lock::Timeout=600", "-o", "Acquire::Retries=3"];
-    // The lists' lock has no timeout. The other two may start daemons, which would keep ours.
-    await run("apt-get", [...apt, "update"], { env, lock });
-    await run("dpkg", ["--configure", "-a"], { env });
-    await run("apt-get", [...apt, "install", "--yes", "--no-install-recommends", ...missing], { env });
-  });
-}
-
-function isInstalled(name) {
-  // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query's own format, not a template
-  const query = spawnSync("dpkg-query", ["-W", "-f=${db:Status-Status}", name], { encoding: "utf8" });
-  return query.stdout === "installed";
 }
 
 /**

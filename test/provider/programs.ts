@@ -39,6 +39,7 @@ async function goProgram(name: string, condaPackage: string, source: string): Pr
   return join(folder, "env", "bin");
 }
 
+export const installRegistry = (): Promise<string> => unpacked("docker-registry", "usr/bin/docker-registry");
 export const installPrometheus = (): Promise<string> => unpacked("prometheus", "usr/bin/prometheus");
 export const installTinyproxy = (): Promise<string> => unpacked("tinyproxy-bin", "usr/bin/tinyproxy");
 export const installMiniUpnpd = (): Promise<string> => unpacked("miniupnpd-nftables", "usr/sbin/miniupnpd");

@@ -45,7 +45,8 @@ const STAND_INS = {
   "dpkg-query": '[ -e "$PROJECT/installed/$3" ] && printf installed',
   dpkg: "",
   unshare: "",
-  "apt-get": 'case "$*" in *install*) for name; do :; done; touch "$PROJECT/installed/$name" ;; esac',
+  "apt-get":
+    '[ "$1" != install ] || for name; do case $name in -* | *=*) ;; *) touch "$PROJECT/installed/$name" ;; esac; done',
   npm: `case "$1" in
     ci) mkdir -p node_modules && cp package-lock.json node_modules/content ;;
     install) mkdir -p "$3/node_modules/node/bin" && cp "$PROJECT/node-24" "$3/node_modules/node/bin/node" ;;

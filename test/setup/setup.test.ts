@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter } from "node:path";
 import { describe, it } from "node:test";
+import { writeFiles } from "../../packages/protocol/test/scratch.ts";
+import { unless } from "../lib/needs.ts";
 import { done, endsWith, oldNode, onMachine, Project, runTwoAtOnce } from "./project.ts";
 
 describe("the npm packages", { concurrency: true, timeout: 300_000 }, () => {
@@ -149,8 +152,8 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     await endsWith(project.start(["--with-cluster"], asRoot), done);
     await endsWith(project.start(["--with-cluster"], asRoot), done);
     const [update, install, ...more] = project.asked("apt-get");
-    assert.match(update ?? "", /update$/);
-    assert.match(install ?? "", /install --yes --no-install-recommends absent$/);
+    assert.match(update ?? "", /^update /);
+    assert.match(install ?? "", /^install .*--no-install-recommends absent -/);
     assert.deepEqual(more, []);
     assert.deepEqual(project.asked("dpkg"), ["--configure -a"]);
   });
@@ -161,6 +164,59 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     assert.equal(project.asked("apt-get").length, 2);
   });
 
+  it("write apt's output to a log, whose end is shown if apt fails", async (t) => {
+    const project = new Project(t, { packages: ["absent"] });
+    project.replace("apt-get", 'seq -f "$1 line %g" 40; [ "$1" = update ]');
+    const setUp = project.start(["--with-cluster", "--", "command.mjs", "--kubernetes"], asRoot);
+    await endsWith(setUp, { code: 1, signal: null });
+    assert.match(setUp.stderr(), /install line 40\nThe full output is in .*apt\.log\n/);
+    assert.doesNotMatch(setUp.stderr(), /update line|install line 1\n/);
+    assert.match(
+      readFileSync(project.path("cache/dekuper/apt.log"), "utf8"),
+      /^update line 1$.*^install line 1$/ms,
+    );
+  });
+
+  it("neither enable nor start a service, even at their next upgrade", {
+    skip: unless("program:deb-systemd-helper"),
+  }, async (t) => {
+    const project = new Project(t, { packages: ["server"] });
+    writeFiles(project.dir, {
+      "system/lib/systemd/system/server.service": "[Install]\nWantedBy=multi-user.target\n",
+      // What debhelper writes into a package's script.
+      enable: `export DPKG_ROOT=${project.path("system")} DPKG_MAINTSCRIPT_PACKAGE=server
+        if deb-systemd-helper --quiet was-enabled server.service; then deb-systemd-helper enable server.service; fi`,
+    });
+    project.replace(
+      "apt-get",
+      `for word; do case $word in DPkg::Path=*) PATH=\${word#*=}
+        sh "$PROJECT/enable" && start-stop-daemon --start --pidfile "$PROJECT/pid" --startas /bin/mkdir -- "$PROJECT/started"
+      esac; done`,
+    );
+    const linksAfterUpgrade = (): string[] => {
+      execFileSync("sh", [project.path("enable")]);
+      return globSync("system/etc/systemd/system/*/*", { cwd: project.dir });
+    };
+    await endsWith(project.start(["--with-cluster"], asRoot), done);
+    assert.ok(!existsSync(project.path("started")));
+    assert.deepEqual(linksAfterUpgrade(), []);
+    rmSync(project.path("system/var"), { recursive: true });
+    assert.equal(linksAfterUpgrade().length, 1, "without set-up, the same script enables the service");
+  });
+
+  it("of an earlier release may have enabled docker-registry: set-up says once how to remove it", async (t) => {
+    const project = new Project(t);
+    const preload = `import fs from "node:fs"; import module from "node:module";
+      const exists = fs.existsSync;
+      fs.existsSync = (path) => String(path).endsWith(".wants/docker-registry.service") || exists(path);
+      module.syncBuiltinESMExports();`;
+    for (const said of [/apt-get purge docker-registry$/m, /^$/]) {
+      const setUp = project.start(["--with-cluster"], { preload });
+      await endsWith(setUp, done);
+      assert.match(setUp.stderr(), said);
+    }
+  });
+
   it("of the tests are installed only with --with-tests, and only by root", async (t) => {
     const project = new Project(t);
     mkdirSync(project.path("test"));
@@ -169,7 +225,7 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
     await endsWith(project.start(["--with-tests"], asUser), done);
     assert.deepEqual(project.asked("apt-get"), []);
     await endsWith(project.start(["--with-tests"], asRoot), done);
-    assert.match(project.asked("apt-get").join(), /install .* chromium$/);
+    assert.match(project.asked("apt-get").join(), /install .* chromium /);
   });
 });
 

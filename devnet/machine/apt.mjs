@@ -1,0 +1,77 @@
+/** Installs packages of the machine's own distribution, without enabling or starting any service. Needs only Node 18. */
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { withLock } from "../../cli/bin/launcher/lock.mjs";
+import { cacheDir } from "../../cli/bin/launcher/machine.mjs";
+import { say } from "../../cli/bin/launcher/messages.mjs";
+import { run } from "../../cli/bin/launcher/programs.mjs";
+
+const APT_OPTIONS = ["-q", "-o", "DPkg::Lock::Timeout=600", "-o", "Acquire::Retries=3"];
+
+/** The tools with which the scripts of packages control services. */
+const SERVICE_TOOLS = [
+  "deb-systemd-helper",
+  "deb-systemd-invoke",
+  "invoke-rc.d",
+  "service",
+  "start-stop-daemon",
+  "systemctl",
+  "update-rc.d",
+];
+
+/**
+ * Installs the missing packages of a `debian-packages.txt`.
+ * @type {(list: string) => Promise<void>}
+ */
+export async function installSystemPackages(list) {
+  const wanted = readFileSync(list, "utf8").match(/^[^#\s]+/gm) ?? [];
+  if (wanted.every(isInstalled)) return;
+  await withLock("debian-packages", async (lock) => {
+    const missing = wanted.filter((name) => !isInstalled(name));
+    if (missing.length === 0) return;
+    say(`installing with apt: ${missing.join(" ")}`);
+    const log = join(cacheDir, "apt.log");
+    const guards = writeServiceGuards();
+    const PATH = `${guards}:${process.env.PATH}:/usr/sbin:/sbin`;
+    // Ubuntu's needrestart would restart the services whose libraries have changed.
+    const env = { ...process.env, PATH, DEBIAN_FRONTEND: "noninteractive", NEEDRESTART_SUSPEND: "1" };
+    const guarded = ["-o", `DPkg::Path=${guards}:/usr/sbin:/usr/bin:/sbin:/bin`];
+    const install = ["install", "--yes", "--no-remove", "--no-install-recommends", ...missing];
+    // apt's lock on its lists has no timeout, so the update holds ours.
+    await run("apt-get", ["update", ...APT_OPTIONS], { env, log, lock });
+    await run("dpkg", ["--configure", "-a"], { env, log });
+    await run("apt-get", [...install, ...APT_OPTIONS, ...guarded], { env, log });
+  });
+}
+
+/** Says once how to remove the service that the tests of releases up to 0.4.0 installed. It may also be the user's own. */
+export function warnOfRegistryService() {
+  const marker = join(cacheDir, "registry-service-reported");
+  if (
+    !existsSync("/etc/systemd/system/multi-user.target.wants/docker-registry.service") ||
+    existsSync(marker)
+  )
+    return;
+  say("the service docker-registry is enabled, by default on port 5000 of all");
+  say("interfaces. `npm test` of Dekuper 0.4.0 or older may have installed it.");
+  say("Unless you use it, remove it as root: apt-get purge docker-registry");
+  mkdirSync(cacheDir, { recursive: true });
+  writeFileSync(marker, "");
+}
+
+/** @type {(name: string) => boolean} */
+function isInstalled(name) {
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query's own format, not a template
+  const query = spawnSync("dpkg-query", ["-W", "-f=${db:Status-Status}\n", name], { encoding: "utf8" });
+  return /^installed$/m.test(query.stdout ?? "");
+}
+
+/** Returns a folder in which `service-guard.sh` stands in for each of the tools. @type {() => string} */
+function writeServiceGuards() {
+  const folder = join(cacheDir, "service-guards");
+  const script = readFileSync(new URL("service-guard.sh", import.meta.url));
+  mkdirSync(folder, { recursive: true });
+  for (const tool of SERVICE_TOOLS) writeFileSync(join(folder, tool), script, { mode: 0o755 });
+  return folder;
+}
