@@ -186,6 +186,12 @@ export const marketSuites: readonly Suite[] = [
     needs: [...realPods, "chromium"],
     inputs: withApp,
   }),
+  eachFile({
+    group: "nvidia",
+    files: ["test/nvidia/*.slow.test.ts"],
+    needs: [...realPods, "gcc"],
+    inputs: [...network, "test/gpu"],
+  }),
   eachFile({ group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods, inputs: network }),
   eachFile(
     {

@@ -1,7 +1,7 @@
 /** `npm run test:gpu`: runs the local market on this machine's GPUs, and writes a report. See docs/providers/gpus.md. */
 import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";
-import { findRealGpus } from "@dekuper/kubernetes";
+import { offerRealGpus } from "@dekuper/kubernetes";
 import { isImageByDigest } from "@dekuper/protocol";
 import { Command } from "commander";
 import { DEFAULT_IMAGES } from "../../scripts/founding/default-images.ts";
@@ -15,7 +15,7 @@ const { image, report } = program.opts<{ image: string; report: string }>();
 if (!isImageByDigest(image))
   program.error(`--image: got ${image}, expected HOST/NAME@sha256:DIGEST.`, { exitCode: 2 });
 
-const gpus = await findRealGpus();
+const gpus = await offerRealGpus({ onNote: console.log });
 if (gpus === undefined) {
   console.log(
     spawnSync("nvidia-smi", ["-L"]).status === 0

@@ -1,6 +1,6 @@
 export { type EnsureBinariesOptions, ensureBinaries } from "./build/binaries.ts";
 export type { BinaryRecipe } from "./build/binary-recipes.ts";
-export { findRealGpus } from "./devices/gpus.ts";
+export { offerRealGpus } from "./devices/real-gpus.ts";
 export { KubernetesError, type KubernetesErrorCode } from "./errors.ts";
 export { buildAgent } from "./images/agent-layer.ts";
 export { ensureImage, type ImageName, type TaskImageName } from "./images/ensure-image.ts";

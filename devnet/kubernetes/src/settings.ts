@@ -13,8 +13,30 @@ export interface Gpus {
   memoryMiB: number;
   /** The newest CUDA that their driver runs. Default: 12.8. */
   cuda?: string;
-  /** The folder of NVIDIA's CDI file, and their names in it. */
-  real?: { cdiDir: string; ids: readonly string[] };
+  /** Whether they match only requests that name their model. Default: false. */
+  isByName?: boolean;
+  real?: RealGpus;
+}
+
+export interface RealGpus {
+  /** Their UUIDs. */
+  ids: readonly string[];
+  /** Their compute capability, such as 8.9. */
+  capability: number;
+  files: DriverFiles;
+  /** The folder of NVIDIA's CDI file. Without one, the cluster writes its own from `files`. */
+  cdiDir?: string | undefined;
+}
+
+/** What a pod needs of NVIDIA's driver, as paths on the machine. */
+export interface DriverFiles {
+  nvidiaSmi: string;
+  /** By the names under which programs load them. */
+  libraries: Readonly<Record<string, string>>;
+  /** The device files that every pod with a GPU gets. */
+  sharedDevices: readonly string[];
+  /** Each card's own device file, by its UUID. WSL has none. */
+  cardDevices: Readonly<Record<string, string>>;
 }
 
 /** One machine of a cluster. */
@@ -50,6 +72,8 @@ export interface ClusterSettings extends MachineSettings {
   internet: boolean;
   /** See `StartOptions`. */
   loopbackAt?: string | undefined;
+  /** See `StartOptions`. */
+  nvidiaRuntime?: string | undefined;
   images: ClusterImage[];
   distribution: Distribution;
   binDir: string;

@@ -32,6 +32,8 @@ export interface StartOptions extends PrepareOptions, MachineSettings {
   internet?: boolean;
   /** With `internet`: an IPv4 address, ending in .1, at which pods reach this machine's loopback address if their network policy names it. */
   loopbackAt?: string | undefined;
+  /** The path of NVIDIA's container runtime, for the RuntimeClass `nvidia`. The caller then also runs the GPUs' device plugin. */
+  nvidiaRuntime?: string | undefined;
 }
 
 /** A running cluster. It keeps running after this process has ended, until it is stopped. */
@@ -117,7 +119,17 @@ async function startLocked(
 
 async function makeKernelObjects(
   layout: ClusterLayout,
-  { name, gpus, labels, hasRdma, moreMachines, gang = false, internet = false, loopbackAt }: StartOptions,
+  {
+    name,
+    gpus,
+    labels,
+    hasRdma,
+    moreMachines,
+    gang = false,
+    internet = false,
+    loopbackAt,
+    nvidiaRuntime,
+  }: StartOptions,
   built: Prepared,
 ): Promise<ClusterSettings> {
   const earlier = readJson<ClusterSettings>(layout.clusterFile);
@@ -134,6 +146,7 @@ async function makeKernelObjects(
     ...{ gpus, labels, hasRdma, moreMachines },
     gang,
     loopbackAt,
+    nvidiaRuntime,
     internet: internet && (await hasDefaultRoute()),
     ...built,
   };

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { V1ContainerState } from "@kubernetes/client-node";
 import type { ApiObject, ObjectStore, Pod } from "./api/objects.ts";
+import { GpuAllocator } from "./pods/gpus.ts";
 import { LeaseNetwork } from "./pods/network.ts";
 import { PodProcesses } from "./pods/pod.ts";
 import type { ClusterSettings } from "./settings.ts";
@@ -11,12 +12,14 @@ const RESTART_DELAY_MS = 1_000;
 export class Kubelet {
   readonly #store: ObjectStore;
   readonly #settings: ClusterSettings;
+  readonly #gpus: GpuAllocator;
   readonly #pods = new Map<ApiObject, PodProcesses>();
   readonly #networks = new Map<string | undefined, LeaseNetwork>();
 
   constructor(store: ObjectStore, settings: ClusterSettings) {
     this.#store = store;
     this.#settings = settings;
+    this.#gpus = new GpuAllocator(settings.gpus.real);
   }
 
   reconcile(): void {
@@ -43,7 +46,7 @@ export class Kubelet {
     const { namespace } = pod.metadata;
     const network = this.#networks.get(namespace) ?? new LeaseNetwork(this.#settings);
     this.#networks.set(namespace, network);
-    const processes = new PodProcesses(pod, network, this.#settings);
+    const processes = new PodProcesses(pod, network, this.#gpus, this.#settings);
     this.#pods.set(pod, processes);
     try {
       const { address, exits } = await processes.start();

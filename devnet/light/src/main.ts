@@ -21,7 +21,10 @@ function nodeOf({ name, gpus, images, podsDir }: ClusterSettings): Node {
     [GPU_RESOURCE]: String(gpus.count),
   };
   return {
-    metadata: { name, labels: gpuLabels(gpus) },
+    metadata: {
+      name,
+      labels: { ...gpuLabels(gpus), "kubernetes.io/arch": process.arch === "x64" ? "amd64" : process.arch },
+    },
     status: {
       allocatable,
       conditions: [{ type: "Ready", status: "True" }],

@@ -5,8 +5,8 @@ import {
   clusterLayout,
   type Distribution,
   defaultCacheDir,
-  findRealGpus,
   type Gpus,
+  offerRealGpus,
   prepareCluster,
   startCluster,
   stopCluster,
@@ -22,6 +22,7 @@ import {
 } from "@dekuper/light-cluster";
 import { DekuperError, LOCAL_MARKET } from "@dekuper/protocol";
 import { bundleCommand } from "./command-image.ts";
+import { describeGpus, gpusOfProvider } from "./gpus.ts";
 import { describeMode, type MarketMode } from "./mode.ts";
 import type { Progress } from "./progress.ts";
 import type { NetworkState } from "./state.ts";
@@ -42,6 +43,8 @@ export interface ClusterOptions {
   readonly images?: readonly TaskImageName[];
   /** Where the embedded clusters get Kubernetes. Default: `DEKUPER_KUBERNETES`, else conda-forge on amd64. */
   readonly distribution?: Distribution | undefined;
+  /** For the embedded cluster with the real GPUs: see `startCluster`. */
+  readonly nvidiaRuntime?: string;
   /** Existing clusters instead of embedded ones, one provider each. */
   readonly kubeconfigs?: readonly string[] | undefined;
   /** With `kubeconfigs`: the pod agent by digest, which those clusters can pull. */
@@ -72,14 +75,6 @@ export interface ClusterSource {
   /** Short names to references by digest. */
   readonly images: Readonly<Record<string, string>>;
 }
-
-/** Simulated GPUs of the local network's providers. The first one gets this machine's real GPUs instead, if there are any. */
-const SIMULATED = [
-  { count: 8, product: "NVIDIA-H100-80GB-HBM3", memoryMiB: 81_559 },
-  { count: 4, product: "NVIDIA-L40S", memoryMiB: 46_068 },
-] as const;
-
-const simulatedGpus = (provider: number): Gpus => SIMULATED[provider % SIMULATED.length] ?? SIMULATED[0];
 
 /** Connects to the existing clusters of the kubeconfigs, or starts embedded ones. */
 export async function openClusters(options: ClusterOptions): Promise<ClusterSource[]> {
@@ -124,9 +119,10 @@ async function startLight(names: readonly string[], options: ClusterOptions): Pr
     },
   });
   const references = Object.fromEntries(toolchain.images.map(({ name, reference }) => [name, reference]));
+  const real = await offerRealGpus({ onNote: progress.step, signal });
   const clusters: ClusterSource[] = [];
   for (const [index, name] of names.entries()) {
-    const [clusterDir, gpus] = [state.path("providers", name, "cluster"), simulatedGpus(index)];
+    const [clusterDir, gpus] = [state.path("providers", name, "cluster"), gpusOfProvider(index, real)];
     state.update((record) => ({ ...record, clusterDirs: [...record.clusterDirs, clusterDir] }));
     const settings = { ...toolchain, name, gpus, loopbackAlias: LOCAL_MARKET.address };
     clusters.push({
@@ -135,12 +131,12 @@ async function startLight(names: readonly string[], options: ClusterOptions): Pr
       clusterDir,
       light: toolchain.isolation,
       internet: true,
-      isSimulated: true,
+      isSimulated: gpus.real === undefined,
       linksProgram: join(toolchain.programs, "internet"),
       images: references,
       agentImage: references.agent ?? "",
     });
-    progress.done(`${name}: cluster ready with ${gpus.count}x ${gpus.product} (simulated)`);
+    progress.done(`${name}: cluster ready with ${describeGpus(gpus)}`);
   }
   return clusters;
 }
@@ -162,44 +158,44 @@ async function startEmbedded(
   await prepareCluster({ ...shared, onProgress: progress.activity });
   const linksProgram = join(await buildAgent(shared.cacheDir, progress.activity), "internet");
   state.update((record) => ({ ...record, clusterDirs: [...record.clusterDirs, ...dirs] }));
-  const real = await findRealGpus();
-  const settled = await Promise.allSettled(
-    names.map(async (name, index): Promise<ClusterSource> => {
-      const stateDir = dirs[index] ?? state.path(name);
-      const gpus: Gpus = (index === 0 ? real : undefined) ?? simulatedGpus(index);
-      const cluster = await startCluster({
-        name: clusterName(state, name),
-        stateDir,
-        gpus,
-        moreMachines: Array.from({ length: machines - 1 }, (_, at) => ({ name: `machine${at + 2}` })),
-        internet: true,
-        onProgress: (line) => progress.activity(`${name}: ${line}`),
-        ...shared,
-      });
-      progress.done(
-        `${name}: Kubernetes ready with ${gpus.count}x ${gpus.product}${gpus.real ? "" : " (simulated)"}`,
-      );
-      const {
-        pause: _pause,
-        node: _node,
-        ...references
-      } = Object.fromEntries(cluster.images.map((it) => [it.name, it.reference]));
-      return {
-        provider: name,
-        kubeconfig: cluster.kubeconfigPath,
-        clusterDir: stateDir,
-        internet: cluster.internet,
-        isSimulated: gpus.real === undefined,
-        linksProgram,
-        images: references,
-        agentImage: references.agent ?? "",
-      };
-    }),
-  );
-  return settled.map((result) => {
-    if (result.status === "rejected") throw result.reason;
-    return result.value;
-  });
+  const startOne = async (name: string, gpus: Gpus): Promise<ClusterSource> => {
+    const stateDir = state.path("providers", name, "cluster");
+    const cluster = await startCluster({
+      name: clusterName(state, name),
+      stateDir,
+      gpus,
+      nvidiaRuntime: gpus.real && options.nvidiaRuntime,
+      moreMachines: Array.from({ length: machines - 1 }, (_, at) => ({ name: `machine${at + 2}` })),
+      internet: true,
+      onProgress: (line) => progress.activity(`${name}: ${line}`),
+      ...shared,
+    });
+    progress.done(`${name}: Kubernetes ready with ${describeGpus(gpus)}`);
+    const {
+      pause: _pause,
+      node: _node,
+      ...references
+    } = Object.fromEntries(cluster.images.map((it) => [it.name, it.reference]));
+    return {
+      provider: name,
+      kubeconfig: cluster.kubeconfigPath,
+      clusterDir: stateDir,
+      internet: cluster.internet,
+      isSimulated: gpus.real === undefined,
+      linksProgram,
+      images: references,
+      agentImage: references.agent ?? "",
+    };
+  };
+  const startAll = async (real: Gpus | undefined): Promise<ClusterSource[]> => {
+    const starts = names.map((name, index) => startOne(name, gpusOfProvider(index, real)));
+    const [first] = await Promise.allSettled(starts);
+    if (real === undefined || first?.status !== "rejected" || signal?.aborted) return Promise.all(starts);
+    progress.step(`no real GPU: ${first.reason.message}`);
+    for (const dir of dirs) await stopCluster(dir, { remove: true });
+    return startAll(undefined);
+  };
+  return startAll(await offerRealGpus({ onNote: progress.step, signal }));
 }
 
 /** Unique on the machine: two local networks may run at once. */

@@ -47,6 +47,6 @@ export function requireMode({ light, kubernetes }: ModeFlags, running: Isolation
 export function describeMode(light: Isolation | undefined): string {
   if (light === undefined) return "market with real Kubernetes";
   return light === "namespaces"
-    ? "light market (namespaces): no own images, apt, limits or real GPUs"
-    : "light market (plain processes): no isolation, images, apt or real GPUs";
+    ? "light market (namespaces): no own images, apt or limits"
+    : "light market (plain processes): no isolation, images or apt";
 }

@@ -92,10 +92,11 @@ interface DaemonOptions {
 /** Starts a provider's daemon, for the first time or again, and waits until its node can be hired. */
 export async function startDaemon(
   state: NetworkState,
-  { name, nodeDir, statusUrl, operator, isSimulated = false }: LocalProvider,
+  { name, nodeDir, statusUrl, operator, clusterDir, isSimulated = false }: LocalProvider,
   { signal, env = {}, command = join(repositoryRoot, "cli/bin/dekuper.mjs") }: DaemonOptions = {},
 ): Promise<void> {
   signal?.throwIfAborted();
+  const { network } = state.require();
   const daemon = startDetached({
     name: `${name} daemon`,
     file: process.execPath,
@@ -108,7 +109,10 @@ export async function startDaemon(
     // Not in node.yaml, which a daemon of release 0.1.0 would refuse.
     // The pods and all providers share one disk here, as they share the cores.
     env: {
-      DEKUPER_ORACLE_SELF_TEST: String(!isSimulated),
+      DEKUPER_ORACLE_SELF_TEST: String(!isSimulated && !network.light),
+      ...(clusterDir && { DEKUPER_ORACLE_AWAIT_NETWORK_POLICY: "true" }),
+      // The card's owner is the only consumer, and knows what else uses its memory.
+      ...(clusterDir && !isSimulated && { DEKUPER_ORACLE_MAX_IDLE_GPU_MEMORY: "none" }),
       DEKUPER_ORACLE_DISK_OVERCOMMIT: "64",
       DEKUPER_ORACLE_DISK_RESERVE: "1Gi",
       ...env,
@@ -118,7 +122,7 @@ export async function startDaemon(
     ...record,
     processes: [...record.processes.filter((process) => process.name !== daemon.name), daemon],
   }));
-  const market = createMarket({ network: state.require().network });
+  const market = createMarket({ network });
   const isForHire = async () =>
     (await fetch(`${statusUrl}/readyz`)).ok && !(await market.node(operator.address)).isRetired;
   await untilReady(daemon, isForHire, { timeoutMs: 300_000, signal });

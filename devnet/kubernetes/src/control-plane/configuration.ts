@@ -19,7 +19,7 @@ const text = (value: string): string => JSON.stringify(value);
 
 export function containerdConfig(
   layout: ClusterLayout,
-  { binDir, gpuBinDir, moreMachines = [] }: ClusterSettings,
+  { binDir, gpuBinDir, nvidiaRuntime, moreMachines = [] }: ClusterSettings,
 ): string {
   const runtime = "plugins.'io.containerd.cri.v1.runtime'";
   const handler = (name: string, program: string) => `[${runtime}.containerd.runtimes.${name}]
@@ -64,7 +64,7 @@ disabled_plugins = [
 [${runtime}.containerd]
   default_runtime_name = "runc"
 ${handler("runc", join(binDir, "runc"))}
-${handler("nvidia", join(gpuBinDir, "nvidia-runtime"))}
+${handler("nvidia", nvidiaRuntime ?? join(gpuBinDir, "nvidia-runtime"))}
 [${runtime}.cni]
   bin_dirs = [${text(binDir)}]
   conf_dir = ${text(layout.cniConfigDir)}

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { ApiClient } from "../control-plane/api-client.ts";
 import { writeMachineConfiguration } from "../control-plane/configuration.ts";
 import { advertise, isReady, type NodeObject, nodePath, shows } from "../control-plane/node.ts";
+import { describeRealGpus } from "../devices/cdi.ts";
 import { DevicePlugin, type Devices } from "../devices/device-plugin.ts";
 import { gpuDevices, simulateGpus } from "../devices/gpus.ts";
 import { adoptImageStore, importImage, recordedImages, recordImages } from "../images/image-store.ts";
@@ -38,8 +39,13 @@ export class WorkerMachine {
       mkdirSync(folder, { recursive: true });
     if (index > 0) createCgroups(layout.cgroup);
     writeMachineConfiguration(this.planned, this.#settings);
-    if (gpus && !gpus.real) simulateGpus(devicesDir, gpus, this.#settings.gpuBinDir);
-    const devices = [...(gpus ? [gpuDevices(gpus)] : []), ...(hasRdma ? [simulateRdma(devicesDir)] : [])];
+    const { gpuBinDir, nvidiaRuntime } = this.#settings;
+    if (gpus?.real) describeRealGpus(devicesDir, gpus.real.ids, gpus.real.files);
+    else if (gpus) simulateGpus(devicesDir, gpus, gpuBinDir);
+    const devices = [
+      ...(gpus && !nvidiaRuntime ? [gpuDevices(gpus)] : []),
+      ...(hasRdma ? [simulateRdma(devicesDir)] : []),
+    ];
     this.#plugins = devices.map((each) => new DevicePlugin(join(kubeletHome, "device-plugins"), each));
   }
 

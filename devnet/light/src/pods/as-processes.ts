@@ -1,6 +1,7 @@
 /** Runs a worker's containers as plain processes. The agent's package `unconfined` reads the variables that this file sets. */
 import { join } from "node:path";
 import type { V1Container } from "@kubernetes/client-node";
+import { hasNvidiaDevices } from "../../../kubernetes/src/devices/driver-files.ts";
 import { linkPython } from "../images/python.ts";
 import { newSecret } from "../secret.ts";
 import type { Launch } from "./container.ts";
@@ -12,13 +13,14 @@ const TRUST_STORES = { "/etc/ssl": "/etc/ssl", "/etc/pki": "/etc/pki" };
 
 export async function processLaunches(
   { hostname, helper, main }: Worker,
-  { root, image, volumes, tools }: PodFiles,
+  { root, image, volumes, tools, gpus }: PodFiles,
   { address, masterPort }: { readonly address: string; readonly masterPort: number },
 ): Promise<Record<"helper" | "main", Launch>> {
   const mounts = (main.volumeMounts ?? []).filter(({ subPath }) => subPath === undefined);
   const links = {
     ...Object.fromEntries(mounts.map(({ name, mountPath }) => [mountPath, volumes.get(name) ?? ""])),
     ...tools,
+    ...Object.fromEntries(gpus.devices.map((path) => [path, path])),
     ...TRUST_STORES,
   };
   for (const [path, target] of Object.entries(links))
@@ -31,6 +33,8 @@ export async function processLaunches(
     TMPDIR: join(root, "tmp"),
     // Gloo would listen at the address of the machine's hostname.
     GLOO_SOCKET_IFNAME: "lo",
+    // Nothing hides the device files of other cards.
+    ...(hasNvidiaDevices() && { CUDA_VISIBLE_DEVICES: gpus.uuids.join() }),
     DEKUPER_ROOT: root,
     DEKUPER_FOLDERS: [...mounts.map(({ mountPath }) => mountPath), "/workspace"].join(":"),
     DEKUPER_MASTER_PORT: String(masterPort),

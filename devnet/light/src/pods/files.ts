@@ -6,6 +6,7 @@ import { GPU_RESOURCE, simulatedDevice } from "../../../kubernetes/src/devices/g
 import { pythonFiles } from "../../../kubernetes/src/images/agent-layer.ts";
 import { runCommand } from "../../../kubernetes/src/machine/command.ts";
 import type { ClusterSettings, LightImage } from "../settings.ts";
+import type { PodGpus } from "./gpus.ts";
 
 /** Paths in a pod. */
 export const HOME = "/root";
@@ -22,6 +23,7 @@ export interface Worker {
 export interface PodFiles {
   readonly root: string;
   readonly image: LightImage;
+  readonly gpus: PodGpus;
   /** The folder of each Kubernetes volume, by name. */
   readonly volumes: ReadonlyMap<string, string>;
   /** Paths below the root that the task has beside its volumes. */
@@ -33,6 +35,7 @@ export interface PodFiles {
 export async function createPodFiles(
   root: string,
   { helper, main }: Worker,
+  gpus: PodGpus,
   settings: ClusterSettings,
 ): Promise<PodFiles> {
   const image = settings.images.find(({ reference }) => reference === main.image);
@@ -46,18 +49,22 @@ export async function createPodFiles(
   await runCommand(join(settings.programs, "agent"), ["-root", root, "init"]);
   for (const [path, source] of pythonFiles()) await writeWithParents(join(root, "dekuper/bin", path), source);
 
-  const gpuCount = Number(main.resources?.limits?.[GPU_RESOURCE] ?? 0);
-  const devices = Array.from({ length: gpuCount }, (_, index) => `/dev/nvidia${index}`);
+  const gpuCount = gpuCountOf(main);
+  const { real } = settings.gpus;
+  const devices = Array.from({ length: real ? 0 : gpuCount }, (_, index) => `/dev/nvidia${index}`);
   for (const device of devices) await writeWithParents(root + device, simulatedDevice(settings.gpus));
 
   return {
     root,
     image,
+    gpus,
     volumes,
     own: [HOME, ...devices],
     tools: {
       [`${TOOLS}/node`]: process.execPath,
-      ...(gpuCount > 0 && { [`${TOOLS}/nvidia-smi`]: join(settings.programs, "nvidia-smi") }),
+      ...(gpuCount > 0 && {
+        [`${TOOLS}/nvidia-smi`]: real?.files.nvidiaSmi ?? join(settings.programs, "nvidia-smi"),
+      }),
     },
   };
 }
@@ -78,6 +85,9 @@ export function imageVariables(
     ...(isPython && { SSL_CERT_FILE: `${prefix}/ssl/cacert.pem` }),
   };
 }
+
+export const gpuCountOf = ({ resources }: V1Container): number =>
+  Number(resources?.limits?.[GPU_RESOURCE] ?? 0);
 
 export const variablesOf = ({ env = [] }: V1Container): Record<string, string> =>
   Object.fromEntries(env.map(({ name, value = "" }) => [name, value]));

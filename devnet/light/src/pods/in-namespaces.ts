@@ -2,8 +2,10 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { V1Container } from "@kubernetes/client-node";
+import { WSL_DEVICE } from "../../../kubernetes/src/devices/driver-files.ts";
 import type { Launch } from "./container.ts";
 import { HOME, imageVariables, type PodFiles, variablesOf, type Worker, writeWithParents } from "./files.ts";
+import type { PodGpus } from "./gpus.ts";
 
 /** What a pod sees of the machine, read-only. */
 const SYSTEM = [
@@ -12,6 +14,9 @@ const SYSTEM = [
     (name) => `/etc/${name}`,
   ),
 ];
+
+/** Where the driver's libraries look for their kernel module, and NCCL for the paths between cards. */
+const GPU_SYSTEM = ["/sys/module", "/sys/devices", "/sys/bus/pci", "/sys/class/pci_bus"];
 
 const GENERATED = {
   "/etc/passwd": `root:x:0:0:root:${HOME}:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n`,
@@ -31,6 +36,16 @@ export async function overlayArguments(folder: string, dir: string): Promise<str
   const layers = [join(dir, "upper"), join(dir, "work")];
   for (const layer of layers) await mkdir(layer);
   return ["--overlay-src", folder, "--overlay", ...layers, folder];
+}
+
+/** The driver's libraries are in /usr already, and find only the cards whose device files a process has. */
+function gpuArguments({ uuids, devices }: PodGpus): string[] {
+  if (uuids.length === 0) return [];
+  return [
+    ...GPU_SYSTEM.flatMap((path) => ["--ro-bind-try", path, path]),
+    ...devices.flatMap((path) => ["--dev-bind", path, path]),
+    ...(devices.includes(WSL_DEVICE) ? ["--setenv", "CUDA_VISIBLE_DEVICES", uuids.join()] : []),
+  ];
 }
 
 /** `bubblewrap` is the command that starts it in the pod's network. */
@@ -65,7 +80,7 @@ export async function namespaceLaunches(
         join(files.volumes.get(name) ?? files.root, subPath),
         mountPath,
       ]),
-      ...(container === main ? imageMount : []),
+      ...(container === main ? [...imageMount, ...gpuArguments(files.gpus)] : []),
       ...(container.command ?? []),
     ],
   });

@@ -8,7 +8,8 @@ import type { Pod } from "../api/objects.ts";
 import type { ClusterSettings } from "../settings.ts";
 import { processLaunches } from "./as-processes.ts";
 import { type Container, type Launch, startContainer } from "./container.ts";
-import { createPodFiles, removeTree, SYSTEM_PATH, variablesOf, type Worker } from "./files.ts";
+import { createPodFiles, gpuCountOf, removeTree, SYSTEM_PATH, variablesOf, type Worker } from "./files.ts";
+import type { GpuAllocator } from "./gpus.ts";
 import { namespaceLaunches } from "./in-namespaces.ts";
 import { type LeaseNetwork, PORTS } from "./network.ts";
 
@@ -18,6 +19,7 @@ const POLL_MS = 20;
 export class PodProcesses {
   readonly #pod: Pod;
   readonly #network: LeaseNetwork;
+  readonly #gpus: GpuAllocator;
   readonly #settings: ClusterSettings;
   readonly #containers = new Map<string, Container>();
   readonly #cleanUp = new AsyncDisposableStack();
@@ -26,9 +28,10 @@ export class PodProcesses {
   /** Where a worker's agent waits for the daemon. */
   agentSocket: string | undefined;
 
-  constructor(pod: Pod, network: LeaseNetwork, settings: ClusterSettings) {
+  constructor(pod: Pod, network: LeaseNetwork, gpus: GpuAllocator, settings: ClusterSettings) {
     this.#pod = pod;
     this.#network = network;
+    this.#gpus = gpus;
     this.#settings = settings;
   }
 
@@ -80,7 +83,8 @@ export class PodProcesses {
     this.#cleanUp.defer(() => removeTree(dir));
     // The agent recognises mounted volumes by the kubelet's name for their folder.
     const root = bubblewrap ? join(dir, "kubernetes.io~empty-dir") : dir;
-    const files = await createPodFiles(root, worker, this.#settings);
+    const gpus = this.#gpus.claim(gpuCountOf(worker.main), this.#cleanUp);
+    const files = await createPodFiles(root, worker, gpus, this.#settings);
     const { helper, main } = bubblewrap
       ? await namespaceLaunches(worker, files, [
           ...(await this.#network.attach(address, dir, this.#cleanUp)),

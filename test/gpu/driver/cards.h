@@ -1,0 +1,26 @@
+// What both stand-in libraries know. The cards are compiled in, so the list reaches every pod that gets the libraries.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+typedef struct {
+  const char *name, *uuid;
+  unsigned minor, mib, used_mib, capability;
+} Card;
+
+#include "machine.h" // Generated: defines CARDS, DRIVER_VERSION and DRIVER_CUDA.
+
+static const Card installed[] = {CARDS};
+#define INSTALLED (sizeof installed / sizeof *installed)
+
+static int can_open(const char *path) { return access(path, R_OK | W_OK) == 0; }
+
+// WSL has one device file for all cards.
+static int is_wsl(void) { return can_open("/dev/dxg"); }
+
+static int is_visible(const Card *card) {
+  char path[32];
+  snprintf(path, sizeof path, "/dev/nvidia%u", card->minor);
+  return is_wsl() || (can_open("/dev/nvidiactl") && can_open(path));
+}

@@ -1,0 +1,19 @@
+/** A card of the stand-in driver. */
+export interface StandInCard {
+  readonly name: string;
+  /** 0 means unified memory, whose size the driver does not report. */
+  readonly memoryMiB: number;
+  /** The compute capability, such as 8.9. */
+  readonly capability: number;
+  /** Default: 0. */
+  readonly usedMiB?: number;
+  /** The number in the name of its device file. Default: its index. */
+  readonly minor?: number;
+}
+
+export const RTX_4090: StandInCard = { name: "NVIDIA GeForce RTX 4090", memoryMiB: 24_564, capability: 8.9 };
+export const T400: StandInCard = { name: "NVIDIA T400", memoryMiB: 2_048, capability: 7.5 };
+
+/** The UUID of the card at an index of the machine's list. */
+export const uuidOf = (index: number): string =>
+  `GPU-5ca1ab1e-0000-4000-8000-${String(index).padStart(12, "0")}`;
