@@ -107,7 +107,6 @@ export const marketSuites: readonly Suite[] = [
       "light-market": { needs: lightPods },
       receipts: { needs: lightPods },
       failures: { tier: "ci" },
-      "gpu-report": { needs: [...realPods, "program:docker-registry"] },
       torch: { tier: "ci" },
       losses: { needs: lightPods },
       moves: { needs: [...isolatedLightPods, "program:script"] },
@@ -119,7 +118,7 @@ export const marketSuites: readonly Suite[] = [
   eachFile({
     group: "cases",
     files: ["test/cases/*.test.ts"],
-    needs: [...realPods, "python-venv", "program:docker-registry"],
+    needs: [...realPods, "python-venv"],
     inputs: [...network, "frontend/features/draft", "README.md", "docs"],
   }),
   eachFile(
@@ -161,10 +160,9 @@ export const marketSuites: readonly Suite[] = [
     },
     {
       chart: { needs: ["go"] },
-      "found-a-market": { needs: [...realPods, "geth", "program:docker-registry"] },
-      guide: { needs: [...realPods, "geth", "chromium", "program:docker-registry"] },
+      "found-a-market": { needs: [...realPods, "geth"] },
+      guide: { needs: [...realPods, "geth", "chromium"] },
       https: { needs: [...realPods, "chromium"] },
-      images: { needs: [...realPods, "program:docker-registry"] },
       monitoring: { needs: ["contracts", "go", "program:apt-get"] },
     },
   ),

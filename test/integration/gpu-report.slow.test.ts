@@ -13,6 +13,7 @@ import { freePort } from "../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { pullImage, testOnGpus } from "../gpu/steps.ts";
 import { until } from "../kit/until.ts";
+import { installRegistry } from "../provider/programs.ts";
 
 process.env.TMPDIR = tmpdir();
 
@@ -40,7 +41,7 @@ it("it pulls its image from a registry, or says why it cannot", async (t) => {
   const [stateDir, config] = [join(folder, "cluster"), join(folder, "registry.yaml")];
   const storage = { filesystem: { rootdirectory: join(folder, "registry") } };
   writeFileSync(config, JSON.stringify({ version: "0.1", storage, http: { addr: host } }));
-  const registry = spawn("docker-registry", ["serve", config], { stdio: "ignore" });
+  const registry = spawn(await installRegistry(), ["serve", config], { stdio: "ignore" });
   t.after(() => registry.kill());
   t.after(() => stopCluster(stateDir, { remove: true }));
   const { images } = await startCluster({ name: "pulling", stateDir, cacheDir, images: ["busybox"] });

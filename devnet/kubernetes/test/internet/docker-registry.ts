@@ -1,9 +1,11 @@
 /** Debian's docker-registry with TLS, under a name that only chosen processes know. All its files lie in one folder. */
+
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { installRegistry } from "../../../../test/provider/programs.ts";
 import { endingWithUs } from "../../src/machine/command.ts";
 import { inNetworkNamespace } from "../../src/network/network.ts";
 import { clusterStatus } from "../../src/status.ts";
@@ -56,7 +58,7 @@ export async function serveRegistry(
     http: { addr, tls: { certificate: path("certificate"), key: path("key") } },
   };
   writeFileSync(path("settings.yml"), JSON.stringify(settings)); // JSON is YAML
-  const command = endingWithUs(["docker-registry", "serve", path("settings.yml")]);
+  const command = endingWithUs([await installRegistry(), "serve", path("settings.yml")]);
   const [program = "", ...args] = netnsPath === undefined ? command : inNetworkNamespace(netnsPath, command);
   const server = spawn(program, args, { stdio: ["ignore", "ignore", "pipe"] });
   const ended = once(server, "exit");
