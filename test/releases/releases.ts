@@ -13,4 +13,5 @@ export const releases: readonly Release[] = [
   // Its package files and its `--version` say 0.1.0.
   { version: "0.2.0", commit: "1e19721ed29e2cb4f53a64b16f985f44e8d776c2" },
   { version: "0.3.0", commit: "e24d7bd1145859c6ce08b6963ed3fd63e0e4acea" },
+  { version: "0.4.0", commit: "e018e807f9dbf9202237c16a5a52ecbd8cc5a180" },
 ];
