@@ -6,7 +6,7 @@ import type { Progress } from "../progress.ts";
 
 /** Debian 13 has torch 2.6. The machine itself may be older. */
 const SUITE = "trixie";
-const PYTHON = "3.13";
+export const PYTHON = "3.13";
 
 /** Torch, MPI, the tools that a `setup` expects, and what the packages of torch/requirements.txt import. */
 const PACKAGES = [
@@ -79,7 +79,7 @@ const REMOVED = [
   "var/log/*",
 ];
 
-const SITE = `usr/local/lib/python${PYTHON}/dist-packages`;
+export const SITE = `usr/local/lib/python${PYTHON}/dist-packages`;
 
 /** Parts of pip's packages that no job uses, or that name the machine which installed them. */
 const REMOVED_OF_PIP = ["bin", "ray/jars", "ray/rllib", "ray/dashboard/client"];
