@@ -3,6 +3,7 @@ package main
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -100,7 +101,8 @@ func run(root paths.Root, peers string, words []string) (exitCode int, err error
 			return 0, err
 		}
 		wanted, _ := strconv.Atoi(words[0])
-		return 0, stats.CheckGPUs(string(root), wanted)
+		devices, err := stats.CheckGPUs(string(root), wanted)
+		return 0, errors.Join(err, json.NewEncoder(os.Stdout).Encode(devices))
 	case command == "gpus-idle" && len(words) == 1: // The same.
 		idleMiB, err := strconv.ParseInt(words[0], 10, 64)
 		if err != nil {

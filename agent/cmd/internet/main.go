@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"dekuper.io/agent/internal/net/canary"
 	"dekuper.io/agent/internal/net/door"
 	"dekuper.io/agent/internal/net/gateway"
 	"dekuper.io/agent/internal/net/mesh"
@@ -14,6 +15,7 @@ import (
 )
 
 var programs = map[string]func(words []string) error{
+	"canary":  canary.Main,
 	"door":    door.Main,
 	"gateway": gateway.Run,
 	"probe":   probe.Run,
@@ -22,7 +24,7 @@ var programs = map[string]func(words []string) error{
 
 func main() {
 	mesh.RelaxTimers()
-	err := errors.New("usage: internet gateway NAME... | probe TRY... | door --listen ADDRESS | store FOLDER MIN_FREE_BYTES")
+	err := errors.New("usage: internet gateway NAME... | probe TRY... | canary ADDRESS... | door --listen ADDRESS | store FOLDER MIN_FREE_BYTES")
 	if len(os.Args) > 1 && programs[os.Args[1]] != nil {
 		err = programs[os.Args[1]](os.Args[2:])
 	}

@@ -117,6 +117,8 @@ func Serve(root paths.Root, peers string) error {
 		"POST /extend":      s.extend,
 		"GET /log":          s.readLog,
 		"GET /peer":         s.reachPeer,
+		"GET /canary":       reachCanary,
+		"POST /isolated":    s.confirmPolicy,
 		"GET /alive":        func(http.ResponseWriter, *http.Request) error { return nil },
 		"POST /exec":        s.exec,
 		"POST /dial":        dial,

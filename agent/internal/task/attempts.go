@@ -83,11 +83,13 @@ type Attempts struct {
 
 // NewAttempts begins with no attempt. The container writes to mask, and mask to log.
 func NewAttempts(root paths.Root, main *container.Container, mask *Mask, log *Log) *Attempts {
-	a := &Attempts{root: root, container: main, mask: mask, log: log, state: State{Phase: Waiting}}
+	a := &Attempts{root: root, container: main, mask: mask, log: log, state: State{Phase: Waiting, AwaitsPolicy: mustAwaitPolicy()}}
 	go func() {
 		select {
 		case <-main.Ready:
-			a.becomeReady()
+			if a.awaitPolicy() {
+				a.becomeReady()
+			}
 		case <-main.Gone:
 		}
 		<-main.Gone
@@ -146,6 +148,9 @@ func (a *Attempts) Start(ctx context.Context, order Order) error {
 	a.Turn.Lock()
 	defer a.Turn.Unlock()
 	state, before := a.Now()
+	if state.AwaitsPolicy {
+		return errAwaitsPolicy
+	}
 	if order.Attempt <= state.Attempt {
 		return nil
 	}

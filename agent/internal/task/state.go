@@ -3,6 +3,8 @@ package task
 import (
 	"cmp"
 	"time"
+
+	"dekuper.io/agent/internal/userland/stats"
 )
 
 // State is what `GET /events` tells. Times are Unix milliseconds.
@@ -30,6 +32,11 @@ type State struct {
 	GPUProblem string `json:"gpuProblem,omitempty"`
 	// IsGPUInUse is true if that problem is only another program on one of the GPUs.
 	IsGPUInUse bool `json:"isGpuInUse,omitempty"`
+	// GPUs and Architecture are what the container was found to have. They are reported until the first attempt.
+	GPUs         []stats.Device `json:"gpus,omitempty"`
+	Architecture string         `json:"architecture,omitempty"`
+	// AwaitsPolicy is true until the daemon confirms that the pod's network policy is in force. Nothing runs meanwhile.
+	AwaitsPolicy bool `json:"awaitsPolicy,omitempty"`
 }
 
 // IsQuickTry tells whether the command has run for less than a minute, and nothing has cut it short.
@@ -49,7 +56,7 @@ func (s State) IsKilled() bool {
 }
 
 // features are what this agent can do beyond release 0.1.0, by the names in packages/protocol/src/wire/features.ts.
-var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "private-files"}
+var features = []string{"restore", "mask-secrets", "extend", "volumes", "saves", "keep", "torch", "torch-shards", "shards", "long-grace", "split", "private-files", "pod-checks"}
 
 // Exit codes after a signal, as in a shell.
 const (

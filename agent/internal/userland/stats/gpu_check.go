@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 )
@@ -14,26 +12,25 @@ import (
 // A driver that is not loaded yet takes seconds for each GPU.
 const gpuCheckWithin = time.Minute
 
-// CheckGPUs returns why the container lacks some of the wanted GPUs, or why they are not healthy. root is the folder under which
-// /dev lies. An image in which nvidia-smi cannot start gets only its device files checked.
-func CheckGPUs(root string, wanted int) error {
+// CheckGPUs lists the container's GPUs, and returns an error too if they are fewer than wanted, or not healthy. root is the folder
+// under which /dev lies. An image in which nvidia-smi cannot start gets only its device files checked.
+func CheckGPUs(root string, wanted int) ([]Device, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), gpuCheckWithin)
 	defer cancel()
-	list, err := askDriver(ctx, "-L")
+	devices, err := listDevices(ctx)
 	if errors.Is(err, errNoDriverTool) {
-		return checkDevices(root, wanted)
+		devices, err = listDeviceFiles(root)
+	} else if err == nil {
+		err = checkHealth(ctx)
 	}
-	if err != nil {
-		return err
+	if err == nil && len(devices) < wanted {
+		err = fmt.Errorf("it sees %d of %d GPUs", len(devices), wanted)
 	}
-	count := strings.Count(list, "(UUID: MIG-")
-	if count == 0 {
-		count = strings.Count(list, "(UUID: GPU-")
-	}
-	if count < wanted {
-		return tooFew(count, wanted)
-	}
-	faults, err := askDriver(ctx, "--query-gpu=ecc.errors.uncorrected.volatile.total", "--format=csv,noheader,nounits")
+	return devices, err
+}
+
+func checkHealth(ctx context.Context) error {
+	faults, err := askDriver(ctx, queryOf("ecc.errors.uncorrected.volatile.total")...)
 	if err != nil {
 		return err
 	}
@@ -57,7 +54,7 @@ func CheckGPUsIdle(idleMiB int64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), gpuCheckWithin)
 	defer cancel()
 	// A container cannot list the processes of other PID namespaces, but it sees their memory.
-	rows, _ := askDriver(ctx, "--query-gpu=memory.used,utilization.gpu,mig.mode.current", "--format=csv,noheader,nounits")
+	rows, _ := askDriver(ctx, queryOf("memory.used,utilization.gpu,mig.mode.current")...)
 	for at, row := range strings.Split(rows, "\n") {
 		cells := strings.Split(row, ",")
 		if len(cells) != 3 || strings.TrimSpace(cells[2]) == "Enabled" {
@@ -92,24 +89,3 @@ func askDriver(ctx context.Context, words ...string) (string, error) {
 
 // Exit code of a loader that lacks a library.
 const exitNoLibrary = 127
-
-func checkDevices(root string, wanted int) error {
-	devices, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia[0-9]*"))
-	for _, path := range devices {
-		device, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		device.Close()
-	}
-	// Slices of one GPU share its device file, and each has two of these.
-	sliceFiles, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia-caps", "*"))
-	if count := max(len(devices), len(sliceFiles)/2); count < wanted {
-		return tooFew(count, wanted)
-	}
-	return nil
-}
-
-func tooFew(count, wanted int) error {
-	return fmt.Errorf("it sees %d of %d GPUs", count, wanted)
-}

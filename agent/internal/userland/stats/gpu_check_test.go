@@ -44,7 +44,7 @@ func TestGPUsAreCountedAndTheirHealthIsChecked(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if problem := fmt.Sprint(CheckGPUs(root, 2)); problem != given.problem {
+			if _, problem := CheckGPUs(root, 2); fmt.Sprint(problem) != given.problem {
 				t.Errorf("got %q, wanted %q", problem, given.problem)
 			}
 		})
@@ -69,6 +69,30 @@ func TestGPUsThatAnotherProgramUsesAreFound(t *testing.T) {
 			}
 			if problem := fmt.Sprint(CheckGPUsIdle(1024)); problem != given.problem {
 				t.Errorf("got %q, wanted %q", problem, given.problem)
+			}
+		})
+	}
+}
+
+func TestGPUsAreMeasured(t *testing.T) {
+	const mixed = `GPU 0: NVIDIA GeForce RTX 4090 (UUID: GPU-a)\nGPU 1: NVIDIA T400 (UUID: GPU-b)\n`
+	for name, given := range map[string]struct{ list, memory, visible, devices string }{
+		"mixed cards":    {mixed, `GPU-a, 24564\nGPU-b, 2048`, "", "[{GPU-a NVIDIA GeForce RTX 4090 24564 false} {GPU-b NVIDIA T400 2048 false}]"},
+		"assigned by ID": {mixed, `GPU-b, 2048`, "GPU-b", "[{GPU-b NVIDIA T400 2048 false}]"},
+		"listed twice":   {`GPU 0: T4 (UUID: GPU-a)\nGPU 1: T4 (UUID: GPU-a)\n`, `GPU-a, 15360`, "0,1", "[{GPU-a T4 15360 false}]"},
+		"unified memory": {`GPU 0: NVIDIA GB10 (UUID: GPU-a)\n`, `GPU-a, [N/A]`, "", "[{GPU-a NVIDIA GB10 0 false}]"},
+		"a slice":        {`GPU 0: A100 (UUID: GPU-a)\n  MIG 1g.5gb      Device  0: (UUID: MIG-a)\n`, `GPU-a, 40960`, "", "[{MIG-a A100 0 true}]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := t.TempDir()
+			t.Setenv("PATH", root)
+			t.Setenv("CUDA_VISIBLE_DEVICES", given.visible)
+			script := fmt.Sprintf("#!/bin/sh\ncase $1 in -L) printf '%s';; *uuid*) printf '%s';; esac", given.list, given.memory)
+			if err := os.WriteFile(filepath.Join(root, "nvidia-smi"), []byte(script), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			if devices, err := CheckGPUs(root, 1); err != nil || fmt.Sprint(devices) != given.devices {
+				t.Errorf("got %v, %v; wanted %s", devices, err, given.devices)
 			}
 		})
 	}

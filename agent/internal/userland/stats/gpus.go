@@ -21,8 +21,7 @@ const gpuAnswersWithin = 5 * time.Second
 func readGPUs() []GPU {
 	ctx, cancel := context.WithTimeout(context.Background(), gpuAnswersWithin)
 	defer cancel()
-	text, err := exec.CommandContext(ctx, "nvidia-smi",
-		"--query-gpu=name,utilization.gpu,memory.used,memory.total", "--format=csv,noheader,nounits").Output()
+	text, err := exec.CommandContext(ctx, "nvidia-smi", queryOf("name,utilization.gpu,memory.used,memory.total")...).Output()
 	if err != nil {
 		return nil
 	}

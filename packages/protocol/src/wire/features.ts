@@ -61,6 +61,8 @@ export const featureWords = {
   "large-checkpoints": "checkpoints of more than 512 GiB",
   /** The agent saves and restores what commands write into their home and temporary folders. */
   "private-files": "restoring the home and temporary folders",
+  /** The agent waits for its pod's network policy, and reports its GPUs for comparison with the order. */
+  "pod-checks": "checking a pod's network policy and GPUs before it starts",
 } as const;
 export type Feature = keyof typeof featureWords;
 

@@ -1,0 +1,120 @@
+// Package canary tests whether a pod's network policy is in force.
+//
+// A canary is a listener in another pod of the same machine, which the policy forbids. The worker tries to connect to it, and the
+// canary's own pod then confirms that it is listening, because a dead listener looks just like a blocked one.
+package canary
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Many network plugins drop packets without an answer. Within one machine the kernel completes a handshake in microseconds, without
+// the listening process, so this much silence means a filter. A second connection covers a lost packet.
+const (
+	silencePerAttempt = 50 * time.Millisecond
+	attempts          = 2
+)
+
+// filterErrors are the errors that a packet filter can cause. Any other, such as too many open files, proves nothing.
+var filterErrors = []error{unix.ECONNREFUSED, unix.EHOSTUNREACH, unix.ENETUNREACH, unix.EACCES, unix.EPERM}
+
+// Reaches tells whether a connection to one of the addresses succeeds. Each is IP:PORT.
+//
+// It asks the kernel for the state of each socket after the wait. With net.DialTimeout, a process that gets no CPU for that long would
+// see a timeout, and take an open network for a closed one.
+func Reaches(addresses []string) (bool, error) {
+	if len(addresses) == 0 {
+		return false, errors.New("the canary has no address")
+	}
+	var sockets []int
+	defer func() {
+		for _, socket := range sockets {
+			unix.Close(socket)
+		}
+	}()
+	for range attempts {
+		for _, address := range addresses {
+			socket, err := beginConnect(address)
+			if err != nil {
+				return false, fmt.Errorf("cannot test %s: %w", address, err)
+			}
+			sockets = append(sockets, socket)
+		}
+		deadline := time.Now().Add(silencePerAttempt)
+		for _, socket := range sockets {
+			if err := awaitAnswer(socket, deadline); err != nil {
+				return false, err
+			}
+		}
+		if slices.ContainsFunc(sockets, isConnected) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// beginConnect sends the first packet of a connection, and returns its socket.
+func beginConnect(address string) (int, error) {
+	target, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return 0, err
+	}
+	family, peer := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: target.Addr().As16(), Port: int(target.Port())})
+	if target.Addr().Is4() {
+		family, peer = unix.AF_INET, &unix.SockaddrInet4{Addr: target.Addr().As4(), Port: int(target.Port())}
+	}
+	socket, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0, err
+	}
+	if err := unix.Connect(socket, peer); err != nil && err != unix.EINPROGRESS && !slices.Contains(filterErrors, err) {
+		unix.Close(socket)
+		return 0, err
+	}
+	return socket, nil
+}
+
+// awaitAnswer returns when the connection is accepted or refused, or at the deadline.
+func awaitAnswer(socket int, deadline time.Time) error {
+	for {
+		timeout := max(0, time.Until(deadline).Milliseconds())
+		if _, err := unix.Poll([]unix.PollFd{{Fd: int32(socket), Events: unix.POLLOUT}}, int(timeout)); err != unix.EINTR {
+			return err
+		}
+	}
+}
+
+func isConnected(socket int) bool {
+	_, err := unix.Getpeername(socket)
+	return err == nil
+}
+
+// Main runs in the canary's pod. It answers each line on stdin with whether all of the addresses accept connections.
+func Main(addresses []string) error { return confirm(addresses, os.Stdin, os.Stdout) }
+
+func confirm(addresses []string, questions io.Reader, answers io.Writer) error {
+	lines := bufio.NewScanner(questions)
+	for lines.Scan() {
+		isListening := len(addresses) > 0
+		for _, address := range addresses {
+			isReached, err := Reaches([]string{address})
+			if err != nil {
+				return err
+			}
+			isListening = isListening && isReached
+		}
+		if _, err := fmt.Fprintln(answers, isListening); err != nil {
+			return err
+		}
+	}
+	return lines.Err()
+}

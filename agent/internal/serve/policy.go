@@ -1,0 +1,22 @@
+package serve
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"dekuper.io/agent/internal/net/canary"
+)
+
+// reachCanary reports whether this pod can connect to a listener that its network policy forbids.
+func reachCanary(w http.ResponseWriter, r *http.Request) error {
+	isReached, err := canary.Reaches(r.URL.Query()["address"])
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(map[string]bool{"reached": isReached})
+}
+
+func (s *server) confirmPolicy(http.ResponseWriter, *http.Request) error {
+	s.ConfirmPolicy()
+	return nil
+}

@@ -1,0 +1,93 @@
+package stats
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Device is a GPU or a MIG slice, as the driver describes it. Fields that could not be measured are empty.
+type Device struct {
+	UUID      string `json:"uuid,omitempty"`
+	Name      string `json:"name,omitempty"`
+	MemoryMiB int64  `json:"memoryMiB,omitempty"`
+	IsSlice   bool   `json:"isSlice,omitempty"`
+}
+
+// The lines of `nvidia-smi -L`. A GPU's slices follow it.
+var (
+	gpuLine   = regexp.MustCompile(`^GPU \d+: (.*) \(UUID: (GPU-[^)]+)\)`)
+	sliceLine = regexp.MustCompile(`\(UUID: (MIG-[^)]+)\)`)
+)
+
+// listDevices returns the container's MIG slices if it has any, or else its GPUs, each only once.
+func listDevices(ctx context.Context) ([]Device, error) {
+	list, err := askDriver(ctx, "-L")
+	if err != nil {
+		return nil, err
+	}
+	rows, err := askDriver(ctx, queryOf("uuid,memory.total")...)
+	if err != nil {
+		return nil, err
+	}
+	memoryMiB := map[string]int64{}
+	for row := range strings.Lines(rows) {
+		uuid, total, _ := strings.Cut(row, ",")
+		memoryMiB[uuid] = number(total)
+	}
+	assigned := assignedUUIDs()
+	var gpus, migSlices []Device
+	var gpu Device
+	isAssigned := false
+	for line := range strings.Lines(list) {
+		if found := gpuLine.FindStringSubmatch(line); found != nil {
+			gpu = Device{UUID: found[2], Name: found[1], MemoryMiB: memoryMiB[found[2]]}
+			isAssigned = assigned == nil || slices.Contains(assigned, gpu.UUID)
+			if isAssigned && !slices.Contains(gpus, gpu) {
+				gpus = append(gpus, gpu)
+			}
+		} else if found := sliceLine.FindStringSubmatch(line); found != nil && isAssigned {
+			migSlices = append(migSlices, Device{UUID: found[1], Name: gpu.Name, IsSlice: true})
+		}
+	}
+	if len(migSlices) > 0 {
+		return migSlices, nil
+	}
+	return gpus, nil
+}
+
+// assignedUUIDs returns the GPUs that CUDA_VISIBLE_DEVICES names by UUID, or nil. A pod of plain processes gets its GPUs that way, but
+// nvidia-smi ignores the variable and shows the whole machine.
+func assignedUUIDs() []string {
+	if visible := os.Getenv("CUDA_VISIBLE_DEVICES"); strings.HasPrefix(visible, "GPU-") {
+		return strings.Split(visible, ",")
+	}
+	return nil
+}
+
+// queryOf returns the arguments with which nvidia-smi prints these fields, in one row for each of the pod's GPUs.
+func queryOf(fields string) []string {
+	arguments := []string{"--query-gpu=" + fields, "--format=csv,noheader,nounits"}
+	if assigned := assignedUUIDs(); assigned != nil {
+		arguments = append(arguments, "--id="+strings.Join(assigned, ","))
+	}
+	return arguments
+}
+
+// listDeviceFiles returns an empty Device for each GPU or slice that has device files.
+func listDeviceFiles(root string) ([]Device, error) {
+	paths, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia[0-9]*"))
+	for _, path := range paths {
+		device, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		device.Close()
+	}
+	// Slices of one GPU share its device file, and each has two of these.
+	sliceFiles, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia-caps", "*"))
+	return make([]Device, max(len(paths), len(sliceFiles)/2)), nil
+}
