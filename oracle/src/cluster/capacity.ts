@@ -8,13 +8,20 @@ import type { Isolation, LeaseRef } from "@dekuper/protocol";
 import type { V1ResourceRequirements } from "@kubernetes/client-node";
 import type { AsJson, KubeNodeJson, KubernetesApi, PodJson } from "./api/kubernetes-api.ts";
 import type { ClusterCapacity, ClusterImages } from "./driver.ts";
-import { type GpuVerdicts, gpuSetOf, machineHostnameOf } from "./gpu-verdicts.ts";
+import {
+  GPUS_BY_NAME_LABEL,
+  type GpuVerdicts,
+  gpuSetOf,
+  machineHostnameOf,
+  measuredGpusOf,
+} from "./gpu-verdicts.ts";
 import { type MachineSelection, machinesForSale, rdmaFabricOf } from "./objects/for-sale.ts";
 import { driverCudaVersionOf, gpuKindsOf } from "./objects/gpus.ts";
 import { namespaceOf } from "./objects/names.ts";
 import { parseQuantity } from "./objects/quantity.ts";
 import { sidecarResources } from "./objects/resources.ts";
 import { type ClusterMachine, machinePoolOf } from "./pools.ts";
+import { findUnsoldHardware } from "./unsold-hardware.ts";
 import { hasEnded } from "./workers/pods.ts";
 
 type CapacityOptions = MachineSelection & { readonly cpuRequestShare?: number };
@@ -34,14 +41,15 @@ export async function readCapacity(
   options: CapacityOptions = {},
   known?: CachedPods,
 ): Promise<ClusterCapacity> {
-  const [nodes, listed] = await Promise.all([
-    nodesForSale(api, options, signal),
+  const [all, listed] = await Promise.all([
+    api.list<KubeNodeJson>("/api/v1/nodes", {}, signal),
     api.list<PodJson>(
       "/api/v1/pods",
       { fieldSelector: "status.phase!=Succeeded,status.phase!=Failed", labelSelector: known?.others },
       signal,
     ),
   ]);
+  const nodes = machinesForSale(all, options);
   const pods = [...listed, ...(known?.pods ?? []).filter(({ status }) => !hasEnded(status?.phase))];
   const capacityWithout = (leases: readonly LeaseRef[], among = nodes): ClusterCapacity => {
     const ignored = new Set([...without, ...leases].map(namespaceOf));
@@ -50,6 +58,7 @@ export async function readCapacity(
   };
   return {
     ...capacityWithout([]),
+    unsold: () => findUnsoldHardware(all, options),
     freeWithout: (leases) => capacityWithout(leases).free,
     unallocatedGpusOn: (name) => {
       const node = nodes.find((one) => one.metadata?.name === name || machineHostnameOf(one) === name);
@@ -77,10 +86,12 @@ export function capacityOf(
   const podsOn = Map.groupBy(pods, ({ spec, status }) => spec?.nodeName ?? status?.nominatedNodeName);
   const roomOf = (node: KubeNodeJson, isCounted: (pod: PodJson) => boolean) =>
     freeResourcesOf(node, podsOn.get(node.metadata?.name)?.filter(isCounted) ?? [], options);
+  // A misdescribed machine stays in `free`, with its GPUs withheld, so that it is tested again.
+  const offered = nodes.filter((node) => !options.gpuVerdicts?.get(gpuSetOf(node).id)?.isMisdescribed);
   return {
     isolation,
     ...(nodes.some((node) => gpuSetOf(node).isSimulated) && { hasSimulatedGpus: true }),
-    machines: groupMachinesByKind(nodes.flatMap((node) => roomOf(node, runsOnEveryMachine))),
+    machines: groupMachinesByKind(offered.flatMap((node) => roomOf(node, runsOnEveryMachine))),
     free: nodes.flatMap((node) =>
       withholdUntestedGpus(
         roomOf(node, () => true),
@@ -122,7 +133,7 @@ function freeResourcesOf(
       (rest, pod) => rest - podResourceRequest(pod, resource),
       parseQuantity(node.status?.allocatable?.[resource] ?? "0"),
     );
-  const kinds = gpuKindsOf(node);
+  const kinds = measuredGpusOf(node, options.gpuVerdicts);
   const share = (amount: number) => Math.max(0, Math.floor(amount / Math.max(1, kinds.length)));
   const machine = {
     gpus: 0,
@@ -135,15 +146,19 @@ function freeResourcesOf(
   };
   if (kinds.length === 0) return [machine];
   const [cuda, fabric] = [driverCudaVersionOf(node)?.version, rdmaFabricOf(node, options)];
-  const unfit = options.gpuVerdicts?.get(gpuSetOf(node).id)?.unfit;
+  const { id, isSimulated } = gpuSetOf(node);
+  const unfit = options.gpuVerdicts?.get(id)?.unfit;
   const isWhole = kinds.every(({ resource, count }) => left(resource) === count);
   const hasRdma =
     fabric !== undefined && rdma !== undefined && isWhole && left(rdma.resource) >= rdma.devices;
-  return kinds.map(({ resource, gpuModel, gpuMemoryMiB }) => ({
+  return kinds.map(({ resource, gpuModel, gpuMemoryMiB, labelled }) => ({
     ...machine,
     gpus: Math.max(0, left(resource)),
     gpuModel,
     ...(gpuMemoryMiB === undefined ? {} : { gpuMemoryMiB }),
+    ...(labelled && { labelled }),
+    ...(isSimulated && { isSimulated }),
+    ...(node.metadata?.labels?.[GPUS_BY_NAME_LABEL] === "true" && { isByNameOnly: true }),
     ...(cuda !== undefined && { cuda }),
     ...(fabric !== undefined && { fabric }),
     ...(unfit && { unfit }),
@@ -160,8 +175,9 @@ function runsOnEveryMachine({ metadata }: PodJson): boolean {
 function groupMachinesByKind(machines: readonly ClusterMachine[]): ClusterMachine[] {
   const kinds = new Map<string, ClusterMachine>();
   for (const machine of machines) {
-    const { gpus, vCpus, cuda, interconnect, unfit } = machine;
-    const key = [machinePoolOf(machine), gpus, vCpus, cuda, interconnect, unfit?.needs].join();
+    const { gpus, vCpus, cuda, interconnect, unfit, gpuMemoryMiB, isSimulated, isByNameOnly } = machine;
+    const gpuKind = [machinePoolOf(machine), gpuMemoryMiB, isSimulated, isByNameOnly];
+    const key = [gpuKind, gpus, vCpus, cuda, interconnect, unfit?.needs].join();
     const other = kinds.get(key) ?? { ...machine, count: 0 };
     kinds.set(key, {
       ...machine,

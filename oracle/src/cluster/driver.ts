@@ -23,6 +23,7 @@ import type { Address, Hex } from "viem";
 import type { FreezeAction, WorkerFileState } from "./agents/moment.ts";
 import type { LeaseObservation } from "./observation.ts";
 import type { ClusterMachine } from "./pools.ts";
+import type { UnsoldHardware } from "./unsold-hardware.ts";
 
 export type {
   AttemptOutcome as LeaseEnd,
@@ -225,6 +226,8 @@ export interface ClusterCapacity {
   readonly machines: readonly ClusterMachine[];
   /** The free resources of each schedulable machine. */
   readonly free: readonly ClusterMachine[];
+  /** @internal Explains the machines and GPUs that cannot be sold. */
+  readonly unsold?: () => readonly UnsoldHardware[];
   /** @internal Returns what would be free if these leases had ended too. */
   readonly freeWithout?: (leases: readonly LeaseRef[]) => readonly ClusterMachine[];
   /** @internal Returns the GPUs that no pod has on a machine, tested or not. It takes the machine's name or hostname. */

@@ -15,7 +15,13 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { requireIsolation, supportsGangScheduling, supportsUserNamespaces } from "./abilities.ts";
+import { systemClock } from "../chain/clock.ts";
+import {
+  PROBE_OPERATOR_ADDRESS,
+  requireIsolation,
+  supportsGangScheduling,
+  supportsUserNamespaces,
+} from "./abilities.ts";
 import type { AgentConnection } from "./agents/agent-link.ts";
 import { AgentConnections } from "./agents/agents.ts";
 import { type ReadyWorker, startAttempt } from "./agents/attempt.ts";
@@ -59,9 +65,12 @@ import { gatewayEndpointOf, machineAddressesOf, setGatewayRequest } from "./obje
 import { namespaceOf } from "./objects/names.ts";
 import { processLimitOf } from "./objects/resources.ts";
 import { caCertificatesFor, PrivateHostResolver } from "./private-hosts.ts";
+import { Canaries } from "./workers/canaries.ts";
 import { WorkerController } from "./workers/controller.ts";
 import { type LeaseObjects, observationOf } from "./workers/observe.ts";
+import { withOrderedDevices } from "./workers/ordered-devices.ts";
 import { hasRunningAgent, isStarting, podsByRank, rankOf } from "./workers/pods.ts";
+import { PolicyGate } from "./workers/policy-gate.ts";
 import { TrafficMeter, trafficOf } from "./workers/traffic.ts";
 
 export type { KubernetesDriverOptions };
@@ -80,6 +89,10 @@ class KubernetesDriver implements ClusterDriver {
   private readonly hosts: PrivateHostResolver;
   private readonly agents: AgentConnections;
   private readonly keeper: WorkerController;
+  private readonly canaries: Canaries;
+  private readonly gate: PolicyGate;
+  /** The namespaces that a doctor's driver has made. All doctors share one address, and so see each other's pods. */
+  private readonly ownProbes: Set<string> | undefined;
   private readonly informer: LeaseInformer;
   private readonly traffic = new TrafficMeter();
   /** Whether the API server accepts pods with a user namespace, and whether they work. */
@@ -102,7 +115,16 @@ class KubernetesDriver implements ClusterDriver {
       },
       options,
     );
-    this.keeper = new WorkerController(api, this.agents);
+    this.ownProbes = options.node === PROBE_OPERATOR_ADDRESS ? new Set() : undefined;
+    this.canaries = new Canaries(api, options);
+    this.gate = new PolicyGate({
+      linkTo: (podUid) => this.agents.linkTo(podUid),
+      canaries: this.canaries,
+      clock: systemClock,
+      mode: options.policyGate ?? "strict",
+      isOwn: ({ metadata }) => this.ownProbes?.has(metadata?.namespace ?? "") ?? true,
+    });
+    this.keeper = new WorkerController(api, this.agents, this.gate);
   }
 
   async start(signal: AbortSignal): Promise<void> {
@@ -119,7 +141,7 @@ class KubernetesDriver implements ClusterDriver {
 
   async stop(): Promise<void> {
     this.keeper.stop();
-    await Promise.all([this.informer.stop(), this.agents.stop()]);
+    await Promise.all([this.informer.stop(), this.agents.stop(), this.canaries.stop()]);
   }
 
   useUserNamespaces(works: boolean): void {
@@ -133,7 +155,9 @@ class KubernetesDriver implements ClusterDriver {
       await this.agents.heard();
       this.keeper.look(leases);
       this.meter(leases);
-      return leases.flatMap((lease) => observationOf(lease, this.agents.stateOf) ?? []);
+      return leases.flatMap(
+        (lease) => observationOf(lease, this.agents.stateOf, (podUid) => this.gate.problemOf(podUid)) ?? [],
+      );
     });
   }
 
@@ -145,6 +169,7 @@ class KubernetesDriver implements ClusterDriver {
     const { options, userNamespaces, gangs } = this;
     const ownerFirst = order.isInterruptible ?? options.ownerFirst;
     requireIsolation(order.envelope.resources.isolation, this.isolation);
+    this.ownProbes?.add(namespaceOf(order));
     await this.write(order, "make the lease's pods", () =>
       this.leases.make(order, { ...options, userNamespaces, gangs, ownerFirst }, signal),
     );
@@ -391,7 +416,7 @@ class KubernetesDriver implements ClusterDriver {
     signal: AbortSignal,
   ): Promise<ReadyWorker> {
     const link = this.linkTo(pod, rank);
-    const state = await link.heard(signal);
+    const state = withOrderedDevices(pod, await link.heard(signal));
     const address = pod?.status?.podIP;
     if (address !== undefined && (state.ready || state.attempt >= attempt))
       return { rank, address, link, state };

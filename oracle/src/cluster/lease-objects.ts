@@ -20,7 +20,9 @@ import {
 } from "./api/kubernetes-api.ts";
 import { daemonSourceAddresses } from "./api/own-address.ts";
 import type { LeasePodsRequest } from "./driver.ts";
+import { machinesForSale } from "./objects/for-sale.ts";
 import { renderGateway, renderGatewayPolicy } from "./objects/gateway.ts";
+import { defaultGpuRuntimeClass } from "./objects/gpus.ts";
 import { maxPodLifetimeSeconds, renderJob, renderPodGroup } from "./objects/job.ts";
 import { renderTaskPullSecret } from "./objects/login.ts";
 import { annotations, leaseLabels, multiProviderJobName, names, namespaceOf } from "./objects/names.ts";
@@ -28,9 +30,6 @@ import { renderIsolationObjects, renderNamespace } from "./objects/network-polic
 import { podPlacementOf } from "./objects/place.ts";
 import type { PodOptions } from "./objects/pod.ts";
 import { isHostAllowlisted, type PrivateHostResolver } from "./private-hosts.ts";
-
-/** The RuntimeClass that selects NVIDIA's container runtime where it is not the default, as on k3s. */
-const DEFAULT_GPU_RUNTIME_CLASS = "nvidia";
 
 /** How often to check whether a namespace is gone. Kubernetes takes at least five seconds to delete one. */
 const DELETION_POLL_INTERVAL_MS = 500;
@@ -82,13 +81,12 @@ export class LeaseStore {
     }
     const jobWith = (runtimeClass: string) =>
       this.tried(renderJob(node, order, place, { ...options, gangs, runtimeClass }), signal);
-    const wanted = await jobWith(options.runtimeClass ?? DEFAULT_GPU_RUNTIME_CLASS).catch(
-      (error: unknown) => {
-        const lacksClass = error instanceof ApiError && /RuntimeClass .* not found/.test(error.message);
-        if (!lacksClass || options.runtimeClass !== undefined) throw error;
-        return jobWith("");
-      },
-    );
+    const { runtimeClass = defaultGpuRuntimeClass(machinesForSale(nodes, options)) } = options;
+    const wanted = await jobWith(runtimeClass).catch((error: unknown) => {
+      const lacksClass = error instanceof ApiError && /RuntimeClass .* not found/.test(error.message);
+      if (!lacksClass || options.runtimeClass !== undefined) throw error;
+      return jobWith("");
+    });
     const job = await this.createOrGet<JobJson>(wanted, signal);
     await api.apply(renderNamespace(node, order, job.metadata?.uid ?? ""), signal);
   }

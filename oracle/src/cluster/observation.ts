@@ -1,6 +1,7 @@
 /** What a driver reports about a lease. */
 import type { LeaseRef } from "@dekuper/protocol";
 import type { Hex } from "viem";
+import type { GpuDevice } from "./gpu-devices.ts";
 
 /**
  * The common state of a lease's workers.
@@ -82,6 +83,8 @@ export interface LeaseObservation extends LeaseRef {
   readonly isPreempted?: boolean;
   /** @internal The machines on which a worker waits because its GPUs are in use outside Kubernetes. */
   readonly gpusInUseOn?: readonly string[];
+  /** @internal What the first worker has found in a pod with GPUs, until its command starts. */
+  readonly hardware?: { readonly gpus: readonly GpuDevice[]; readonly architecture: string | undefined };
   /** @internal Why the next snapshot should be taken early: a checkpoint was written, or a program is waiting for a commit. */
   readonly news?: "save" | "commit";
   /** Seconds by which the time limit of all running commands was extended. */

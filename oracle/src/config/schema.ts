@@ -115,7 +115,9 @@ export const oracleConfigSchema = z.strictObject({
   runtimeClass: z
     .string()
     .optional()
-    .describe("RuntimeClass of pods with GPUs. Empty: none. Default: `nvidia` if the cluster has it."),
+    .describe(
+      "RuntimeClass of pods with GPUs. Empty: none. Default: `nvidia` if the cluster has it and its handler.",
+    ),
   rdma: z
     .strictObject({
       resource: z
@@ -149,6 +151,10 @@ export const oracleConfigSchema = z.strictObject({
     .boolean()
     .default(true)
     .describe("Run pods in user namespaces if the cluster supports them."),
+  awaitNetworkPolicy: z
+    .boolean()
+    .optional()
+    .describe("Makes pods wait for their network policy even without `selfTest`. With it, they always do."),
   selfTest: z
     .boolean()
     .default(true)

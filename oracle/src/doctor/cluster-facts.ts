@@ -1,7 +1,13 @@
 import type { KubeNodeJson, KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import type { ClusterCapacity } from "../cluster/driver.ts";
-import { type MachineSelection, machinesForSale, whyNotForSale } from "../cluster/objects/for-sale.ts";
-import { gpuKindsOf } from "../cluster/objects/gpus.ts";
+import { gpuSetOf, measuredGpusOf } from "../cluster/gpu-verdicts.ts";
+import {
+  DEVICE_PLUGIN_HINT,
+  type MachineSelection,
+  machinesForSale,
+  whyNotForSale,
+} from "../cluster/objects/for-sale.ts";
+import { findUnsoldHardware } from "../cluster/unsold-hardware.ts";
 import { gpuHourlyPrice, type PriceList } from "../plan/prices.ts";
 import { type DoctorCheck, failed, passed, warned } from "./report.ts";
 
@@ -69,7 +75,8 @@ export function checkMachines(nodes: readonly KubeNodeJson[], sale: MachineSelec
     : failed(
         "machines",
         detail,
-        "`nodeSelector` and `tolerations` choose machines. GPUs must be whole, and have a device plugin.",
+        findUnsoldHardware(nodes, sale)[0]?.hint ??
+          "`nodeSelector` and `tolerations` choose machines. GPUs must be whole, and have a device plugin.",
       );
 }
 
@@ -77,11 +84,7 @@ export function checkMachines(nodes: readonly KubeNodeJson[], sale: MachineSelec
 export function checkGpuPrice(hasGpus: boolean, rates: PriceList | undefined): DoctorCheck | undefined {
   const prices = [rates?.gpuHour ?? 0n, ...Object.values(rates?.gpus ?? {})];
   if (hasGpus || prices.every((price) => price === 0n)) return undefined;
-  return warned(
-    "gpus",
-    "GPUs have a price, but no machine for sale has one",
-    "Check NVIDIA's driver and device plugin: `kubectl describe node` must list nvidia.com/gpu.",
-  );
+  return warned("gpus", "GPUs have a price, but no machine for sale has one", DEVICE_PLUGIN_HINT);
 }
 
 /** Checks that the GPUs for sale have the label by which consumers order a model, and a price. */
@@ -89,10 +92,16 @@ export function checkGpus(
   nodes: readonly KubeNodeJson[],
   sale: MachineSelection & { readonly rates?: PriceList } = {},
 ): DoctorCheck {
-  const kinds = machinesForSale(nodes, sale).flatMap(gpuKindsOf);
+  const kinds = machinesForSale(nodes, sale)
+    .filter((node) => !sale.gpuVerdicts?.get(gpuSetOf(node).id)?.isMisdescribed)
+    .flatMap((node) => measuredGpusOf(node, sale.gpuVerdicts));
+  const [unsold] = findUnsoldHardware(nodes, sale);
   const counts = new Map<string, number>();
   for (const { gpuModel: model, count } of kinds) counts.set(model, (counts.get(model) ?? 0) + count);
-  if (counts.size === 0) return checkGpuPrice(false, sale.rates) ?? passed("gpus", "No GPUs are for sale");
+  if (counts.size === 0 && unsold) return warned("gpus", unsold.words, unsold.hint);
+  const hasTestedGpus = Boolean(sale.gpuVerdicts?.size); // their own check gives the cause
+  if (counts.size === 0)
+    return checkGpuPrice(hasTestedGpus, sale.rates) ?? passed("gpus", "No GPUs are for sale");
   const detail = [...counts].map(([model, count]) => `${count}x ${model || "unknown model"}`).join(", ");
   if (counts.has(""))
     return failed(
@@ -102,6 +111,7 @@ export function checkGpus(
     );
   const { rates } = sale;
   const unpriced = rates && kinds.find((kind) => gpuHourlyPrice(kind, rates) === 0n);
+  if (unpriced === undefined && unsold) return warned("gpus", `${detail}; ${unsold.words}`, unsold.hint);
   return unpriced === undefined
     ? passed("gpus", detail)
     : failed(

@@ -10,6 +10,7 @@ import { asDekuperError } from "../cluster/api/api-errors.ts";
 import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { type KubeNodeJson, KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import { readCapacity } from "../cluster/capacity.ts";
+import type { GpuVerdicts } from "../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../cluster/kubernetes-driver.ts";
 import { helmOwnerReferences } from "../cluster/settings-secret.ts";
 import type { PriceList } from "../plan/prices.ts";
@@ -86,10 +87,10 @@ export function runDoctor(options: DoctorOptions): Promise<DoctorReport> {
       await checkAccountConfined(api, signal),
       checkMachines(nodes, options),
       checkTaskCapacity(capacity),
-      checkGpus(nodes, options),
     ];
     const found = await runProbes(api, options, options.targets ?? USUAL_TARGETS, signal);
     const gpus = await runGpuProbes(api, options, found, signal);
+    facts.push(checkGpus(nodes, { ...options, gpuVerdicts: gpus.gpuVerdicts }));
     return { checks: [...about, ...facts, ...gpus.checks], isolation: provenIsolationOf(gpus) };
   });
 }
@@ -147,7 +148,8 @@ async function runProbes(
     node: PROBE_OPERATOR_ADDRESS,
     cpuRequestShare: TEST_POD_CPU_SHARE,
     holdsEvicted: false,
-  };
+    policyGate: "lenient",
+  } as const;
   const usual = createKubernetesDriver(shared);
   const plain = createKubernetesDriver({ ...shared, userNamespaces: false });
   try {
@@ -179,13 +181,14 @@ async function runGpuProbes(
   options: DoctorOptions,
   { checks, withoutUserNamespaces }: ProbeFindings,
   signal: AbortSignal,
-): Promise<ProbeFindings> {
+): Promise<ProbeFindings & { readonly gpuVerdicts: GpuVerdicts }> {
   const { free } = await readCapacity(api, "container", signal, [], { ...options, gpuVerdicts: new Map() });
   const own = { ...options, ...(withoutUserNamespaces && { userNamespaces: false }) };
   const machines = testableGpuMachines(free).slice(0, MAX_CONCURRENT_GPU_TESTS);
   const tests = machines.map((machine) => testGpus(own, machine, signal));
   await Promise.allSettled(tests); // let every test delete its pods, even if one fails
-  const all = (await Promise.all(tests)).filter((found) => found !== undefined);
+  const results = await Promise.all(tests);
+  const all = results.filter((found) => found !== undefined);
   const found = all.map(({ check }) => check);
   const untried = !free.some(({ gpuSet }) => gpuSet)
     ? passed(GPU_CHECK_NAME, "There is no GPU to try")
@@ -198,6 +201,7 @@ async function runGpuProbes(
       : passed(GPU_CHECK_NAME, "Not tried: all GPUs are in use");
   const check = found.find(({ ok }) => !ok) ?? found.find(({ hint }) => hint) ?? found[0] ?? untried;
   return {
+    gpuVerdicts: new Map(machines.flatMap(({ id }, at) => (results[at] ? [[id, results[at]]] : []))),
     checks: checks.toSpliced(-1, 0, check), // the clean-up check stays last
     withoutUserNamespaces:
       withoutUserNamespaces ?? all.find((one) => one.withoutUserNamespaces)?.withoutUserNamespaces,

@@ -2,12 +2,14 @@ import { isDekuperError } from "@dekuper/protocol";
 import { PROBE_OPERATOR_ADDRESS } from "../cluster/abilities.ts";
 import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
+import { isMigSlice } from "../cluster/gpu-devices.ts";
 import type { GpuSet, GpuVerdict } from "../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../cluster/kubernetes-driver.ts";
 import type { ClusterMachine } from "../cluster/pools.ts";
 import { helmOwnerReferences } from "../cluster/settings-secret.ts";
 import { GPUS_IN_USE_REASON } from "../cluster/workers/reasons.ts";
 import { kernelCommand, kernelResultOf } from "./gpu-kernel.ts";
+import { type TestedGpus, withMeasurement } from "./gpu-measurement.ts";
 import {
   LeaseProbe,
   STILL_STARTING_REASON,
@@ -24,9 +26,7 @@ const KERNEL_TEST_MEMORY_MIB = { least: 2048, each: 512 };
 const CLEANUP_TIMEOUT_MS = 120_000;
 
 /** The free GPUs of one machine. */
-export interface GpuMachine extends GpuSet {
-  readonly gpus: number;
-  readonly gpuModel: string;
+export interface GpuMachine extends GpuSet, TestedGpus {
   readonly memoryMiB: number;
 }
 
@@ -52,12 +52,15 @@ export interface GpuTestOptions extends Omit<KubernetesDriverOptions, "node"> {
 
 /** Lists the machines whose GPUs can be tested now. `free` must have been computed with the `gpuVerdicts` option. */
 export function testableGpuMachines(free: readonly ClusterMachine[]): GpuMachine[] {
-  const machines = free.flatMap(({ gpuSet, gpus, withheld, gpuModel, memoryMiB }) => {
+  const machines = free.flatMap(({ gpuSet, gpus, withheld, memoryMiB, ...kind }) => {
     const count = withheld?.gpus ?? gpus;
+    const { gpuModel } = kind.labelled ?? kind;
     // A process can use only one MIG slice.
-    const tried = /-MIG-/i.test(gpuModel) ? 1 : count;
+    const tried = isMigSlice(kind) ? 1 : count;
     return gpuSet && count > 0 ? { ...gpuSet, gpus: tried, gpuModel, memoryMiB } : [];
   });
+  // A machine's last kind is tested. That should be its whole GPUs, because only those are measured.
+  machines.sort((one, other) => Number(isMigSlice(other)) - Number(isMigSlice(one)));
   return [...new Map(machines.map((machine) => [machine.id, machine])).values()];
 }
 
@@ -72,7 +75,13 @@ export async function testGpus(
   signal: AbortSignal,
 ): Promise<GpuFindings | undefined> {
   const { hasUserNamespace, found } = await testGpusOnce(options, machine, signal);
-  if (found?.state !== "failed" || !hasUserNamespace || found.check.hint === PULL_FAILURE_HINT) return found;
+  if (
+    found?.state !== "failed" ||
+    !hasUserNamespace ||
+    found.isMisdescribed ||
+    found.check.hint === PULL_FAILURE_HINT
+  )
+    return found;
   const plain = (await testGpusOnce({ ...options, userNamespaces: false }, machine, signal)).found;
   if (plain === undefined || plain.state === "failed") return plain;
   // Try a user namespace once more, so that a transient fault does not disable them for all tasks.
@@ -80,12 +89,12 @@ export async function testGpus(
   if (again?.state !== "failed") return again;
   const detail = `A pod gets its ${machine.gpuModel || "GPU"} only without a user namespace, so tasks get none`;
   const hint = "NVIDIA does not support user namespaces. A newer container toolkit may allow both.";
-  const check = plain.unfit ? plain.check : passed(GPU_CHECK_NAME, detail);
+  const check = plain.check.hint ? plain.check : passed(GPU_CHECK_NAME, detail);
   return { ...plain, check, withoutUserNamespaces: failed(GPU_CHECK_NAME, detail, hint) };
 }
 
 const DEVICE_FAILURE_HINT =
-  "Install NVIDIA's container toolkit and restart the container runtime, name its RuntimeClass in `runtimeClass`, or cordon the faulty machine.";
+  "Install NVIDIA's container toolkit and restart the container runtime, set `runtimeClass` to its RuntimeClass (or to none, with CDI), or cordon the faulty machine.";
 const KERNEL_FAILURE_HINT =
   "Check `nvidia-smi` and `dmesg` there. After an update of the driver, reboot the machine.";
 const PULL_FAILURE_HINT = "The machine must be able to pull the market's images, and have the disk for them.";
@@ -105,6 +114,7 @@ async function testGpusOnce(
     node: PROBE_OPERATOR_ADDRESS,
     cpuRequestShare: TEST_POD_CPU_SHARE,
     holdsEvicted: false,
+    policyGate: "off", // these pods run only the market's own images
   });
   const made: LeaseProbe[] = [];
   const begin: CreateTestLease = (image, more) => {
@@ -115,7 +125,12 @@ async function testGpusOnce(
   try {
     await driver.start(signal);
     const hasUserNamespace = (await driver.capacity(signal)).isolation !== "container";
-    return { hasUserNamespace, found: await runGpuTestPods(begin, options, machine, signal) };
+    const found = await runGpuTestPods(begin, options, machine, signal);
+    const hardware = made.findLast((lease) => lease.hardware)?.hardware;
+    return {
+      hasUserNamespace,
+      found: found && hardware ? withMeasurement(found, hardware, machine, options) : found,
+    };
   } finally {
     const until = AbortSignal.timeout(CLEANUP_TIMEOUT_MS); // a separate signal, so that cleanup survives Ctrl-C
     await Promise.allSettled(made.map((lease) => lease.remove(until))); // the next doctor run deletes any leftovers

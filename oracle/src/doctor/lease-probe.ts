@@ -59,6 +59,8 @@ interface LeaseProbeOptions extends TestLeaseOptions {
 
 /** A test lease, created by the same driver as real leases. Its task probes what it can reach. */
 export class LeaseProbe {
+  /** What the pod has found, even if it has not become ready. */
+  hardware: LeaseObservation["hardware"];
   private readonly driver: ClusterDriver;
   private readonly key: LeaseRef = { taskId: bytesToHex(randomBytes(32)), index: 0 };
   private readonly wish: LeaseProbeOptions;
@@ -163,6 +165,7 @@ export class LeaseProbe {
     for (;;) {
       const all = await this.driver.observe(signal);
       const seen = all.find(({ taskId }) => taskId === this.key.taskId);
+      this.hardware = seen?.hardware ?? this.hardware;
       if (seen?.stage === stage) return seen;
       const isOver =
         seen?.stage === "gone" ||

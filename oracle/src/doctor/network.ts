@@ -16,7 +16,7 @@ export interface NetworkFindings {
 }
 
 const NETWORK_POLICY_HINT =
-  "Install a network plugin that enforces NetworkPolicy, such as Calico or Cilium. Without one, tasks reach your network.";
+  "Install a network plugin that enforces NetworkPolicy, such as Calico or Cilium, or on EKS turn on the VPC CNI's `enableNetworkPolicy`. Without one, tasks reach your network.";
 const HINTS_BY_CHECK: Readonly<Record<string, string>> = {
   metadata: `${NETWORK_POLICY_HINT} The metadata service hands out your machine's own credentials.`,
   IPv6: "Make the network plugin enforce NetworkPolicy for IPv6 too, or give pods no IPv6 address.",

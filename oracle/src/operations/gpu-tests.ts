@@ -1,5 +1,5 @@
 import type { Clock } from "../chain/clock.ts";
-import type { ClusterDriver } from "../cluster/driver.ts";
+import type { ClusterCapacity, ClusterDriver } from "../cluster/driver.ts";
 import type { GpuVerdict } from "../cluster/gpu-verdicts.ts";
 import { checkGpuPrice } from "../doctor/cluster-facts.ts";
 import {
@@ -24,6 +24,8 @@ export interface GpuTestsDeps {
   readonly gpuVerdicts: Map<string, GpuVerdict>;
   readonly driver: Pick<ClusterDriver, "capacity">;
   readonly settings: () => { readonly rates: PriceList };
+  /** Whether the node keeps selling processors when all of its GPUs have failed, as a local market must to start. */
+  readonly sellsWithoutGpus?: boolean;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "info" | "warn">;
 }
@@ -48,7 +50,7 @@ export class GpuTests {
   /** The next two maps are keyed by host name, so their entries survive a change of the machine's GPUs. */
   private readonly running = new Map<string, Promise<void>>();
   private readonly withoutUsers = new Map<string, DoctorCheck>();
-  private price: DoctorCheck | undefined;
+  private unsold: readonly HealthWarning[] = [];
   private lookAt = 0;
 
   constructor(deps: GpuTestsDeps, onChange: () => void) {
@@ -58,6 +60,7 @@ export class GpuTests {
 
   /** Set if the GPUs of all machines have failed. */
   get failure(): DoctorCheck | undefined {
+    if (this.deps.sellsWithoutGpus) return undefined;
     const all = [...this.known.values()];
     return all.every(({ found }) => found?.state === "failed") ? all[0]?.found?.check : undefined;
   }
@@ -72,9 +75,10 @@ export class GpuTests {
 
   get warnings(): HealthWarning[] {
     const all = [...this.known.values()];
-    const checks = [this.price, ...(this.failure ? [] : all.map(({ found }) => found?.check))];
+    const checks = this.failure ? [] : all.map(({ found }) => found?.check);
     const waiting = all.filter(({ found }) => found?.state === "untested").map(({ host }) => host);
     return [
+      ...this.unsold,
       ...checks.flatMap((check) => (check?.hint ? { words: check.detail, hint: check.hint } : [])),
       ...waiting.map((host) => ({
         words: `The GPUs of ${host} are not for sale until a kernel has run on them`,
@@ -88,19 +92,34 @@ export class GpuTests {
       known.nextAt = Math.min(known.nextAt, known.testedAt + RETEST_DELAY_MS.doubted);
   }
 
+  /** Reads the cluster, and refreshes the warnings about hardware that is not for sale. */
+  async review(signal: AbortSignal): Promise<ClusterCapacity> {
+    const { driver, settings, log } = this.deps;
+    const capacity = await driver.capacity(signal);
+    const hardware = capacity.unsold?.() ?? [];
+    const price = checkGpuPrice(
+      capacity.free.some(({ gpuSet }) => gpuSet),
+      settings().rates,
+    );
+    const unsold =
+      hardware.length === 0 && price?.hint ? [{ words: price.detail, hint: price.hint }] : hardware;
+    const reported = new Set(this.unsold.map(({ words }) => words));
+    for (const { words, hint } of unsold)
+      if (!reported.has(words)) log.warn({ found: words, hint }, price ? "no-gpus" : "not-for-sale");
+    this.unsold = unsold;
+    return capacity;
+  }
+
   /** Refreshes the list of machines and starts any tests that are due. */
   async look(userNamespaces: boolean, signal: AbortSignal): Promise<void> {
-    const { driver, clock, gpuVerdicts, settings, log } = this.deps;
+    const { clock, gpuVerdicts } = this.deps;
     if (clock.now() < this.lookAt) return;
     this.lookAt = clock.now() + POLL_INTERVAL_MS;
-    const { free } = await driver.capacity(signal);
+    const { free } = await this.review(signal);
     const sets = new Map(free.flatMap(({ gpuSet }) => (gpuSet ? [[gpuSet.id, gpuSet.host]] : [])));
     for (const id of this.known.keys()) if (!sets.has(id) && this.known.delete(id)) gpuVerdicts.delete(id);
     for (const [id, host] of sets)
       if (!this.known.has(id)) this.known.set(id, { host, testedAt: 0, nextAt: 0 });
-    const price = checkGpuPrice(sets.size > 0, settings().rates);
-    if (price && !this.price) log.warn({ hint: price.hint }, "no-gpus");
-    this.price = price;
     const due = testableGpuMachines(free).flatMap((machine) => {
       const known = this.known.get(machine.id);
       return known && known.nextAt <= clock.now() && !this.running.has(machine.host)
@@ -125,7 +144,8 @@ export class GpuTests {
     const { testGpus, gpuVerdicts, clock, log } = this.deps;
     const { id, host } = machine;
     const wish = { isQuick: known.found === undefined, userNamespaces };
-    const found = await testGpus(machine, wish, signal).catch((error: unknown) => {
+    const earlier = known.found?.devices;
+    const found = await testGpus({ ...machine, earlier }, wish, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ machine: host, error: errorFields(error) }, "gpus-not-tested");
       return undefined;
     });
@@ -142,8 +162,8 @@ export class GpuTests {
       );
     if (withoutUserNamespaces) this.withoutUsers.set(host, withoutUserNamespaces);
     else if (state === "passed" && userNamespaces) this.withoutUsers.delete(host);
-    known.found = found;
-    gpuVerdicts.set(id, found);
+    known.found = { ...found, devices: found.devices ?? earlier };
+    gpuVerdicts.set(id, known.found);
     this.onChange();
   }
 }

@@ -70,6 +70,7 @@ export class SelfTest {
 
   private async lookAtGpus(signal: AbortSignal): Promise<void> {
     const { found, gpus } = this;
+    if (found === undefined) await gpus.review(signal); // explains why no machine is for sale
     if (found === undefined || found.failure !== undefined) return;
     await gpus.look(found.withoutUserNamespaces === undefined, signal);
     // Wait for the first GPU tests: they are quick, and they determine which isolation level the node offers.

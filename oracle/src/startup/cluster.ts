@@ -71,6 +71,7 @@ function startSelfTest(
     driver,
     test: (signal) => testCluster({ ...settings(), signal }),
     gpuVerdicts,
+    sellsWithoutGpus: network.local === true,
     testGpus: async (machine, { isQuick, userNamespaces }, signal) => {
       let isInUse = false;
       const onGpusInUse = (): void => {
@@ -96,11 +97,14 @@ function startSelfTest(
 }
 
 function kubernetesDriver(
-  { config, settings, node, metrics }: DaemonContext,
+  { config, settings, network, node, metrics }: DaemonContext,
   gpuVerdicts: GpuVerdicts | undefined,
 ): ClusterDriver {
+  const enforcesPolicies =
+    !network.local || (!network.light && (config.selfTest || config.awaitNetworkPolicy));
   return createKubernetesDriver({
     ...config,
+    policyGate: enforcesPolicies ? "strict" : "off",
     get nodeSelector() {
       return settings().nodeSelector;
     },

@@ -6,8 +6,9 @@ import type { KubeNodeJson } from "../../src/cluster/api/kubernetes-api.ts";
 import { capacityOf } from "../../src/cluster/capacity.ts";
 import { type MachineSelection, whyNotForSale } from "../../src/cluster/objects/for-sale.ts";
 import { renderGateway } from "../../src/cluster/objects/gateway.ts";
-import { gpuKindsOf } from "../../src/cluster/objects/gpus.ts";
+import { defaultGpuRuntimeClass, gpuKindsOf } from "../../src/cluster/objects/gpus.ts";
 import { machinePoolOf } from "../../src/cluster/pools.ts";
+import { checkGpus } from "../../src/doctor/cluster-facts.ts";
 import { agentImage, anOrder, jobOf, node } from "./builders.ts";
 
 const PRODUCT = "nvidia.com/gpu.product";
@@ -80,6 +81,43 @@ describe("a machine is for sale", () => {
     assert.equal(whyNotForSale(aMachine("a", { pool: "rented" }), sale), undefined);
   });
 
+  it("unless it offers more GPUs than its labels describe, and then no pod goes there", () => {
+    const labels = (count: string) => ({
+      [PRODUCT]: "NVIDIA-GeForce-RTX-4090",
+      "nvidia.com/gpu.count": count,
+    });
+    const nodes = [
+      aMachine("desk", labels("1")),
+      aMachine("rack", labels("2")),
+      aMachine("worn", labels("4")),
+    ];
+    assert.equal(
+      checkGpus(nodes).detail,
+      "4x RTX-4090; desk is not for sale: it offers 2 GPUs, but its labels describe only 1x RTX-4090",
+    );
+    assert.match(
+      JSON.stringify(jobOf(anOrder({ gpus: 1 }), { nodes }).spec.affinity),
+      /hostname","operator":"NotIn","values":\["desk"\]/,
+    );
+  });
+
+  it("unless tasks' images are for another architecture", () => {
+    const grace = aMachine("grace", { [PRODUCT]: "NVIDIA-GB200", "kubernetes.io/arch": "arm64" });
+    assert.equal(checkGpus([grace]).detail, "grace is not for sale: it has the architecture arm64");
+    assert.equal(checkGpus([grace], { nodeSelector: { pool: "rented" } }).hint, undefined);
+  });
+
+  it("without its GPUs if they are not NVIDIA's, and not at all if only DRA offers them", () => {
+    const rates = { gpuHour: 1n, vCpuHour: 1n };
+    for (const resource of ["amd.com/gpu", "gpu.intel.com/xe"]) {
+      const { detail, hint } = checkGpus([aMachine("a", {}, { [resource]: "8" })], { rates });
+      assert.equal(detail, `a offers ${resource}, so only its processors are for sale`);
+      assert.match(hint ?? "", /supports only NVIDIA/);
+    }
+    for (const labels of [{ [PRODUCT]: "NVIDIA-B200" }, {}])
+      assert.match(checkGpus([aMachine("a", labels, {})], { rates }).hint ?? "", /cannot use DRA/);
+  });
+
   it("to gateways as to workers", () => {
     const options = {
       agentImage,
@@ -90,7 +128,10 @@ describe("a machine is for sale", () => {
     const gateway = renderGateway(node, anOrder(), { ...options, machines: [], token: "" }).spec?.template
       .spec;
     for (const pod of [jobOf(anOrder(), options).spec, gateway]) {
-      assert.deepEqual(pod?.nodeSelector, { pool: "rented" });
+      assert.deepEqual(pod?.nodeSelector, {
+        pool: "rented",
+        "kubernetes.io/arch": process.arch.replace("x64", "amd64"),
+      });
       assert.deepEqual(
         pod?.tolerations?.slice(0, 2).map(({ key }) => key),
         ["nvidia.com/gpu", "dedicated"],
@@ -179,4 +220,16 @@ describe("the machines on which a worker may run", () => {
       capacityOf(nodes, [], "container").machines.every(({ interconnect }) => interconnect === undefined),
     );
   });
+});
+
+it("GPU pods name the RuntimeClass nvidia, unless the kubelets report that its handler is missing", () => {
+  const classOf = (...machines: string[][]) =>
+    defaultGpuRuntimeClass(
+      machines.map((names) => ({
+        status: { allocatable: { "nvidia.com/gpu": "1" }, runtimeHandlers: names.map((name) => ({ name })) },
+      })),
+    );
+  assert.equal(classOf(["", "runc"]), "");
+  for (const machines of [[], [[]], [["runc", "nvidia"]], [["runc"], ["nvidia"]]])
+    assert.equal(classOf(...machines), "nvidia");
 });

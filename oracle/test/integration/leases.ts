@@ -48,6 +48,7 @@ export async function openDriver(options: Partial<KubernetesDriverOptions> = {})
     // The tests' pods share two cores: limits stay, requests shrink.
     cpuRequestShare: 0.02,
     callSeconds: PATIENCE_MS / 1000,
+    policyGate: "off", // a canary for each of these drivers would double the pods
     ...options,
     node,
   });

@@ -2,13 +2,17 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { envelopeOf, type Resources } from "@dekuper/protocol";
+import { describeGpu } from "@dekuper/protocol/internal";
 import type { V1NodeSystemInfo } from "@kubernetes/client-node";
 import type { KubeNodeJson } from "../../src/cluster/api/kubernetes-api.ts";
 import { capacityOf } from "../../src/cluster/capacity.ts";
+import type { GpuDevice } from "../../src/cluster/gpu-devices.ts";
 import type { GpuVerdict } from "../../src/cluster/gpu-verdicts.ts";
 import { podPlacementOf } from "../../src/cluster/objects/place.ts";
+import { machinePoolOf } from "../../src/cluster/pools.ts";
 import { checkGpus } from "../../src/doctor/cluster-facts.ts";
 import { checkLockedMemory } from "../../src/doctor/confinement.ts";
+import { withMeasurement } from "../../src/doctor/gpu-measurement.ts";
 import type { GpuFindings } from "../../src/doctor/gpu-probe.ts";
 import { parseProbeOutput, probeArguments } from "../../src/doctor/look-around.ts";
 import { failed, passed, warned } from "../../src/doctor/report.ts";
@@ -51,19 +55,33 @@ const aMachine = (
   },
 });
 
-function aNode(nodes: KubeNodeJson[], results: Record<string, GpuFindings | Promise<GpuFindings>> = {}) {
+function aNode(
+  nodes: KubeNodeJson[],
+  results: Record<string, GpuFindings | Promise<GpuFindings>> = {},
+  cards: Record<string, GpuDevice[]> = {},
+  sellsWithoutGpus = false,
+) {
   const gpuVerdicts = new Map<string, GpuVerdict>();
   const capacity = () => capacityOf(nodes, [], "container", { gpuVerdicts });
   const [tested, signal] = [[] as string[], new AbortController().signal];
   let now = 0;
   const tests = new GpuTests(
     {
-      testGpus: async ({ host, gpus }, { isQuick }) => {
+      testGpus: async (machine, { isQuick }) => {
+        const { host, gpus } = machine;
         if (isQuick) return { ...works, state: "untested" };
         tested.push(`${gpus} of ${host}`);
+        const free = cards[host];
+        if (free)
+          return withMeasurement(
+            works,
+            { gpus: free, architecture: "amd64" },
+            { ...machine, gpus: free.length },
+          );
         return results[host] ?? works;
       },
       ...{ gpuVerdicts, driver: { capacity: async () => capacity() }, settings: () => ({ rates }) },
+      sellsWithoutGpus,
       ...{ clock: { now: () => now }, log: { info: () => undefined, warn: () => undefined } },
     },
     () => undefined,
@@ -75,6 +93,8 @@ function aNode(nodes: KubeNodeJson[], results: Record<string, GpuFindings | Prom
   });
   return {
     tests,
+    offered: () => capacity().machines.map((machine) => `${machine.gpus}x ${describeGpu(machine)}`),
+    pools: () => capacity().machines.map(machinePoolOf),
     /** Lets time pass, and returns the kernels that then ran. */
     async after(seconds: number, looks = 2) {
       now += seconds * 1000;
@@ -96,8 +116,8 @@ function aNode(nodes: KubeNodeJson[], results: Record<string, GpuFindings | Prom
       const offer = planOffer(envelopeFor(need, other), facts);
       return "refused" in offer ? offer.refused.reason : offer.pools.map((pool) => pool.split("/")[0]).join();
     },
-    avoided: () =>
-      podPlacementOf({ taskId: "0x", index: 0, envelope: envelopeFor({}) }, nodes, {
+    avoided: (need: Partial<Resources> = {}) =>
+      podPlacementOf({ taskId: "0x", index: 0, envelope: envelopeFor(need) }, nodes, {
         gpuVerdicts,
       }).terms?.[0]?.matchExpressions?.find(({ key }) => key === "kubernetes.io/hostname")?.values,
   };
@@ -186,6 +206,66 @@ it("a task is declined where the GPUs are too old for its image, unless it bring
   nodes.push(aMachine("new"));
   await after(10);
   assert.deepEqual([answer(), answer({ gpuModel: "V100" }), avoided()], ["H100", "image-unfit", ["old"]]);
+});
+
+const aCard = (name: string, memoryMiB: number) => ({ uuid: `GPU-${crypto.randomUUID()}`, name, memoryMiB });
+const [rtx, display] = [aCard("NVIDIA GeForce RTX 4090", 24_564), aCard("NVIDIA T400", 2_048)];
+const aDesk = (name: string, gpus = 1) => aMachine(name, { gpus, product: "NVIDIA-GeForce-RTX-4090" });
+
+it("the offer gets the memory that the labels lack, and leases keep their pool", async () => {
+  const cards = { a: [aCard("NVIDIA B200", 183_359)] };
+  const { after, answer, pools } = aNode([aMachine("a", { gpus: 1, product: "B200" })], {}, cards);
+  const before = pools();
+  assert.equal(answer({ gpuModel: "80GB+" }), "gpu-model");
+  await after(0);
+  assert.deepEqual([answer({ gpuModel: "80GB+" }), pools()], ["B200", before]);
+});
+
+it("a mislabelled machine is sold as what it has, and its owner is told", async () => {
+  const { tests, after, offered, avoided } = aNode([aDesk("a"), aDesk("b")], {}, { a: [rtx], b: [display] });
+  await after(0);
+  assert.deepEqual(offered(), ["1x RTX-4090 24GB", "1x T400 2GB"]);
+  assert.deepEqual([avoided({ gpuModel: "RTX-4090" }), avoided({ gpuModel: "T400" })], [["b"], ["a"]]);
+  assert.equal(tests.warnings[0]?.words, "b is labelled RTX-4090, but has 1x T400 2GB");
+});
+
+it("mixed cards leave the offer, even if they are never free together, and return once they match", async () => {
+  const cards = { a: [rtx] };
+  const { tests, after, offered } = aNode([aDesk("a", 2)], {}, cards);
+  await after(0);
+  for (const free of [[display], [rtx], [rtx, display]]) {
+    cards.a = free;
+    await after(86_400);
+    assert.deepEqual(offered(), []);
+    assert.equal(tests.failure?.detail, "a is not for sale: it has 1x RTX-4090 24GB and 1x T400 2GB");
+  }
+  cards.a = [rtx, aCard(rtx.name, 23_028)]; // with ECC
+  await after(30);
+  assert.deepEqual([offered(), tests.failure], [["2x RTX-4090 24GB"], undefined]);
+});
+
+it("a test fails a card that is offered ten times, two sizes of one model, a slice, and another architecture", () => {
+  const sizes = [aCard("NVIDIA A100-SXM4-40GB", 40_960), aCard("NVIDIA A100-SXM4-80GB", 81_920)];
+  for (const [gpus, found, architecture, words] of [
+    [10, [{}], "amd64", "gives only 1 to a pod that asks for 10 GPUs"],
+    [2, sizes, "amd64", "has 1x A100 40GB and 1x A100 80GB"],
+    [1, [{ name: "NVIDIA A100", isSlice: true }], "amd64", "has 1x slice of A100"],
+    [1, [rtx], "arm64", "has the architecture arm64"],
+  ] as const) {
+    const result = withMeasurement(
+      works,
+      { gpus: found, architecture },
+      { host: "a", gpus, gpuModel: "A100" },
+    );
+    assert.deepEqual([result.isMisdescribed, result.check.detail], [true, `a is not for sale: it ${words}`]);
+  }
+});
+
+it("a local market's node sells its processors when its GPUs fail, and says why", async () => {
+  const { tests, after, answer } = aNode([aMachine("a")], { a: broken }, {}, true);
+  await after(0);
+  assert.deepEqual([tests.failure, tests.warnings[0]?.words], [undefined, "broken"]);
+  assert.deepEqual([answer(), answer({ gpus: 0 })], ["test-failed", "H100"]);
 });
 
 it("the doctor wants unlimited locked memory for RDMA", () => {

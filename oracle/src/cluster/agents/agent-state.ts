@@ -1,5 +1,6 @@
 import { FEATURES, type Feature } from "@dekuper/protocol";
 import { z } from "zod";
+import { gpuDeviceSchema } from "../gpu-devices.ts";
 
 const timeSchema = z.number().int().min(0);
 
@@ -16,6 +17,11 @@ export const agentStateSchema = z.object({
   gpuProblem: z.string().optional(),
   /** True if `gpuProblem` is only that another program is using a GPU. */
   isGpuInUse: z.boolean().optional(),
+  /** What the task's container has, until the first attempt. Agents up to 0.4.0 do not report it. */
+  gpus: z.array(gpuDeviceSchema).optional(),
+  architecture: z.string().optional(),
+  /** True while the agent runs nothing, because the daemon has not confirmed the pod's network policy. */
+  awaitsPolicy: z.boolean().optional(),
   /** The number of the latest attempt, or 0 if none has started. */
   attempt: z.number().int().min(0),
   /** The ranks of the workers in the latest attempt. Default: all workers. */
@@ -60,6 +66,7 @@ const AGENT_FEATURES: readonly Feature[] = [
   "long-grace",
   "split",
   "private-files",
+  "pod-checks",
 ];
 
 /** Returns the features that the daemon and all these agents support, or undefined if no agent has reported yet. */

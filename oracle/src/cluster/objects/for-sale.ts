@@ -4,6 +4,13 @@ import type { GpuVerdicts } from "../gpu-verdicts.ts";
 import { GPU_MODEL_LABELS, GPU_RESOURCE, gpuKindsOf, sharesGpus } from "./gpus.ts";
 import { parseQuantity } from "./quantity.ts";
 
+const ARCHITECTURE_LABEL = "kubernetes.io/arch";
+
+export const DEVICE_PLUGIN_HINT =
+  "Dekuper needs NVIDIA's driver and device plugin, and cannot use DRA: `kubectl describe node` must list nvidia.com/gpu.";
+export const MIXED_GPUS_HINT =
+  "Kubernetes hands out a machine's GPUs at random. Let its device plugin offer one model, and each card once: see docs/providers/gpus.md.";
+
 /** How pods get InfiniBand or RoCE. */
 export interface RdmaSettings {
   /** The device plugin's extended resource. Each worker requests `devices` units of it. */
@@ -17,6 +24,8 @@ export interface RdmaSettings {
 
 /** The settings that decide which of a cluster's machines the provider rents out. */
 export interface MachineSelection {
+  /** The agent's image, which decides the architecture: see `imageArchitectureOf`. */
+  readonly agentImage?: string;
   /** Labels that a machine must have. */
   readonly nodeSelector?: Readonly<Record<string, string>>;
   /** The keys of the taints that pods tolerate, in addition to `nvidia.com/gpu`. */
@@ -31,6 +40,11 @@ export interface MachineSelection {
 
 /** Returns why a machine is not for sale, as part of a sentence, or undefined if it is. */
 export function whyNotForSale(node: KubeNodeJson, sale: MachineSelection = {}): string | undefined {
+  return whyNotSelected(node, sale) ?? whyHardwareUnfit(node, sale)?.words;
+}
+
+/** Returns why the owner's settings, a cordon or a taint keep pods off a machine. */
+export function whyNotSelected(node: KubeNodeJson, sale: MachineSelection): string | undefined {
   const { nodeSelector = {}, tolerations = [] } = sale;
   const { labels = {} } = node.metadata ?? {};
   const [lacking] = Object.entries(nodeSelector).filter(([key, value]) => labels[key] !== value);
@@ -39,10 +53,51 @@ export function whyNotForSale(node: KubeNodeJson, sale: MachineSelection = {}): 
   const taint = node.spec?.taints?.find(
     ({ key, effect }) => effect !== "PreferNoSchedule" && key !== GPU_RESOURCE && !tolerations.includes(key),
   );
-  if (taint !== undefined) return `has the taint ${taint.key}`;
-  if (sharesGpus(node)) return "has shared GPUs";
-  const isGpuMachine = GPU_MODEL_LABELS.some((label) => label in labels);
-  return isGpuMachine && gpuKindsOf(node).length === 0 ? "offers none of its GPUs" : undefined;
+  return taint && `has the taint ${taint.key}`;
+}
+
+/** Returns why no offer could describe a machine truthfully, as part of a sentence, and what its owner can do. */
+export function whyHardwareUnfit(
+  node: KubeNodeJson,
+  sale: MachineSelection,
+): { readonly words: string; readonly hint: string } | undefined {
+  const { labels = {} } = node.metadata ?? {};
+  const foreign = whyArchitectureUnfit(
+    node.status?.nodeInfo?.architecture ?? labels[ARCHITECTURE_LABEL],
+    sale,
+  );
+  if (foreign !== undefined) return foreign;
+  if (sharesGpus(node))
+    return { words: "has shared GPUs", hint: "Turn off time-slicing and MPS there, or use MIG." };
+  const kinds = gpuKindsOf(node);
+  if (kinds.length === 0 && GPU_MODEL_LABELS.some((label) => label in labels))
+    return { words: "offers none of its GPUs", hint: DEVICE_PLUGIN_HINT };
+  for (const { resource, count, gpuModel } of kinds) {
+    const labelled = Number(labels[`${resource}.count`] || count);
+    if (count > labelled)
+      return {
+        words: `offers ${count} GPUs, but its labels describe only ${labelled}x ${gpuModel || "GPU"}`,
+        hint: MIXED_GPUS_HINT,
+      };
+  }
+  return undefined;
+}
+
+export function whyArchitectureUnfit(
+  architecture: string | undefined,
+  sale: MachineSelection,
+): ReturnType<typeof whyHardwareUnfit> {
+  const wanted = imageArchitectureOf(sale);
+  if (!architecture || architecture === wanted) return undefined;
+  return {
+    words: `has the architecture ${architecture}`,
+    hint: `Tasks' images are for ${wanted}, so other machines cannot be rented out.`,
+  };
+}
+
+/** Clients and nodes check images for amd64. Only a local market builds its own, for the machine that it runs on. */
+function imageArchitectureOf({ agentImage = "" }: MachineSelection): string {
+  return /^localhost[:/]/.test(agentImage) && process.arch === "arm64" ? "arm64" : "amd64";
 }
 
 export function machinesForSale(nodes: readonly KubeNodeJson[], sale?: MachineSelection): KubeNodeJson[] {
@@ -60,7 +115,7 @@ export function priorityFields({ ownerFirst, guestPriorityClass }: MachineSelect
 export function podSchedulingFields({ nodeSelector = {}, tolerations = [], ...sale }: MachineSelection) {
   return {
     ...priorityFields(sale),
-    ...(Object.keys(nodeSelector).length > 0 && { nodeSelector }),
+    nodeSelector: { ...nodeSelector, [ARCHITECTURE_LABEL]: imageArchitectureOf(sale) },
     tolerations: [GPU_RESOURCE, ...tolerations].map((key) => ({ key, operator: "Exists" })),
   } satisfies Partial<V1PodSpec>;
 }

@@ -113,3 +113,14 @@ function parseGpuMemoryMiB(label: string | undefined, product: string): number |
   const [, sold] = /^(?!.*-MIG-).*-(\d{1,4})GB(?=-|$)/i.exec(product) ?? [];
   return sold === undefined ? undefined : Math.ceil((Number(sold) * 1e9) / 2 ** 20);
 }
+
+/**
+ * Returns the RuntimeClass that selects NVIDIA's container runtime, or an empty string if the kubelets report that no GPU
+ * machine has that runtime. k3s creates the class regardless, and a pod that names it there never starts.
+ */
+export function defaultGpuRuntimeClass(nodes: readonly KubeNodeJson[]): string {
+  const machines = nodes.filter((node) => gpuKindsOf(node).length > 0);
+  const lacksHandler = ({ status: { runtimeHandlers = [] } = {} }: KubeNodeJson): boolean =>
+    runtimeHandlers.length > 0 && !runtimeHandlers.some(({ name }) => name?.includes("nvidia"));
+  return machines.length > 0 && machines.every(lacksHandler) ? "" : "nvidia";
+}

@@ -22,6 +22,15 @@ export const annotations = {
   jobUid: "dekuper.io/job-uid",
 } as const;
 
+/** Annotations of a worker's pod. */
+export const podAnnotations = {
+  /** The kinds of GPUs that the lease's price covers, as JSON. */
+  gpuKinds: "dekuper.io/gpu-kinds",
+  /** Set by a cluster that builds the pod's image first: a sentence on how far it is, or on why it has failed. */
+  imageProgress: "dekuper.io/image-progress",
+  imageError: "dekuper.io/image-error",
+} as const;
+
 /** Names inside a lease's namespace. */
 export const names = {
   /** Name of the PodGroup, and usually of the Job: see `jobNameOf`. */

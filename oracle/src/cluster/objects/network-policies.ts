@@ -40,7 +40,7 @@ export interface NetworkPolicy {
   readonly kind: "NetworkPolicy";
   readonly metadata: V1ObjectMeta;
   readonly spec: Pick<V1NetworkPolicySpec, "podSelector" | "policyTypes" | "egress"> & {
-    readonly ingress?: readonly { readonly from: readonly object[]; readonly ports?: readonly object[] }[];
+    readonly ingress?: readonly { readonly from?: readonly object[]; readonly ports?: readonly object[] }[];
   };
 }
 

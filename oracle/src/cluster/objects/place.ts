@@ -1,11 +1,11 @@
-import { isGpuWanted, runsCuda } from "@dekuper/protocol";
+import { type GpuKind, isGpuWanted, runsCuda } from "@dekuper/protocol";
 import type { V1NodeSelectorRequirement, V1NodeSelectorTerm } from "@kubernetes/client-node";
 import type { KubeNodeJson } from "../api/kubernetes-api.ts";
 import type { LeasePodsRequest } from "../driver.ts";
-import { gpuSetOf, HOSTNAME_LABEL, machineHostnameOf } from "../gpu-verdicts.ts";
+import { gpuSetOf, HOSTNAME_LABEL, machineHostnameOf, measuredGpusOf } from "../gpu-verdicts.ts";
 import { machinePoolOf } from "../pools.ts";
 import { usesIncompatibleImage } from "../unfit-image.ts";
-import { type MachineSelection, machinesForSale, rdmaFabricOf } from "./for-sale.ts";
+import { type MachineSelection, machinesForSale, rdmaFabricOf, whyHardwareUnfit } from "./for-sale.ts";
 import {
   absentLabels,
   driverCudaVersionOf,
@@ -13,6 +13,7 @@ import {
   GPU_RESOURCE,
   gpuKindsOf,
   type OfferedGpus,
+  sharesGpus,
   UNSHARED_GPU_REQUIREMENTS,
 } from "./gpus.ts";
 
@@ -22,6 +23,8 @@ export interface PodPlacement {
   readonly resource: string;
   /** Node affinity terms, of which a machine must match one. If unset, any machine will do. */
   readonly terms?: readonly V1NodeSelectorTerm[];
+  /** What each of a worker's GPUs must turn out to be. Unset for the node's own pods, which take what they find. */
+  readonly gpuKinds?: readonly GpuKind[];
 }
 
 const NO_GPUS: OfferedGpus = {
@@ -42,8 +45,10 @@ export function podPlacementOf(
 ): PodPlacement {
   const { gpus, gpuModel, cuda, interconnect } = envelope.resources;
   if (gpus === 0 && pools === undefined) return { resource: GPU_RESOURCE };
-  const found = machinesForSale(nodes, sale).flatMap((node) => {
-    const [kinds, fabric, driver] = [gpuKindsOf(node), rdmaFabricOf(node, sale), driverCudaVersionOf(node)];
+  const forSale = machinesForSale(nodes, sale);
+  const found = forSale.flatMap((node) => {
+    const kinds = measuredGpusOf(node, sale.gpuVerdicts);
+    const [fabric, driver] = [rdmaFabricOf(node, sale), driverCudaVersionOf(node)];
     if (!runsCuda(driver?.version, cuda) || (host !== undefined && host !== machineHostnameOf(node)))
       return [];
     const verdict = sale.gpuVerdicts?.get(gpuSetOf(node).id);
@@ -58,27 +63,47 @@ export function podPlacementOf(
       .filter((kind) => pools?.includes(machinePoolOf({ ...kind, fabric })) ?? true)
       .filter((kind) => gpus === 0 || (kind.count > 0 && isGpuWanted(gpuModel, kind)))
       .filter(({ count }) => interconnect === undefined || (fabric !== undefined && count === gpus))
-      .map(({ resource, labels }) => ({ resource, barred, labels: { ...labels, ...more } }));
+      .map((kind) => ({ ...kind, node, barred, labels: { ...kind.labels, ...more } }));
   });
   // Exclude machines only if some machine has passed the GPU test. After a daemon restart none has been tested yet, and an
   // ordered lease must still get its pods.
   const cleared = found.find(({ barred }) => barred === undefined);
-  const values = cleared ? found.flatMap(({ barred }) => barred ?? []) : [];
+  const resource = (cleared ?? found[0])?.resource ?? GPU_RESOURCE;
+  const accepted = found.filter((kind) => gpus === 0 || kind.resource === resource);
+  const sets: OfferedGpus["labels"][] = accepted.map(({ labels }) => labels);
+  // Machines with the same labels may have other GPUs. Sharing is excluded by its own labels.
+  const misdescribed = nodes.filter(
+    (node) => gpuKindsOf(node).length > 0 && !sharesGpus(node) && whyHardwareUnfit(node, sale),
+  );
+  const acceptedNodes = new Set(accepted.map(({ node }) => node));
+  const lookalikes = [...forSale, ...misdescribed].filter(
+    (node) => !acceptedNodes.has(node) && sets.some((labels) => hasLabels(node, labels)),
+  );
+  const values = [
+    ...(cleared ? found.flatMap(({ barred }) => barred ?? []) : []),
+    ...lookalikes.map(machineHostnameOf),
+  ];
   const limits = [
     ...UNSHARED_GPU_REQUIREMENTS,
     ...(values.length > 0 ? [{ key: HOSTNAME_LABEL, operator: "NotIn", values }] : []),
   ];
-  const resource = (cleared ?? found[0])?.resource ?? GPU_RESOURCE;
-  const sets: OfferedGpus["labels"][] = found
-    .filter((kind) => gpus === 0 || kind.resource === resource)
-    .map(({ labels }) => labels);
   // No machine matches. Select the requested GPU model anyway, so that the pod stays pending and reports why.
   if (sets.length === 0)
     sets.push({ [`${GPU_RESOURCE}.product`]: gpuModel.replace(/\W+/g, "").slice(0, 63) || "none" });
   const terms = sets.map((labels) => ({
     matchExpressions: [...nodeSelectorRequirementsOf(labels), ...limits],
   }));
-  return { resource, terms: [...new Map(terms.map((term) => [JSON.stringify(term), term])).values()] };
+  const gpuKinds = distinct(accepted.map(({ gpuModel, gpuMemoryMiB }) => ({ gpuModel, gpuMemoryMiB })));
+  const isCompared = gpus > 0 && host === undefined && gpuKinds.length > 0;
+  return { resource, terms: distinct(terms), ...(isCompared && { gpuKinds }) };
+}
+
+function distinct<Value>(values: readonly Value[]): Value[] {
+  return [...new Map(values.map((value) => [JSON.stringify(value), value])).values()];
+}
+
+function hasLabels({ metadata }: KubeNodeJson, labels: OfferedGpus["labels"]): boolean {
+  return Object.entries(labels).every(([key, value]) => metadata?.labels?.[key] === value);
 }
 
 function nodeSelectorRequirementsOf(labels: OfferedGpus["labels"]): V1NodeSelectorRequirement[] {

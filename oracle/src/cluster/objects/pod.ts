@@ -18,10 +18,11 @@ import type {
 } from "@kubernetes/client-node";
 import type { Address } from "viem";
 import { AGENT_PATH, taskPaths } from "../agents/environment.ts";
+import type { PodJson } from "../api/kubernetes-api.ts";
 import type { LeasePodsRequest } from "../driver.ts";
 import { type MachineSelection, podSchedulingFields, type RdmaSettings } from "./for-sale.ts";
 import { type AgentImage, pullSecretsOf } from "./login.ts";
-import { leaseLabels, names } from "./names.ts";
+import { leaseLabels, names, podAnnotations } from "./names.ts";
 import type { PodPlacement } from "./place.ts";
 import {
   agentInstallerResources,
@@ -33,12 +34,21 @@ import {
   sidecarResources,
 } from "./resources.ts";
 
+/**
+ * Whether new workers wait for their network policy. `lenient` lets them start after a timeout, so that the doctor's own
+ * pods can report what they reach.
+ */
+export type PolicyGateMode = "strict" | "lenient" | "off";
+const AWAIT_POLICY_VARIABLE = "DEKUPER_AWAIT_POLICY";
+
 /** Settings for the pods of a provider's cluster. */
-export interface PodOptions extends MachineSelection, AgentImage {
+export interface PodOptions extends Omit<MachineSelection, "agentImage">, AgentImage {
   /** Whether pods get a user namespace of their own (`hostUsers: false`). */
   readonly userNamespaces: boolean;
-  /** The RuntimeClass of GPU pods, or an empty string for none. Default: `nvidia`, if the cluster has it. */
+  /** The RuntimeClass of GPU pods, or an empty string for none. Default: `nvidia`, if the cluster has it and its handler. */
   readonly runtimeClass?: string | undefined;
+  /** @internal Default: `strict`. */
+  readonly policyGate?: PolicyGateMode;
   /** The fraction of the ordered vCPUs that a pod requests. Its CPU limit stays as ordered. Default: 1. */
   readonly cpuRequestShare?: number;
   /** How far the pod's ephemeral storage limits exceed the ordered storage. Default: `STORAGE_HEADROOM_MIB`. */
@@ -109,12 +119,19 @@ export function renderPodTemplate(
   const network = rdmaOf(order, options)?.network;
   const annotations = {
     ...doNotDisruptAnnotations,
+    ...(place.gpuKinds && { [podAnnotations.gpuKinds]: JSON.stringify(place.gpuKinds) }),
     ...(network && { "k8s.v1.cni.cncf.io/networks": network }),
   };
   return {
     metadata: { labels: leaseLabels(node, order), annotations },
     spec: podSpec(order, place, options),
   };
+}
+
+/** Tells whether a pod's agent was told to wait for its network policy. */
+export function awaitsPolicyAtStart({ spec }: PodJson): boolean {
+  const { env = [] } = spec?.containers?.find(({ name }) => name === names.helper) ?? {};
+  return env.some(({ name, value }) => name === AWAIT_POLICY_VARIABLE && value === "true");
 }
 
 function rdmaOf({ envelope }: LeasePodsRequest, { rdma }: PodOptions): RdmaSettings | undefined {
@@ -141,6 +158,7 @@ function podSpec(order: LeasePodsRequest, place: PodPlacement, options: PodOptio
     ...namedVolumeMounts(order.envelope, true),
   ]);
   serve.env?.push({ name: "DEKUPER_VCPUS", value: String(resources.vCpus) });
+  serve.env?.push({ name: AWAIT_POLICY_VARIABLE, value: String(options.policyGate !== "off") });
   // The agent reports the worker as ready only if the task's container has these GPUs.
   if (resources.gpus > 0) serve.env?.push({ name: "DEKUPER_GPUS", value: String(resources.gpus) });
   if (resources.gpus > 0 && options.maxIdleGpuMemory)

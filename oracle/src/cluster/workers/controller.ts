@@ -12,6 +12,7 @@ import { DELETE_GRACE_SECONDS, isEvicted } from "./eviction.ts";
 import { WorkerLivenessMonitor } from "./liveness.ts";
 import { type LeaseObjects, workersOf } from "./observe.ts";
 import { hasRunningAgent } from "./pods.ts";
+import type { PolicyGate } from "./policy-gate.ts";
 import { planRemediation } from "./remediation.ts";
 
 const LIVENESS_INTERVAL_MS = 1_000;
@@ -24,6 +25,7 @@ export class WorkerController {
   private readonly api: KubernetesApi;
   private readonly agents: AgentConnections;
   private readonly pulse: WorkerLivenessMonitor;
+  private readonly gate: PolicyGate;
   private leases = new Map<string, LeaseObjects>();
   private listedAt = Number.NEGATIVE_INFINITY;
   private timer: NodeJS.Timeout | undefined;
@@ -31,7 +33,8 @@ export class WorkerController {
   /** Actions that were started for each pod, so that none is repeated. */
   private readonly begun = new Map<string, Set<string>>();
 
-  constructor(api: KubernetesApi, agents: AgentConnections) {
+  constructor(api: KubernetesApi, agents: AgentConnections, gate: PolicyGate) {
+    this.gate = gate;
     this.api = api;
     this.agents = agents;
     this.pulse = new WorkerLivenessMonitor(agents, () => performance.now());
@@ -49,6 +52,7 @@ export class WorkerController {
   stop(): void {
     clearInterval(this.timer);
     this.leases.clear();
+    this.gate.keep(new Set());
   }
 
   /** Handles a new list of all leases. */
@@ -57,6 +61,7 @@ export class WorkerController {
     this.listedAt = performance.now();
     const uids = new Set(leases.flatMap(({ pods }) => pods.map(uidOf)));
     this.pulse.keep(uids);
+    this.gate.keep(uids);
     for (const uid of this.begun.keys()) if (!uids.has(uid)) this.begun.delete(uid);
     for (const namespace of this.leases.keys()) this.tend(namespace);
   }
@@ -65,6 +70,7 @@ export class WorkerController {
   tend(namespace: string): void {
     const lease = this.leases.get(namespace);
     if (lease === undefined) return;
+    this.gate.tend(lease.pods);
     const {
       toStop,
       stopReason = "peer",

@@ -13,6 +13,7 @@ import { findGatewayPod, gatewayEndpointOf } from "../objects/gateway.ts";
 import { annotations, leaseFromAnnotations, names } from "../objects/names.ts";
 import { activeWorkersOf, newestAttempt, type Worker } from "./active-ranks.ts";
 import { isEvicted, isPreempted } from "./eviction.ts";
+import { withOrderedDevices } from "./ordered-devices.ts";
 import {
   containerStatusOf,
   hasFailedToStart,
@@ -34,17 +35,28 @@ export interface LeaseObjects {
 /** Returns the last state of the agent in a pod, by the pod's uid. */
 export type AgentStateLookup = (podUid: string) => AgentState | undefined;
 
+type PolicyProblemLookup = (podUid: string) => string | undefined;
+
 /** A lease's workers by rank. */
 export function workersOf({ job, pods }: LeaseObjects, stateOf: AgentStateLookup): Worker[] {
   return podsByRank(pods, job?.spec?.completions ?? 0).map((pod, rank) => ({
     rank,
     pod,
-    state: pod !== undefined && hasRunningAgent(pod) ? stateOf(pod.metadata?.uid ?? "") : undefined,
+    state: pod !== undefined && hasRunningAgent(pod) ? checkedStateOf(pod, stateOf) : undefined,
   }));
 }
 
+function checkedStateOf(pod: PodJson, stateOf: AgentStateLookup): AgentState | undefined {
+  const state = stateOf(pod.metadata?.uid ?? "");
+  return state && withOrderedDevices(pod, state);
+}
+
 /** Combines the reports of the API server and the agents. Returns undefined for a namespace that no Dekuper daemon created. */
-export function observationOf(lease: LeaseObjects, stateOf: AgentStateLookup): LeaseObservation | undefined {
+export function observationOf(
+  lease: LeaseObjects,
+  stateOf: AgentStateLookup,
+  policyProblemOf?: PolicyProblemLookup,
+): LeaseObservation | undefined {
   const { metadata } = lease.namespace;
   const key = leaseFromAnnotations(metadata?.annotations);
   if (key === undefined || metadata?.name === undefined) return undefined;
@@ -58,11 +70,12 @@ export function observationOf(lease: LeaseObjects, stateOf: AgentStateLookup): L
   const isClosed = gateway !== undefined && gatewayEndpointOf([gateway]) === undefined;
   const stage = gone ? "gone" : isClosed ? "pending" : stageOf(seen, crew, attempt);
   const states = workers.map(({ pod, state }) =>
-    pod !== undefined && isStarting(pod) ? stateOf(pod.metadata?.uid ?? "") : state,
+    pod !== undefined && isStarting(pod) ? checkedStateOf(pod, stateOf) : state,
   );
   const areWaiting = states.length > 0 && states.every((state) => state?.phase === "waiting" && state.ready);
   const isShort = stage === "pending" || seen.some(isAbsent);
   const gpusInUseOn = workers.flatMap(({ pod, state }) => (state?.isGpuInUse && pod?.spec?.nodeName) || []);
+  const [first] = states;
   return omitUndefined({
     ...key,
     namespace: metadata.name,
@@ -71,10 +84,12 @@ export function observationOf(lease: LeaseObjects, stateOf: AgentStateLookup): L
     attempt,
     workers: seen,
     end: stage === "ended" ? attemptOutcomeOf(crew) : undefined,
-    ...(gone ?? (isClosed ? whyPodPending(gateway) : isShort ? whyWorkersMissing(workers, seen) : {})),
+    ...(gone ??
+      (isClosed ? whyPodPending(gateway) : isShort ? whyWorkersMissing(workers, seen, policyProblemOf) : {})),
     ...(crew.some(({ state }) => state?.reason === "disk-full") ? { diskFull: true } : {}),
     isPreempted: lease.pods.some(isPreempted) || undefined,
     gpusInUseOn: gpusInUseOn.length > 0 ? [...new Set(gpusInUseOn)] : undefined,
+    hardware: first?.gpus && { gpus: first.gpus, architecture: first.architecture },
     news: stage === "running" ? earlySnapshotReason(crew) : undefined,
     extendedSeconds: extendedSecondsOf(crew),
     features: commonFeaturesOf(states),
@@ -177,12 +192,19 @@ function earlySnapshotReason(crew: readonly Worker[]): LeaseObservation["news"] 
 const endedAt = ({ state }: { readonly state: AgentState }): number => state.endedAt ?? 0;
 
 /** Returns why workers are missing, preferring an actual problem to normal start-up progress. */
-function whyWorkersMissing(workers: readonly Worker[], seen: readonly WorkerObservation[]): PodStatusReason {
+function whyWorkersMissing(
+  workers: readonly Worker[],
+  seen: readonly WorkerObservation[],
+  policyProblemOf?: PolicyProblemLookup,
+): PodStatusReason {
   const absent = workers.filter((_, rank) => isAbsent(seen[rank] ?? { state: "pending" }));
   const reasons = absent.map((worker) =>
     isWorkerLost(worker)
       ? { message: "A new pod is replacing a lost one." }
-      : whyPodPending(worker.pod, worker.state?.gpuProblem, worker.state?.isGpuInUse),
+      : whyPodPending(worker.pod, {
+          ...worker.state,
+          policyProblem: policyProblemOf?.(worker.pod?.metadata?.uid ?? ""),
+        }),
   );
   return reasons.find(({ reason }) => reason !== undefined) ?? reasons[0] ?? whyPodPending(undefined);
 }

@@ -1,5 +1,7 @@
+import type { AgentState } from "../agents/agent-state.ts";
 import type { JobJson, PodJson } from "../api/kubernetes-api.ts";
-import { names } from "../objects/names.ts";
+import { names, podAnnotations } from "../objects/names.ts";
+import { hasRunningAgent } from "./pods.ts";
 
 /** Why pods are pending or gone. `reason` is the Kubernetes reason code, and is unset while there is no problem. */
 export interface PodStatusReason {
@@ -32,20 +34,34 @@ const MAX_DETAIL_LENGTH = 300;
 export const GPUS_FAILED_REASON = "GpusFailed";
 /** Our own reason for a pod whose GPUs a program outside Kubernetes is using. */
 export const GPUS_IN_USE_REASON = "GpusInUse";
+/** Our own reason for a pod that has waited too long for its network policy. */
+const POLICY_MISSING_REASON = "NetworkPolicyNotEnforced";
 
-/** Returns why a pod is not ready for a command yet. `gpuProblem` is the GPU error that its agent reported, if any. */
+/** What keeps a running agent from being ready. `policyProblem` comes from the `PolicyGate`. */
+type AgentObstacles = Pick<AgentState, "gpuProblem" | "isGpuInUse" | "awaitsPolicy"> & {
+  readonly policyProblem?: string | undefined;
+};
+
+/** Returns why a pod is not ready for a command yet. */
 export function whyPodPending(
   pod: PodJson | undefined,
-  gpuProblem?: string,
-  isGpuInUse = false,
+  { gpuProblem, isGpuInUse, awaitsPolicy, policyProblem }: AgentObstacles = {},
 ): PodStatusReason {
   if (isGpuInUse) return describePodProblem(GPUS_IN_USE_REASON, "The pod's GPUs are not free", gpuProblem);
   if (gpuProblem !== undefined)
     return describePodProblem(GPUS_FAILED_REASON, "The pod's GPUs do not work", gpuProblem);
   if (pod === undefined) return { message: "The pod has not been created yet." };
+  const { [podAnnotations.imageProgress]: progress, [podAnnotations.imageError]: error } =
+    pod.metadata?.annotations ?? {};
+  if (error) return describePodProblem("ImageBuildFailed", "The image cannot be prepared", error);
+  if (progress && !hasRunningAgent(pod)) return { message: progress.slice(0, MAX_DETAIL_LENGTH) };
   const { conditions, initContainerStatuses, containerStatuses } = pod.status ?? {};
   const scheduled = conditions?.find(({ type }) => type === "PodScheduled");
-  if (scheduled?.status === "False" && scheduled.reason !== undefined)
+  if (
+    scheduled?.status === "False" &&
+    scheduled.reason !== undefined &&
+    scheduled.reason !== "SchedulingGated"
+  )
     return describePodProblem(scheduled.reason, "No machine has room for the pod", scheduled.message);
   if (scheduled?.status !== "True") return { message: "The pod is waiting for a machine." };
   const containers = [...(initContainerStatuses ?? []), ...(containerStatuses ?? [])];
@@ -55,6 +71,14 @@ export function whyPodPending(
     const words = CONTAINER_ERROR_MESSAGES[reason];
     if (words !== undefined) return describePodProblem(reason, words, message);
   }
+  if (awaitsPolicy)
+    return policyProblem === undefined
+      ? { message: "The pod is waiting for its network policy." }
+      : describePodProblem(
+          POLICY_MISSING_REASON,
+          "The pod's network policy was not seen in force",
+          policyProblem,
+        );
   return { message: "The machine is pulling the image and starting the pod." };
 }
 
