@@ -8,6 +8,7 @@ import {
   roomFor,
   workerRateOn,
 } from "@dekuper/protocol";
+import { omittedWords, splitGpuRequest } from "@dekuper/protocol/internal";
 import { type ClusterMachine, machinePoolOf } from "../cluster/pools.ts";
 import { isControllerSized } from "./controller-slots.ts";
 
@@ -18,16 +19,28 @@ export interface PriceList extends Rates {
 }
 
 /**
- * Returns the hourly price of a GPU. If several entries match, one that names the model wins, then the one with the most
- * memory.
+ * Returns the hourly price of a GPU. An entry that names its model wins, then one that names the model on its machine's labels,
+ * then one that gives only memory. Among those, the fullest name wins, and then the most memory.
  */
-export function gpuHourlyPrice(kind: GpuKind, { gpuHour, gpus = {} }: PriceList): bigint {
-  const memoryOf = (model: string) => Number(/(\d+)GB\+$/.exec(model)?.[1] ?? 0);
-  const isNamed = (model: string) => Number(!/^\d+GB\+$/.test(model));
-  const [best] = Object.entries(gpus)
-    .filter(([model]) => isGpuWanted(model, { ...kind, isByNameOnly: false }))
-    .sort(([one], [other]) => isNamed(other) - isNamed(one) || memoryOf(other) - memoryOf(one));
-  return best?.[1] ?? gpuHour;
+export function gpuHourlyPrice(
+  kind: GpuKind & { readonly labelled?: GpuKind | undefined },
+  { gpuHour, gpus = {} }: PriceList,
+): bigint {
+  const entries = Object.entries(gpus).flatMap(([models, price]) =>
+    models.split(" or ").map((model) => ({ model, price, ...splitGpuRequest(model) })),
+  );
+  const bestFor = ({ gpuModel, gpuMemoryMiB }: GpuKind, isNamed: boolean): bigint | undefined => {
+    const omitted = (name: string): number => omittedWords(name, gpuModel) ?? 0;
+    return entries
+      .filter(
+        ({ model, name }) => (name !== "") === isNamed && isGpuWanted(model, { gpuModel, gpuMemoryMiB }),
+      )
+      .sort((one, other) => omitted(one.name) - omitted(other.name) || other.gigabytes - one.gigabytes)[0]
+      ?.price;
+  };
+  return (
+    bestFor(kind, true) ?? (kind.labelled && bestFor(kind.labelled, true)) ?? bestFor(kind, false) ?? gpuHour
+  );
 }
 
 /** Adds the GPU price to each machine type. Machines whose GPUs have no price are not for sale, and are left out. */

@@ -86,6 +86,24 @@ describe("the price of a worker", () => {
     assert.equal(lowestRateOf({ rates: { ...rates, gpuHour: 7n }, machines: [h100] }, need, 2), 16n);
   });
 
+  it("takes the fullest name, then the name on the labels, then the memory, also for a GPU that is sold by name only", () => {
+    const kind = {
+      gpuModel: "B300-AC",
+      gpuMemoryMiB: 275_040,
+      isByNameOnly: true,
+      labelled: { gpuModel: "B200" },
+    };
+    const entries = ["80GB+", "B200", "B300", "B300 200GB+", "B300-AC"].map(
+      (model, at) => [model, BigInt(at + 1)] as const,
+    );
+    for (let count = 0; count <= entries.length; count++)
+      for (const some of [entries.slice(0, count), entries.slice(0, count).reverse()])
+        assert.equal(
+          gpuHourlyPrice(kind, { gpuHour: 0n, vCpuHour: 0n, gpus: Object.fromEntries(some) }),
+          BigInt(count),
+        );
+  });
+
   it("takes the entry that names model and memory first, and sells nothing without one", () => {
     const list = { gpuHour: 1n, vCpuHour: 0n, gpus: { "40GB+": 2n, A100: 3n, "A100 80GB+": 4n } };
     const of = (gpuModel: string, gpuMemoryMiB: number) => gpuHourlyPrice({ gpuModel, gpuMemoryMiB }, list);

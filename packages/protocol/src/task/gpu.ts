@@ -31,6 +31,8 @@ const MODEL_SEPARATOR = " or ";
 const MAX_GPUS = 1024;
 /** Matches a leading GPU count, as in `8x H100`, `8 H100` or `8x`. */
 const LEADING_COUNT_PATTERN = /^(\d{1,4})(?:\s*x\s*|\s+(?=[a-z]))/i;
+/** Matches a number that may name a model, because no other model follows it, as in `3090 Ti` or `4090 x2`. */
+const LEADING_MODEL_PATTERN = /^\d{4}(?=\s+(?:x\s*\d+$|(?!x\b|gpus?\b)[a-z]+\b(?!.*\d{3})))/i;
 /** Matches a trailing GPU count, as in `H100:8` or `H100 x8`. */
 const TRAILING_COUNT_PATTERN = /(?::|\s+x)\s*(\d{1,4})$/i;
 /** Matches GPU memory such as `80GB`, `24GB+` or `24GB..`, alone or after a model name. */
@@ -58,7 +60,8 @@ function parseGpuAlternative(text: string): { count?: number; model: string } | 
   if (/^(none|no|false)$/i.test(text)) return { count: 0, model: "" };
   if (/^(any|yes|true)$/i.test(text)) return { model: "" };
   if (/^\d{1,4}$/.test(text) && Number(text) <= MAX_GPUS) return { count: Number(text), model: "" };
-  const [counted, count] = LEADING_COUNT_PATTERN.exec(text) ??
+  const beginsWithModel = Number(LEADING_MODEL_PATTERN.exec(text)?.[0]) > MAX_GPUS;
+  const [counted, count] = (beginsWithModel ? null : LEADING_COUNT_PATTERN.exec(text)) ??
     TRAILING_COUNT_PATTERN.exec(text) ?? ["", undefined];
   const kind = text.replace(counted, "").trim();
   const isSlice = /-MIG-/i.test(kind);
@@ -87,22 +90,78 @@ export interface GpuKind {
 }
 
 /**
- * Tells whether a GPU satisfies a task's requested `model`. Case and spaces are ignored, and `4090` matches `RTX-4090`.
- * `24GB` means 24 billion bytes, as in product names. A MIG slice matches only if the task names it explicitly.
+ * Tells whether a GPU satisfies a task's requested `model`. Case and spaces are ignored, and so are words that do not tell products
+ * apart: `4090` matches `RTX-4090`, and `B300` matches `B300-AC`, but `3090` does not match `RTX-3090-Ti`. `24GB` is the size that
+ * a card is sold with. A MIG slice, or a GPU that `isByNameOnly`, matches only if the task names it.
  */
 export function isGpuWanted(model: string, { gpuModel, gpuMemoryMiB = 0, isByNameOnly }: GpuKind): boolean {
   return model.split(MODEL_SEPARATOR).some((kind) => {
-    const [, name = "", memory = "0"] = /^(.*?) ?(?:(\d+)GB\+)?$/.exec(kind) ?? [];
+    const { name, gigabytes } = splitGpuRequest(kind);
     const isNamed =
-      name === ""
-        ? !isByNameOnly && !/-MIG-/i.test(gpuModel)
-        : normalizeModelName(name) === normalizeModelName(gpuModel);
-    return isNamed && gpuMemoryMiB * 2 ** 20 >= Number(memory) * 1e9;
+      name === "" ? !isByNameOnly && !/-MIG-/i.test(gpuModel) : omittedWords(name, gpuModel) !== undefined;
+    return isNamed && mostGigabytes(gpuMemoryMiB) >= gigabytes;
   });
 }
 
-const normalizeModelName = (model: string) =>
+/** Splits one alternative of a request, such as `A100 80GB+`. What it leaves open is an empty name, or 0. */
+export function splitGpuRequest(kind: string): { readonly name: string; readonly gigabytes: number } {
+  const [, name = "", memory = "0"] = /^(.*?) ?(?:(\d+)GB\+)?$/.exec(kind) ?? [];
+  return { name, gigabytes: Number(memory) };
+}
+
+/** Returns how many of a model's last words `name` leaves out, or undefined if it names another product. */
+export function omittedWords(name: string, gpuModel: string): number | undefined {
+  const wanted = normalizeModelName(name);
+  const [whole = "", slice] = gpuModel.split(/-MIG-/i);
+  const words = whole.split(/[-_\s]+/);
+  const { at, count } = optionalWordsOf(words);
+  for (let omitted = 0; omitted <= count; omitted++) {
+    const kept = words.toSpliced(at + count - omitted, omitted).join("");
+    if (normalizeModelName(slice === undefined ? kept : `${kept}MIG${slice}`) === wanted) return omitted;
+  }
+  return undefined;
+}
+
+/** Matches a word that marks a smaller product in any series: a mobile chip, or a virtual GPU's profile such as `4Q`. */
+const VARIANT_WORD = /^(laptop|mobile|embedded|design|sff|[a-z]|\d+[a-fh-z])$/i;
+
+/** Finds the words that a request may leave out. It goes by how NVIDIA builds names, so it needs no list of cards. */
+function optionalWordsOf(words: readonly string[]): { readonly at: number; readonly count: number } {
+  const at = words.findIndex((word) => /\d/.test(word)) + 1;
+  const [product, suffixes] = [words.slice(0, at).join(" "), words.slice(at)];
+  // A data centre card's first word is the whole product, as in A10G or L40S. Further words describe its board or cooling.
+  if (/^[a-z]{1,2}\d+[a-z]?$/i.test(product) && !suffixes.some((word) => VARIANT_WORD.test(word)))
+    return { at, count: suffixes.length };
+  // Every RTX PRO has its architecture after its number.
+  if (/^rtx pro /i.test(product) && suffixes[0] !== undefined && !VARIANT_WORD.test(suffixes[0]))
+    return { at, count: 1 };
+  // In other series, any suffix makes another product: Ti, SUPER, D, Ada.
+  return { at, count: 0 };
+}
+
+const normalizeModelName = (model: string): string =>
   model
     .toLowerCase()
     .replace(/[^a-z0-9.]/g, "")
-    .replace(/^rtx/, "");
+    .replace(/^[rg]tx|(?<=.)gpu$/g, "");
+
+/** ECC and firmware reserve memory, so a "24 GB" card can report up to 1 % less than 24 billion bytes. */
+const MIN_BYTES_PER_GB = 0.99e9;
+
+/** Returns the largest size in GB that a GPU satisfies. */
+const mostGigabytes = (mib: number): number => Math.floor((mib * 2 ** 20) / MIN_BYTES_PER_GB);
+
+/** Estimates the size that a GPU is sold with, in GB. A request for that size matches the GPU. */
+export function advertisedGpuGb(mib = 0): number {
+  const [binary, decimal, most] = [
+    Math.ceil(mib / 1024),
+    Math.round((mib * 2 ** 20) / 1e9),
+    mostGigabytes(mib),
+  ];
+  // Clouds' labels convert the advertised size as if it were decimal.
+  if (Math.abs(mib - (decimal * 1e9) / 2 ** 20) < 1) return decimal;
+  // Large cards come in odd sizes, such as 94 and 141. Smaller ones lose up to 1/16 of a round size to ECC.
+  const round =
+    binary <= 80 ? 4 * Math.ceil(binary / 4) : binary % 4 !== 0 && decimal % 32 === 0 ? decimal : binary;
+  return round <= most ? round : Math.min(binary, most);
+}

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { count, passthroughObject } from "../base/codecs.ts";
-import { type GpuKind, isGpuWanted } from "./gpu.ts";
+import { advertisedGpuGb, type GpuKind, isGpuWanted } from "./gpu.ts";
 
 /** How pods are isolated from their machine, the weakest first. */
 export const isolationClasses = ["container", "user-namespace", "sandbox", "tee"] as const;
@@ -89,10 +89,26 @@ export function misfitOf(
 ): Misfit | undefined {
   if (isolationClasses.indexOf(need.isolation) > isolationClasses.indexOf(node.isolation))
     return { reason: "isolation", needs: need.isolation, has: node.isolation };
-  const misfits = node.machines.map((machine) => unmetRequirements(need, machine));
+  const isWanted = (machine: Machine): boolean => machine.gpus > 0 && isGpuWanted(need.gpuModel, machine);
+  const unnamed = node.machines.find(
+    (machine) => need.gpus > 0 && !isWanted(machine) && isWanted({ ...machine, isByNameOnly: false }),
+  );
+  // GPUs that only lack their name in the request are never the closest match, or they would hide what the others lack.
+  const candidates = unnamed === undefined ? node.machines : node.machines.filter(isWanted);
+  const byName = unnamed && `${describeGpu(unnamed)}, which a task must name`;
+  if (byName !== undefined && candidates.length === 0)
+    return {
+      reason: "gpu-model",
+      needs: need.gpuModel || (unnamed?.isSimulated ? "real" : "other"),
+      has: byName,
+    };
+  const misfits = candidates.map((machine) => unmetRequirements(need, machine));
   if (misfits.length === 0) return { reason: "vcpus", needs: `${need.vCpus}`, has: "0" };
   const closest = misfits.reduce((best, other) => (other.length < best.length ? other : best))[0];
-  if (closest !== undefined) return closest;
+  if (closest !== undefined)
+    return byName && closest.reason === "gpus"
+      ? { ...closest, has: `${closest.has}, apart from ${byName}` }
+      : closest;
   const room = node.machines.reduce((sum, machine) => sum + machine.count * roomFor(need, machine), 0);
   return room < workers ? { reason: "workers", needs: `${workers}`, has: `${room}` } : undefined;
 }
@@ -126,11 +142,11 @@ function unmetRequirements(need: Resources, machine: Machine): Misfit[] {
   return misfits;
 }
 
-/** Describes GPUs as a task file would, such as `T4 16GB`. */
-export function describeGpu({ gpuModel, gpuMemoryMiB }: GpuKind): string {
-  // Round to the marketed size: an "80 GB" GPU has nearly 80 GiB, which is 85 GB.
-  const gigabytes = (mib: number): number =>
-    Math.min(Math.floor((mib * 2 ** 20) / 1e9), 8 * Math.ceil(mib / 8192));
-  const memory = gpuMemoryMiB && `${gigabytes(gpuMemoryMiB)}GB`;
-  return [gpuModel, memory].filter(Boolean).join(" ") || "none";
+/** Describes GPUs as a task file would, such as `T4 16GB`, and says if they are simulated. */
+export function describeGpu({ gpuModel, gpuMemoryMiB, isSimulated }: GpuKind): string {
+  const memory = gpuMemoryMiB && `${advertisedGpuGb(gpuMemoryMiB)}GB`;
+  return markSimulated([gpuModel, memory].filter(Boolean).join(" ") || "none", { isSimulated });
 }
+
+export const markSimulated = (label: string, { isSimulated }: Pick<GpuKind, "isSimulated">): string =>
+  isSimulated ? `${label} (simulated)` : label;
