@@ -16,7 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import sources
-from environment import BASE, DOWNLOADS, ROOT, Environment
+from environment import BASE, DOWNLOADS, ROOT, Environment, image_packages
 from process import Failure, read_text, run, succeeds
 from project import inline_dependencies
 from requirements import read_groups
@@ -30,7 +30,10 @@ BUILD_VARIABLES = re.compile(r"^(PIP|UV|CONDA|MAMBA|POETRY|CMAKE)_|CUDA_(ARCH|HO
 
 
 def image_key() -> str:
-    return sources.digest_of([], read_text(BASE / "image"), os.uname().machine)[:8]
+    # A local market gives GPU tasks another build of torch under the same image name.
+    torch = image_packages().get("torch")
+    build = [torch.version, torch.requires] if torch else None
+    return sources.digest_of([], read_text(BASE / "image"), os.uname().machine, build)[:8]
 
 
 def key_of(options: Namespace) -> str:
