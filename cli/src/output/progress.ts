@@ -2,6 +2,8 @@ import type { Terminal } from "./terminal.ts";
 
 const SPINNER_FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
 const SPINNER_INTERVAL_MS = 80;
+/** In a pipe or file, how often a long step may print its detail. */
+const DETAIL_INTERVAL_MS = 30_000;
 
 /** Shows progress on stderr: a spinner on a terminal, one line per step in a pipe or file, and nothing with `--json`. */
 export type Progress = ReturnType<typeof createProgress>;
@@ -12,6 +14,7 @@ export function createProgress(out: Terminal) {
   let current: string | undefined;
   /** The last step that was printed as a line. */
   let printed: string | undefined;
+  let printedAt = 0;
   let detail = "";
   /** False if the start of the next step does not prove that the current one succeeded. */
   let endsInSuccess = true;
@@ -45,9 +48,15 @@ export function createProgress(out: Terminal) {
   return {
     /**
      * Begins a step and marks the previous one as done. Repeating the same text only updates the detail beside the spinner.
-     * A step that `mayFail` without an error, such as the user's command, gets no check mark.
+     * A step that `mayFail` without an error, such as the user's command, gets no check mark. One that `mayBeLong`
+     * also prints its changing detail now and then in a pipe or file.
      */
-    step: (text: string, more = "", { mayFail = false } = {}) => {
+    step: (text: string, more = "", { mayFail = false, mayBeLong = false } = {}) => {
+      const isDue = text === current && more !== detail && Date.now() - printedAt >= DETAIL_INTERVAL_MS;
+      if (mayBeLong && isDue && !isAnimated) {
+        out.note(`  ${more}`);
+        printedAt = Date.now();
+      }
       detail = more;
       if (text === current) return;
       finish(undefined);
@@ -56,6 +65,7 @@ export function createProgress(out: Terminal) {
       if (!isAnimated) {
         if (text !== printed) out.note(`${out.paintNote("cyan", "›")} ${text}`);
         printed = text;
+        printedAt = Date.now();
         return;
       }
       timer = setInterval(draw, SPINNER_INTERVAL_MS);

@@ -146,6 +146,7 @@ export class Reporter {
       progress.step(
         `preparing ${together ?? provider}`,
         together === undefined ? doing : `${provider}: ${doing}`,
+        { mayBeLong: true },
       );
     switch (event.step) {
       case "preparing":

@@ -6,8 +6,9 @@ import { prepareNode } from "../src/lease/order/prepare.ts";
 import { address, aSpec } from "./builders.ts";
 
 /** Prepares a node with these links. */
-const prepare = (links: object, hasImage = true) =>
+const prepare = (links: object, hasImage = true, more = {}) =>
   prepareNode({
+    ...more,
     links: links as never,
     offer: { node: address(1), provider: "Slow", hasImage } as never,
     lease: { taskId: zeroHash, index: 0 },
@@ -34,6 +35,28 @@ describe("a node that says something else each time, and never gets ready", () =
       await rejects(prepared, { code: "NO_NODE_FITS" });
       equal(asked, 2);
     });
+});
+
+it("a local market may prepare for as long as it reports something new, and each line is passed on", async ({
+  mock,
+}) => {
+  mock.timers.enable({ apis: ["Date"], now: 0 });
+  const shownOf = async (lines: readonly string[]): Promise<string[]> => {
+    const [left, shown] = [[...lines], [] as string[]];
+    const ask = async () => {
+      mock.timers.tick(150_000);
+      return { doing: left.shift(), isReady: left.length === 0, ratePerHour: 1n };
+    };
+    const onProgress = ({ doing }: { doing?: string }) => doing && shown.push(doing);
+    await prepare({ ask, put: async () => undefined }, true, {
+      market: { network: { local: true } },
+      onProgress,
+    });
+    return shown;
+  };
+  const lines = Array.from({ length: 9 }, (_, step) => `installing torch: ${step}0 %`);
+  deepEqual(await shownOf(lines), lines);
+  await rejects(shownOf(lines.map((_, step) => (step % 2 ? "failed" : "retrying"))), /not ready in time/);
 });
 
 it("a node has more than four hours to put 200 GB into the pods, but not six", async ({ mock }) => {

@@ -23,6 +23,7 @@ import {
   withoutSubject,
 } from "@dekuper/protocol/internal";
 import { pause } from "../../base/clock.ts";
+import type { Market } from "../../chain/market.ts";
 import { volumesForOffer } from "../../data/volumes/project.ts";
 import type { SpendingKey } from "../../model/keys.ts";
 import type { FoundOffer } from "../../model/offer.ts";
@@ -47,7 +48,8 @@ const MAX_RPC_LAG_MS = 15_000;
 /** How often to ping a ready node while others are still preparing. It deletes the pods if its client goes silent. */
 const KEEP_ALIVE_INTERVAL_MS = 20_000;
 
-export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "market" | "otherKeys">> {
+export interface PrepareNodeOptions extends Partial<Pick<ProjectUploadContext, "otherKeys">> {
+  readonly market?: Pick<Market, "runs"> & Partial<Pick<Market, "network">>;
   readonly links: Pick<PeerConnections, "ask" | "put"> & Partial<Pick<PeerConnections, "get">>;
   /** Needed for a task with a `project`, as are `market` and `links.get`. */
   readonly key?: SpendingKey;
@@ -168,6 +170,7 @@ async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise
   const inputBytes = isOpenEnded ? envelope.resources.storageMiB * 2 ** 20 : envelope.inputBytes;
   const mostBytes = leaseInputBytes({ ...envelope, inputBytes });
   let said = "";
+  const lines = new Set<string>();
   let reachedAt = began;
   for (let wait = FIRST_POLL_MS; ; wait = Math.min(POLL_MS, wait + wait / 40)) {
     upload.requireFine();
@@ -192,6 +195,12 @@ async function waitUntilReady(from: PrepareNodeOptions, upload: Upload): Promise
       else if (!upload.isDone || answer.lacksData === true) upload.begin(); // a node accepts data only for orders that it knows
       // While the node downloads inputs, it may take as long as it makes progress.
       if (answer.doing !== said && request.envelope.remoteInputs !== undefined) began = reachedAt;
+      // So may a local market, which installs torch for its first GPU task. A stranger could hold up a launch that way. Only new lines
+      // count, because a pod that keeps failing alternates between the same ones.
+      if (from.market?.network?.local && !lines.has(answer.doing)) {
+        lines.add(answer.doing);
+        began = reachedAt;
+      }
       if (answer.doing !== said) onProgress?.({ step: "preparing", node, provider, doing: answer.doing });
       said = answer.doing;
       if ((answer.isReady || (from.isHurried && answer.isLoading)) && upload.isDone) return;
