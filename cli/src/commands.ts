@@ -160,10 +160,12 @@ export const runCommands: readonly CommandDefinition[] = [
   },
   {
     usage: "verify [path]",
-    about: "check a result, or one of its files, against its receipt and the chain (default: this folder)",
+    about:
+      "check a result, its ZIP archive or one of its files against its receipt and the chain (default: this folder)",
     summary: "check that files are what a provider signed",
     examples: [
       "dekuper verify ./result",
+      "dekuper verify result.zip --strict --payer ADDRESS",
       "dekuper verify result/output/model.pt --extract model.receipt.json",
       "dekuper verify model.pt --receipt model.receipt.json",
     ],
@@ -173,6 +175,8 @@ export const runCommands: readonly CommandDefinition[] = [
         "--strict",
         "also fail on warnings, such as an added file or a result that the chain has not recorded",
       ],
+      ["--task <ids>", "fail unless the files come from this task: its whole id, or several with commas"],
+      ["--payer <address>", "fail unless this account paid for the task"],
       ["--extract <file>", "write a receipt that reveals only the verified files"],
     ],
     more: "It needs no key, and works after the provider is gone. A receipt proves who signed the files and was paid, not that the computation was right.",

@@ -25,6 +25,11 @@ describe("what is dropped on the verify page", () => {
       "output output/receipt.json",
     ],
     ["its contents", "receipt.json* log logs/worker-1.log output/model/a", "output output/model/a"],
+    [
+      "a result with a file beside its output",
+      "r/receipt.json* r/model/a r/output/model/a",
+      "output model/a output/model/a",
+    ],
     ["a result without files", "r/receipt.json* r/log", "output"],
     ["a renamed subfolder", "receipt.json* copy/a", "output/model output/model/a"],
     ["a folder with the receipt in it", "copy/receipt.json* copy/a", "output/model output/model/a"],

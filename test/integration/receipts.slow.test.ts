@@ -68,6 +68,14 @@ cd /output; head -c 9000000 /dev/urandom > large; ln -s large latest; echo mine 
     await run.output();
     const found = await verify(user, "got", "--strict");
     assert.deepEqual(pathsOf(found), ["after", "before"]);
+    const { taskId, payer, node } = found.results[0] ?? assert.fail();
+    assert.ok((await verify(user, "got", "--task", taskId, "--payer", payer)).isVerified);
+    await assert.rejects(
+      user.run("verify", "got", "--task", `${found.earlierLeases[0]?.taskId}`),
+      /another task/,
+    );
+    await assert.rejects(user.run("verify", "got", "--task", taskId.slice(0, 10)), /the whole id/);
+    await assert.rejects(user.run("verify", "got", "--payer", node), /The payer is/);
     assert.equal(new Set([...found.results, ...found.earlierLeases].map(({ node }) => node)).size, 2);
   });
 

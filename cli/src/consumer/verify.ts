@@ -5,6 +5,7 @@ import {
   describeLooseFiles,
   describeSignedOutcome,
   describeSignedShare,
+  describeUnchecked,
   encodeReceipt,
   extractReceipt,
   RECEIPT_DISCLAIMER,
@@ -17,17 +18,31 @@ import {
 } from "@dekuper/client/internal";
 import { openWithReceipt } from "@dekuper/client/node/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { readAddress } from "../arguments.ts";
 import { formatBytes, formatCost, formatTime, shortAddress, shortId } from "../output/format.ts";
 import { printFields } from "../output/table.ts";
 import type { Terminal } from "../output/terminal.ts";
 import type { Handler } from "../run.ts";
 
+interface VerifyOptions {
+  readonly receipt?: string;
+  readonly strict?: boolean;
+  readonly extract?: string;
+  readonly task?: string;
+  readonly payer?: string;
+}
+
 /** `dekuper verify [PATH]`: checks files against their receipt, and the receipt against the chain. It opens no key. */
-export const verify: Handler<{ receipt?: string; strict?: boolean; extract?: string }> = async (
+export const verify: Handler<VerifyOptions> = async (
   context,
   [path],
-  { receipt: given, strict = false, extract },
+  { receipt: given, strict = false, extract, task, payer },
 ) => {
+  const expected = {
+    isStrict: strict,
+    tasks: task?.split(",").map(readTaskId),
+    payer: payer === undefined ? undefined : readAddress(payer, "--payer"),
+  };
   const { receipt, receiptPath, selection } = await openWithReceipt(path || ".", given).catch(
     explainFileError,
   );
@@ -38,7 +53,7 @@ export const verify: Handler<{ receipt?: string; strict?: boolean; extract?: str
     onProgress: (done, total) =>
       context.progress.step("reading the files", `${formatBytes(done)} of ${formatBytes(total)}`),
   }).catch(explainFileError);
-  const verdict = verdictOf(found, { isStrict: strict });
+  const verdict = verdictOf(found, expected);
   const extractedTo = verdict.isVerified ? extract : undefined;
   if (extractedTo !== undefined) {
     const partial = extractReceipt(receipt, found);
@@ -55,12 +70,20 @@ export const verify: Handler<{ receipt?: string; strict?: boolean; extract?: str
   };
 };
 
+function readTaskId(text: string): string {
+  if (/^0x[0-9a-f]{64}$/i.test(text)) return text;
+  throw new DekuperError("USAGE", `--task: got ${JSON.stringify(text)}, expected 0x and 64 hex digits.`, {
+    hint: "Give the whole id, because anybody can order a task whose id begins the same way.",
+    details: { got: text },
+  });
+}
+
 function printVerification(out: Terminal, found: Verification, verdict: Verdict, token: TokenInfo): void {
   out.paragraph(verdict.headline, verdict.isVerified ? "green" : "red");
   for (const problem of verdict.problems) out.paragraph(problem, "red");
   for (const warning of verdict.warnings) out.paragraph(warning, "yellow");
   if (!verdict.isVerified) return;
-  for (const line of describeLooseFiles(found)) out.paragraph(line);
+  for (const line of [...describeLooseFiles(found), ...describeUnchecked(found)]) out.paragraph(line);
   for (const result of found.results) printSignedResult(out, found, result, token);
   if (found.earlierLeases.length > 0) {
     out.line();

@@ -4,6 +4,7 @@ import {
   describeLooseFiles,
   describeSignedOutcome,
   describeSignedShare,
+  describeUnchecked,
   RECEIPT_DISCLAIMER,
   type Verification,
   type VerifiedResult,
@@ -11,6 +12,7 @@ import {
 } from "@dekuper/client/internal";
 import { formatCost } from "@dekuper/protocol";
 import Link from "next/link";
+import type { Hex } from "viem";
 import { HexText } from "../../ui/address.tsx";
 import { Facts } from "../../ui/facts.tsx";
 import { Notice } from "../../ui/notice.tsx";
@@ -18,24 +20,39 @@ import { Card } from "../../ui/page.tsx";
 import { shortHex } from "../../ui/short-hex.ts";
 import { usePaymentToken } from "../market/market-queries.ts";
 
+const MAX_OPEN_FINDINGS = 25;
+
 const formatTime = (seconds: number): string =>
   new Date(seconds * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
 const leaseKey = ({ taskId, index }: BilledLease): string => `${taskId}/${index}`;
 
 /** Shows the verdict, and for files that have passed, who signed them and was paid. */
-export function VerificationReport({ found }: { found: Verification }) {
-  const { isVerified, headline, problems, warnings } = verdictOf(found);
-  const passedTone = warnings.length > 0 ? "warning" : found.verified.length > 0 ? "good" : "info";
+export function VerificationReport({ found, taskId }: { found: Verification; taskId: Hex | undefined }) {
+  const { isVerified, headline, problems, warnings } = verdictOf(found, { tasks: taskId && [taskId] });
+  const passedTone = warnings.length > 0 ? "warning" : "good";
+  const findings = [...problems, ...warnings];
+  const lines = [
+    ...findings.slice(0, MAX_OPEN_FINDINGS),
+    ...describeLooseFiles(found),
+    ...describeUnchecked(found),
+  ];
+  const folded = findings.slice(MAX_OPEN_FINDINGS);
   return (
     <>
       <Notice tone={isVerified ? passedTone : "bad"}>
         <p>
           <strong>{headline}</strong>
         </p>
-        {[...problems, ...warnings, ...describeLooseFiles(found)].map((line) => (
+        {lines.map((line) => (
           <p key={line}>{line}</p>
         ))}
+        {folded.length > 0 && (
+          <details>
+            <summary>{folded.length.toLocaleString("en")} more</summary>
+            <p style={{ whiteSpace: "pre-line" }}>{folded.join("\n")}</p>
+          </details>
+        )}
       </Notice>
       {isVerified && (
         <>

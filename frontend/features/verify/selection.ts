@@ -4,14 +4,15 @@ import { blobFile } from "@dekuper/client";
 import {
   decodeReceipt,
   type FileSelection,
-  logPath,
+  isResultArchive,
   missingReceiptError,
   RECEIPT_PATH,
   type Receipt,
-  scopeOfCopy,
+  selectArchive,
+  selectFolder,
   WHOLE_OUTPUT,
 } from "@dekuper/client/internal";
-import { DekuperError, type SourceFile } from "@dekuper/protocol";
+import { DekuperError, isDekuperError, type SourceFile } from "@dekuper/protocol";
 import { type PickedItem, topLevelEntriesOf } from "../draft/picked.ts";
 
 interface FoundReceipt {
@@ -19,16 +20,19 @@ interface FoundReceipt {
   readonly receipt: Receipt;
 }
 
+interface Selected {
+  readonly receipt: Receipt;
+  readonly selection: FileSelection;
+}
+
 const isFolder = ({ content }: PickedItem): boolean => typeof content === "object";
 const isOutput = (item: PickedItem): boolean => isFolder(item) && item.name === WHOLE_OUTPUT;
 
 /**
- * Accepts a result folder, its contents, or a receipt with either loose files or one folder of the output. Returns undefined
- * while the receipt is still to come. Throws `RECEIPT_MISSING`, `RECEIPT_INVALID` or `USAGE`.
+ * Accepts a result folder, its contents, its ZIP archive, or a receipt with either loose files or one folder of the output. Returns undefined
+ * while the receipt is still to come. Throws `RECEIPT_MISSING`, `RECEIPT_INVALID`, `PATH_INVALID` or `USAGE`.
  */
-export async function selectDropped(
-  items: readonly PickedItem[],
-): Promise<{ readonly receipt: Receipt; readonly selection: FileSelection } | undefined> {
+export async function selectDropped(items: readonly PickedItem[]): Promise<Selected | undefined> {
   const loose = await findReceipt(
     items.filter(
       ({ name }) => /receipt.*\.json$/i.test(name) || (items.length <= 2 && name.endsWith(".json")),
@@ -36,34 +40,33 @@ export async function selectDropped(
   );
   const rest = items.filter((item) => item !== loose?.item);
   const folder = rest.find(isFolder);
-  const isContents = folder === undefined || rest.some(isOutput);
+  if (folder === undefined) return selectFiles(await filesOf(rest), loose?.receipt);
+  const isContents = rest.some(isOutput);
   if (!isContents && rest.length > 1)
     throw new DekuperError("USAGE", "Only one folder can be verified at a time, without other files.", {
       hint: "Start over, and drop the whole result folder.",
     });
   const inside = isContents ? rest : await childrenOf(folder);
   const found = loose ?? (await findReceipt(inside.filter(({ name }) => name === RECEIPT_PATH)));
-  const output = inside.find(isOutput);
-  const names = inside.map(({ name }) => name);
   if (found === undefined) {
-    if (output === undefined || (isContents && rest.length === 1)) return undefined;
-    throw missingReceiptError(names);
+    if (!inside.some(isOutput) || (isContents && rest.length === 1)) return undefined;
+    throw missingReceiptError(inside.map(({ name }) => name));
   }
   const { receipt } = found;
-  // Archives and buckets drop an empty `output`.
-  if (output !== undefined || (loose === undefined && names.includes(logPath(0))))
-    return { receipt, selection: { scope: WHOLE_OUTPUT, entries: await filesOf(output ? [output] : []) } };
   const files = await filesOf(inside.filter((item) => item !== found.item));
-  if (folder === undefined) return { receipt, selection: { entries: files } };
-  const scope = scopeOfCopy(
-    receipt,
-    folder.name,
-    files.map(({ path }) => path),
-  );
-  return {
-    receipt,
-    selection: { scope, entries: files.map((file) => ({ ...file, path: `${scope}/${file.path}` })) },
-  };
+  return { receipt, selection: selectFolder(receipt, isContents ? "" : folder.name, files) };
+}
+
+async function selectFiles(
+  files: readonly SourceFile[],
+  receipt: Receipt | undefined,
+): Promise<Selected | undefined> {
+  const [only, ...others] = files;
+  if (only === undefined || others.length > 0 || !isResultArchive(only, receipt))
+    return receipt && { receipt, selection: { entries: files } };
+  return selectArchive(only, receipt).catch((error: unknown): undefined => {
+    if (!isDekuperError(error, "RECEIPT_MISSING")) throw error;
+  });
 }
 
 async function findReceipt(candidates: readonly PickedItem[]): Promise<FoundReceipt | undefined> {

@@ -39,7 +39,7 @@ export function VerifyFiles({ taskId }: { taskId?: Hex }) {
         onDrop={onDrag}
       >
         <p>
-          Drop a result folder here, or a file with its <code>receipt.json</code>.
+          Drop a result folder here, its ZIP archive, or a file with its <code>receipt.json</code>.
         </p>
         <div className={styles.actions}>
           <FilePicker label="Choose a folder" isFolder usesHandles={false} onPick={add} />
@@ -61,10 +61,9 @@ export function VerifyFiles({ taskId }: { taskId?: Hex }) {
         {state.kind === "needs-receipt" && (
           <Notice tone="info">
             Now add the result's <code>receipt.json</code>, which is next to its <code>output</code> folder.
-            If the result is a ZIP archive, unpack it first.
           </Notice>
         )}
-        {state.kind === "done" && <VerificationReport found={state.found} />}
+        {state.kind === "done" && <VerificationReport found={state.found} taskId={taskId} />}
       </div>
       {state.kind === "failed" && <ErrorNotice error={state.error} onRetry={() => setItems([...items])} />}
       {pickError !== undefined && <ErrorNotice error={pickError} />}
@@ -74,11 +73,11 @@ export function VerifyFiles({ taskId }: { taskId?: Hex }) {
 
 /**
  * A receipt and its files may come one after the other. A new folder replaces all but a receipt that is waiting alone, and an
- * earlier folder stays only if its receipt follows.
+ * earlier folder stays only if its receipt follows. A ZIP archive counts as a folder.
  */
 function withAdded(before: readonly PickedItem[], added: readonly PickedItem[]): readonly PickedItem[] {
   const hasFolder = (items: readonly PickedItem[]): boolean =>
-    items.some(({ content }) => typeof content === "object");
+    items.some(({ name, content }) => typeof content === "object" || /\.zip$/i.test(name));
   const isReceipt = ([first, ...others]: readonly PickedItem[]): boolean =>
     others.length === 0 && first?.name.endsWith(".json") === true;
   if ((hasFolder(added) && !isReceipt(before)) || (hasFolder(before) && !isReceipt(added))) return added;

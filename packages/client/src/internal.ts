@@ -60,14 +60,16 @@ export { type FetchedRun, fetchRun } from "./data/fetch-result.ts";
 export { fetchSpec } from "./data/fetch-spec.ts";
 export type { SkippedEntry } from "./data/layout.ts";
 export { describeSkippedFile } from "./data/layout.ts";
-export { extractReceipt, type FileSelection, scopeOfCopy, WHOLE_OUTPUT } from "./data/receipt/compare.ts";
+export { extractReceipt, type FileSelection, WHOLE_OUTPUT } from "./data/receipt/compare.ts";
 export { decodeReceipt, encodeReceipt } from "./data/receipt/in-toto.ts";
-export type { Receipt } from "./data/receipt/receipt.ts";
+export { type Receipt, signedEntries } from "./data/receipt/receipt.ts";
+export { isResultArchive, selectArchive, selectFolder } from "./data/receipt/selection.ts";
 export {
   CHAIN_RECORD_MESSAGES,
   describeLooseFiles,
   describeSignedOutcome,
   describeSignedShare,
+  describeUnchecked,
   missingReceiptError,
   RECEIPT_DISCLAIMER,
   type Verdict,

@@ -1,15 +1,31 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { MAX_PART_BYTES } from "@dekuper/protocol";
 import { bytesToHex, zeroAddress, zeroHash } from "viem";
+import { unless } from "../../../test/lib/needs.ts";
 import { scratchFolder } from "../../protocol/test/scratch.ts";
 import { extractReceipt } from "../src/data/receipt/compare.ts";
 import { decodeReceipt, encodeReceipt } from "../src/data/receipt/in-toto.ts";
 import { revealOnly } from "../src/data/receipt/receipt.ts";
-import { describeLooseFiles, describeSignedShare, verdictOf } from "../src/data/receipt/verdict.ts";
+import {
+  describeLooseFiles,
+  describeSignedShare,
+  describeUnchecked,
+  verdictOf,
+} from "../src/data/receipt/verdict.ts";
 import { verifyFiles } from "../src/data/receipt/verify.ts";
 import { memorySink } from "../src/data/sink.ts";
 import { folderSink } from "../src/node/folder-sink.ts";
@@ -51,6 +67,13 @@ async function aResult(...sites: readonly Site[]) {
     fetched,
     verify,
     reveal,
+    strictProblems: async (path?: string) => verdictOf(await verify(path), { isStrict: true }).problems,
+    write: (...paths: string[]): void => {
+      for (const path of paths) {
+        mkdirSync(dirname(at(path)), { recursive: true });
+        writeFileSync(at(path), "bad");
+      }
+    },
     text: () => readFileSync(at("receipt.json"), "utf8"),
   };
 }
@@ -195,8 +218,8 @@ describe("verifying files", () => {
     const { verify, at } = await aResult(TRAINING);
     rmSync(at("output/latest"));
     cpSync(at("output/model"), at("output/latest"), { recursive: true });
-    renameSync(at("output/model/weights"), at("blob"));
-    symlinkSync(at("blob"), at("output/model/weights"));
+    renameSync(at("output/model/weights"), at("../blob"));
+    symlinkSync(at("../blob"), at("output/model/weights"));
     assert.deepEqual(verdictOf(await verify(), { isStrict: true }).problems, []);
     writeFileSync(at("output/latest/weights"), "321");
     assert.ok(!(await verify()).isVerified);
@@ -269,6 +292,17 @@ describe("verifying files", () => {
       found.results.map((result) => describeSignedShare(found, result)),
       ["1 file in output/", "none of these files"],
     );
+    const [both, ids] = [await verify(), [...tasks.keys()]];
+    assert.deepEqual(
+      [
+        verdictOf(found, { tasks: [taskId] }),
+        verdictOf(found, { tasks: ids.slice(1) }),
+        verdictOf(both, { tasks: [taskId] }),
+        verdictOf(both, { tasks: ids }),
+      ].map(({ isVerified }) => isVerified),
+      [true, false, false, true],
+      "each task that signed a verified file must be expected",
+    );
     Object.assign(successor, { consumer: zeroAddress });
     await assert.rejects(verify(), /results of different runs/);
   });
@@ -325,5 +359,150 @@ describe("verifying files", () => {
       writeFileSync(at("receipt.json"), original.replace(from, to));
       await assert.rejects(verify(), cause, `${from}`);
     }
+  });
+});
+
+const unlisted = (paths: readonly string[]): string[] =>
+  paths.toSorted().map((path) => `${path} is not in the receipt.`);
+
+describe("a folder that tries to choose what is verified", () => {
+  it("has each file beside its output named, however many there are", async () => {
+    const { write, strictProblems, at } = await aResult(TRAINING);
+    const added = ["model/weights", "logs/model.pt", "earlier-x/a", "x/private/a", ..."abcdefghijkl"];
+    write(...added);
+    symlinkSync("..", at("private"));
+    for (const path of [".", "receipt.json"])
+      assert.deepEqual(await strictProblems(path), unlisted([...added, "private"]));
+  });
+
+  it("passes with a result's own side files, which are named", async () => {
+    const { write, strictProblems, verify } = await aResult(TRAINING);
+    const own = [
+      ".gitignore",
+      "earlier-1/output/a",
+      "earlier-logs/1/worker-0",
+      "logs/worker-1.log",
+      "snapshot/a",
+    ];
+    write(...own, ...[..."abcdefghijk"].map((name) => `private/home/${name}`));
+    assert.deepEqual(await strictProblems(), []);
+    const [line = ""] = describeUnchecked(await verify());
+    for (const name of [...own, "all 11 files in private/"]) assert.ok(line.includes(name), name);
+  });
+
+  it("has no side folders as a copy of the output, whatever the task called its files", async () => {
+    const { at, write, strictProblems } = await aResult(siteWith({ log: "1", "output/log": "2" }));
+    cpSync(at("output"), at("../copy"), { recursive: true });
+    cpSync(at("receipt.json"), at("../copy/receipt.json"));
+    for (const path of [".", "../copy"]) assert.deepEqual(await strictProblems(path), []);
+    write("../copy/private/a");
+    assert.deepEqual(await strictProblems("../copy"), unlisted(["output/private/a"]));
+  });
+
+  it("cannot pass off one signed folder as another, by a copy or a symlink", async () => {
+    const { at, strictProblems } = await aResult(siteWith({ "old/a": "1", "old/b": "1", "final/a": "2" }));
+    cpSync(at("receipt.json"), at("../receipt.json"));
+    for (const name of ["old", "final"]) cpSync(at("output/old"), at(`../${name}`), { recursive: true });
+    assert.deepEqual(await strictProblems("../old"), []);
+    assert.match(`${await strictProblems("../final")}`, /only output\/old\/ under another name/);
+    rmSync(at("output/final"), { recursive: true });
+    symlinkSync("old", at("output/final"));
+    for (const path of ["output/final", "output/final/a"])
+      assert.match(`${await strictProblems(path)}`, /final\/a was changed/);
+  });
+
+  it("cannot bring another run's receipt into a result, unless the result has signed it", async () => {
+    const inner = await aResult(siteWith({ a: "bad" }));
+    const { at, write, strictProblems } = await aResult(
+      siteWith({ "model/a": "one", "copy/receipt.json": inner.text() }),
+    );
+    write("output/model/a");
+    for (const folder of ["output/model", "output"]) {
+      writeFileSync(at(`${folder}/receipt.json`), inner.text());
+      assert.match(`${await strictProblems(folder)}`, /model\/a was changed/);
+    }
+    assert.match((await openWithReceipt(at("output/copy"))).receiptPath, /copy.receipt\.json$/);
+  });
+
+  it("fails if no file is verified", async () => {
+    const empty = await aResult(siteWith({}));
+    assert.match(`${(await empty.verify()).problems}`, /no signed file to check/);
+    const { at, verify } = await aResult(TRAINING);
+    mkdirSync(at("output/new"));
+    cpSync(at("receipt.json"), at("../receipt.json"));
+    for (const path of ["output/new", "../receipt.json"]) assert.ok(!(await verify(path)).isVerified, path);
+  });
+
+  it("fails with a genuine receipt of another task or payer", async () => {
+    const found = await (await aResult(TRAINING)).verify();
+    const { taskId, payer } = found.results[0] ?? assert.fail();
+    assert.ok(verdictOf(found, { tasks: [taskId.toUpperCase()], payer }).isVerified);
+    assert.deepEqual(verdictOf(found, { tasks: [zeroHash], payer: zeroAddress }).problems, [
+      `Files come from another task: ${taskId}.`,
+      `The payer is ${payer}, not ${zeroAddress}.`,
+    ]);
+  });
+});
+
+describe("verifying a ZIP archive", { skip: unless("program:python3") }, () => {
+  /** Packs a result into `../r.zip` with Python, which runs `before` and `after` around the files. */
+  function pack(cwd: string, { before = "", after = "" }): void {
+    const script = `import pathlib, zipfile
+with zipfile.ZipFile("../r.zip", "w") as z:
+  prefix = ""; ${before}
+  for path in sorted(pathlib.Path().rglob("*")): z.write(path, prefix + str(path))
+  ${after}`;
+    execFileSync("python3", ["-W", "ignore", "-c", script], { cwd });
+  }
+  const DEFLATE = "z.compression = zipfile.ZIP_DEFLATED";
+
+  it("passes if it is stored, compressed or ZIP64, or has the result in a folder", async () => {
+    const { folder, strictProblems } = await aResult(
+      siteWith({ größe: `${"x".repeat(MAX_PART_BYTES)}y`, empty: "" }),
+    );
+    for (const before of ["", DEFLATE, "zipfile.ZIP64_LIMIT = 1; prefix = 'result/'"]) {
+      pack(folder, { before });
+      assert.deepEqual(await strictProblems("../r.zip"), [], before);
+    }
+  });
+
+  it("names changed and added files", async () => {
+    const { folder, write, strictProblems } = await aResult(siteWith({ a: "one" }));
+    write("output/a", "a");
+    pack(folder, {});
+    assert.deepEqual(await strictProblems("../r.zip"), [
+      "output/a was changed: its content differs.",
+      ...unlisted(["a"]),
+    ]);
+  });
+
+  it("refuses one that is damaged, or that tools could unpack in different ways", async () => {
+    const { folder, verify, at } = await aResult(siteWith({ a: "one" }));
+    for (const [after, cause] of [
+      ["z.writestr('output/a', 'bad')", /has output\/a twice/],
+      ["z.writestr('output', 'bad')", /has output twice/],
+      ["z.writestr('private/../output/a', 'bad')", /not a plain relative path/],
+      ["z.writestr('output/a', 'bad'); z.filelist.pop()", /unlisted data/],
+      ["z.writestr('output/a', 'bad'); z.filelist[-1].filename = 'private/a'", /two headers/],
+      ["z.filelist[-1].flag_bits = 1", /is encrypted/],
+    ] as const) {
+      pack(folder, { after });
+      await assert.rejects(verify("../r.zip"), { code: "PATH_INVALID", message: cause });
+    }
+    writeFileSync(at("output/a"), "one more");
+    pack(folder, {
+      before: DEFLATE,
+      after:
+        "a = z.getinfo('output/a'); a.file_size = 3; z.fp.seek(a.header_offset); z.fp.write(a.FileHeader())",
+    });
+    await assert.rejects(verify("../r.zip"), /output\/a cannot be decompressed/);
+    writeFileSync(at("../r.zip"), readFileSync(at("../r.zip")).subarray(0, -30));
+    await assert.rejects(verify("../r.zip"), /cut off/);
+  });
+
+  it("compares one that the task wrote as a whole", async () => {
+    const { at, verify } = await aResult(siteWith({ "model.zip": "123" }));
+    cpSync(at("output/model.zip"), at("renamed.zip"));
+    for (const path of ["output/model.zip", "renamed.zip"]) assert.ok((await verify(path)).isVerified, path);
   });
 });

@@ -1,13 +1,27 @@
 /** Finds the receipt for a file or folder on this machine, and lists what must be compared with it. */
 
 import { lstat, readdir, readFile, readlink, realpath, stat } from "node:fs/promises";
-import { basename, dirname, join, relative, sep } from "node:path";
+import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { DekuperError, inParallel } from "@dekuper/protocol";
-import { type FileSelection, type LocalEntry, scopeOfCopy, WHOLE_OUTPUT } from "../data/receipt/compare.ts";
+import { baseNameOf, folderOf, joinPaths } from "../base/paths.ts";
+import {
+  compareFiles,
+  type FileSelection,
+  type LocalEntry,
+  signedRealPath,
+  WHOLE_OUTPUT,
+} from "../data/receipt/compare.ts";
 import { decodeReceipt } from "../data/receipt/in-toto.ts";
 import { type Receipt, signedEntries } from "../data/receipt/receipt.ts";
+import {
+  isResultArchive,
+  isSideEntry,
+  selectArchive,
+  selectFolder,
+  selectScope,
+} from "../data/receipt/selection.ts";
 import { missingReceiptError } from "../data/receipt/verdict.ts";
-import { logPath, RECEIPT_PATH } from "../data/sink.ts";
+import { RECEIPT_PATH } from "../data/sink.ts";
 import { localPathIn } from "./place-in.ts";
 import { sourceFileFromDisk } from "./source-file.ts";
 
@@ -21,38 +35,50 @@ export interface FilesWithReceipt {
 type FoundReceipt = Omit<FilesWithReceipt, "selection">;
 
 /**
- * `target` is a result folder, anything in its output, or a copy of either with the receipt in it or beside it.
- * Throws `RECEIPT_MISSING`, `RECEIPT_INVALID`, or the file system's error.
+ * `target` is a result folder, anything in its output, a copy of either with the receipt in it or beside it, or a ZIP archive of one.
+ * Throws `RECEIPT_MISSING`, `RECEIPT_INVALID`, `PATH_INVALID`, or the file system's error.
  */
 export async function openWithReceipt(target: string, givenReceipt?: string): Promise<FilesWithReceipt> {
   const facts = await stat(target);
   const path = facts.isDirectory() ? await realpath(target) : await inRealFolder(target);
-  const holders = outputHolders(path);
-  const near = facts.isDirectory() ? [path, ...holders, dirname(path)] : [...holders, dirname(path)];
-  const found = givenReceipt === undefined ? await findReceipt(near) : await requireReceipt(givenReceipt);
-  const hasOutput = await isFolder(join(path, WHOLE_OUTPUT));
+  // The path as it was typed comes first, because the symlinks on the disk are as untrusted as the files.
+  const spellings = [...new Set([resolve(target), path])];
+  const given = givenReceipt === undefined ? undefined : await requireReceipt(givenReceipt);
+  const found = given ?? (await findReceipt(spellings)) ?? (await receiptIn(dirname(path)));
+  const place = found && (await placeInResult(spellings, dirname(found.receiptPath)));
+  const file = facts.isFile() ? sourceFileFromDisk(path, basename(path), facts) : undefined;
+  if (file !== undefined && place === undefined && isResultArchive(file, found?.receipt))
+    return {
+      receiptPath: given?.receiptPath ?? join(path, RECEIPT_PATH),
+      ...(await selectArchive(file, given?.receipt)),
+    };
   if (found === undefined) {
-    const result = hasOutput ? path : holders[0];
+    const result = (await isFolder(join(path, WHOLE_OUTPUT))) ? path : outputHolders(path)[0];
     throw missingReceiptError(result === undefined ? undefined : await readdir(result));
   }
-  const { receiptPath } = found;
-  const home = dirname(receiptPath);
+  const { receipt, receiptPath } = found;
   if (path === receiptPath)
-    return (await isFolder(join(home, WHOLE_OUTPUT)))
-      ? openWithReceipt(home, path)
+    return (await isFolder(join(dirname(path), WHOLE_OUTPUT)))
+      ? openWithReceipt(dirname(path), path)
       : { ...found, selection: { entries: [] } };
-  const scope = holders.includes(home) ? withSlashes(relative(home, path)) : undefined;
   if (!facts.isDirectory()) {
-    const name = scope ?? basename(path);
-    const entry = facts.isFile() ? sourceFileFromDisk(path, name, facts) : { path: name };
-    return { ...found, selection: { scope, entries: [entry] } };
+    const scope = place && joinPaths(signedRealPath(receipt, folderOf(place)), baseNameOf(place));
+    return { ...found, selection: { scope, entries: [{ ...file, path: scope ?? basename(path) }] } };
   }
-  const isResult = scope === undefined && hasOutput;
-  // Archives and buckets drop an empty `output`.
-  if (path === home && !hasOutput && (await readdir(path)).includes(logPath(0)))
-    return { ...found, selection: { scope: WHOLE_OUTPUT, entries: [] } };
-  const folder = isResult ? join(path, WHOLE_OUTPUT) : path;
-  return { ...found, selection: await listFolder(folder, isResult ? WHOLE_OUTPUT : scope, found) };
+  const entries = await listFolder(path, found);
+  const selection =
+    place === undefined
+      ? selectFolder(receipt, basename(resolve(target)), entries)
+      : selectScope(signedRealPath(receipt, place), entries);
+  return { ...found, selection };
+}
+
+/** Returns a path's name within the result folder `home`, if it lies in that folder's output. */
+async function placeInResult(spellings: readonly string[], home: string): Promise<string | undefined> {
+  for (const path of spellings)
+    for (const holder of outputHolders(path))
+      if ((await realpath(holder)) === home) return withSlashes(relative(holder, path));
+  return undefined;
 }
 
 /** Returns the folders whose `output` is or contains a path, nearest first. */
@@ -63,14 +89,30 @@ function outputHolders(path: string): string[] {
     : [...(basename(path) === WHOLE_OUTPUT ? [parent] : []), ...outputHolders(parent)];
 }
 
-async function findReceipt(folders: readonly string[]): Promise<FoundReceipt | undefined> {
-  for (const folder of folders) {
-    const receiptPath = join(folder, RECEIPT_PATH);
-    const exists = (await stat(receiptPath).catch(() => undefined))?.isFile();
-    const receipt = exists ? decodeReceipt(await readFile(receiptPath)) : undefined;
-    if (receipt !== undefined) return { receiptPath, receipt };
+/** Finds the receipt of the result that a path is, or lies in. One inside another result counts only if that result has signed it. */
+async function findReceipt(spellings: readonly string[]): Promise<FoundReceipt | undefined> {
+  for (const path of spellings) {
+    let found: FoundReceipt | undefined;
+    for (const folder of [...outputHolders(path).reverse(), path])
+      if (found === undefined || (await hasSignedReceipt(folder, found)))
+        found = (await receiptIn(folder)) ?? found;
+    if (found !== undefined) return found;
   }
   return undefined;
+}
+
+async function hasSignedReceipt(folder: string, outer: FoundReceipt): Promise<boolean> {
+  const path = join(folder, RECEIPT_PATH);
+  const scope = await placeInResult([path], dirname(outer.receiptPath));
+  if (scope === undefined || folderOf(scope) === WHOLE_OUTPUT || !(await isFile(path))) return false;
+  const { verified } = await compareFiles(outer.receipt, { scope, entries: [await entryAt(path, scope)] });
+  return verified.length > 0;
+}
+
+async function receiptIn(folder: string): Promise<FoundReceipt | undefined> {
+  const path = join(folder, RECEIPT_PATH);
+  const receipt = (await isFile(path)) ? decodeReceipt(await readFile(path)) : undefined;
+  return receipt && { receiptPath: await inRealFolder(path), receipt };
 }
 
 async function requireReceipt(path: string): Promise<FoundReceipt> {
@@ -80,32 +122,33 @@ async function requireReceipt(path: string): Promise<FoundReceipt> {
   throw new DekuperError("RECEIPT_INVALID", `${path} is not a receipt of Dekuper.`);
 }
 
-async function listFolder(
-  folder: string,
-  known: string | undefined,
-  { receipt, receiptPath }: FoundReceipt,
-): Promise<FileSelection> {
-  const paths = (await walk(folder)).filter((path) => path !== receiptPath);
-  const below = (path: string): string => withSlashes(relative(folder, path));
-  const scope = known ?? scopeOfCopy(receipt, basename(folder), paths.map(below));
+/** Lists everything in a folder but the receipt, by relative paths. */
+async function listFolder(folder: string, { receipt, receiptPath }: FoundReceipt): Promise<LocalEntry[]> {
+  const names = new Set([...signedEntries(receipt)].flatMap(({ name }) => name.split("/").slice(1)));
   // Windows stores some names escaped.
-  const signedNames = new Map<string, string>();
-  for (const { name } of signedEntries(receipt))
-    if (name.startsWith(`${scope}/`))
-      signedNames.set(localPathIn(folder, name.slice(scope.length + 1)), name);
+  const unescaped = new Map([...names].map((name) => [localPathIn("", name), name]));
+  // The user may have moved `output` to another disk, and left a symlink. No other symlink to a folder is followed.
+  const followsOutput = !names.has(WHOLE_OUTPUT) && (await isFolder(join(folder, WHOLE_OUTPUT)));
+  const files = new Map<string, string>();
   const entries: LocalEntry[] = [];
-  await inParallel(paths, PARALLEL_STATS, async (absolute) => {
-    entries.push(await entryAt(absolute, signedNames.get(absolute) ?? `${scope}/${below(absolute)}`));
+  const walk = async (parent: string, prefix: string): Promise<void> => {
+    const children = await readdir(parent, { withFileTypes: true }).catch((error: NodeJS.ErrnoException) => {
+      // Only its owner can list `private/`.
+      if (error.code !== "EACCES" || !isSideEntry({ path: prefix })) throw error;
+      entries.push({ path: prefix });
+      return [];
+    });
+    for (const child of children) {
+      const [absolute, path] = [join(parent, child.name), prefix + (unescaped.get(child.name) ?? child.name)];
+      if (child.isDirectory() || (followsOutput && path === WHOLE_OUTPUT)) await walk(absolute, `${path}/`);
+      else if (absolute !== receiptPath) files.set(absolute, path);
+    }
+  };
+  await walk(folder, "");
+  await inParallel(files, PARALLEL_STATS, async ([absolute, path]) => {
+    entries.push(await entryAt(absolute, path));
   });
-  return { scope, entries };
-}
-
-/** Lists everything but folders, without following symlinks. */
-async function walk(folder: string, found: string[] = []): Promise<string[]> {
-  for (const entry of await readdir(folder, { withFileTypes: true }))
-    if (entry.isDirectory()) await walk(join(folder, entry.name), found);
-    else found.push(join(folder, entry.name));
-  return found;
+  return entries;
 }
 
 /** A symlink to a file also has that file's content, because caches such as Hugging Face's store all files as symlinks. */
@@ -123,3 +166,6 @@ const withSlashes = (path: string): string => path.replaceAll(sep, "/");
 
 const isFolder = async (path: string): Promise<boolean> =>
   (await stat(path).catch(() => undefined))?.isDirectory() === true;
+
+const isFile = async (path: string): Promise<boolean> =>
+  (await stat(path).catch(() => undefined))?.isFile() === true;

@@ -36,7 +36,7 @@ export function sourceFileFromDisk(
     mtime: Math.max(0, Math.floor(mtimeMs)),
     read: (offset, length) => {
       const wanted = Math.min(length, size - offset);
-      return size < SMALL_FILE_BYTES
+      return size < SMALL_FILE_BYTES && offset === 0
         ? readFirstBytesSync(absolute, wanted)
         : readRange(absolute, offset, wanted);
     },

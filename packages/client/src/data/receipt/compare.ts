@@ -10,18 +10,22 @@ const PARALLEL_READS = 4;
 /** As many symlinks as Linux follows in one path. */
 const MAX_SYMLINK_HOPS = 40;
 
-type LocalFile = Pick<SourceFile, "path" | "size" | "read">;
+export type LocalFile = Pick<SourceFile, "path" | "size" | "read">;
 /** A file, a symlink, or something without content, such as a pipe. */
 export type LocalEntry = (LocalFile | { readonly path: string }) & { readonly target?: string | undefined };
 
 /** The files to verify. */
 export interface FileSelection {
   /**
-   * The file or folder of the result that `entries` must be, such as `output`. Their paths then begin with it. Without it,
+   * The file or folder of the result that `entries` must be, such as `output`. Their paths are then those in a result. Without it,
    * they are loose files, which are recognised by their content.
    */
   readonly scope?: string | undefined;
   readonly entries: readonly LocalEntry[];
+  /** True if only the folder's contents suggest `scope`, and not the path that the user gave. */
+  readonly isScopeGuessed?: boolean | undefined;
+  /** The paths of a result's logs, and of the files in its side folders. */
+  readonly unchecked?: readonly string[] | undefined;
 }
 
 export interface FileComparison {
@@ -88,23 +92,16 @@ export async function compareFiles(
   return found;
 }
 
-/** Returns the folder of the result that a folder is a copy of: the one that has most of its `paths`, preferably of its name. */
-export function scopeOfCopy(receipt: Receipt, folderName: string, paths: readonly string[]): string {
-  const own = new Set(paths);
-  const scores = new Map<string, number>();
-  for (const { name } of signedEntries(receipt))
-    for (const folder of parentsOf(name))
-      if (own.has(name.slice(folder.length + 1)))
-        scores.set(folder, (scores.get(folder) ?? (baseNameOf(folder) === folderName ? 0.5 : 0)) + 1);
-  return (
-    [...scores].sort(([one, left], [other, right]) => right - left || one.length - other.length)[0]?.[0] ??
-    WHOLE_OUTPUT
-  );
-}
+const signedByName = (receipt: Receipt): SignedByName =>
+  new Map(Array.from(signedEntries(receipt), (entry) => [entry.name, entry]));
+
+/** Returns where a path of the result leads through the signed symlinks. */
+export const signedRealPath = (receipt: Receipt, path: string): string =>
+  followSymlinks(path, signedByName(receipt)).path;
 
 /** Returns a receipt that reveals only the verified entries, and the symlinks that lead to them. */
 export function extractReceipt(receipt: Receipt, { verified }: FileComparison): Receipt {
-  const signed = new Map(Array.from(signedEntries(receipt), (entry) => [entry.name, entry]));
+  const signed = signedByName(receipt);
   const names = new Set(
     verified.flatMap(({ path, signedAs }) =>
       path === signedAs ? [path] : [signedAs, ...followSymlinks(path, signed).symlinks],

@@ -1,12 +1,13 @@
 /** Decides whether a verification has passed, and words it for both the command and the app. */
 
 import { DekuperError, formatBytes, type ResultStatement } from "@dekuper/protocol";
+import { type Address, isAddressEqual } from "viem";
 import { printable } from "../layout.ts";
 import { RECEIPT_PATH } from "../sink.ts";
 import { outputFolderOf } from "./receipt.ts";
 import type { ChainRecord, Verification, VerifiedResult } from "./verify.ts";
 
-/** How many files are named for each kind of finding. */
+/** How many files are named for each kind of finding. Unsigned files are all named. */
 const MAX_NAMED_FILES = 10;
 
 export const RECEIPT_DISCLAIMER =
@@ -32,34 +33,70 @@ export interface Verdict {
 const counted = (count: number, noun: string): string =>
   `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 
-export function verdictOf(found: Verification, { isStrict = false } = {}): Verdict {
+/** What the user demands of a result. Anybody can get a genuine receipt for any files, by paying for a task that copies them. */
+export interface Expectations {
+  readonly isStrict?: boolean | undefined;
+  /** The full ids of the tasks that may have signed the files. */
+  readonly tasks?: readonly string[] | undefined;
+  readonly payer?: Address | undefined;
+}
+
+export function verdictOf(found: Verification, expected: Expectations = {}): Verdict {
   const { verified, results, folder, withheld, absentProviders } = found;
   const isFolder = folder !== undefined;
   const problems = [
+    ...unexpectedOrigins(found, expected),
     ...listed(found.changed, "changed file", ({ path, cause }) => `${path} was changed: ${cause}.`),
     ...listed(found.missing, "missing file", (path) => `${path} is missing.`),
   ];
   const warnings = listed(found.absentSymlinks, "absent symlink", (path) => `The symlink ${path} is absent.`);
   // An honest folder can retain files from before a move. But beside a partial receipt, an unlisted file could be a signed
   // one that somebody has changed and then withheld.
-  const mayHaveExtras = isFolder && withheld + absentProviders === 0 && verified.length > 0;
-  (mayHaveExtras ? warnings : problems).push(
-    ...listed(found.unsigned, "unlisted file", (path) => `${path} is not in the receipt.`),
-  );
+  const isComplete = withheld + absentProviders === 0;
+  for (const path of found.unsigned) {
+    const mayBeExtra = isFolder && verified.length > 0 && (isComplete || !path.startsWith(`${folder}/`));
+    (mayBeExtra ? warnings : problems).push(`${printable(path)} is not in the receipt.`);
+  }
+  if (found.omitted > 0)
+    warnings.push(
+      printable(
+        `This is only ${folder}/ under another name. The receipt lists ${counted(found.omitted, "other file")}.`,
+      ),
+    );
   if (isFolder && withheld > 0) warnings.push(`The receipt withholds ${counted(withheld, "other file")}.`);
   if (isFolder && absentProviders > 0)
     warnings.push(`The receipt lacks the files of ${counted(absentProviders, "other provider")}.`);
   if (results.some(({ record }) => record !== "recorded"))
     warnings.push("The chain has not recorded this result, so nothing proves its date.");
-  if (isStrict) problems.push(...warnings.splice(0));
+  if (verified.length + problems.length === 0)
+    problems.push("The receipt is genuine, but there is no signed file to check.");
+  if (expected.isStrict) for (const warning of warnings.splice(0)) problems.push(warning);
   if (problems.length > 0) return { isVerified: false, headline: "Verification failed.", problems, warnings };
   const bytes = formatBytes(verified.reduce((sum, { size }) => sum + size, 0));
   const signers = results.length === 1 ? "provider" : "providers";
-  const headline =
-    verified.length === 0
-      ? "The receipt is genuine. No file was checked."
-      : `Verified: ${counted(verified.length, "file")}${isFolder ? ` in ${printable(folder)}/` : ""} (${bytes}), as signed by the ${signers}.`;
+  const headline = `Verified: ${counted(verified.length, "file")}${isFolder ? ` in ${printable(folder)}/` : ""} (${bytes}), as signed by the ${signers}.`;
   return { isVerified: true, headline, problems, warnings };
+}
+
+/** Earlier leases do not count, because anybody can add them to a receipt. Nor does a task that signed none of these files. */
+function unexpectedOrigins({ results, verified }: Verification, { tasks, payer }: Expectations): Set<string> {
+  const ranks = new Set(verified.map(({ rank }) => rank));
+  const problems = new Set<string>();
+  for (const result of results.filter((one) => one.ranks.some((rank) => ranks.has(rank)))) {
+    if (tasks?.every((task) => task.toLowerCase() !== result.taskId.toLowerCase()))
+      problems.add(`Files come from another task: ${result.taskId}.`);
+    if (payer !== undefined && !isAddressEqual(payer, result.payer))
+      problems.add(`The payer is ${result.payer}, not ${payer}.`);
+  }
+  return problems;
+}
+
+/** Names a result's logs and the files in its side folders. A crowded folder is named as a whole. */
+export function describeUnchecked({ unchecked }: Verification): string[] {
+  const names = [...Map.groupBy(unchecked, (path) => path.split("/", 1).join())].flatMap(([folder, paths]) =>
+    paths.length > MAX_NAMED_FILES ? `all ${counted(paths.length, "file")} in ${folder}/` : paths,
+  );
+  return names.length === 0 ? [] : [printable(`Not signed, so not checked: ${names.join(", ")}.`)];
 }
 
 function listed<Item>(items: readonly Item[], noun: string, describe: (item: Item) => string): string[] {

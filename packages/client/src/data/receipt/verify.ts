@@ -16,7 +16,7 @@ import { type Address, isAddressEqual } from "viem";
 import type { Market } from "../../chain/market.ts";
 import { isOver, type LeaseSummary, type RunSummary } from "../../chain/runs.ts";
 import { type CompareOptions, compareFiles, type FileComparison, type FileSelection } from "./compare.ts";
-import { matchesStatement, type Receipt, type ReceiptResult, rankOf } from "./receipt.ts";
+import { matchesStatement, type Receipt, type ReceiptResult, rankOf, signedEntries } from "./receipt.ts";
 
 const PARALLEL_CALLS = 4;
 
@@ -51,6 +51,10 @@ export interface Verification extends FileComparison {
   readonly earlierLeases: readonly BilledLease[];
   /** The folder of the result that was verified, such as `output`. Undefined for single files. */
   readonly folder: string | undefined;
+  /** A result's logs and the files in its side folders, which no provider signs. */
+  readonly unchecked: readonly string[];
+  /** The number of signed entries outside `folder`, if the files look like that subfolder but were given under another name. */
+  readonly omitted: number;
   /** The number of signed entries that the receipt does not reveal. */
   readonly withheld: number;
   /** The number of the run's providers whose result the receipt lacks. */
@@ -71,12 +75,16 @@ export async function verifyFiles(
   requireOneRun(shares.map(({ task }) => task));
   const results = shares.map(({ verified }) => verified);
   const earlier = await mapInParallel(receipt.earlierLeases, (lease) => readLease(market, lease));
-  const { scope, entries } = selection;
+  const { scope, entries, isScopeGuessed, unchecked = [] } = selection;
   return {
     ...(await compareFiles(receipt, selection, options)),
     results,
     earlierLeases: earlier.flatMap((lease) => lease?.billed ?? []),
     folder: entries[0]?.path === scope ? undefined : scope,
+    unchecked,
+    omitted: isScopeGuessed
+      ? [...signedEntries(receipt)].filter(({ name }) => !name.startsWith(`${scope}/`)).length
+      : 0,
     withheld: receipt.results
       .flatMap(({ workers }) => workers)
       .reduce((sum, { withheld }) => sum + withheld.length, 0),

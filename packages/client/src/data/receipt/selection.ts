@@ -1,0 +1,108 @@
+/**
+ * Lines up a folder or an archive with a receipt, for both the command and the app.
+ *
+ * The files are untrusted, so their layout decides only which signed name each one is compared with. It never hides one: every
+ * file but the receipt is either compared or listed as unchecked.
+ */
+
+import { DekuperError } from "@dekuper/protocol";
+import { baseNameOf, parentsOf } from "../../base/paths.ts";
+import { printable } from "../layout.ts";
+import { RECEIPT_PATH } from "../sink.ts";
+import { type FileSelection, type LocalEntry, type LocalFile, WHOLE_OUTPUT } from "./compare.ts";
+import { decodeReceipt } from "./in-toto.ts";
+import { type Receipt, signedEntries } from "./receipt.ts";
+import { zipEntries } from "./zip.ts";
+
+/** What the client writes beside `output/`, which no provider signs. docs/reference/receipts.md lists it. */
+const SIDE_FILE = /^(receipt\.json|\.gitignore|log|logs\/worker-\d+\.log|earlier-logs\/\d+\/worker-\d+)$/;
+const SIDE_FOLDER = /^(private|snapshot|earlier-\d+|\.dekuper)\//;
+const MAX_RECEIPT_BYTES = 2 ** 31 - 1;
+
+const hasContent = (entry: LocalEntry): entry is LocalFile => "read" in entry;
+
+export const isSideEntry = (entry: LocalEntry): boolean =>
+  SIDE_FOLDER.test(entry.path) || (hasContent(entry) && SIDE_FILE.test(entry.path));
+
+/** Selects a whole result, or a copy of one of its folders. The paths of `entries` are relative to the folder `name`. */
+export function selectFolder(receipt: Receipt, name: string, entries: readonly LocalEntry[]): FileSelection {
+  const scope = scopeOfCopy(receipt, name, new Set(entries.map(({ path }) => path)));
+  if (scope !== undefined)
+    return { ...selectScope(scope, entries), isScopeGuessed: baseNameOf(scope) !== name };
+  return {
+    scope: WHOLE_OUTPUT,
+    entries: entries.filter((entry) => !isSideEntry(entry)),
+    unchecked: entries
+      .filter(isSideEntry)
+      .map(({ path }) => path)
+      .sort(),
+  };
+}
+
+/** Selects the entries of a folder that must be the result's folder `scope`. */
+export const selectScope = (scope: string, entries: readonly LocalEntry[]): FileSelection => ({
+  scope,
+  entries: entries.map((entry) => ({ ...entry, path: `${scope}/${entry.path}` })),
+});
+
+/** Returns the signed folder that has most of `paths`, preferably one of this name, or undefined if a whole result fits as well. */
+function scopeOfCopy(receipt: Receipt, folderName: string, paths: ReadonlySet<string>): string | undefined {
+  const matches = new Map<string, number>();
+  let inPlace = 0;
+  for (const { name } of signedEntries(receipt)) {
+    if (paths.has(name)) inPlace++;
+    for (const folder of parentsOf(name))
+      if (paths.has(name.slice(folder.length + 1))) matches.set(folder, (matches.get(folder) ?? 0) + 1);
+  }
+  const isNamesake = (folder: string): number => Number(baseNameOf(folder) === folderName);
+  return [...matches]
+    .filter(([, count]) => count > inPlace)
+    .sort(
+      ([one, left], [other, right]) =>
+        right - left || isNamesake(other) - isNamesake(one) || one.length - other.length,
+    )[0]?.[0];
+}
+
+/** Tells whether to look inside a file. A ZIP archive that the task wrote is compared whole, like any other signed file. */
+export function isResultArchive({ path, size }: LocalFile, receipt: Receipt | undefined): boolean {
+  if (!/\.zip$/i.test(path)) return false;
+  const signed = receipt === undefined ? [] : [...signedEntries(receipt)];
+  return !signed.some((entry) => baseNameOf(entry.name) === path || entry.size === size);
+}
+
+/** Selects the files in a ZIP archive, with its own receipt unless one is `given`. Throws `RECEIPT_MISSING` or `PATH_INVALID`. */
+export async function selectArchive(
+  archive: LocalFile,
+  given?: Receipt,
+): Promise<{ readonly receipt: Receipt; readonly selection: FileSelection }> {
+  const { name, entries } = unwrap(await zipEntries(archive));
+  const own = given === undefined ? entries.find(({ path }) => path === RECEIPT_PATH) : undefined;
+  const receipt =
+    own && hasContent(own) && own.size <= MAX_RECEIPT_BYTES
+      ? decodeReceipt(await own.read(0, own.size))
+      : given;
+  if (receipt === undefined)
+    throw new DekuperError(
+      "RECEIPT_MISSING",
+      `${printable(archive.path)} has no ${RECEIPT_PATH} of Dekuper.`,
+      {
+        hint: "Logs, checkpoints and unfinished runs have none. If it came separately, name it with `--receipt FILE`.",
+      },
+    );
+  return {
+    receipt,
+    selection: selectFolder(
+      receipt,
+      name,
+      entries.filter((entry) => entry !== own),
+    ),
+  };
+}
+
+/** Removes the folder around all entries, which `zip -r result.zip result` adds. */
+function unwrap(entries: readonly LocalEntry[]): { name: string; entries: readonly LocalEntry[] } {
+  const [name = ""] = parentsOf(entries[0]?.path ?? "");
+  return entries.every(({ path }) => path.startsWith(`${name}/`))
+    ? { name, entries: entries.map((entry) => ({ ...entry, path: entry.path.slice(name.length + 1) })) }
+    : { name: "", entries };
+}
