@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { writeFile } from "node:fs/promises";
+import { copyFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
@@ -35,7 +35,13 @@ it("a result from the app is verified by a visitor, after its provider has gone"
     });
     await page.getByText(/Signature checked.*recorded on the chain.*verify its files/).waitFor();
     await looksRight(page, "signature-checked");
-    execFileSync("python3", ["-m", "zipfile", "-e", await download(page, /^Download the result/), result]);
+    await copyFile(await download(page, /^Download the result/), `${result}.zip`);
+    execFileSync("python3", ["-m", "zipfile", "-e", `${result}.zip`, result]);
+    assert.deepEqual(await readdir(result), ["output", "receipt.json"]);
+    assert.match(
+      `${execFileSync("python3", ["-m", "zipfile", "-l", await download(page, /^Download logs/)])}`,
+      /^log /m,
+    );
   });
 
   const page = await (await newProfile(browser)).newPage();
@@ -63,6 +69,11 @@ it("a result from the app is verified by a visitor, after its provider has gone"
     await page.getByText("Now add the result's").waitFor();
     await page.getByLabel("Choose files").setInputFiles(join(result, "receipt.json"));
     await page.getByText("model.pt is the signed output/model.pt.").waitFor();
+  });
+
+  await t.test("the downloaded archive passes as it is", async () => {
+    await page.getByLabel("Choose files").setInputFiles(`${result}.zip`);
+    await page.getByText(/^Verified: 2 files in output/).waitFor();
   });
 
   await t.test("a changed byte fails, and the file's name stays text", async () => {

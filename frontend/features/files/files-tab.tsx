@@ -96,9 +96,14 @@ export function FilesTab({ run, view }: RunSectionProps) {
               Download the checkpoint
             </Button>
           )}
-          {(files.length > 0 || leftOut) && (
-            <Button disabled={saving.isPending} onClick={saving.startAll}>
-              Download all
+          {leftOut && saving.privateLabel !== undefined && (
+            <Button disabled={saving.isPending} onClick={saving.startPrivate}>
+              {saving.privateLabel}
+            </Button>
+          )}
+          {files.length > 0 && (
+            <Button disabled={saving.isPending} onClick={saving.startResult}>
+              Download these files
             </Button>
           )}
         </div>
@@ -114,8 +119,9 @@ export function FilesTab({ run, view }: RunSectionProps) {
         <p className="muted">
           The command also wrote {counted(leftOut.privateFiles.count, "file")} (
           {formatBytes(leftOut.privateFiles.bytes)}) into its home and temporary folders. Such files may hold
-          credentials, so this browser keeps no copy. “Download all” includes them under <code>private/</code>
-          , until the provider deletes them.
+          credentials, so this browser keeps no copy. They are a separate download, for at least a day after
+          the run.
+          {saves.length > 0 && " The earlier save includes its own private files."}
         </p>
       )}
       {heldBack.length > 0 && (

@@ -40,17 +40,31 @@ export function ResultDownload({
   return (
     <section className="stack" aria-label="Result">
       <div className="row">
-        <Button
-          variant={isMain ? "primary" : "secondary"}
-          disabled={download.isPending}
-          onClick={download.startAll}
-        >
-          Download the result, {formatBytes(download.bytes)}
-        </Button>
+        {view.files.length > 0 && (
+          <Button
+            variant={isMain ? "primary" : "secondary"}
+            disabled={download.isPending}
+            onClick={download.startResult}
+          >
+            Download the result, {formatBytes(download.listedBytes)}
+          </Button>
+        )}
         <p className="muted" role="status">
           {download.words ?? deletion}
         </p>
       </div>
+      {download.privateLabel !== undefined && (
+        <div className="row">
+          <Button size="small" disabled={download.isPending} onClick={download.startPrivate}>
+            {download.privateLabel}
+          </Button>
+          <p className="muted">
+            {download.privateBytes >= MIN_PRIVATE_WORK_BYTES &&
+              `${formatBytes(download.privateBytes)} that the result does not include. `}
+            Not for sharing: they may hold credentials.
+          </p>
+        </div>
+      )}
       {download.bytes >= LARGE_RESULT_BYTES && (
         <>
           <p className="muted">

@@ -25,7 +25,8 @@ export function SignatureCheck({ run, view }: RunSectionProps) {
         ? `The download has no complete receipt: ${view.receiptProblem}.`
         : hasReceipt && (
             <>
-              With the receipt in the download, anybody can <Link href="/verify">verify its files</Link>.
+              Its download has only the output and a receipt, with which anybody can{" "}
+              <Link href="/verify">verify its files</Link>.
             </>
           )}
     </p>

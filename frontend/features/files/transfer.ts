@@ -6,15 +6,19 @@
 
 import {
   type ByteSink,
+  decodeReceipt,
   logPath,
   OUTPUT_PREFIX,
   RECEIPT_PATH,
   type ResultFile,
   type ResultSink,
+  signedEntries,
 } from "@dekuper/client/internal";
 import { DekuperError } from "@dekuper/protocol";
+import { MIN_PRIVATE_WORK_BYTES } from "@dekuper/protocol/internal";
 import { makeZip } from "client-zip";
 import { zeroHash } from "viem";
+import type { CachedResult, RunView } from "../watch/run-view.ts";
 import type { RunViewStore } from "../watch/view-store.ts";
 
 /** Writes a run's files into a sink. */
@@ -23,29 +27,28 @@ type ByteStream = ReadableStream<Uint8Array>;
 /** Reads the bytes of a download at its own pace. */
 type StreamConsumer<Result> = (bytes: ByteStream) => Promise<Result>;
 
+/** `result` can be shared: it has only the output and its receipt. `private` has the logs and everything else. */
+export type ArchiveKind = "result" | "private";
+
+const archiveOf = (path: string): ArchiveKind =>
+  path === RECEIPT_PATH || path.startsWith(OUTPUT_PREFIX) ? "result" : "private";
+
 /** The Unix file mode of a symbolic link. */
 const SYMLINK_MODE = 0o120777;
 
 /**
  * Returns a reader for a run's output. It uses this browser's copy, the signed result, or else the providers' latest
  * snapshot. It does not acknowledge the download, because a committed sink does not prove that the browser saved anything:
- * see `downloadAll`.
+ * see `downloadArchive`.
  */
 export function outputSourceOf(
   watch: RunViewStore,
   onProgress?: (done: number, total: number) => void,
 ): FileSource {
   return async (sink) => {
-    const { result, status, sites = [status] } = watch.view;
-    // This browser's copy does not include the last good snapshot or the private files, which the provider retains for at least a day.
-    const lacksSnapshot = sites.some(
-      (site) => site?.newer?.isAtEnd && Date.now() / 1000 < site.newer.takenAt + 86_400,
-    );
-    const lacksPrivate =
-      sink.takesPrivate &&
-      result?.privateFiles &&
-      Date.now() / 1000 < (status?.result?.statement.endedAt ?? 0) + 86_400;
-    if (result === undefined || lacksSnapshot || lacksPrivate)
+    const { result, status } = watch.view;
+    const { privateFiles, hasSnapshot } = extrasOf(watch.view);
+    if (result === undefined || (sink.takesPrivate && (privateFiles || hasSnapshot)))
       return (
         (await watch.reader.preview(status, sink, onProgress)) ?? Promise.reject(filesUnavailableError())
       );
@@ -60,19 +63,59 @@ export function outputSourceOf(
       await to?.write(bytes);
       await to?.close();
     }
+    // The copy has no symlinks, but its receipt lists them.
+    const receipt = sink.takesReceipt && result.receipt && decodeReceipt(result.receipt);
+    for (const { name, target } of receipt ? signedEntries(receipt) : [])
+      if (target !== undefined) sink.link(name, target);
     return undefined;
   };
 }
 
-/** Saves all files as a ZIP archive, then acknowledges the download. Providers then retain the result for only one more day. */
-export async function downloadAll(
+interface Extras extends Pick<CachedResult, "privateFiles"> {
+  readonly hasSnapshot: boolean;
+  readonly snapshotBytes: number;
+}
+
+/** Returns what the private archive has besides logs. This browser's copy lacks it, and providers retain it for at least a day. */
+export function extrasOf({ result, leftOut, status, sites = [status] }: RunView): Extras {
+  const isRetained = (since = 0): boolean => result === undefined || Date.now() / 1000 < since + 86_400;
+  const hasSnapshot = sites.some(
+    (site) =>
+      site?.newer?.isAtEnd &&
+      site.output &&
+      site.output.digest !== site.newer.output?.digest &&
+      isRetained(site.newer.takenAt),
+  );
+  return {
+    privateFiles: isRetained(status?.result?.statement.endedAt) ? leftOut?.privateFiles : undefined,
+    hasSnapshot,
+    snapshotBytes: hasSnapshot ? sites.reduce((sum, site) => sum + (site?.output?.size ?? 0), 0) : 0,
+  };
+}
+
+const savedArchives = new WeakMap<object, Set<ArchiveKind>>();
+
+/**
+ * Saves one of a run's two archives. Once the user has all that may hold the run's work, it acknowledges the download, and
+ * providers retain the result for only one more day.
+ */
+export async function downloadArchive(
   watch: Pick<RunViewStore, "view" | "reader">,
   source: FileSource,
   save: StreamConsumer<void>,
+  kind: ArchiveKind,
 ): Promise<void> {
   const { status, sites = [status] } = watch.view;
-  await streamZip(source, save);
-  if (status?.result !== undefined) await watch.reader.confirmDownload(sites);
+  await streamZip(source, save, kind);
+  if (status?.result === undefined) return;
+  const saved = (savedArchives.get(watch) ?? new Set<ArchiveKind>()).add(kind);
+  savedArchives.set(watch, saved);
+  const { privateFiles, hasSnapshot } = extrasOf(watch.view);
+  const hasPrivateWork = hasSnapshot || (privateFiles?.bytes ?? 0) >= MIN_PRIVATE_WORK_BYTES;
+  const lacksOutput = watch.view.files.length > 0 && !saved.has("result");
+  // Until the files are listed, nobody knows what the other archive holds.
+  if (watch.view.leftOut === undefined || lacksOutput || (hasPrivateWork && !saved.has("private"))) return;
+  await watch.reader.confirmDownload(sites);
 }
 
 const filesUnavailableError = (): DekuperError =>
@@ -136,12 +179,17 @@ export function streamFile<Result>(
   );
 }
 
-/** Streams all files as a ZIP archive, including folders and symlinks. */
-export function streamZip<Result>(source: FileSource, consume: StreamConsumer<Result>): Promise<Result> {
+/** Streams files as a ZIP archive, including folders and symlinks. Without a `kind`, it takes all of them. */
+export function streamZip<Result>(
+  source: FileSource,
+  consume: StreamConsumer<Result>,
+  kind?: ArchiveKind,
+): Promise<Result> {
   type Entry = { name: string; input?: ByteStream | string; mode?: number; lastModified?: Date };
   const failed = new AbortController();
   const entries = abortablePipe<Entry>(failed.signal);
   const rest: Entry[] = [];
+  const isTaken = (path: string): boolean => kind === undefined || archiveOf(path) === kind;
   const file = async ({ path, mode, mtime }: ResultFile): Promise<ByteSink> => {
     const { readable, writer } = abortablePipe<Uint8Array>(failed.signal);
     await entries.writer.write({
@@ -155,14 +203,14 @@ export function streamZip<Result>(source: FileSource, consume: StreamConsumer<Re
   const write = async (): Promise<void> => {
     await source({
       ...NOOP_SINK,
-      takesPrivate: true,
-      takesReceipt: true,
-      has: async () => false,
+      takesPrivate: kind !== "result",
+      takesReceipt: kind !== "private",
+      has: async ({ path }) => !isTaken(path),
       file,
       link: (name, input) => rest.push({ name, input, mode: SYMLINK_MODE }),
       makeFolder: (name, mode) => rest.push({ name, mode }),
     });
-    for (const entry of rest) await entries.writer.write(entry);
+    for (const entry of rest) if (isTaken(entry.name)) await entries.writer.write(entry);
     await entries.writer.close();
   };
   // Safari's streams are not iterable.

@@ -3,7 +3,7 @@ import { useState } from "react";
 import { saveStream } from "../../ui/save-stream.ts";
 import { useRunViewStore } from "../supervisor/use-watch.ts";
 import type { RunSectionProps } from "../watch/run-view.ts";
-import { downloadAll, outputSourceOf } from "./transfer.ts";
+import { type ArchiveKind, downloadArchive, extrasOf, outputSourceOf } from "./transfer.ts";
 
 export const saveAsZip = (name: string, size: number) => (stream: ReadableStream<Uint8Array>) =>
   saveStream(`${name}.zip`, stream, size);
@@ -20,20 +20,29 @@ export function useDownload({ run, view }: Pick<RunSectionProps, "run" | "view">
   const onProgress = (done: number, total: number): void =>
     setPercent(Math.floor((100 * done) / Math.max(1, total)));
   const listedBytes = view.files.reduce((sum, { size }) => sum + size, 0);
-  // The archive also has the private files, and its size decides whether it is streamed to disk.
-  const bytes = listedBytes + (view.leftOut?.privateFiles?.bytes ?? 0);
-  const all = async (): Promise<void> => {
+  const { privateFiles, hasSnapshot, snapshotBytes } = extrasOf(view);
+  const privateBytes = (privateFiles?.bytes ?? 0) + snapshotBytes;
+  const contents = [
+    ...(view.status?.result ? ["logs", ...(hasSnapshot ? ["snapshot"] : [])] : []),
+    ...(privateFiles ? ["private files"] : []),
+  ];
+  const save = async (kind: ArchiveKind, name: string, bytes: number): Promise<void> => {
     if (watch === undefined) return;
-    await downloadAll(watch, outputSourceOf(watch, onProgress), saveAsZip(run.name, bytes));
+    await downloadArchive(watch, outputSourceOf(watch, onProgress), saveAsZip(name, bytes), kind);
     void queries.invalidateQueries({ queryKey: ["deletion"] });
   };
   return {
     start: mutate,
-    startAll: () => mutate(all),
+    startResult: () => mutate(() => save("result", run.name, listedBytes)),
+    startPrivate: () => mutate(() => save("private", `${run.name}-private`, privateBytes)),
+    /** The label of the private download. Undefined if it would be empty. */
+    privateLabel:
+      contents.length > 0 ? `Download ${new Intl.ListFormat("en-GB").format(contents)}` : undefined,
     isPending,
     onProgress,
-    bytes,
+    bytes: listedBytes + privateBytes,
     listedBytes,
+    privateBytes,
     words: isPending ? `Downloading: ${percent} %. Keep this site open.` : undefined,
     error: error?.name === "AbortError" ? null : error,
   };

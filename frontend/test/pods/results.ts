@@ -60,7 +60,7 @@ export function describeResults({ url, visitor }: AppMarket): void {
       const { stdout } = await promisify(execFile)("python3", [
         "-c",
         READ_ZIP,
-        await download(page, "Download all"),
+        await download(page, "Download these files"),
       ]);
       const [texts, md5] = JSON.parse(stdout);
       assert.deepEqual(
