@@ -8,13 +8,17 @@ export interface AppNetwork extends Network {
   readonly burnerKey?: Hex | undefined;
 }
 
-/** Fetches `/network.json`. Ignores a burner key unless the network is local and on a development chain. */
-export async function loadNetwork(signal: AbortSignal): Promise<AppNetwork> {
+/**
+ * Fetches `/network.json`. Returns null while a local market is starting. Ignores a burner key unless the network is local and on a
+ * development chain.
+ */
+export async function loadNetwork(signal: AbortSignal): Promise<AppNetwork | null> {
   const response = await fetch("/network.json", {
     signal,
     cache: "no-store",
     headers: localMarketAuthHeaders(),
   });
+  if (response.headers.has("x-market-starting")) return null;
   if (response.status === 401) {
     throw new DekuperError("NETWORK_UNKNOWN", "This local market opens only with its own link.", {
       hint: "Open the whole address that `npm start` printed, with its #token. `dekuper up` shows it again.",

@@ -1,6 +1,7 @@
 import { QueryClient, QueryClientProvider, useQuery } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { ErrorNotice } from "../../ui/error-notice.tsx";
+import { Notice } from "../../ui/notice.tsx";
 import { type AppNetwork, loadNetwork } from "./load-network.ts";
 
 const NetworkContext = createContext<AppNetwork | undefined>(undefined);
@@ -29,6 +30,7 @@ function NetworkLoader({ children }: { children: ReactNode }) {
     queryKey: ["network"],
     queryFn: ({ signal }) => loadNetwork(signal),
     retry: false,
+    refetchInterval: ({ state }) => (state.data === null ? 1_000 : false),
     staleTime: Number.POSITIVE_INFINITY,
   });
   // Pasting a link that differs only in its `#token` does not reload the page, so retry when the fragment changes.
@@ -38,6 +40,14 @@ function NetworkLoader({ children }: { children: ReactNode }) {
     addEventListener("hashchange", retry);
     return () => removeEventListener("hashchange", retry);
   }, [error, refetch]);
-  if (data === undefined) return error && <ErrorNotice error={error} onRetry={() => void refetch()} />;
+  if (!data && error) return <ErrorNotice error={error} onRetry={() => void refetch()} />;
+  if (data === undefined) return null;
+  if (data === null)
+    return (
+      <Notice tone="info">
+        The local market is starting, which takes a few minutes the first time. Your terminal shows the
+        progress, and this page will update by itself.
+      </Notice>
+    );
   return <NetworkContext value={data}>{children}</NetworkContext>;
 }
