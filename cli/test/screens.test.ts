@@ -9,6 +9,7 @@ import { gpuListingsOf, printGpuListings } from "../src/consumer/gpus.ts";
 import { formatUsageTable } from "../src/consumer/stats.ts";
 import { printActiveRuns } from "../src/consumer/status.ts";
 import { describeSweep } from "../src/consumer/sweep-words.ts";
+import { createProgress } from "../src/output/progress.ts";
 import { launchPrompts } from "../src/running/questions.ts";
 import { Reporter } from "../src/running/reporter.ts";
 import { onScreen, overlongLines } from "./screen.ts";
@@ -62,6 +63,37 @@ describe("on a terminal of 80 columns", () => {
         gpuListingsOf(nodes, parseGpu(wanted)).map(({ gpuModel }) => gpuModel),
         ["H100"],
       );
+  });
+
+  it("`gpus` marks simulated GPUs, and lists only the real one for a request without a model", () => {
+    const real = { gpus: 1, gpuModel: "RTX-4090", gpuMemoryMiB: 24_564, count: 1 };
+    const machines = [real, { ...real, gpuModel: "L4", isSimulated: true, isByNameOnly: true }];
+    const nodes = [
+      { address: address(1), offer: { name: "Lab", machines, rates: { gpuHour: 900_000n } } },
+    ] as never;
+    const { out, seen } = onScreen();
+    printGpuListings(out, gpuListingsOf(nodes), token, 3);
+    assert.match(seen(), /\nRTX-4090 24GB +1 .*\nL4 24GB \(simulated\) .*gets L4 only if --gpu names/s);
+    assert.deepEqual(overlongLines(seen()), []);
+    assert.deepEqual(
+      gpuListingsOf(nodes, parseGpu(1)).map(({ gpuModel }) => gpuModel),
+      ["RTX-4090"],
+    );
+  });
+
+  it("a long step prints its progress into a pipe twice a minute", ({ mock }) => {
+    mock.timers.enable({ apis: ["Date"], now: 0 });
+    const lines: string[] = [];
+    const progress = createProgress({
+      streams: { stderr: {} },
+      note: (line: string) => lines.push(line),
+      paintNote: () => ">",
+    } as never);
+    for (let step = 0; step < 8; step++) {
+      progress.step("preparing", `${step} GB`, { mayBeLong: true });
+      mock.timers.tick(10_000);
+    }
+    assert.deepEqual(lines, ["> preparing", "  3 GB", "  6 GB"]);
   });
 
   it("`status` adds up what is billed, and counts a shared controller once", () => {

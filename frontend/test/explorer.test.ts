@@ -35,6 +35,28 @@ it("a model's price comes from an interruptible node only if no other node has t
   assert.deepEqual(priceAt(cheap), [1n, true]);
 });
 
+it("simulated GPUs get their own rows, below the real ones", () => {
+  const real = {
+    gpus: 1,
+    gpuModel: "L4",
+    gpuMemoryMiB: 23_034,
+    vCpus: 1,
+    memoryMiB: 1,
+    storageMiB: 1,
+    count: 1,
+  };
+  const simulated = { ...real, isSimulated: true };
+  const offer = anOffer({
+    machines: [{ ...simulated, gpuModel: "H100", gpuMemoryMiB: 81_559 }, simulated, real],
+  });
+  assert.deepEqual(
+    gpuModelsOf([{ offer } as MarketNode], new Map()).map(
+      ({ model, isSimulated }) => `${model} ${isSimulated}`,
+    ),
+    ["L4 false", "H100 true", "L4 true"],
+  );
+});
+
 it("a chart of payments loses none at the edges of its period, whatever that period's length", () => {
   const from = 1_800_000_123;
   for (const seconds of [0, 36, 3_600, 86_400, 30 * 86_400]) {

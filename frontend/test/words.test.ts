@@ -3,7 +3,6 @@ import { describe, it } from "node:test";
 import type { RunStatus } from "@dekuper/protocol";
 import { formatCost, formatMoney } from "@dekuper/protocol";
 import { describePace } from "../features/charts/pace.ts";
-import { advertisedGpuGb } from "../features/gpus/models.ts";
 import { providerConnectionsOf } from "../features/run/site-links.ts";
 import { uniqueLabelsOf } from "../features/runs/labels.ts";
 import { runHeadline } from "../features/watch/run-headline.ts";
@@ -113,13 +112,6 @@ describe("words that people read", () => {
       run("0xc", "train", "1", 86_400),
     ]);
     assert.deepEqual([one?.slice(-5), other?.slice(-5), later?.includes("0x")], [", 0xa", ", 0xb", false]);
-  });
-
-  it("gives GPUs the memory of their names", () => {
-    assert.deepEqual(
-      [81_559, 46_068, 23_034, 15_360, 143_771, 12_288].map((mib) => advertisedGpuGb(mib)),
-      [80, 48, 24, 16, 141, 12],
-    );
   });
 
   it("counts the workers in each state", () => {

@@ -10,6 +10,8 @@ import type { Handler } from "../run.ts";
 interface GpuListing {
   readonly gpuModel: string;
   readonly gpuMemoryMiB: number | undefined;
+  readonly isSimulated?: true;
+  readonly isByNameOnly?: true;
   readonly gpusPerMachine: number;
   readonly machines: number;
   readonly gpuHour: bigint;
@@ -49,6 +51,8 @@ export function gpuListingsOf(nodes: readonly MarketNode[], wanted?: GpuWish): G
       .map((machine) => ({
         gpuModel: machine.gpuModel,
         gpuMemoryMiB: machine.gpuMemoryMiB,
+        ...(machine.isSimulated && { isSimulated: machine.isSimulated }),
+        ...(machine.isByNameOnly && { isByNameOnly: machine.isByNameOnly }),
         gpusPerMachine: machine.gpus,
         machines: machine.count,
         gpuHour: machine.gpuHour ?? offer.rates.gpuHour,
@@ -97,6 +101,13 @@ export function printGpuListings(
   out.line();
   if (shown.some(({ interruptible }) => interruptible))
     out.paragraph("* Its owner may preempt runs. Accept that with --interruptible.");
+  if (shown.some(({ isSimulated }) => isSimulated))
+    out.paragraph("A task on a simulated GPU computes on the CPU.");
+  const byName = new Set(
+    shown.filter(({ isByNameOnly }) => isByNameOnly).map(({ gpuModel }) => gpuLabelOf({ gpuModel })),
+  );
+  if (byName.size > 0)
+    out.paragraph(`A task gets ${[...byName].join(" or ")} only if --gpu names that model.`);
   out.paragraph("vCPUs cost extra, and some GPUs may be in use. A plan has the full price.");
   out.next("dekuper plan --gpu MODEL -- COMMAND");
 }

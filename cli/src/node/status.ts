@@ -67,7 +67,10 @@ async function showNode(
     json: { ...node, coin: gas.coin, earnings: owner.free, daemon: daemon ?? null },
     print: (out) => {
       const unused = Object.keys(own?.config.rates.gpus ?? {}).filter(
-        (model) => !node.offer?.machines.some((machine) => machine.gpus > 0 && isGpuWanted(model, machine)),
+        (model) =>
+          !node.offer?.machines.some(
+            (machine) => machine.gpus > 0 && isGpuWanted(model, { ...machine, isByNameOnly: false }),
+          ),
       );
       const fields: StatusFields = [
         ...nodeStatusFields(out, { node, owner }, token),

@@ -7,7 +7,7 @@ import {
   formatSeconds,
   type Resources,
 } from "@dekuper/protocol";
-import { formatCoin } from "@dekuper/protocol/internal";
+import { formatCoin, markSimulated } from "@dekuper/protocol/internal";
 
 export { formatAmount, formatBytes, formatCoin, formatCost, formatMiB, formatMoney, formatSeconds };
 
@@ -43,13 +43,18 @@ export function plural(count: number, word: string): string {
 
 /** Formats a machine's resources, as in `1x NVIDIA-H100, 8 vCPUs, 64Gi`. `offered` replaces the GPUs that `need` asks for. */
 export function formatResources(
-  need: Pick<Resources, "gpus" | "gpuModel" | "vCpus" | "memoryMiB">,
+  need: Pick<Resources, "gpus" | "gpuModel" | "vCpus" | "memoryMiB"> & {
+    readonly isSimulated?: boolean | undefined;
+  },
   offered?: string,
 ): string {
   const gpus =
     need.gpus === 0
       ? []
-      : [offered ?? (need.gpuModel ? `${need.gpus}x ${need.gpuModel}` : plural(need.gpus, "GPU"))];
+      : [
+          offered ??
+            markSimulated(need.gpuModel ? `${need.gpus}x ${need.gpuModel}` : plural(need.gpus, "GPU"), need),
+        ];
   return [...gpus, plural(need.vCpus, "vCPU"), formatMiB(need.memoryMiB)].join(", ");
 }
 

@@ -1,7 +1,8 @@
 import { formatAmount, formatCost, type NodeOffer, type Token } from "@dekuper/protocol";
+import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
 import { counted } from "../../ui/count.ts";
 import { type Column, Table } from "../../ui/table.tsx";
-import { advertisedGpuGb, formatMbOrGb } from "../gpus/models.ts";
+import { formatMbOrGb } from "../gpus/models.ts";
 
 type OfferedMachine = NodeOffer["machines"][number];
 
@@ -37,7 +38,7 @@ function MachineSummary(machine: OfferedMachine) {
   ];
   return (
     <>
-      <strong>{gpus === 0 ? "No GPU" : `${gpus} × ${gpuModel}`}</strong>{" "}
+      <strong>{gpus === 0 ? "No GPU" : markSimulated(`${gpus} × ${gpuModel}`, machine)}</strong>{" "}
       {gpuMemoryMiB ? <span className="muted">{advertisedGpuGb(gpuMemoryMiB)}&nbsp;GB</span> : null}
       <small>
         {counted(machine.count, "machine")} with {details.filter(Boolean).join(", ")}

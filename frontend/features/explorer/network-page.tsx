@@ -121,10 +121,11 @@ function GpusByModel({ nodes, peers, token }: Supply) {
   const columns: Column<GpuModel>[] = [
     {
       title: "Model",
-      cell: ({ model, memoryGb }) => (
+      cell: ({ model, memoryGb, isSimulated }) => (
         <>
           <strong>{model || "Unnamed GPU"}</strong>{" "}
           {memoryGb > 0 && <span className="muted">{memoryGb}&nbsp;GB</span>}
+          {isSimulated && <small>simulated</small>}
         </>
       ),
     },
@@ -148,7 +149,7 @@ function GpusByModel({ nodes, peers, token }: Supply) {
         label="GPUs"
         columns={columns}
         rows={shown}
-        keyOf={({ model, memoryGb }) => `${model} ${memoryGb}`}
+        keyOf={({ model, memoryGb, isSimulated }) => `${model} ${memoryGb} ${isSimulated}`}
         footer={pager}
       />
     </Section>

@@ -105,7 +105,8 @@ function LiveFigures({
 }
 
 function Hardware({ node: { address, offer, isRetired }, token }: { node: MarketNode; token: Token }) {
-  const [largest] = offer?.machines ?? [];
+  const largest =
+    offer?.machines.find(({ gpus, isByNameOnly }) => gpus > 0 && !isByNameOnly) ?? offer?.machines[0];
   const order = offer && largest && !isRetired && isReachableFromBrowser(offer) && (
     <LinkButton
       size="small"

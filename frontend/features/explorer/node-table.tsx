@@ -1,5 +1,6 @@
 import type { MarketNode } from "@dekuper/client/internal";
 import { formatCost, type Token } from "@dekuper/protocol";
+import { markSimulated } from "@dekuper/protocol/internal";
 import { shortHex } from "../../ui/short-hex.ts";
 import { type Column, Table, usePages } from "../../ui/table.tsx";
 import { countGpus } from "../gpus/models.ts";
@@ -53,7 +54,7 @@ function describeGpus({ offer }: MarketNode): string | undefined {
   if (offer === undefined) return undefined;
   const byModel = Map.groupBy(
     offer.machines.filter(({ gpus }) => gpus > 0),
-    ({ gpuModel }) => gpuModel,
+    (machine) => markSimulated(machine.gpuModel, machine),
   );
   return [...byModel].map(([model, machines]) => `${countGpus(machines)} × ${model}`).join(", ") || "None";
 }

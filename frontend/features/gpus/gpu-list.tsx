@@ -1,4 +1,5 @@
 import { formatCost, type Machine, type Token } from "@dekuper/protocol";
+import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import { useState } from "react";
 import { Badge } from "../../ui/badge.tsx";
@@ -13,7 +14,7 @@ import { isReachableFromBrowser } from "../peers/dialable.ts";
 import { describeSilence } from "../peers/listening.ts";
 import { type PresenceState, usePresence } from "../peers/presence.ts";
 import styles from "./gpu-list.module.css";
-import { advertisedGpuGb, type GpuModel, gpuModelsOf } from "./models.ts";
+import { type GpuModel, gpuModelsOf } from "./models.ts";
 import { NodeCard } from "./node-card.tsx";
 import { Topology } from "./topology.tsx";
 
@@ -36,7 +37,7 @@ export function GpuList() {
   if (nodes === undefined || token === undefined) return <Skeleton height="14rem" />;
   const words = search.toLowerCase().split(/\s+/);
   const models = gpuModelsOf(nodes, peers.presence, (machine, { name, region = "" }) => {
-    const text = `${machine.gpuModel} ${name} ${region}`.toLowerCase();
+    const text = `${markSimulated(machine.gpuModel, machine)} ${name} ${region}`.toLowerCase();
     return FILTERS[filter]?.(machine) === true && words.every((word) => text.includes(word));
   });
   return (
@@ -60,7 +61,12 @@ export function GpuList() {
         <Card padded={false}>
           <ul className={styles.models}>
             {models.map((model) => (
-              <ModelRow key={`${model.model} ${model.memoryGb}`} {...model} peers={peers} token={token} />
+              <ModelRow
+                key={`${model.model} ${model.memoryGb} ${model.isSimulated}`}
+                {...model}
+                peers={peers}
+                token={token}
+              />
             ))}
           </ul>
         </Card>
@@ -68,6 +74,7 @@ export function GpuList() {
       <p className="muted">
         By the second, at least 1 minute. Prices are for one GPU with one vCPU. You see the whole price before
         you run, and <Link href="/network">anybody can check every bill</Link>.
+        {models.some(({ isSimulated }) => isSimulated) && " A task on a simulated GPU computes on the CPU."}
       </p>
     </div>
   );
@@ -83,7 +90,8 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
       <div className={styles.model}>
         <h2>
           <button type="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-            {name} {memoryGb > 0 && <small>{memoryGb} GB</small>}
+            {name} {memoryGb > 0 && <small>{memoryGb} GB</small>}{" "}
+            {props.isSimulated && <small>simulated</small>}
           </button>
         </h2>
         <span className={styles.size}>{model && `up to ${inOneMachine} in one machine`}</span>
@@ -94,7 +102,7 @@ function ModelRow(props: GpuModel & { peers: PresenceState; token: Token }) {
           from <strong>{formatCost(runFrom, token)}</strong> {model ? "an hour" : "a vCPU hour"}
           {props.isInterruptible && ", interruptible"}
         </span>
-        <LinkButton href={form()} variant="primary" aria-label={`Use ${name}`}>
+        <LinkButton href={form()} variant="primary" aria-label={`Use ${markSimulated(name, props)}`}>
           Use
         </LinkButton>
       </div>

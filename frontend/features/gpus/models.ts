@@ -1,5 +1,6 @@
 import type { MarketNode } from "@dekuper/client/internal";
 import type { NodeOffer, Presence } from "@dekuper/protocol";
+import { advertisedGpuGb, markSimulated } from "@dekuper/protocol/internal";
 import type { Address } from "viem";
 
 type OfferedMachine = NodeOffer["machines"][number];
@@ -9,6 +10,7 @@ export interface GpuModel {
   /** The GPU model's name. Empty for machines without GPUs. */
   readonly model: string;
   readonly memoryGb: number;
+  readonly isSimulated: boolean;
   /** The value of `resources.gpu` that requests this model in a task file. */
   readonly wish: string;
   readonly nodes: readonly MarketNode[];
@@ -35,13 +37,7 @@ export interface GpuModel {
 export const formatMbOrGb = (mib: number): string =>
   mib < 1024 ? `${Math.round(mib)} MB` : `${Math.round(mib / 1024)} GB`;
 
-/** Converts reported GPU memory to its advertised size in GB. Drivers report up to 1/16 less, because ECC reserves it. */
-export function advertisedGpuGb(mib = 0): number {
-  const named = Math.ceil(mib / 1024 / 8) * 8;
-  return named * 1e9 <= mib * 2 ** 20 && named <= 80 ? named : Math.ceil(mib / 1024);
-}
-
-/** Groups the machines that pass `accepts` by GPU model, sorted by GPU memory, largest first. */
+/** Groups the machines that pass `accepts` by GPU model, sorted by GPU memory, largest first. Simulated GPUs follow real ones. */
 export function gpuModelsOf(
   nodes: readonly MarketNode[],
   presence: ReadonlyMap<Address, Presence>,
@@ -57,11 +53,11 @@ export function gpuModelsOf(
   );
   const kinds = Map.groupBy(
     all.filter(({ machine, offer }) => accepts(machine, offer)),
-    ({ machine, memoryGb }) => `${machine.gpuModel} ${memoryGb}`,
+    ({ machine, memoryGb }) => markSimulated(`${machine.gpuModel} ${memoryGb}`, machine),
   );
   const models = [...kinds.values()].map((same): GpuModel => {
     const {
-      machine: { gpuModel: model },
+      machine: { gpuModel: model, isSimulated = false },
       memoryGb,
     } = same[0] as (typeof all)[number];
     const heard = same.filter(({ node }) => presence.has(node.address));
@@ -81,6 +77,7 @@ export function gpuModelsOf(
     return {
       model,
       memoryGb,
+      isSimulated,
       wish: hasSmaller ? `${model} ${memoryGb}GB+` : model,
       nodes: [...new Map([...heard, ...same].map(({ node }) => [node.address, node])).values()],
       online: byNode.length,
@@ -96,7 +93,13 @@ export function gpuModelsOf(
       isInterruptible: reliable.length === 0,
     };
   });
-  return models.sort((one, other) => other.memoryGb - one.memoryGb || other.model.localeCompare(one.model));
+  const isRealGpu = ({ model, isSimulated }: GpuModel): number => Number(model !== "" && !isSimulated);
+  return models.sort(
+    (one, other) =>
+      isRealGpu(other) - isRealGpu(one) ||
+      other.memoryGb - one.memoryGb ||
+      other.model.localeCompare(one.model),
+  );
 }
 
 export const countGpus = (machines: readonly OfferedMachine[] = []): number =>

@@ -1,5 +1,6 @@
 import type { MarketNode } from "@dekuper/client/internal";
 import { formatCost, formatMoney, type Machine, type Token } from "@dekuper/protocol";
+import { markSimulated } from "@dekuper/protocol/internal";
 import Link from "next/link";
 import type { ReactNode } from "react";
 import { HexText } from "../../ui/address.tsx";
@@ -91,6 +92,6 @@ function LabelledValue({ name, children }: { name: string; children: ReactNode }
 }
 
 /** Returns a title such as `8 × H100`, or the vCPU count for a machine without GPUs. */
-function machineTitle({ gpus, gpuModel, vCpus }: Machine): string {
-  return gpus > 0 ? `${gpus} × ${gpuModel}` : `${vCpus} vCPUs, no GPU`;
+function machineTitle({ gpus, gpuModel, vCpus, isSimulated }: Machine): string {
+  return gpus > 0 ? markSimulated(`${gpus} × ${gpuModel}`, { isSimulated }) : `${vCpus} vCPUs, no GPU`;
 }

@@ -20,7 +20,11 @@ export function priceDraftOf({ rates, machines = [] }: PricedNode, token: Token)
   };
   const priced = Object.entries(rates.gpus ?? {}).map(([model, price]) => [model, textOf(price)] as const);
   const unpriced = machines
-    .filter((machine) => machine.gpuModel !== "" && !priced.some(([model]) => isGpuWanted(model, machine)))
+    .filter(
+      (machine) =>
+        machine.gpuModel !== "" &&
+        !priced.some(([model]) => isGpuWanted(model, { ...machine, isByNameOnly: false })),
+    )
     .map(({ gpuModel }) => [gpuModel, ""] as const);
   return {
     gpuHour: textOf(rates.gpuHour),

@@ -1,4 +1,5 @@
 import { formatCost } from "@dekuper/protocol";
+import { markSimulated } from "@dekuper/protocol/internal";
 import { useRouter } from "next/router";
 import { useState } from "react";
 import { getAddress } from "viem";
@@ -77,8 +78,8 @@ function ProvidePageContent() {
           <h2>Today's prices</h2>
           {token && models.length > 0 ? (
             <Facts
-              facts={models.map(({ model, memoryGb, from }) => [
-                memoryGb ? `${model}, ${memoryGb} GB` : model,
+              facts={models.map(({ model, memoryGb, isSimulated, from }) => [
+                markSimulated(memoryGb ? `${model}, ${memoryGb} GB` : model, { isSimulated }),
                 `from ${formatCost(from, token)} an hour`,
               ])}
             />

@@ -1,9 +1,10 @@
 import { diagnose, endKindOf } from "@dekuper/client/internal";
-import { formatMiB, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
+import { formatMiB, isGpuWanted, type Machine, type RunStatus, type TaskSpec } from "@dekuper/protocol";
+import { advertisedGpuGb } from "@dekuper/protocol/internal";
 import { withSetupLine } from "../draft/add-files.ts";
 import type { Draft } from "../draft/draft.ts";
 import { withFields, withGpu, withListItems } from "../draft/edit.ts";
-import { advertisedGpuGb, formatMbOrGb } from "../gpus/models.ts";
+import { formatMbOrGb } from "../gpus/models.ts";
 
 /** A change to the draft that may fix a failed run. */
 export interface Remedy {
@@ -34,9 +35,11 @@ export function remedyFor(
     };
   if (advice?.kind === "gpu-memory") {
     const said = Number(/total capaci?ty of ([\d.]+) GiB/.exec(log)?.[1]) * 1024;
-    const had = said || (machines.find((machine) => machine.gpuModel === gpuModel)?.gpuMemoryMiB ?? 0);
-    const sizes = machines.flatMap(({ gpuMemoryMiB = 0 }) =>
-      gpuMemoryMiB > 1.1 * had ? advertisedGpuGb(gpuMemoryMiB) : [],
+    const had =
+      said ||
+      (machines.find((machine) => gpuModel !== "" && isGpuWanted(gpuModel, machine))?.gpuMemoryMiB ?? 0);
+    const sizes = machines.flatMap(({ gpuMemoryMiB = 0, isByNameOnly }) =>
+      !isByNameOnly && gpuMemoryMiB > 1.1 * had ? advertisedGpuGb(gpuMemoryMiB) : [],
     );
     const size = Math.min(...sizes);
     if (sizes.length > 0)

@@ -1,3 +1,4 @@
+import { markSimulated } from "@dekuper/protocol/internal";
 import { useState } from "react";
 import { SelectField, TextArea, TextField } from "../../ui/field.tsx";
 import { fieldOf, gpuOf, withFields, withGpu } from "../draft/edit.ts";
@@ -71,7 +72,10 @@ const NO_GPU_OPTION = "none";
 /** Controls for the GPU model and the number of GPUs per worker. Choosing a model sets the count to at least one. */
 export function GpuFields({ draft, onChange }: DraftEditorProps) {
   const { count, model } = gpuOf(draft);
-  const offered = gpuModelsOf(useNodes().data ?? [], new Map()).map(({ wish }) => wish);
+  const models = gpuModelsOf(useNodes().data ?? [], new Map());
+  const offered = models.map(({ wish }) => wish);
+  const labelOf = (name: string): string =>
+    markSimulated(name, models.find(({ wish }) => wish === name) ?? {});
   const set = (count: number, model: string) => onChange(withGpu(draft, { count, model }));
   const typing = useRawInputText(`${count}`, (text) => /^\d{1,3}$/.test(text) && set(Number(text), model));
   return (
@@ -83,7 +87,9 @@ export function GpuFields({ draft, onChange }: DraftEditorProps) {
       >
         <option value="">Any</option>
         {[...new Set([...offered, model])].filter(Boolean).map((name) => (
-          <option key={name}>{name}</option>
+          <option key={name} value={name}>
+            {labelOf(name)}
+          </option>
         ))}
         <option value={NO_GPU_OPTION}>None</option>
       </SelectField>

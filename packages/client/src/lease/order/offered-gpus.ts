@@ -11,8 +11,8 @@ import type { FoundOffer } from "../../model/offer.ts";
 type Price = Pick<FoundOffer, "workers" | "ratePerHour">;
 
 /** Returns a GPU's model and memory, such as `H100 80GB`. The provider wrote the model, so control characters are removed. */
-export const gpuLabelOf = ({ gpuModel, gpuMemoryMiB }: GpuKind): string =>
-  describeGpu({ gpuModel: gpuModel.replace(/\p{C}/gu, "") || "unnamed GPU", gpuMemoryMiB });
+export const gpuLabelOf = (kind: GpuKind): string =>
+  describeGpu({ ...kind, gpuModel: kind.gpuModel.replace(/\p{C}/gu, "") || "unnamed GPU" });
 
 /**
  * Describes each worker's GPUs, such as `2x H100 80GB`. Without a `price`, it names all models that fit. Returns undefined if
