@@ -24,8 +24,8 @@ export interface GpuTestsDeps {
   readonly gpuVerdicts: Map<string, GpuVerdict>;
   readonly driver: Pick<ClusterDriver, "capacity">;
   readonly settings: () => { readonly rates: PriceList };
-  /** Whether the node keeps selling processors when all of its GPUs have failed, as a local market must to start. */
-  readonly sellsWithoutGpus?: boolean;
+  /** A local market has its images already, and must start even if all of its GPUs fail. */
+  readonly isLocalMarket?: boolean;
   readonly clock: Pick<Clock, "now">;
   readonly log: Pick<OracleLog, "info" | "warn">;
 }
@@ -60,7 +60,7 @@ export class GpuTests {
 
   /** Set if the GPUs of all machines have failed. */
   get failure(): DoctorCheck | undefined {
-    if (this.deps.sellsWithoutGpus) return undefined;
+    if (this.deps.isLocalMarket) return undefined;
     const all = [...this.known.values()];
     return all.every(({ found }) => found?.state === "failed") ? all[0]?.found?.check : undefined;
   }
@@ -143,7 +143,7 @@ export class GpuTests {
   private async test(machine: GpuMachine, known: GpuTestState, userNamespaces: boolean, signal: AbortSignal) {
     const { testGpus, gpuVerdicts, clock, log } = this.deps;
     const { id, host } = machine;
-    const wish = { isQuick: known.found === undefined, userNamespaces };
+    const wish = { isQuick: known.found === undefined && !this.deps.isLocalMarket, userNamespaces };
     const earlier = known.found?.devices;
     const found = await testGpus({ ...machine, earlier }, wish, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ machine: host, error: errorFields(error) }, "gpus-not-tested");

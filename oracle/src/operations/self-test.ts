@@ -14,6 +14,8 @@ export interface SelfTestDeps extends GpuTestsDeps {
 }
 
 const TICK_MS = 5_000;
+/** A local market's first GPU test includes the kernel. If that hangs, the market starts without those GPUs. */
+const LOCAL_GPU_TEST_WAIT_MS = 90_000;
 
 /**
  * Lets the node accept orders only while its cluster passes a test that uses the node's own pods. Consumers' pods never
@@ -74,8 +76,16 @@ export class SelfTest {
     if (found === undefined || found.failure !== undefined) return;
     await gpus.look(found.withoutUserNamespaces === undefined, signal);
     // Wait for the first GPU tests: they are quick, and they determine which isolation level the node offers.
-    if (!this.hasSeenGpus) await gpus.settled();
+    if (!this.hasSeenGpus) await this.awaitFirstGpuTests();
     this.hasSeenGpus = true;
+  }
+
+  private async awaitFirstGpuTests(): Promise<void> {
+    const { clock, isLocalMarket } = this.deps;
+    if (!isLocalMarket) return this.gpus.settled();
+    const settled = new AbortController();
+    await Promise.race([this.gpus.settled(), clock.sleep(LOCAL_GPU_TEST_WAIT_MS, settled.signal)]);
+    settled.abort();
   }
 
   private apply(): void {

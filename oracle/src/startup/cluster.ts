@@ -71,7 +71,7 @@ function startSelfTest(
     driver,
     test: (signal) => testCluster({ ...settings(), signal }),
     gpuVerdicts,
-    sellsWithoutGpus: network.local === true,
+    isLocalMarket: network.local === true,
     testGpus: async (machine, { isQuick, userNamespaces }, signal) => {
       let isInUse = false;
       const onGpusInUse = (): void => {

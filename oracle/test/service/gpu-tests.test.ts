@@ -59,7 +59,7 @@ function aNode(
   nodes: KubeNodeJson[],
   results: Record<string, GpuFindings | Promise<GpuFindings>> = {},
   cards: Record<string, GpuDevice[]> = {},
-  sellsWithoutGpus = false,
+  isLocalMarket = false,
 ) {
   const gpuVerdicts = new Map<string, GpuVerdict>();
   const capacity = () => capacityOf(nodes, [], "container", { gpuVerdicts });
@@ -81,7 +81,7 @@ function aNode(
         return results[host] ?? works;
       },
       ...{ gpuVerdicts, driver: { capacity: async () => capacity() }, settings: () => ({ rates }) },
-      sellsWithoutGpus,
+      isLocalMarket,
       ...{ clock: { now: () => now }, log: { info: () => undefined, warn: () => undefined } },
     },
     () => undefined,

@@ -41,6 +41,7 @@ func Install(agent string) error {
 // HasRealGPUs tells whether a container has GPUs that CUDA can use. A simulated one is a plain file.
 func HasRealGPUs(root string) bool {
 	devices, _ := filepath.Glob(filepath.Join(root, "dev", "nvidia[0-9]*"))
+	devices = append(devices, filepath.Join(root, "dev", "dxg")) // WSL has one file for all cards.
 	return slices.ContainsFunc(devices, func(path string) bool {
 		info, err := os.Stat(path)
 		return err == nil && info.Mode()&os.ModeCharDevice != 0
