@@ -65,6 +65,7 @@ const lightPods: readonly Need[] = ["contracts", "light"];
 const isolatedLightPods: readonly Need[] = [...lightPods, "user-namespaces"];
 /** The kind that `npm start` picks on this machine. */
 const defaultPods: readonly Need[] = unless("kubernetes") ? ["contracts", "light-torch"] : realPods;
+const standInDriver: readonly Need[] = ["root", "gcc", "program:mmdebstrap"];
 const withApp: Inputs = [...network, ...frontend];
 
 /** The longest come first, so that short ones fill the end. */
@@ -184,10 +185,19 @@ export const marketSuites: readonly Suite[] = [
     needs: [...realPods, "chromium"],
     inputs: withApp,
   }),
+  eachFile(
+    {
+      group: "gpu",
+      files: ["test/gpu/*.slow.test.ts"],
+      needs: [...isolatedLightPods, "light-torch", ...standInDriver],
+      inputs: network,
+    },
+    { kubernetes: { needs: [...realPods, ...standInDriver] } },
+  ),
   eachFile({
     group: "nvidia",
     files: ["test/nvidia/*.slow.test.ts"],
-    needs: [...realPods, "gcc"],
+    needs: [...realPods, ...standInDriver],
     inputs: [...network, "test/gpu"],
   }),
   eachFile({ group: "saves", files: ["test/saves/*.slow.test.ts"], needs: lightPods, inputs: network }),

@@ -6,20 +6,23 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { clusterLayout } from "@dekuper/kubernetes";
 import { type ClusterSettings, readJson } from "../../devnet/kubernetes/src/settings.ts";
 import { stopNetwork } from "../../devnet/market/src/down.ts";
+import { type ModeFlags, modeOf } from "../../devnet/market/src/mode.ts";
 import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { terminalProgress } from "../../devnet/market/src/progress.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
+import { statusAt } from "../../devnet/market/src/self-test.ts";
 import { type LocalProvider, NetworkState } from "../../devnet/market/src/state.ts";
 import { startNetwork } from "../../devnet/market/src/up.ts";
-import type { NodeStatus } from "../../oracle/src/operations/status.ts";
 import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
 import { root } from "../lib/run-suite.ts";
 
-export interface GpuTest {
+export interface GpuTest extends ModeFlags {
   readonly gpus: number;
-  /** By digest. Without one, the task computes on the CPU in the local market's own image. */
-  readonly image?: string;
+  /** Where the checks compute. Simulated GPUs need `cpu`. */
+  readonly device: "cuda" | "cpu";
+  /** By digest, for Kubernetes. Default: the local market's own. */
+  readonly image?: string | undefined;
   readonly reportFile: string;
   readonly signal: AbortSignal;
 }
@@ -30,7 +33,8 @@ const LOG_LINES = 150;
 const TESTED_MS = 900_000;
 
 /** Returns whether all has passed. Whatever happens, it writes the report and removes the market. */
-export async function testOnGpus({ gpus, image, reportFile, signal }: GpuTest): Promise<boolean> {
+export async function testOnGpus(test: GpuTest): Promise<boolean> {
+  const { gpus, image, reportFile, signal } = test;
   writeFileSync(reportFile, ""); // fails now, and not after the download
   // /tmp may be in memory.
   const folder = mkdtempSync(join(process.env.TMPDIR ?? "/var/tmp", "dkp-gpu-"));
@@ -76,22 +80,26 @@ export async function testOnGpus({ gpus, image, reportFile, signal }: GpuTest): 
     ]);
     await step("market", async () => {
       await startNetwork({
-        ...{ state, progress, signal, providers: 1 },
+        ...{ state, progress, signal, providers: 1, mode: modeOf(test) },
         hosts: await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]),
         ...(image === undefined ? { images: ["busybox", "torch"] } : { imageNames: { torch: image } }),
         // The self-test comes later, because a market that fails to start deletes its logs.
-        adaptCluster: async (cluster) => ({ ...cluster, isSimulated: true }),
+        adaptCluster: async (cluster) =>
+          cluster.light ? cluster : { ...cluster, isSimulated: true, awaitsGpuTest: false },
       });
       if (image !== undefined) await pullImage(state.require().clusterDirs[0] ?? "", image, signal);
       return true;
     });
     const [provider] = state.require().providers as [LocalProvider];
     const config = ["--config", join(provider.nodeDir, "node.yaml")];
-    await step("self-test", () =>
+    const onKubernetes: typeof step = state.require().network.light
+      ? async (name) => void results.set(name, "skipped")
+      : step;
+    await onKubernetes("self-test", () =>
       passSelfTest(state, provider, signal).finally(() => dekuper(["node", "status", ...config])),
     );
     await step("run", async () => {
-      const task = writeTask(join(folder, "task"), gpus, image === undefined ? "cpu" : "cuda");
+      const task = writeTask(join(folder, "task"), test);
       const { isOk, text } = await dekuper(["run", "task.yaml", "--yes"], task);
       for (const [, name = "", result = ""] of text.matchAll(/check (\S+): (passed|failed|skipped)/g))
         results.set(name, result);
@@ -103,7 +111,7 @@ export async function testOnGpus({ gpus, image, reportFile, signal }: GpuTest): 
       return isOk && existsSync(join(folder, to, "output/adapter/adapter_model.safetensors"));
     };
     await step("example", () => runExample("as-root"));
-    await step("as-user-1000", async () => {
+    await onKubernetes("as-user-1000", async () => {
       await passSelfTest(state, provider, signal, { DEKUPER_ORACLE_USER_NAMESPACES: "false" });
       return runExample("as-user");
     });
@@ -114,13 +122,16 @@ export async function testOnGpus({ gpus, image, reportFile, signal }: GpuTest): 
   }
 
   const summary = [...results].map(([name, result]) => `${name.padEnd(15)}${result}`).join("\n");
-  const logs = globSync("providers/*/{node/daemon.log,cluster/log/{containerd,kubelet}.log}", {
-    cwd: state.dir,
-  }).map((path) => {
+  const logs = globSync(
+    "providers/*/{node/daemon.log,cluster/cluster.log,cluster/log/{containerd,kubelet,supervisor}.log}",
+    {
+      cwd: state.dir,
+    },
+  ).map((path) => {
     const lines = readFileSync(join(state.dir, path), "utf8").split("\n");
     return `== the end of ${path}\n${lines.slice(-LOG_LINES).join("\n")}`;
   });
-  const title = `npm run test:gpu, with ${gpus} GPUs and ${image ?? "no CUDA"}`;
+  const title = `npm run test:gpu, with ${gpus} GPUs and ${image ?? "the market's own torch"}`;
   writeFileSync(reportFile, `${[title, summary, ...sections, ...logs].join("\n\n")}\n`);
   console.log(`\n${summary}`);
   await stopNetwork(state, progress);
@@ -151,26 +162,31 @@ async function passSelfTest(
 ): Promise<boolean> {
   const daemon = state.require().processes.find(({ name }) => name === `${provider.name} daemon`);
   if (daemon !== undefined) await stopProcess(daemon);
-  await startDaemon(state, { ...provider, isSimulated: false }, { signal, env });
+  await startDaemon(state, { ...provider, isSimulated: false }, { signal, env, mayFailTest: true });
   for (const end = Date.now() + TESTED_MS; Date.now() < end; await sleep(1_000, undefined, { signal })) {
-    const { problems, gpus } = (await (
-      await fetch(`${provider.statusUrl}/status`, { signal })
-    ).json()) as NodeStatus;
-    const failure = problems.find(({ reason }) => reason === "test-failed");
-    if (failure !== undefined) throw new Error(failure.hint);
+    const { problems, gpus, gpuWarnings = [], hasFailedGpus } = await statusAt(provider.statusUrl);
+    const failure =
+      problems.find(({ reason }) => reason === "test-failed") ?? (hasFailedGpus && gpuWarnings[0]);
+    if (failure) throw new Error(`${failure.words}. ${failure.hint}`);
     if (gpus.free > 0) return true;
   }
   throw new Error("The node does not sell its GPUs.");
 }
 
-function writeTask(folder: string, gpu: number, device: "cuda" | "cpu"): string {
+function writeTask(folder: string, { gpus: gpu, device, image }: GpuTest): string {
   cpSync(join(import.meta.dirname, "task"), folder, { recursive: true });
   const task = {
     name: "gpu-test",
     template: "pytorch",
     command: `python3 checks.py ${CHECKS.join(" ")}`,
     inputs: ["checks.py"],
-    env: { DEVICE: device, GPUS: String(gpu), NCCL_DEBUG: "INFO", NCCL_DEBUG_SUBSYS: "INIT" },
+    env: {
+      DEVICE: device,
+      TRIED_IMAGE: image ?? "",
+      GPUS: String(gpu),
+      NCCL_DEBUG: "INFO",
+      NCCL_DEBUG_SUBSYS: "INIT",
+    },
     resources: { gpu, duration: "1h" },
   };
   writeFileSync(join(folder, "task.yaml"), JSON.stringify(task)); // JSON is YAML.

@@ -16,10 +16,11 @@ import { until } from "../kit/until.ts";
 import { installRegistry } from "../provider/programs.ts";
 
 process.env.TMPDIR = tmpdir();
+process.env.DEKUPER_REAL_GPUS = "none";
 
 it("the test for real GPUs passes on the CPU, and its report has the logs", async (t) => {
   const reportFile = join(scratchFolder({}), "report.txt");
-  const hasPassed = await testOnGpus({ gpus: 2, reportFile, signal: t.signal });
+  const hasPassed = await testOnGpus({ gpus: 2, device: "cpu", reportFile, signal: t.signal });
   const report = readFileSync(reportFile, "utf8");
   assert.ok(hasPassed, report);
   assert.deepEqual(report.match(/^\S+(?= +skipped$)/gm), ["tools", "extension"]);
@@ -31,7 +32,10 @@ it("the test for real GPUs passes on the CPU, and its report has the logs", asyn
 
 it("it fails with the cause in its report if the market does not start", async (t) => {
   const reportFile = join(scratchFolder({}), "report.txt");
-  assert.equal(await testOnGpus({ gpus: 1, image: "torch:latest", reportFile, signal: t.signal }), false);
+  assert.equal(
+    await testOnGpus({ gpus: 1, device: "cuda", image: "torch:latest", reportFile, signal: t.signal }),
+    false,
+  );
   assert.match(readFileSync(reportFile, "utf8"), /^market +failed$.*^run +did not run$.*"torch:latest"/ms);
 });
 

@@ -11,7 +11,7 @@ function runWith(programs: Record<string, string>, file: string, ...args: string
   const scripts = Object.entries(programs).map(([name, text]) => [name, `#!/bin/sh\n${text}`]);
   const folder = scratchFolder(Object.fromEntries(scripts));
   for (const name in programs) chmodSync(join(folder, name), 0o755);
-  const env = { ...process.env, PATH: `${folder}:${process.env.PATH}` };
+  const env = { ...process.env, DEKUPER_REAL_GPUS: "all", PATH: `${folder}:${process.env.PATH}` };
   return spawnSync(file, args, { encoding: "utf8", env, cwd: root });
 }
 
@@ -20,16 +20,8 @@ const main: string = scripts["test:gpu"].split(" ").at(-1);
 
 it("npm run test:gpu fails without a GPU, and says so", () => {
   const { status, stdout } = runWith({ "nvidia-smi": "exit 9" }, process.execPath, main);
-  assert.deepEqual(
-    [status, stdout],
-    [1, "This machine has no NVIDIA GPU, or no driver for it: nvidia-smi fails.\n"],
-  );
-});
-
-it("npm run test:gpu names the container toolkit if only that is missing", () => {
-  const { status, stdout } = runWith({ "nvidia-smi": '[ "$1" = -L ]' }, process.execPath, main);
   assert.equal(status, 1);
-  assert.match(stdout, /nvidia-ctk cdi generate/);
+  assert.match(stdout, /^no real GPU: nvidia-smi fails: it ends with 9\. Install NVIDIA's driver/);
 });
 
 it("scripts/gpu-check runs it with its arguments", () => {

@@ -76,6 +76,7 @@ export interface ClusterSettings extends MachineSettings {
   nvidiaRuntime?: string | undefined;
   images: ClusterImage[];
   distribution: Distribution;
+  cacheDir: string;
   binDir: string;
   /** Has the runtime `nvidia`, and `nvidia-smi` for simulated GPUs. */
   gpuBinDir: string;

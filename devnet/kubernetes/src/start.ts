@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { chooseDistribution, type DistributionFacts } from "./build/distribution.ts";
 import { KubernetesError } from "./errors.ts";
@@ -129,6 +129,7 @@ async function makeKernelObjects(
     internet = false,
     loopbackAt,
     nvidiaRuntime,
+    cacheDir,
   }: StartOptions,
   built: Prepared,
 ): Promise<ClusterSettings> {
@@ -147,6 +148,7 @@ async function makeKernelObjects(
     gang,
     loopbackAt,
     nvidiaRuntime,
+    cacheDir: resolve(cacheDir),
     internet: internet && (await hasDefaultRoute()),
     ...built,
   };

@@ -20,6 +20,7 @@ function settingsOf(stateDir: string, index: number): ClusterSettings {
     images: [],
     distribution: "source",
     binDir: "/cache/bin",
+    cacheDir: "/cache",
     gpuBinDir: "/cache/gpus",
     imageStore: "/cache/store",
   };

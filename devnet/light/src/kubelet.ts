@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { V1ContainerState } from "@kubernetes/client-node";
 import type { ApiObject, ObjectStore, Pod } from "./api/objects.ts";
+import { PodImages } from "./images/pod-images.ts";
 import { GpuAllocator } from "./pods/gpus.ts";
 import { LeaseNetwork } from "./pods/network.ts";
 import { PodProcesses } from "./pods/pod.ts";
@@ -13,12 +14,14 @@ export class Kubelet {
   readonly #store: ObjectStore;
   readonly #settings: ClusterSettings;
   readonly #gpus: GpuAllocator;
+  readonly #images: PodImages;
   readonly #pods = new Map<ApiObject, PodProcesses>();
   readonly #networks = new Map<string | undefined, LeaseNetwork>();
 
   constructor(store: ObjectStore, settings: ClusterSettings) {
     this.#store = store;
     this.#settings = settings;
+    this.#images = new PodImages(store, settings);
     this.#gpus = new GpuAllocator(settings.gpus.real);
   }
 
@@ -43,10 +46,12 @@ export class Kubelet {
   }
 
   async #run(pod: Pod): Promise<void> {
+    const images = this.#images.resolve(pod);
+    if (images === undefined) return;
     const { namespace } = pod.metadata;
     const network = this.#networks.get(namespace) ?? new LeaseNetwork(this.#settings);
     this.#networks.set(namespace, network);
-    const processes = new PodProcesses(pod, network, this.#gpus, this.#settings);
+    const processes = new PodProcesses(pod, network, this.#gpus, { ...this.#settings, images });
     this.#pods.set(pod, processes);
     try {
       const { address, exits } = await processes.start();

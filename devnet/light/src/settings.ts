@@ -9,6 +9,8 @@ export interface LightImage {
   /** As `localhost/NAME@sha256:…`. */
   readonly reference: string;
   readonly folder?: string;
+  /** The path that its programs contain, if that is not `folder`. */
+  readonly prefix?: string;
   /** True if the folder is a Python installation, into which a pod may install packages. */
   readonly isPython?: boolean;
 }

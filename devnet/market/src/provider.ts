@@ -12,6 +12,7 @@ import { repositoryRoot } from "./deploy.ts";
 import type { PrivateHosts } from "./private-hosts.ts";
 import { freePort, untilReady } from "./processes.ts";
 import type { Progress } from "./progress.ts";
+import { awaitGpuTest, hasFailedTest, statusAt } from "./self-test.ts";
 import type { LocalAccount, LocalProvider, NetworkState } from "./state.ts";
 
 /** Prices of the local providers, in cents per hour. Each asks a tenth more than the previous one. */
@@ -51,7 +52,7 @@ export async function startProvider(options: {
     nodeDir,
     statusUrl: `http://127.0.0.1:${http}`,
     ...(clusterDir === undefined ? {} : { clusterDir }),
-    ...(cluster.isSimulated === true && { isSimulated: true }),
+    ...(cluster.isSimulated !== undefined && { isSimulated: cluster.isSimulated }),
   };
   await writeKeys(provider);
   writeConfig(provider, {
@@ -78,7 +79,9 @@ export async function startProvider(options: {
   const byName = (one: LocalProvider, other: LocalProvider) =>
     one.name.localeCompare(other.name, "en", { numeric: true });
   state.update((record) => ({ ...record, providers: [...record.providers, provider].sort(byName) }));
-  await startDaemon(state, provider, { signal, command: cluster.command });
+  const { awaitsGpuTest } = cluster;
+  await startDaemon(state, provider, { signal, command: cluster.command, mayFailTest: awaitsGpuTest });
+  if (awaitsGpuTest && !(await awaitGpuTest(provider, progress, signal))) return;
   progress.done(`${name}: ${operator.address} takes orders`);
 }
 
@@ -87,13 +90,20 @@ interface DaemonOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Path of the `dekuper` to run. Default: this one. */
   readonly command?: string | undefined;
+  /** Whether a failed self-test ends the wait too. Default: false. */
+  readonly mayFailTest?: boolean | undefined;
 }
 
 /** Starts a provider's daemon, for the first time or again, and waits until its node can be hired. */
 export async function startDaemon(
   state: NetworkState,
   { name, nodeDir, statusUrl, operator, clusterDir, isSimulated = false }: LocalProvider,
-  { signal, env = {}, command = join(repositoryRoot, "cli/bin/dekuper.mjs") }: DaemonOptions = {},
+  {
+    signal,
+    env = {},
+    mayFailTest = false,
+    command = join(repositoryRoot, "cli/bin/dekuper.mjs"),
+  }: DaemonOptions = {},
 ): Promise<void> {
   signal?.throwIfAborted();
   const { network } = state.require();
@@ -125,7 +135,8 @@ export async function startDaemon(
   const market = createMarket({ network });
   const isForHire = async () =>
     (await fetch(`${statusUrl}/readyz`)).ok && !(await market.node(operator.address)).isRetired;
-  await untilReady(daemon, isForHire, { timeoutMs: 300_000, signal });
+  const isSettled = async () => (mayFailTest && hasFailedTest(await statusAt(statusUrl))) || isForHire();
+  await untilReady(daemon, isSettled, { timeoutMs: 300_000, signal });
 }
 
 /** The operator's keystore for the daemon; the owner's key beside it, for `dekuper node withdraw --key`. */

@@ -29,7 +29,7 @@ export interface LocalProvider {
   readonly operator: LocalAccount;
   /** The embedded cluster's state folder; undefined where the provider uses an existing cluster. */
   readonly clusterDir?: string;
-  /** True for an embedded cluster without real GPUs. Its daemon need not test it. */
+  /** Whether a local cluster's GPUs are simulated. Its daemon then need not test it. */
   readonly isSimulated?: boolean;
   readonly kubeconfig: string;
   /** Holds the daemon's configuration, keystore, log and state, and the owner's key. */

@@ -20,7 +20,14 @@ from torch.distributed.fsdp import fully_shard
 
 KIND, GPUS = os.environ["DEVICE"], int(os.environ["GPUS"])
 IS_REAL = KIND == "cuda"
-ONLY_REAL = ("tools", "extension")
+# The local market's own torch comes without compilers.
+CAN_RUN = {
+    "tools": bool(os.environ["TRIED_IMAGE"]),
+    "extension": bool(os.environ["TRIED_IMAGE"]),
+    "compile": not IS_REAL or bool(shutil.which("gcc")),
+}
+# With plain processes, the variable names this task's cards.
+CARDS = os.environ.get("CUDA_VISIBLE_DEVICES", "").replace(",", " ").split() or range(GPUS)
 SECONDS = 450
 
 ADD_ONE = """
@@ -140,7 +147,7 @@ def run_as_two_providers():
             DEKUPER_PROVIDERS="2",
             DEKUPER_PROVIDER=str(index),
             NODE_IPS="127.0.0.2,127.0.0.3",
-            CUDA_VISIBLE_DEVICES=str(index % GPUS),
+            CUDA_VISIBLE_DEVICES=str(CARDS[index % GPUS]),
             CHECKPOINT_DIR=tempfile.mkdtemp(),
             DIGEST_FILE=str(folder / str(index)),
         )
@@ -154,7 +161,7 @@ def run_as_two_providers():
 
 
 def result_of(name):
-    if name in ONLY_REAL and not IS_REAL:
+    if not CAN_RUN.get(name, True):
         return "skipped"
     if name == "dekuper.torch":
         return "passed" if run_as_two_providers() else "failed"

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { admissionFlags } from "../cuda-torch/controller.ts";
 import { GPU_RESOURCE } from "../devices/gpus.ts";
 import type { ClusterLayout } from "../layout.ts";
 import { KUBELET_HOME, machinesOf, type PlannedMachine } from "../machines.ts";
@@ -114,6 +115,7 @@ export function planComponents(layout: ClusterLayout, settings: ClusterSettings)
         "--shutdown-delay-duration=0s",
         "--event-ttl=1h",
         ...(settings.distribution === "conda" ? ROOT_IN_USER_NAMESPACES : []),
+        ...admissionFlags(settings),
         ...gang,
         ...(settings.gang ? ["--runtime-config=scheduling.k8s.io/v1beta1=true"] : []),
       ],

@@ -6,6 +6,7 @@ import { applyClusterObjects } from "../control-plane/cluster-objects.ts";
 import { apiServerUrl, type Component, planComponents, STOP_ORDER } from "../control-plane/components.ts";
 import { corefile } from "../control-plane/configuration.ts";
 import { createPki, type Identity, renderKubeconfig } from "../control-plane/pki.ts";
+import { applyGatePolicy, followGatedPods } from "../cuda-torch/controller.ts";
 import { KubernetesError } from "../errors.ts";
 import { answersAt } from "../images/image-store.ts";
 import type { ClusterLayout } from "../layout.ts";
@@ -100,7 +101,11 @@ export class Supervisor {
         this.#until("node", () => machine.tend(api, since, this.#stopping.signal)),
       ),
     ]);
-    this.#following = Promise.all([this.#followPods(api), this.#followMachines(api)]);
+    this.#following = Promise.all([
+      this.#followPods(api),
+      this.#followMachines(api),
+      this.#followGatedPods(api),
+    ]);
     this.#publish("ready");
   }
 
@@ -159,6 +164,17 @@ export class Supervisor {
     await this.#until("objects", () => applyClusterObjects(api));
     // A pod is refused in a namespace without its service account; `default` is there from the start.
     await this.#until("account", () => api.call("/api/v1/namespaces/default/serviceaccounts/default"));
+    await this.#until("admission policy", () => applyGatePolicy(api, this.#settings));
+  }
+
+  #followGatedPods(api: ApiClient): Promise<void> {
+    return followGatedPods({
+      api,
+      layout: this.#layout,
+      settings: this.#settings,
+      onError: (error) => this.#logError("CUDA torch", error),
+      signal: this.#stopping.signal,
+    });
   }
 
   #followPods(api: ApiClient): Promise<void> {

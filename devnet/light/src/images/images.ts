@@ -19,7 +19,7 @@ export async function ensureLightImage(
 }
 
 /** A folder's name identifies its contents. */
-function imageOf(name: string, folder: string | undefined): LightImage {
+export function imageOf(name: string, folder: string | undefined): LightImage {
   const digest = hash("sha256", basename(folder ?? name));
   return { name, reference: `localhost/${name}@sha256:${digest}`, ...(folder && { folder }) };
 }

@@ -13,16 +13,22 @@ const WRITABLE =
 const INTERPRETER = /^bin\/python[\d.]*$/;
 const MAX_SCRIPT_BYTES = 64 * 1024;
 
-export async function linkPython(source: string, target: string, folder = ""): Promise<void> {
+/** `prefix` is the path that the scripts in `source` contain. */
+export async function linkPython(
+  source: string,
+  target: string,
+  prefix = source,
+  folder = "",
+): Promise<void> {
   mkdirSync(join(target, folder));
   for (const entry of await readdir(join(source, folder), { withFileTypes: true })) {
     const path = join(folder, entry.name);
     const [from, to] = [join(source, path), join(target, path)];
     const script = folder === "bin" && entry.isFile() ? await readScript(from) : undefined;
-    if (script !== undefined) await writeFile(to, script.replaceAll(source, target), { mode: 0o755 });
+    if (script !== undefined) await writeFile(to, script.replaceAll(prefix, target), { mode: 0o755 });
     else if (entry.isSymbolicLink()) symlinkSync(await readlink(from), to);
     else if (entry.isFile()) linkFile(from, to, INTERPRETER.test(path) ? copyFileSync : symlinkSync);
-    else if (WRITABLE.test(path)) await linkPython(source, target, path);
+    else if (WRITABLE.test(path)) await linkPython(source, target, prefix, path);
     else symlinkSync(from, to);
   }
 }

@@ -26,7 +26,7 @@ export async function processLaunches(
   for (const [path, target] of Object.entries(links))
     if (target !== join(root, path)) await linkWithParents(target, join(root, path));
   const python = join(root, "dekuper/python");
-  if (image.folder && image.isPython) await linkPython(image.folder, python);
+  if (image.folder && image.isPython) await linkPython(image.folder, python, image.prefix);
   const podEnv = {
     ...imageVariables(image, root, image.isPython ? python : image.folder),
     HOSTNAME: hostname,

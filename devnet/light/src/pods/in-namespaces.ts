@@ -31,11 +31,11 @@ export const SANDBOX: readonly string[] = [
   ...SYSTEM.flatMap((path) => ["--ro-bind-try", path, path]),
 ];
 
-/** Mounts a folder of the cache at its own path, which its programs contain. What the pod changes in it goes below `dir`. */
-export async function overlayArguments(folder: string, dir: string): Promise<string[]> {
+/** Mounts a folder of the cache at the path that its programs contain. What the pod changes in it goes below `dir`. */
+export async function overlayArguments(folder: string, dir: string, prefix = folder): Promise<string[]> {
   const layers = [join(dir, "upper"), join(dir, "work")];
   for (const layer of layers) await mkdir(layer);
-  return ["--overlay-src", folder, "--overlay", ...layers, folder];
+  return ["--overlay-src", folder, "--overlay", ...layers, prefix];
 }
 
 /** The driver's libraries are in /usr already, and find only the cards whose device files a process has. */
@@ -55,11 +55,11 @@ export async function namespaceLaunches(
   bubblewrap: readonly string[],
 ): Promise<Record<"helper" | "main", Launch>> {
   for (const [path, content] of Object.entries(GENERATED)) await writeWithParents(files.root + path, content);
-  const { folder } = files.image;
-  const imageMount = folder ? await overlayArguments(folder, files.root) : [];
+  const { folder, prefix = folder } = files.image;
+  const imageMount = folder ? await overlayArguments(folder, files.root, prefix) : [];
   const launch = (container: V1Container): Launch => ({
     isSandbox: true,
-    env: { ...imageVariables(files.image, "", folder), HOSTNAME: hostname, ...variablesOf(container) },
+    env: { ...imageVariables(files.image, "", prefix), HOSTNAME: hostname, ...variablesOf(container) },
     command: [
       ...bubblewrap,
       ...SANDBOX,

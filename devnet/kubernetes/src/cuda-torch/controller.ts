@@ -1,0 +1,122 @@
+/** The gate of gate.ts on Kubernetes: an admission policy gives pods a scheduling gate, which this controller removes. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ApiClient } from "../control-plane/api-client.ts";
+import { GPU_RESOURCE } from "../devices/gpus.ts";
+import type { ClusterLayout } from "../layout.ts";
+import type { ClusterSettings } from "../settings.ts";
+import { CudaTorchGate, TEST_POD_LABEL } from "./gate.ts";
+import { addCudaImage } from "./image.ts";
+
+interface Pod {
+  metadata: { name: string; namespace: string; annotations?: Record<string, string> };
+  spec: { schedulingGates?: { name: string }[]; containers: { image: string }[] };
+}
+
+const GATE = "dekuper.io/cuda-torch";
+const POLICY = "dekuper-cuda-torch";
+const ADMISSION = "admissionregistration.k8s.io";
+const POLL_MS = 500;
+
+/** Returns the torch image, if the cluster needs a CUDA variant of it. Only the first machine can have real GPUs. */
+const baseImageOf = ({ gpus, images }: ClusterSettings): string | undefined =>
+  gpus?.real && images.find(({ name }) => name === "torch")?.reference;
+
+/** Mutating admission policies are a beta in conda's Kubernetes 1.34, and stable from 1.36. */
+export function admissionFlags(settings: ClusterSettings): string[] {
+  if (settings.distribution !== "conda" || baseImageOf(settings) === undefined) return [];
+  return ["--feature-gates=MutatingAdmissionPolicy=true", `--runtime-config=${ADMISSION}/v1beta1=true`];
+}
+
+/** Applies the policy, and returns whether it is in force yet. */
+export async function applyGatePolicy(api: ApiClient, settings: ClusterSettings): Promise<boolean> {
+  const image = baseImageOf(settings);
+  const apiVersion = `${ADMISSION}/${settings.distribution === "conda" ? "v1beta1" : "v1"}`;
+  const pathOf = (resource: string): string => `/apis/${apiVersion}/${resource}/${POLICY}`;
+  if (image === undefined) return true;
+  const apply = (resource: string, kind: string, spec: object): Promise<unknown> =>
+    api.call(`${pathOf(resource)}?fieldManager=${POLICY}`, {
+      method: "PATCH",
+      contentType: "application/apply-patch+yaml",
+      body: { apiVersion, kind, metadata: { name: POLICY }, spec },
+    });
+  await apply("mutatingadmissionpolicies", "MutatingAdmissionPolicy", policyFor(image));
+  await apply("mutatingadmissionpolicybindings", "MutatingAdmissionPolicyBinding", { policyName: POLICY });
+  const containers = [{ name: "main", image, resources: { limits: { [GPU_RESOURCE]: "1" } } }];
+  const body = { metadata: { name: POLICY }, spec: { containers } };
+  return isGated(await api.call("/api/v1/namespaces/default/pods?dryRun=All", { method: "POST", body }));
+}
+
+function policyFor(image: string): object {
+  const needsCuda = `object.spec.containers.exists(c, c.image == "${image}" && has(c.resources.limits) && "${GPU_RESOURCE}" in c.resources.limits)`;
+  const addGate = `Object{spec: Object.spec{schedulingGates: [Object.spec.schedulingGates{name: "${GATE}"}]}}`;
+  return {
+    matchConstraints: {
+      resourceRules: [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }],
+      objectSelector: {
+        matchExpressions: [{ key: TEST_POD_LABEL.name, operator: "NotIn", values: [TEST_POD_LABEL.value] }],
+      },
+    },
+    matchConditions: [{ name: "needs-cuda", expression: needsCuda }],
+    mutations: [{ patchType: "ApplyConfiguration", applyConfiguration: { expression: addGate } }],
+    reinvocationPolicy: "Never",
+  };
+}
+
+const isGated = ({ spec }: Pod): boolean => spec.schedulingGates?.some(({ name }) => name === GATE) ?? false;
+
+export interface ControllerOptions {
+  readonly api: ApiClient;
+  readonly layout: ClusterLayout;
+  readonly settings: ClusterSettings;
+  readonly onError: (error: unknown) => void;
+  readonly signal: AbortSignal;
+}
+
+/** Updates the gated pods until the signal fires. */
+export async function followGatedPods({
+  api,
+  layout,
+  settings,
+  onError,
+  signal,
+}: ControllerOptions): Promise<void> {
+  const { gpus, binDir, cacheDir } = settings;
+  const base = baseImageOf(settings);
+  if (gpus === undefined || base === undefined) return;
+  const gate = new CudaTorchGate(gpus, (build, onProgress) =>
+    addCudaImage(build, { base, binDir, cacheDir, layout, onProgress, signal }),
+  );
+  while (!signal.aborted) {
+    try {
+      const { items } = await api.call<{ items: Pod[] }>("/api/v1/pods?fieldSelector=spec.nodeName=", {
+        signal,
+      });
+      for (const { metadata, spec } of items.filter(isGated)) {
+        const update = gate.updateFor(metadata.annotations);
+        if (update === undefined) continue;
+        const body: Pod = {
+          metadata: { ...metadata, annotations: update.annotations },
+          spec: update.image === undefined ? spec : released(spec, base, update.image),
+        };
+        await api.call(`/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`, {
+          method: "PUT",
+          body,
+          signal,
+        });
+      }
+    } catch (error) {
+      onError(error);
+    }
+    await sleep(POLL_MS);
+  }
+}
+
+function released(spec: Pod["spec"], base: string, image: string): Pod["spec"] {
+  return {
+    ...spec,
+    schedulingGates: spec.schedulingGates?.filter(({ name }) => name !== GATE) ?? [],
+    containers: spec.containers.map((container) =>
+      container.image === base ? { ...container, image } : container,
+    ),
+  };
+}

@@ -1,0 +1,37 @@
+/** The torch image's CUDA variant: hard links to its Python installation, with the wheels in place of conda's torch. */
+import { globSync, readFileSync, rmSync } from "node:fs";
+import { basename, join } from "node:path";
+import { type CacheOptions, makeOnce } from "../../../kubernetes/src/build/make-once.ts";
+import type { TorchBuild } from "../../../kubernetes/src/cuda-torch/builds.ts";
+import { ensureWheels, linkInto, TORCH_ENTRIES } from "../../../kubernetes/src/cuda-torch/wheels.ts";
+import type { LightImage } from "../settings.ts";
+import { imageOf } from "./images.ts";
+
+const SITE = "lib/python3.??/site-packages";
+
+/** `prefix` is the folder of the torch image. */
+export async function ensureCudaImage(
+  prefix: string,
+  build: TorchBuild,
+  options: CacheOptions,
+): Promise<LightImage> {
+  const wheels = await ensureWheels(build, prefix, options);
+  const folder = `${wheels}-in-${basename(prefix)}`;
+  await makeOnce(folder, { ...options, lockFile: `${folder}.lock` }, async (draft) => {
+    await linkInto(prefix, draft);
+    for (const path of condaTorchIn(draft)) rmSync(join(draft, path), { recursive: true, force: true });
+    for (const site of globSync(SITE, { cwd: draft })) await linkInto(wheels, join(draft, site));
+  });
+  return { ...imageOf("torch-cuda", folder), prefix, isPython: true };
+}
+
+/** Its libraries have the names of the wheels' own, so they must go too. `torchrun` works with any torch. */
+function condaTorchIn(cwd: string): string[] {
+  const records = globSync("conda-meta/{libtorch,pytorch,torchvision}-*.json", { cwd });
+  const files = records.flatMap((path): string[] => JSON.parse(readFileSync(join(cwd, path), "utf8")).files);
+  return [
+    ...globSync(`${SITE}/${TORCH_ENTRIES}`, { cwd }),
+    ...records,
+    ...files.filter((path) => path !== "bin/torchrun"),
+  ];
+}

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { globSync, mkdirSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { defaultCacheDir } from "@dekuper/kubernetes";
+import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { type Up, up } from "./own-cards.ts";
+
+/** On the stand-in driver, lets the first two GPU tasks meet an empty cache and a package index that has nothing. */
+export async function testFailedInstall(options: Up): Promise<void> {
+  await using cleanUp = new AsyncDisposableStack();
+  const cache = join(defaultCacheDir(), "cuda-torch");
+  mkdirSync(cache, { recursive: true });
+  await runCommand("mount", ["-t", "tmpfs", "-o", "size=20g", "tmpfs", cache]);
+  cleanUp.defer(async () => void (await runCommand("umount", [cache])));
+
+  let mayAnswer = Promise.withResolvers<void>();
+  const index = createServer((_, response) => mayAnswer.promise.then(() => response.writeHead(404).end()));
+  await once(cleanUp.use(index).listen(0, "127.0.0.1"), "listening");
+  const env = { UV_DEFAULT_INDEX: `http://127.0.0.1:${(index.address() as AddressInfo).port}` };
+  const { user } = cleanUp.use(await up({ ...options, env, providers: 1 }));
+
+  const balance = await user.json("balance");
+  for (const name of ["first", "second"]) {
+    mayAnswer = Promise.withResolvers();
+    const run = user.start("run", user.task(name, "true", { template: "pytorch", gpu: 1 }), "--yes");
+    await run.until(/Installing PyTorch \S+ for CUDA/);
+    mayAnswer.resolve();
+    assert.notEqual(await run.ended, 0);
+    assert.match(run.stderr().replace(/\s+/g, " "), /could not be installed: .*not found/);
+  }
+  assert.deepEqual(await user.json("balance"), balance);
+  assert.deepEqual(globSync("*/wheels-*", { cwd: cache }), []);
+}

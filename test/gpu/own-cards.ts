@@ -1,0 +1,118 @@
+/** What holds in every kind of local market on a workstation with a display card and two large ones. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { TestMarket } from "../kit/market.ts";
+import type { Env } from "../kit/program.ts";
+import { HOLD } from "../kit/tasks.ts";
+import { DEKUPER, User } from "../kit/user.ts";
+import { RTX_4090, type StandInCard, T400, uuidOf } from "./driver/cards.ts";
+
+/** No card's device file has its index in the name, and a desktop uses memory on the large ones. */
+export const WORKSTATION: readonly StandInCard[] = [
+  { ...T400, minor: 1 },
+  { ...RTX_4090, minor: 5, usedMiB: 3_000 },
+  { ...RTX_4090, minor: 0, usedMiB: 3_000 },
+];
+
+/** Runs a command as a user who has no capabilities, but can use this one's checkout and cache. */
+export const WITHOUT_ROOT = ["unshare", "--user", "--map-user=1000", "--map-group=1000"] as const;
+
+/** Prints the UUIDs of the cards that the machine's real `nvidia-smi` finds. */
+export const LIST_CARDS = "/usr/bin/nvidia-smi -L";
+
+export const cardsIn = (log: string): string[] => [0, 1, 2].map(uuidOf).filter((uuid) => log.includes(uuid));
+
+export interface Up {
+  readonly isRoot?: boolean;
+  readonly env?: Env;
+  readonly providers?: number;
+}
+
+/** Types `dekuper up`. Disposing the market types `dekuper down`. */
+export async function up({ isRoot, env, providers = 2 }: Up = {}): Promise<TestMarket & { said: string }> {
+  const user = new User({ env });
+  const command = [
+    ...(isRoot ? [] : WITHOUT_ROOT),
+    process.execPath,
+    DEKUPER,
+    "up",
+    "--providers",
+    `${providers}`,
+  ];
+  const said = await user.program("env", command).said();
+  const market = await TestMarket.join(user.stateDir);
+  market.use({ [Symbol.asyncDispose]: async () => void (await user.run("down")) });
+  return Object.assign(market, { said });
+}
+
+const TORCH_TASK = { template: "pytorch", resources: { memory: "2Gi", storage: "1Gi" } };
+
+const DESCRIBE_TORCH = `
+import importlib.metadata, torch, torchvision
+torch.distributed.init_process_group("gloo")
+torch.nn.Linear(2, 2)(torch.ones(2)).sum().backward()
+assert torchvision.ops.nms(torch.ones(1, 4), torch.ones(1), 0.5).tolist() == [0]
+print("CUDA", torch.version.cuda, torch._C._cuda_getArchFlags())
+print("metadata", *{one.version for one in importlib.metadata.distributions(name="torch")})
+`;
+
+/** `listCards` is a command that prints the UUIDs of a pod's real cards. */
+export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listCards: string): Promise<void> {
+  const { user } = market;
+  const script = `${listCards} || true; echo listed`;
+
+  await it("offers the large cards, names the one that it leaves out, and keeps simulated H100s", () => {
+    assert.match(market.said, /not offering GPU 0 \(NVIDIA T400\)/);
+    assert.match(market.said, /provider1: \w+ ready with 2x NVIDIA-GeForce-RTX-4090 (?!\(sim)/);
+    assert.match(market.said, /provider2: \w+ ready with 8x NVIDIA-H100-80GB-HBM3 \(simulated\)/);
+  });
+
+  await it("gives a real card to `--gpu 1` right after the start", async () => {
+    const log = await user.run("run", user.task("first", script), "--gpu", "1");
+    assert.equal(cardsIn(log).length, 1, log);
+  });
+
+  await it("gives two tasks a large card each, and a third no simulated one", async () => {
+    const start = () => market.start({ script: `${script}; ${HOLD}`, resources: { gpu: 1 } });
+    const runs = [await start(), await start()];
+    for (const run of runs) await market.untilLogged(run, "listed");
+    const third = user.start("run", user.task("third", "echo ran", { gpu: 1 }), "--yes");
+    assert.notEqual(await third.ended, 0, third.tail());
+    assert.match(third.stderr(), /provider2 .*(simulated|name)/s);
+    for (const run of runs) await market.release(run);
+    const seen = await Promise.all(runs.map(async (run) => cardsIn((await market.result(run)).log)));
+    assert.deepEqual(seen.sort(), [[uuidOf(1)], [uuidOf(2)]]);
+  });
+
+  await it("shows no real card to a task without GPUs, or with simulated ones", async () => {
+    for (const task of [{ at: [market.provider(0)] }, { resources: { gpu: "H100" } }]) {
+      const { log } = await market.result(await market.start({ script, ...task }));
+      assert.match(log, /listed/);
+      assert.deepEqual(cardsIn(log), []);
+    }
+  });
+
+  await it("runs a GPU task on a CUDA torch, which pip and uv accept as installed", async () => {
+    user.write({ "describe.py": DESCRIBE_TORCH });
+    const install = "install --no-index --break-system-packages torch==2.13.0 torchvision==0.28.0";
+    const command = `torchrun --standalone describe.py && python3 -m pip ${install} && uv pip ${install} --system`;
+    const log = await user.run(
+      "run",
+      user.task("cuda", command, { ...TORCH_TASK, gpu: 1, inputs: ["describe.py"] }),
+      "--to",
+      "cuda",
+    );
+    assert.match(log, /CUDA 13\.0 sm_75 .*sm_86 .*sm_120/);
+    assert.match(log, /metadata 2\.13\.0$/m);
+    await user.run("verify", "cuda");
+  });
+
+  await it("keeps the CPU's torch for other tasks, and their receipts name another image", async () => {
+    const task = user.task("cpu", `python3 -c 'import torch; print("CUDA", torch.version.cuda)'`, TORCH_TASK);
+    assert.match(await user.run("run", task, "--to", "cpu"), /CUDA None/);
+    const imageOf = (folder: string): string =>
+      /"image": *"0x(\w{64})"/.exec(user.read(`${folder}/receipt.json`))?.[1] ?? assert.fail();
+    assert.ok(market.record.network.images.torch?.endsWith(imageOf("cpu")));
+    assert.notEqual(imageOf("cuda"), imageOf("cpu"));
+  });
+}
