@@ -11,7 +11,7 @@ import { privateHostsOf } from "../../devnet/market/src/private-hosts.ts";
 import { stopProcess } from "../../devnet/market/src/processes.ts";
 import { terminalProgress } from "../../devnet/market/src/progress.ts";
 import { startDaemon } from "../../devnet/market/src/provider.ts";
-import { statusAt } from "../../devnet/market/src/self-test.ts";
+import { findingsOf, hasFailedTest, statusAt } from "../../devnet/market/src/self-test.ts";
 import { type LocalProvider, NetworkState } from "../../devnet/market/src/state.ts";
 import { startNetwork } from "../../devnet/market/src/up.ts";
 import { indexHostsOf } from "../../packages/client/src/node/package-index.ts";
@@ -30,7 +30,7 @@ export interface GpuTest extends ModeFlags {
 /** The checks of task/checks.py. */
 export const CHECKS = ["tools", "kernel", "compile", "extension", "nccl", "fsdp", "dekuper.torch"] as const;
 const LOG_LINES = 150;
-const TESTED_MS = 900_000;
+const TESTED_MS = 120_000;
 
 /** Returns whether all has passed. Whatever happens, it writes the report and removes the market. */
 export async function testOnGpus(test: GpuTest): Promise<boolean> {
@@ -84,8 +84,7 @@ export async function testOnGpus(test: GpuTest): Promise<boolean> {
         hosts: await privateHostsOf(["huggingface.co", ...((await indexHostsOf(process.env)) ?? [])]),
         ...(image === undefined ? { images: ["busybox", "torch"] } : { imageNames: { torch: image } }),
         // The self-test comes later, because a market that fails to start deletes its logs.
-        adaptCluster: async (cluster) =>
-          cluster.light ? cluster : { ...cluster, isSimulated: true, awaitsGpuTest: false },
+        adaptCluster: async (cluster) => (cluster.light ? cluster : { ...cluster, isSimulated: true }),
       });
       if (image !== undefined) await pullImage(state.require().clusterDirs[0] ?? "", image, signal);
       return true;
@@ -163,14 +162,12 @@ async function passSelfTest(
   const daemon = state.require().processes.find(({ name }) => name === `${provider.name} daemon`);
   if (daemon !== undefined) await stopProcess(daemon);
   await startDaemon(state, { ...provider, isSimulated: false }, { signal, env, mayFailTest: true });
-  for (const end = Date.now() + TESTED_MS; Date.now() < end; await sleep(1_000, undefined, { signal })) {
-    const { problems, gpus, gpuWarnings = [], hasFailedGpus } = await statusAt(provider.statusUrl);
-    const failure =
-      problems.find(({ reason }) => reason === "test-failed") ?? (hasFailedGpus && gpuWarnings[0]);
-    if (failure) throw new Error(`${failure.words}. ${failure.hint}`);
-    if (gpus.free > 0) return true;
+  for (const end = Date.now() + TESTED_MS; ; await sleep(1_000, undefined, { signal })) {
+    const status = await statusAt(provider.statusUrl);
+    if (status.gpus.free > 0) return true;
+    if (hasFailedTest(status) || Date.now() > end)
+      throw new Error(["The node does not sell its GPUs.", ...findingsOf(status)].join("\n"));
   }
-  throw new Error("The node does not sell its GPUs.");
 }
 
 function writeTask(folder: string, { gpus: gpu, device, image }: GpuTest): string {

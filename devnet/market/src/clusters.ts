@@ -62,8 +62,6 @@ export interface ClusterSource {
   readonly clusterDir?: string;
   /** True for an embedded cluster without real GPUs. */
   readonly isSimulated?: boolean;
-  /** Whether the start waits for the daemon's test of the GPUs. */
-  readonly awaitsGpuTest?: boolean;
   /** Set for a light cluster. */
   readonly light?: Isolation;
   /** By digest. */
@@ -184,7 +182,6 @@ async function startEmbedded(
       clusterDir: stateDir,
       internet: cluster.internet,
       isSimulated: gpus.real === undefined,
-      awaitsGpuTest: gpus.real !== undefined && options.nvidiaRuntime === undefined,
       linksProgram,
       images: references,
       agentImage: references.agent ?? "",

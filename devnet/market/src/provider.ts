@@ -12,7 +12,7 @@ import { repositoryRoot } from "./deploy.ts";
 import type { PrivateHosts } from "./private-hosts.ts";
 import { freePort, untilReady } from "./processes.ts";
 import type { Progress } from "./progress.ts";
-import { awaitGpuTest, hasFailedTest, statusAt } from "./self-test.ts";
+import { findingsOf, hasFailedTest, statusAt } from "./self-test.ts";
 import type { LocalAccount, LocalProvider, NetworkState } from "./state.ts";
 
 /** Prices of the local providers, in cents per hour. Each asks a tenth more than the previous one. */
@@ -79,9 +79,14 @@ export async function startProvider(options: {
   const byName = (one: LocalProvider, other: LocalProvider) =>
     one.name.localeCompare(other.name, "en", { numeric: true });
   state.update((record) => ({ ...record, providers: [...record.providers, provider].sort(byName) }));
-  const { awaitsGpuTest } = cluster;
-  await startDaemon(state, provider, { signal, command: cluster.command, mayFailTest: awaitsGpuTest });
-  if (awaitsGpuTest && !(await awaitGpuTest(provider, progress, signal))) return;
+  const testsGpus = cluster.isSimulated === false && !cluster.light;
+  if (testsGpus) progress.step(`${name}: testing its cluster and its GPUs`);
+  await startDaemon(state, provider, { signal, command: cluster.command, mayFailTest: testsGpus });
+  if (testsGpus) {
+    const status = await statusAt(provider.statusUrl);
+    for (const line of findingsOf(status)) progress.step(`${name}: ${line}`);
+    if (hasFailedTest(status)) return;
+  }
   progress.done(`${name}: ${operator.address} takes orders`);
 }
 
@@ -91,7 +96,7 @@ interface DaemonOptions {
   /** Path of the `dekuper` to run. Default: this one. */
   readonly command?: string | undefined;
   /** Whether a failed self-test ends the wait too. Default: false. */
-  readonly mayFailTest?: boolean | undefined;
+  readonly mayFailTest?: boolean;
 }
 
 /** Starts a provider's daemon, for the first time or again, and waits until its node can be hired. */

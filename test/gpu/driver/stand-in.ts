@@ -42,7 +42,7 @@ done
 cp -ax /dev "$0/dev"
 for name in pts shm; do mount --rbind "/dev/$name" "$0/dev/$name"; done
 mount --rbind "$0/dev" /dev
-for folder in /run/cdi /var/cache/ldconfig; do [ ! -d $folder ] || mount -t tmpfs tmpfs $folder; done
+for folder in /run/cdi /var/cache/ldconfig; do mkdir -p $folder && mount -t tmpfs tmpfs $folder; done
 exec "$@"`;
 
 /**
