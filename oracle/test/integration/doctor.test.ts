@@ -42,11 +42,11 @@ const standIn = [`${new URL(api.server).hostname}:8181`];
 const runDoctor = (options: DoctorOptions) =>
   doctor({ ...options, targets: { metadata: standIn, outside: standIn } });
 
-/** Keeps pods with a user namespace from starting, as a runtime without them does, and ends their Job at once. */
+/** Keeps pods with a user namespace or a missing RuntimeClass from starting, as a runtime would, and ends their Job at once. */
 function endUserNamespaces(body: string): string {
   const job = JSON.parse(body) as V1Job;
   const pod = job.spec?.template.spec;
-  if (job.spec && pod?.hostUsers === false) {
+  if (job.spec && (pod?.hostUsers === false || pod?.runtimeClassName === "missing")) {
     pod.nodeSelector = { "kubernetes.io/hostname": "none" };
     job.spec.activeDeadlineSeconds = 1;
   }
