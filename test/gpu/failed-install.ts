@@ -6,10 +6,13 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { defaultCacheDir } from "@dekuper/kubernetes";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { RTX_4090 } from "./driver/cards.ts";
+import { useStandInDriver } from "./driver/stand-in.ts";
 import { type Up, up } from "./own-cards.ts";
 
 /** On the stand-in driver, lets the first two GPU tasks meet an empty cache and a package index that has nothing. */
 export async function testFailedInstall(options: Up): Promise<void> {
+  await useStandInDriver({ cards: [RTX_4090] });
   await using cleanUp = new AsyncDisposableStack();
   const cache = join(defaultCacheDir(), "cuda-torch");
   mkdirSync(cache, { recursive: true });
@@ -25,11 +28,15 @@ export async function testFailedInstall(options: Up): Promise<void> {
   const balance = await user.json("balance");
   for (const name of ["first", "second"]) {
     mayAnswer = Promise.withResolvers();
-    const run = user.start("run", user.task(name, "true", { template: "pytorch", gpu: 1 }), "--yes");
-    await run.until(/Installing PyTorch \S+ for CUDA/);
+    const run = user.startOnTerminal(
+      "run",
+      user.task(name, "true", { template: "pytorch", gpu: 1 }),
+      "--yes",
+    );
+    await run.until(/installing PyTorch \S+ for CUDA \S+ 0\.00 of \S+ GB/);
     mayAnswer.resolve();
     assert.notEqual(await run.ended, 0);
-    assert.match(run.stderr().replace(/\s+/g, " "), /could not be installed: .*not found/);
+    assert.match(run.stdout().replace(/\s+/g, " "), /could not be installed: .*not found/);
   }
   assert.deepEqual(await user.json("balance"), balance);
   assert.deepEqual(globSync("*/wheels-*", { cwd: cache }), []);

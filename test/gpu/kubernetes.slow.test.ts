@@ -14,7 +14,6 @@ it("the embedded Kubernetes without NVIDIA's toolkit", async () => {
 });
 
 it("an install of torch that fails names its cause, costs nothing, and is tried again", async () => {
-  await useStandInDriver();
   await testFailedInstall({ isRoot: true });
 });
 

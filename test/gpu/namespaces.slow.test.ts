@@ -15,7 +15,6 @@ it("a light market with namespaces, without root", async () => {
 });
 
 it("an install of torch that fails names its cause, costs nothing, and is tried again", async () => {
-  await useStandInDriver();
   await testFailedInstall({});
 });
 

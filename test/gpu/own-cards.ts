@@ -77,9 +77,9 @@ export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listC
     const runs = [await start(), await start()];
     for (const run of runs) await market.untilLogged(run, "listed");
     const third = user.start("run", user.task("third", "echo ran", { gpu: 1 }), "--yes");
-    assert.notEqual(await third.ended, 0, third.tail());
-    assert.match(third.stderr(), /provider2 .*(simulated|name)/s);
+    await third.ended;
     for (const run of runs) await market.release(run);
+    assert.match(await third.said(1), /provider2 needs real GPUs/);
     const seen = await Promise.all(runs.map(async (run) => cardsIn((await market.result(run)).log)));
     assert.deepEqual(seen.sort(), [[uuidOf(1)], [uuidOf(2)]]);
   });
@@ -99,6 +99,7 @@ export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listC
     const log = await user.run(
       "run",
       user.task("cuda", command, { ...TORCH_TASK, gpu: 1, inputs: ["describe.py"] }),
+      "--wait",
       "--to",
       "cuda",
     );

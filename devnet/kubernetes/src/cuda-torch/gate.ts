@@ -56,7 +56,7 @@ export class CudaTorchGate<Image> {
     }
     const name = nameOf(build);
     this.#say(PROGRESS, `Preparing ${name}.`);
-    this.#install(build, (line) => this.#say(PROGRESS, `Installing ${name}, once: ${line}.`)).then(
+    this.#install(build, (line) => this.#say(PROGRESS, `Installing ${name}: ${line}.`)).then(
       (image) => {
         this.#latest = { image, annotations: {} };
       },

@@ -73,7 +73,7 @@ async function withSize(
   const settled = Promise.allSettled([work]);
   do {
     const size = Math.min(await gigabytesIn(folder), gigabytes);
-    tell(`${size.toFixed(1)} of ${gigabytes.toFixed(1)} GB`);
+    tell(`${size.toFixed(2)} of ${gigabytes.toFixed(1)} GB`);
   } while (!(await Promise.race([settled, sleep(MEASURE_EVERY_MS)])));
   await work;
 }
