@@ -3,6 +3,8 @@ import { execFileSync } from "node:child_process";
 import { copyFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
+import { makeZip } from "client-zip";
+import { zipEntries } from "../../packages/client/src/data/receipt/zip.ts";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
 import { launchBrowser, looksRight, newProfile } from "./browser.ts";
 import { serveDapp } from "./dapp-server.ts";
@@ -84,4 +86,11 @@ it("a result from the app is verified by a visitor, after its provider has gone"
     await button(page, "Start over").click();
     await page.getByText("Your browser reads the files.").waitFor();
   });
+});
+
+it("an archive of the app can be read with more files than its 16-bit count holds", async () => {
+  const files = Array.from({ length: 2 ** 16 + 1 }, (_, index) => ({ name: `output/${index}`, input: "x" }));
+  const bytes = new Uint8Array(await new Response(makeZip(files)).arrayBuffer());
+  const read = (offset: number, length: number): Uint8Array => bytes.subarray(offset, offset + length);
+  assert.equal((await zipEntries({ path: "many.zip", size: bytes.length, read })).length, files.length);
 });

@@ -20,6 +20,7 @@ const EXTRA_FIELDS = { zip64: 0x0001, unicodePath: 0x7075 };
 const FLAGS = { encrypted: 1, dataDescriptor: 8 };
 const METHODS = { stored: 0, deflated: 8 };
 const MAX_COMMENT_BYTES = 0xffff;
+const MAX_SHORT_COUNT = 0xffff;
 const MAX_DESCRIPTOR_BYTES = 24;
 /** Stands for a number that is in the ZIP64 field. */
 const OVERFLOW = 0xffff_ffff;
@@ -84,7 +85,9 @@ async function readDirectory(archive: LocalFile): Promise<{ start: number; liste
     });
     at += CENTRAL_HEADER.length + name.byteLength + extra.byteLength + uint16(directory, at + 32);
   }
-  if (listed.length !== count) throw new MalformedZip("its list of files is damaged");
+  // The app's writer caps the count, instead of switching to ZIP64 for it.
+  if (![listed.length, Math.min(listed.length, MAX_SHORT_COUNT)].includes(count))
+    throw new MalformedZip("its list of files is damaged");
   return { start, listed: listed.sort((one, other) => one.offset - other.offset) };
 }
 
