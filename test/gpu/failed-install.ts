@@ -25,7 +25,7 @@ export async function testFailedInstall(options: Up): Promise<void> {
   const env = { UV_DEFAULT_INDEX: `http://127.0.0.1:${(index.address() as AddressInfo).port}` };
   const { user } = cleanUp.use(await up({ ...options, env, providers: 1 }));
 
-  const balance = await user.json("balance");
+  const balance = await user.json("account");
   for (const name of ["first", "second"]) {
     mayAnswer = Promise.withResolvers();
     const run = user.startOnTerminal(
@@ -38,6 +38,6 @@ export async function testFailedInstall(options: Up): Promise<void> {
     assert.notEqual(await run.ended, 0);
     assert.match(run.stdout().replace(/\s+/g, " "), /could not be installed: .*not found/);
   }
-  assert.deepEqual(await user.json("balance"), balance);
+  assert.deepEqual(await user.json("account"), balance);
   assert.deepEqual(globSync("*/wheels-*", { cwd: cache }), []);
 }

@@ -1,6 +1,7 @@
 /** The torch image's CUDA variant: hard links to its Python installation, with the wheels in place of conda's torch. */
-import { globSync, readFileSync, rmSync } from "node:fs";
-import { basename, join } from "node:path";
+import { hash } from "node:crypto";
+import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { type CacheOptions, makeOnce } from "../../../kubernetes/src/build/make-once.ts";
 import type { TorchBuild } from "../../../kubernetes/src/cuda-torch/builds.ts";
 import { ensureWheels, linkInto, TORCH_ENTRIES } from "../../../kubernetes/src/cuda-torch/wheels.ts";
@@ -16,11 +17,16 @@ export async function ensureCudaImage(
   options: CacheOptions,
 ): Promise<LightImage> {
   const wheels = await ensureWheels(build, prefix, options);
-  const folder = `${wheels}-in-${basename(prefix)}`;
+  // The wheels would load the machine's C++ library, which may be too old for conda's packages that are imported after them.
+  const preload = `import ctypes; ctypes.CDLL(${JSON.stringify(join(prefix, "lib/libstdc++.so.6"))})\n`;
+  const folder = `${wheels}-image-${hash("sha256", preload).slice(0, 8)}`;
   await makeOnce(folder, { ...options, lockFile: `${folder}.lock` }, async (draft) => {
     await linkInto(prefix, draft);
     for (const path of condaTorchIn(draft)) rmSync(join(draft, path), { recursive: true, force: true });
-    for (const site of globSync(SITE, { cwd: draft })) await linkInto(wheels, join(draft, site));
+    for (const site of globSync(SITE, { cwd: draft })) {
+      await linkInto(wheels, join(draft, site));
+      writeFileSync(join(draft, site, "conda-libstdcxx.pth"), preload);
+    }
   });
   return { ...imageOf("torch-cuda", folder), prefix, isPython: true };
 }
