@@ -4,6 +4,7 @@ import { chmod, copyFile, cp, mkdir, readFile, rm, symlink, writeFile } from "no
 import { basename, dirname, join } from "node:path";
 import { DekuperError } from "@dekuper/protocol";
 import { runCommand } from "../../devnet/kubernetes/src/machine/command.ts";
+import { openPrivateApt } from "../../devnet/kubernetes/src/tools/private-apt.ts";
 
 export const ARCHITECTURES = ["amd64", "arm64"] as const;
 export type Architecture = (typeof ARCHITECTURES)[number];
@@ -56,32 +57,16 @@ export async function writeSystem(architecture: Architecture, to: string, scratc
   await addNode(architecture, to, scratch);
 }
 
-/** Lets apt work in a folder of its own, as on a system without any package. It checks Debian's signatures, and keeps this machine's proxy. */
+/** Returns the files of the packages and of their dependencies. */
 async function downloadPackages(architecture: Architecture, scratch: string): Promise<string[]> {
-  const at = (name: string) => join(scratch, name);
-  for (const name of ["lists/partial", "archives/partial", "none"])
-    await mkdir(at(name), { recursive: true });
-  const lines: string[] = [];
+  const sources: string[] = [];
   for (const { label, suite, usual } of SOURCES) {
     const own = await runCommand("apt-get", ["indextargets", "--format", "$(REPO_URI)", `Label: ${label}`]);
-    lines.push(`deb [signed-by=${KEYRING} target=Packages] ${own.split("\n")[0] || usual} ${suite} main\n`);
+    sources.push(`deb [signed-by=${KEYRING} target=Packages] ${own.split("\n")[0] || usual} ${suite} main`);
   }
-  await writeFile(at("sources.list"), lines.join(""));
-  await writeFile(at("status"), "");
-  const hooks = ["Pre-Invoke", "Post-Invoke", "Post-Invoke-Success"].map((name) => `APT::Update::${name}`);
-  await writeFile(
-    at("apt.conf"),
-    `${[...hooks, "APT::Architectures", "APT::Default-Release"].map((name) => `#clear ${name};\n`).join("")}
-    APT { Architecture "${architecture}"; Architectures { "${architecture}"; }; Install-Recommends "false"; };
-    Acquire::Retries "3";
-    Dir { State "${scratch}"; State::status "${at("status")}"; Cache "${scratch}"; };
-    Dir::Etc { SourceList "${at("sources.list")}"; Preferences "/dev/null"; };
-    Dir::Etc { SourceParts "${at("none")}"; PreferencesParts "${at("none")}"; };\n`,
-  );
-  const apt = (...args: string[]) => runCommand("apt-get", [...args, "-qq", "--config-file", at("apt.conf")]);
-  await apt("update", "--error-on=any");
+  const apt = await openPrivateApt(scratch, { sources, architecture });
   await apt("install", "--download-only", ...PACKAGES);
-  return globSync(at("archives/*.deb")).sort();
+  return globSync(join(scratch, "archives/*.deb")).sort();
 }
 
 /** Adds the Node that the command installs for itself, and the addon for WebRTC, of which npm installs only this machine's. */

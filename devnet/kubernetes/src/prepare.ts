@@ -39,8 +39,8 @@ export async function prepareCluster(options: PrepareOptions): Promise<Prepared>
   ];
   const command = options.images.filter((name) => name === "dekuper").map(image);
   const binDir = step((cache) => ensureBinaries({ ...cache, distribution }));
-  // Go builds take turns. The agent's comes last, because the image store waits only for containerd.
-  const agent = step((cache) => binDir.then(() => ensureImage("agent", cache)));
+  const agent = image("agent");
+  // Go builds take turns.
   const gpuBinDir = step((cache) => agent.then(() => ensureBinaries({ ...cache, recipes: [GPU_RECIPE] })));
   // Agent and command are imported into each cluster when it starts: a change of their sources leaves the store as it is.
   const imageStore = step(async (cache) => {

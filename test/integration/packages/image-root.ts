@@ -4,6 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { defaultCacheDir, ensureImage } from "@dekuper/kubernetes";
+import { readArchive } from "../../../devnet/kubernetes/src/images/oci-archive.ts";
+import { runCommand } from "../../../devnet/kubernetes/src/machine/command.ts";
 import { freePort } from "../../../devnet/market/src/processes.ts";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 
@@ -13,8 +15,9 @@ const run = promisify(execFile);
 export async function unpackImage(): Promise<string> {
   const { tar } = await ensureImage("torch", { cacheDir: defaultCacheDir() });
   const root = scratchFolder();
-  const unpack = `tar -xOf "$1" "$(tar -tvf "$1" | sort -nk3 | awk 'END { print $6 }')" | tar -xC "$2"`;
-  await run("sh", ["-ec", unpack, "sh", tar, root]);
+  const archive = scratchFolder();
+  const unpack = `tar -x && cd blobs/sha256 && tar -xf "$(ls -S | head -1)" -C "$0" && rm ./*`;
+  await runCommand("sh", ["-ec", unpack, root], { cwd: archive, input: readArchive(tar) });
   return root;
 }
 

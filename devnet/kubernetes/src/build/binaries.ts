@@ -7,6 +7,7 @@ import type { CondaOptions } from "../tools/micromamba.ts";
 import { BINARY_RECIPES, type BinaryRecipe, buildArguments, CONTAINERD_RECIPE } from "./binary-recipes.ts";
 import { BuildProgress } from "./build-progress.ts";
 import { ensureCondaPrograms } from "./conda.ts";
+import { ensureContainerd } from "./containerd.ts";
 import { chooseDistribution, type DistributionWish } from "./distribution.ts";
 import { buildPrograms, type GoOptions, listPackages, readGoVersion } from "./go-build.ts";
 import { type CacheOptions, makeOnce } from "./make-once.ts";
@@ -21,8 +22,9 @@ export async function ensureBinaries(options: EnsureBinariesOptions): Promise<st
   if (options.recipes) return buildBinaries(options.recipes, options);
   if (chooseDistribution(options, { env: options.env }) === "source")
     return buildBinaries(BINARY_RECIPES, options);
-  // conda-forge has no containerd.
-  return buildBinaries([CONTAINERD_RECIPE], options, [await ensureCondaPrograms(options)]);
+  const kubernetes = await ensureCondaPrograms(options);
+  const containerd = await ensureContainerd(options, (cache) => buildBinaries([CONTAINERD_RECIPE], cache));
+  return buildBinaries([], options, [kubernetes, containerd]);
 }
 
 /**

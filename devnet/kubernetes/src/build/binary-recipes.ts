@@ -24,7 +24,7 @@ const CLIENT_VERSION = "k8s.io/client-go/pkg/version";
 const CONTAINERD = "github.com/containerd/containerd/v2";
 const CNI = "github.com/containernetworking/plugins/plugins";
 
-/** Every distribution builds containerd, and the first start waits for it. */
+/** The distribution `conda` builds it only if it cannot use Debian's. */
 export const CONTAINERD_RECIPE: BinaryRecipe = {
   name: "containerd",
   moduleDir: join(BINARIES, "runtime", "containerd"),

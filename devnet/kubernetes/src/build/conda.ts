@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { accessSync, constants, rmSync, symlinkSync } from "node:fs";
+import { accessSync, constants, globSync, rmSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { KubernetesError } from "../errors.ts";
 import { findExecutable, runCommand } from "../machine/command.ts";
@@ -46,21 +46,28 @@ export function ensureCondaPrograms(options: CondaOptions): Promise<string> {
   const root = join(cacheDir, "kubernetes", "conda");
   // Conda writes an environment's path into its programs, so only the folder of links is made as a draft.
   const [folder, prefix] = [join(root, `bin-${key}`), join(root, `env-${key}`)];
-  return makeOnce(folder, { ...options, lockFile: join(root, "install.lock") }, async (draft, tell) => {
-    const conda = findConda(env) ?? (await ensureMicromamba({ ...options, onProgress: tell }));
-    const clear = (): void => rmSync(prefix, { recursive: true, force: true, maxRetries: 3 });
-    const line = (seconds: number): string =>
-      `installing Kubernetes ${STOCK_VERSION} from conda-forge, ${Math.round(seconds)} s`;
-    clear();
-    try {
-      await tellEachSecond(tell, line, () => install(conda, prefix, env, signal));
-    } catch (cause) {
+  return makeOnce(
+    folder,
+    { ...options, lockFile: join(root, "install.lock") },
+    async (draft, tell, scratch) => {
+      const conda = findConda(env) ?? (await ensureMicromamba({ ...options, onProgress: tell }));
+      const clear = (): void => rmSync(prefix, { recursive: true, force: true, maxRetries: 3 });
+      const line = (seconds: number): string =>
+        `installing Kubernetes ${STOCK_VERSION} from conda-forge, ${Math.round(seconds)} s`;
       clear();
-      signal?.throwIfAborted();
-      throw installFailed(conda, cause);
-    }
-    for (const program of programsIn(prefix)) symlinkSync(program, join(draft, basename(program)));
-  });
+      try {
+        await tellEachSecond(tell, line, () =>
+          install(conda, prefix, { CONDA_PKGS_DIRS: scratch, ...env }, signal),
+        );
+      } catch (cause) {
+        clear();
+        signal?.throwIfAborted();
+        throw installFailed(conda, cause);
+      }
+      removeUnusedPrograms(prefix);
+      for (const program of programsIn(prefix)) symlinkSync(program, join(draft, basename(program)));
+    },
+  );
 }
 
 async function install(
@@ -76,6 +83,13 @@ async function install(
   for (const program of programsIn(prefix)) accessSync(program, constants.X_OK);
   // Only runc needs a library of the environment.
   await runCommand(join(prefix, "bin", "runc"), ["--version"]);
+}
+
+/** kubeadm, kube-proxy and the like are half of the packages' size. */
+function removeUnusedPrograms(prefix: string): void {
+  const used = Object.values(CONDA_PACKAGES).flat();
+  for (const path of globSync("{bin,lib/cni}/*", { cwd: prefix }))
+    if (!used.includes(path)) rmSync(join(prefix, path), { recursive: true });
 }
 
 function programsIn(prefix: string): string[] {

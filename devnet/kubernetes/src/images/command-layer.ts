@@ -5,23 +5,19 @@ import { pipeline } from "node:stream/promises";
 import { fileURLToPath } from "node:url";
 import { pack } from "tar-stream";
 import { runCommand } from "../machine/command.ts";
-import { addBusybox, busyboxVersion } from "./busybox-layer.ts";
+import { addBusybox } from "./busybox-layer.ts";
 import { header } from "./oci-archive.ts";
 
 const CLI = fileURLToPath(new URL("../../../../cli", import.meta.url));
 const HOME = "opt/dekuper";
 const BUNDLE = "dist/bundle";
 
-export async function nodeContents(): Promise<string> {
-  return `${process.version} ${await busyboxVersion()}`;
-}
-
 /** Writes a layer with busybox, and with this process's Node and its libraries. */
-export async function writeNodeLayer(output: string): Promise<void> {
+export async function writeNodeLayer(busybox: string, output: string): Promise<void> {
   const libraries = new Set((await runCommand("ldd", [process.execPath])).match(/\/\S+/g));
   const layer = pack();
   const written = pipeline(layer, createWriteStream(output));
-  await addBusybox(layer);
+  await addBusybox(busybox, layer);
   layer.entry(header("usr/bin/env", { type: "symlink", linkname: "/bin/busybox" }));
   for (const from of [...libraries, process.execPath]) {
     const name = from === process.execPath ? "bin/node" : from.slice(1);

@@ -5,10 +5,11 @@ import { type CacheOptions, makeOnce } from "../build/make-once.ts";
 import { KubernetesError } from "../errors.ts";
 import { type Progress, silent, tellEachSecond } from "../progress.ts";
 import { type ClusterImage, readJson, writeJson } from "../settings.ts";
+import { MIRROR_HINT } from "../tools/debian.ts";
 import { AGENT_CONFIG, buildAgent, pythonFiles, writeAgentLayer } from "./agent-layer.ts";
-import { busyboxVersion, writeBusyboxLayer } from "./busybox-layer.ts";
-import { commandFiles, nodeContents, writeCommandLayer, writeNodeLayer } from "./command-layer.ts";
-import { type ImageConfig, type Layer, layerOf, writeOciArchive } from "./oci-archive.ts";
+import { ensureBusybox, writeBusyboxLayer } from "./busybox-layer.ts";
+import { commandFiles, writeCommandLayer, writeNodeLayer } from "./command-layer.ts";
+import { COMPRESSED, type ImageConfig, type Layer, layerOf, writeOciArchive } from "./oci-archive.ts";
 import { torchContents, writeTorchLayer } from "./torch-layer.ts";
 
 export type ImageName = "pause" | "agent" | "node" | TaskImageName;
@@ -26,10 +27,12 @@ interface ImageRecipe {
   config: ImageConfig;
   /** Describes everything that goes into the layer. The same text means the same image. */
   contents: (cacheDir: string, onProgress: Progress, signal?: AbortSignal) => string | Promise<string>;
-  /** Files of this repository that go into it too. */
+  /** What else goes into it, such as files of this repository. */
   sources?: () => readonly unknown[];
   /** The image on whose layer this one lies. A cluster must have that first. */
   base?: ImageName;
+  /** Whether to compress its archive. containerd then keeps only the unpacked files, and cannot push the image. */
+  isLarge?: boolean;
   writeLayer: (output: string, making: Making) => Promise<void>;
 }
 
@@ -38,8 +41,8 @@ const RECIPE_VERSION = 1;
 const RECIPES: Record<ImageName, ImageRecipe> = {
   pause: {
     config: { Env: ["PATH=/bin"], Entrypoint: ["/bin/busybox", "sleep", "2147483647"], User: "65535:65535" },
-    contents: busyboxVersion,
-    writeLayer: writeBusyboxLayer,
+    contents: ensureBusybox,
+    writeLayer: (output, { contents }) => writeBusyboxLayer(contents, output),
   },
   agent: {
     config: AGENT_CONFIG,
@@ -49,13 +52,19 @@ const RECIPES: Record<ImageName, ImageRecipe> = {
   },
   busybox: {
     config: { Env: ["PATH=/bin"], Cmd: ["sh"] },
-    contents: busyboxVersion,
-    writeLayer: writeBusyboxLayer,
+    contents: ensureBusybox,
+    writeLayer: (output, { contents }) => writeBusyboxLayer(contents, output),
   },
-  node: { config: { Env: ["PATH=/bin"] }, contents: nodeContents, writeLayer: writeNodeLayer },
+  node: {
+    config: { Env: ["PATH=/bin"] },
+    contents: ensureBusybox,
+    sources: () => [process.version],
+    isLarge: true,
+    writeLayer: (output, { contents }) => writeNodeLayer(contents, output),
+  },
   dekuper: {
     config: { Env: ["PATH=/bin"], Entrypoint: ["dekuper"], User: "1000:1000" },
-    contents: nodeContents,
+    contents: () => "",
     sources: commandFiles,
     base: "node",
     writeLayer: writeCommandLayer,
@@ -63,6 +72,7 @@ const RECIPES: Record<ImageName, ImageRecipe> = {
   torch: {
     config: { Env: ["PATH=/usr/local/bin:/usr/bin:/bin"], Cmd: ["python3"] },
     contents: torchContents,
+    isLarge: true,
     writeLayer: writeTorchLayer,
   },
 };
@@ -80,9 +90,10 @@ export async function ensureImage(name: ImageName, options: CacheOptions): Promi
     .digest("hex");
   const root = join(cacheDir, "kubernetes", "images");
   const folder = join(root, `${name}-${key.slice(0, 12)}`);
+  const archive = `${name}.tar${recipe.isLarge ? COMPRESSED : ""}`;
   const make = async (draft: string, tell: Progress, scratch: string): Promise<void> => {
     let doing = "";
-    const [layerFile, output] = [join(draft, "layer.tar"), join(draft, `${name}.tar`)];
+    const [layerFile, output] = [join(draft, "layer.tar"), join(draft, archive)];
     const tag = `localhost/${name}:1`;
     const line = (seconds: number) => `making the image ${name}, ${Math.round(seconds)} s${doing}`;
     const digest = await tellEachSecond(tell, line, async () => {
@@ -97,7 +108,7 @@ export async function ensureImage(name: ImageName, options: CacheOptions): Promi
       return writeOciArchive({ layerFile, base, config: recipe.config, tag, output });
     });
     rmSync(layerFile);
-    const image = { name, tar: join(folder, `${name}.tar`), tag, reference: `localhost/${name}@${digest}` };
+    const image = { name, tar: join(folder, archive), tag, reference: `localhost/${name}@${digest}` };
     writeJson(join(draft, "image.json"), image satisfies ClusterImage);
   };
   await makeOnce(folder, { ...options, lockFile: join(root, `${name}.lock`) }, make).catch((cause) => {
@@ -106,7 +117,7 @@ export async function ensureImage(name: ImageName, options: CacheOptions): Promi
     const said = cause instanceof Error ? cause.message : String(cause);
     throw new KubernetesError("IMAGE_FAILED", `the image ${name} could not be made: ${said}`, {
       cause,
-      hint: "install what devnet/kubernetes/debian-packages.txt lists and run `apt-get update`",
+      hint: `free some disk space, ${MIRROR_HINT}`,
     });
   });
   return JSON.parse(readFileSync(join(folder, "image.json"), "utf8"));

@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, statSync } from "node:fs";
+import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 import { type Header, pack } from "tar-stream";
 
 export interface ImageConfig {
@@ -24,8 +26,14 @@ export interface OciArchiveOptions {
   config: ImageConfig;
   /** The name that an import gives the image, such as `localhost/busybox:1`. */
   tag: string;
+  /** The archive is compressed if this path ends in `COMPRESSED`. */
   output: string;
 }
+
+export const COMPRESSED = ".zst";
+
+const CHUNK_BYTES = 1 << 20;
+const FAST_ZSTD = { chunkSize: CHUNK_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 const MEDIA_TYPE = "application/vnd.oci.image";
 
@@ -63,16 +71,25 @@ export async function writeOciArchive({
     ],
   });
   const archive = pack();
-  const written = pipeline(archive, createWriteStream(output));
+  const file = createWriteStream(output);
+  const written = output.endsWith(COMPRESSED)
+    ? pipeline(archive, createZstdCompress(FAST_ZSTD), file)
+    : pipeline(archive, file);
   archive.entry(header("oci-layout"), '{"imageLayoutVersion":"1.0.0"}');
   archive.entry(header("index.json"), index.bytes);
   archive.entry(header(blobPath(image.digest)), image.bytes);
   archive.entry(header(blobPath(manifest.digest)), manifest.bytes);
   const entry = archive.entry({ ...header(blobPath(layer.digest)), size: layer.size });
-  await pipeline(createReadStream(layerFile, { highWaterMark: 1 << 20 }), entry);
+  await pipeline(createReadStream(layerFile, { highWaterMark: CHUNK_BYTES }), entry);
   archive.finalize();
   await written;
   return manifest.digest;
+}
+
+/** Reads an archive as a plain tar. */
+export function readArchive(path: string): Readable {
+  const file = createReadStream(path, { highWaterMark: CHUNK_BYTES });
+  return path.endsWith(COMPRESSED) ? file.compose(createZstdDecompress({ chunkSize: CHUNK_BYTES })) : file;
 }
 
 /** Returns a file's tar header without values that differ between machines. */
@@ -91,6 +108,6 @@ function blobPath(digest: string): string {
 
 export async function layerOf(path: string): Promise<Layer> {
   const hash = createHash("sha256");
-  await pipeline(createReadStream(path, { highWaterMark: 1 << 20 }), hash);
+  await pipeline(createReadStream(path, { highWaterMark: CHUNK_BYTES }), hash);
   return { digest: `sha256:${hash.digest("hex")}`, size: statSync(path).size };
 }

@@ -1,11 +1,10 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { KubernetesError } from "../errors.ts";
 import { runCommand } from "../machine/command.ts";
 import type { Progress } from "../progress.ts";
+import { STABLE_SUITE, withStableSource } from "../tools/debian.ts";
 
-/** Debian 13 has torch 2.6. The machine itself may be older. */
-const SUITE = "trixie";
+/** That of Debian 13, which has torch 2.6. */
 export const PYTHON = "3.13";
 
 /** Torch, MPI, the tools that a `setup` expects, and what the packages of torch/requirements.txt import. */
@@ -97,7 +96,7 @@ export function torchContents(): string {
 }
 
 /** The arguments of mmdebstrap that write a root with Python, torch, MPI, accelerate and Ray. */
-export function torchArguments(mirror: string, output: string): string[] {
+export function torchArguments(source: string, output: string): string[] {
   const processor = process.arch === "arm64" ? "aarch64" : "x86_64";
   const pip = [
     `python3 -m pip install --quiet --target "$1/${SITE}" --requirement '${fileOf("requirements.txt")}'`,
@@ -116,13 +115,13 @@ export function torchArguments(mirror: string, output: string): string[] {
     `--customize-hook=umask 022 && ${pip} && cd "$1/${SITE}" && mv bin/uv bin/uvx "$1/usr/local/bin" && rm -rf ${REMOVED_OF_PIP.join(" ")}`,
     `--customize-hook=cd "$1/${SITE}" && sed -i '/^\\.\\.\\//d' *.dist-info/RECORD`,
     `--customize-hook=umask 022 && chroot "$1" python3 - < '${fileOf("adopt_packages.py")}'`,
-    `--customize-hook=chroot "$1" python3 -m compileall -q /${SITE}`,
+    `--customize-hook=chroot "$1" python3 -m compileall -q -j 0 /${SITE}`,
     ...commands.map((command) => `--customize-hook=${command}`),
     `--customize-hook=upload '${fileOf("sitecustomize.py")}' /etc/python${PYTHON}/sitecustomize.py`,
     `--customize-hook=cd "$1" && rm -rf ${REMOVED.join(" ")}`,
-    SUITE,
+    STABLE_SUITE,
     output,
-    mirror,
+    source,
   ];
 }
 
@@ -130,26 +129,20 @@ export async function writeTorchLayer(
   output: string,
   { onLine, scratch, signal }: { onLine: Progress; scratch: string; signal: AbortSignal | undefined },
 ): Promise<void> {
-  await runCommand("mmdebstrap", torchArguments(await debianMirror(), output), {
-    onLine: (line) =>
-      onLine(line.replace(/^I: /, "").replace(/^running --customize-hook.*/, "adding Python packages")),
-    endsWholeWithUs: true, // apt, dpkg and tar may outlive mmdebstrap
-    // It can use only one core, and the first start waits for it. The compilers beside it can use all.
-    nice: -10,
-    // mmdebstrap then stamps every file with it: the same packages make the same layer.
-    env: { ...process.env, SOURCE_DATE_EPOCH: "0", TMPDIR: scratch },
-    signal,
-  });
-}
-
-/** The mirror from which this machine installs its own Debian packages. */
-async function debianMirror(): Promise<string> {
-  const release = (await runCommand("sh", ["-c", ". /etc/os-release && echo $VERSION_CODENAME"])).trim();
-  const format = ["--format", "$(REPO_URI)", "Created-By: Packages", `Codename: ${release}`];
-  const mirror = (await runCommand("apt-get", ["indextargets", ...format])).split("\n")[0];
-  if (mirror) return mirror;
-  throw new KubernetesError("IMAGE_FAILED", `apt has no package lists of Debian ${release}`, {
-    details: { release },
-    hint: "run `apt-get update`",
-  });
+  await withStableSource((source) =>
+    runCommand("mmdebstrap", torchArguments(source, output), {
+      onLine: (line) =>
+        onLine(line.replace(/^I: /, "").replace(/^running --customize-hook.*/, "adding Python packages")),
+      endsWholeWithUs: true, // apt, dpkg and tar may outlive mmdebstrap
+      // It can use only one core, and the first start waits for it. The compilers beside it can use all.
+      nice: -10,
+      env: {
+        ...process.env,
+        DPKG_FORCE: "unsafe-io", // no fsync for each file: an interrupted build starts again anyway
+        SOURCE_DATE_EPOCH: "0", // mmdebstrap stamps every file with it, so the same packages make the same layer
+        TMPDIR: scratch,
+      },
+      signal,
+    }),
+  );
 }

@@ -2,11 +2,12 @@ import { spawn } from "node:child_process";
 import { accessSync, constants, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { KubernetesError } from "../errors.ts";
 
 export interface CommandOptions {
   /** Written to the command's standard input, which is otherwise empty. */
-  input?: string | undefined;
+  input?: string | Readable | undefined;
   env?: NodeJS.ProcessEnv;
   cwd?: string;
   signal?: AbortSignal | undefined;
@@ -50,7 +51,18 @@ export function runCommand(
     });
     // A command that ends without reading its input closes the pipe: its exit status says what matters.
     child.stdin.on("error", () => undefined);
-    child.stdin.end(options.input ?? "");
+    const { input = "" } = options;
+    if (typeof input === "string") return void child.stdin.end(input);
+    child.on("close", () => input.destroy());
+    input.pipe(child.stdin);
+    input.on("error", (cause) => {
+      reject(
+        new KubernetesError("COMMAND_FAILED", `cannot read the input of ${command}: ${cause.message}`, {
+          cause,
+        }),
+      );
+      child.kill(killSignal);
+    });
   });
 }
 

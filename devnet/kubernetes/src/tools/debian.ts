@@ -1,9 +1,11 @@
 /** Gets files from Debian's archive on any machine with apt, whatever its own sources are. Nothing is installed on the machine. */
-import { readFileSync } from "node:fs";
+import { chmodSync, copyFileSync, globSync, readFileSync } from "node:fs";
+import { mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import { type CacheOptions, makeOnce } from "../build/make-once.ts";
 import { KubernetesError } from "../errors.ts";
 import { findExecutable, runCommand } from "../machine/command.ts";
+import { openPrivateApt } from "./private-apt.ts";
 
 /** One version of a package, of any suite and component. */
 export interface DebianPin {
@@ -16,6 +18,9 @@ export interface DebianOptions extends CacheOptions {
   /** May have `DEKUPER_DEBIAN_MIRROR`. Default: this process's. */
   env?: NodeJS.ProcessEnv;
 }
+
+/** Debian 13, from which the images are made. */
+export const STABLE_SUITE = "trixie";
 
 export const DEBIAN_ARCHITECTURE = process.arch === "arm64" ? "arm64" : "amd64";
 
@@ -47,15 +52,56 @@ export async function ensureDebianPackage(pin: DebianPin, options: DebianOptions
     // apt's downloader uses the machine's proxy settings, and verifies the hash.
     const download = ["-o", "Acquire::Retries=3", "download-file", url, file, `SHA256:${sha256}`];
     await runCommand("/usr/lib/apt/apt-helper", download, { signal, endsWithUs: true }).catch(
-      (cause: Error) => {
-        signal?.throwIfAborted();
-        const reason = /\bE: (.+)/.exec(cause.message)?.[1] ?? cause.message;
-        throw new KubernetesError("TOOL_MISSING", `cannot download ${name} from Debian: ${reason}`, {
-          cause,
-          hint: MIRROR_HINT,
-        });
-      },
+      downloadFailed(name, signal),
     );
     await runCommand("dpkg-deb", ["--extract", file, draft], { signal, endsWithUs: true });
   });
+}
+
+/**
+ * Does the same for a package of Debian 13. Each point release drops the versions that it replaces, so the release's signature
+ * takes the place of a pinned hash.
+ */
+export function ensureStablePackage(name: string, options: DebianOptions): Promise<string> {
+  const { cacheDir, signal, env } = options;
+  const folder = join(cacheDir, "tools", `${name}-${STABLE_SUITE}`);
+  return makeOnce(folder, { ...options, lockFile: `${folder}.lock` }, async (draft, tell, scratch) => {
+    tell(`downloading ${name} from Debian`);
+    await withStableSource(async (source) => {
+      const apt = await openPrivateApt(scratch, {
+        sources: [source],
+        architecture: DEBIAN_ARCHITECTURE,
+        signal,
+      });
+      await apt("download", name);
+    }, env).catch(downloadFailed(name, signal));
+    await runCommand("dpkg-deb", ["--extract", ...globSync("*.deb", { cwd: scratch }), draft], {
+      cwd: scratch,
+    });
+  });
+}
+
+/** Calls `use` with apt's source line for Debian 13. It trusts only that release's key, which other distributions lack. */
+export async function withStableSource(
+  use: (source: string) => Promise<unknown>,
+  env?: NodeJS.ProcessEnv,
+): Promise<void> {
+  // apt reads keys as an unprivileged user, to whom the checkout, the cache and TMPDIR may be closed.
+  await using folder = await mkdtempDisposable("/tmp/dekuper-key-");
+  const key = join(folder.path, "debian-13.asc");
+  copyFileSync(new URL("debian-13.asc", import.meta.url), key);
+  chmodSync(folder.path, 0o755);
+  chmodSync(key, 0o644);
+  await use(`deb [signed-by=${key} target=Packages] ${debianMirror(env)} ${STABLE_SUITE} main`);
+}
+
+function downloadFailed(name: string, signal: AbortSignal | undefined): (cause: Error) => never {
+  return (cause) => {
+    signal?.throwIfAborted();
+    const reason = /\bE: (.+)/.exec(cause.message)?.[1] ?? cause.message;
+    throw new KubernetesError("TOOL_MISSING", `cannot download ${name} from Debian: ${reason}`, {
+      cause,
+      hint: MIRROR_HINT,
+    });
+  };
 }

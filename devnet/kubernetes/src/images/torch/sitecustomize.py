@@ -9,12 +9,19 @@ import sys
 from importlib.abc import MetaPathFinder
 
 
+def is_debians_torch() -> bool:
+    """A job may install another torch, which needs no patch."""
+    return (sys.modules["torch"].__file__ or "").startswith("/usr/lib/python3/")
+
+
 class DistributedAsPublished(MetaPathFinder):
     """Changes torch's compiled module just before torch.distributed first uses it."""
 
     def find_spec(self, name, path=None, target=None):
         if name == "torch.distributed.distributed_c10d":
             sys.meta_path.remove(self)
+            if not is_debians_torch():
+                return
             from torch._C import _distributed_c10d as compiled
 
             create = compiled.TCPStore.__init__
@@ -32,6 +39,8 @@ class FsdpOnCpus(MetaPathFinder):
     def find_spec(self, name, path=None, target=None):
         if name == "torch.distributed.fsdp._fully_shard._fsdp_param_group":
             sys.meta_path.remove(self)
+            if not is_debians_torch():
+                return
             import torch
             from torch.distributed.fsdp._fully_shard import _fsdp_collectives as collectives
 
