@@ -89,7 +89,10 @@ export async function writeOciArchive({
 /** Reads an archive as a plain tar. */
 export function readArchive(path: string): Readable {
   const file = createReadStream(path, { highWaterMark: CHUNK_BYTES });
-  return path.endsWith(COMPRESSED) ? file.compose(createZstdDecompress({ chunkSize: CHUNK_BYTES })) : file;
+  if (!path.endsWith(COMPRESSED)) return file;
+  // The decompressor may end before the file has, which `pipeline` and `compose` take for a failure.
+  const plain = createZstdDecompress({ chunkSize: CHUNK_BYTES }).once("close", () => file.destroy());
+  return file.once("error", (error) => plain.destroy(error)).pipe(plain);
 }
 
 /** Returns a file's tar header without values that differ between machines. */
