@@ -10,6 +10,7 @@ import { BLOCKS, startChain, startStrictRpc } from "../test/chain/public-chain.t
 import { restartDaemon } from "../test/kit/faults.ts";
 import { User } from "../test/kit/user.ts";
 import { cleanedUp } from "./clean-up.ts";
+import { compileContracts } from "./contracts.ts";
 import { addEarlierRuns } from "./earlier-runs.ts";
 import { countExplorerCalls, EXPLORER_ROWS, type ExplorerCalls } from "./explorer-calls.ts";
 import { measureGas } from "./gas.ts";
@@ -35,6 +36,7 @@ const MONTH_MINUTES = 31 * 24 * 60;
 
 /** Counts the RPC calls of everyday commands, the explorer and the daemon, in a market of an hour and in one of a year. */
 export async function measureChain(runs = 3): Promise<Report> {
+  await compileContracts();
   const { life: gasOfLife } = (await measureGas()).figures as { life: number };
   await using ends = await cleanedUp(async () => new AsyncDisposableStack());
   const hooks = { after: (end: () => unknown) => ends.defer(async () => void (await end())) } as Hooks;

@@ -5,6 +5,7 @@ import { deployMarket } from "../packages/client/test/chain.ts";
 import { startChain } from "../test/chain/public-chain.ts";
 import { readReceipts } from "../test/chain/receipts.ts";
 import { cleanedUp } from "./clean-up.ts";
+import { compileContracts } from "./contracts.ts";
 import { markdownTable, type Report } from "./report.ts";
 
 type Figures = Awaited<ReturnType<typeof measureUnder>>;
@@ -25,6 +26,7 @@ const ROWS: Readonly<Record<string, (figures: Figures) => number>> = {
 
 /** Measures the gas of each call of a market, on geth, under the rules before Amsterdam and under Amsterdam's. */
 export async function measureGas(): Promise<Report> {
+  await compileContracts();
   const cwd = fileURLToPath(new URL("..", import.meta.url));
   execFileSync("node_modules/.bin/hardhat", ["compile"], { cwd, stdio: ["ignore", 2, 2] });
   const [osaka, amsterdam] = [await measureUnder("osaka"), await measureUnder("amsterdam")];

@@ -15,12 +15,13 @@ import { currentRevision } from "./generators/current-revision.ts";
 import { errorsPage } from "./generators/errors-page.ts";
 import { type GeneratedFile, pathOf } from "./generators/generated-file.ts";
 import { installerSource } from "./generators/installer-source.ts";
+import { localBytecode } from "./generators/local-bytecode.ts";
 import { oracleConfigPage } from "./generators/oracle-config-page.ts";
 import { taskFilePage } from "./generators/task-file-page.ts";
 import { taskSchema } from "./generators/task-schema.ts";
 import { whatATaskFindsPage } from "./generators/what-a-task-finds-page.ts";
 
-const ofContracts = [...abis, currentRevision];
+const ofContracts = [...abis, currentRevision, localBytecode];
 const files: readonly GeneratedFile[] = [
   ...ofContracts,
   installerSource,
