@@ -16,7 +16,8 @@ export interface Part {
 }
 
 const MEASURES: Readonly<Record<string, Part["measure"]>> = {
-  start: async () => (await import("./start.ts")).measureStart(),
+  "start/kubernetes": async () => (await import("./start.ts")).measureStart("kubernetes"),
+  "start/light": async () => (await import("./start.ts")).measureStart("light"),
   latency: async ({ runs }) => (await import("./latency.ts")).measureLatency(runs),
   "loop/edit": async ({ runs }) => (await import("./loop.ts")).measureLoop(runs),
   "loop/setup": async ({ runs }) => (await import("./cached-setup.ts")).measureCachedSetup(runs),

@@ -1,53 +1,106 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { repositoryRoot } from "../devnet/market/src/deploy.ts";
 import type { MarketMode } from "../devnet/market/src/mode.ts";
 import { Program } from "../test/kit/program.ts";
+import { until } from "../test/kit/until.ts";
+import { whyMissing } from "../test/releases/history.ts";
+import { releases } from "../test/releases/releases.ts";
 import { cleanedUp } from "./clean-up.ts";
-import { markdownTable, type Report, rounded, say } from "./report.ts";
+import { markdownTable, numberIn, type Report, rounded, say } from "./report.ts";
+
+const BASELINE = "0.4.0";
+const START_TIMEOUT_MS = 3_600_000;
 
 /** Without these, tools put their caches below HOME. */
 const CACHE_VARIABLES = [
   "XDG_CACHE_HOME",
+  "XDG_DATA_HOME",
   "XDG_STATE_HOME",
   "GOPATH",
   "GOCACHE",
   "GOMODCACHE",
   "MAMBA_ROOT_PREFIX",
+  "CONDA_PKGS_DIRS",
+  "PIP_CACHE_DIR",
 ];
 
-/** Times the first `npm start` of a new clone in both modes. */
-export async function measureStart(): Promise<Report> {
-  const [light, kubernetes] = [await secondsToStart("light"), await secondsToStart("kubernetes")];
-  const ratio = rounded(light / kubernetes);
+const ROWS = {
+  linkSeconds: "Until the app's link is printed, s",
+  marketSeconds: "Until providers offer to run the sample, s",
+  seconds: "Until the sample is trained, s",
+  diskMb: "Disk, MB",
+};
+
+type FirstStart = Record<keyof typeof ROWS, number>;
+
+/** Compares the first `npm start` of the last commit with that of a release. */
+export async function measureStart(mode: MarketMode, measure = measureFirstStart): Promise<Report> {
+  const baseline = releases.find(({ version }) => version === BASELINE);
+  const missing = baseline && (await whyMissing(baseline));
+  if (baseline === undefined || missing) throw new Error(missing ?? `There is no release ${BASELINE}.`);
+  // The checkout goes first, so that whatever a mirror caches helps the release.
+  const checkout = await measure(mode, "HEAD");
+  const release = await measure(mode, baseline.commit);
+  const keys = Object.keys(ROWS) as (keyof FirstStart)[];
+  const ratioOf = (key: keyof FirstStart): number => rounded(checkout[key] / release[key]);
+  const ratios = Object.fromEntries(keys.map((key) => [key, ratioOf(key)]));
   const table = markdownTable(
-    ["", "light", "Kubernetes", "ratio"],
-    [["`npm start`, until the sample is trained and the app is served, s", light, kubernetes, ratio]],
+    ["`npm start`", "this commit", BASELINE, "ratio"],
+    keys.map((key) => [ROWS[key], checkout[key], release[key], ratioOf(key)]),
   );
+  const title = mode === "light" ? "The first start of a light market" : "The first start with Kubernetes";
   const method =
-    "Each mode starts once, in a fresh clone with an empty home folder, so npm packages, tools and builds all count. Both inherit the benchmark's PATH, which has Node 24 and Go. The Debian packages that Kubernetes needs are already installed.";
-  return { figures: { light, kubernetes, ratio }, section: { title: "The first start", table, method } };
+    "Each version starts once, in a fresh clone with an empty home folder, so npm packages, tools and builds all count. Node 24, Go and the machine's own packages are already installed. Disk is that folder after the sample, with the clone, all caches and the running market. Until the market is ready, the app only says that it is starting.";
+  return {
+    figures: { [mode]: checkout.seconds, compared: { [mode]: { checkout, release, ratios } } },
+    section: { title, table, method },
+  };
 }
 
-async function secondsToStart(mode: MarketMode): Promise<number> {
+/** Runs `npm start` of a commit with empty caches, and removes everything again. */
+export async function measureFirstStart(mode: MarketMode, commit: string): Promise<FirstStart> {
   await using cleanUp = await cleanedUp(async () => new AsyncDisposableStack());
   const home = await mkdtemp(join(tmpdir(), "dkp-"));
-  cleanUp.defer(() => rm(home, { recursive: true, force: true }));
+  cleanUp.defer(() => rm(home, { recursive: true, force: true, maxRetries: 3 }));
   const cwd = join(home, "clone");
-  execFileSync("git", ["clone", "--quiet", repositoryRoot, cwd]);
+  execFileSync("git", ["init", "--quiet", cwd]);
+  execFileSync("git", ["fetch", "--quiet", "--depth=1", repositoryRoot, commit], { cwd });
+  execFileSync("git", ["checkout", "--quiet", "FETCH_HEAD"], { cwd });
   const unset = CACHE_VARIABLES.map((name) => `--unset=${name}`);
   const args = [...unset, "npm", "start", "--", `--${mode}`, "--state", join(home, "state")];
   const began = performance.now();
-  const start = new Program("env", args, { cwd, env: { HOME: home }, hasTerminal: true });
+  const start = new Program("env", args, {
+    cwd,
+    env: { HOME: home, DEKUPER_REAL_GPUS: "none" },
+    hasTerminal: true,
+  });
   cleanUp.defer(async () => {
-    start.type("\u0003");
+    if (start.child.exitCode === null) start.type("\u0003");
     await start.ended;
   });
-  await start.until(/accounts funded/);
-  await start.until(/outcome +Success[\s\S]*Ctrl-C stops everything/);
-  const seconds = Math.round((performance.now() - began) / 1000);
-  say(`${mode}: ${seconds} s`);
-  return seconds;
+  const secondsUntil = async (pattern: RegExp): Promise<number> => {
+    const isShown = (): boolean => pattern.test(start.stdout());
+    const waiting = { timeoutMs: START_TIMEOUT_MS, intervalMs: 250, context: () => start.tail() };
+    await until(`${pattern}`, () => isShown() || start.child.exitCode !== null, waiting);
+    if (!isShown()) throw new Error(`The start ended without ${pattern}: ${start.tail()}`);
+    return Math.round((performance.now() - began) / 1000);
+  };
+  const [linkSeconds, marketSeconds, seconds] = await Promise.all([
+    secondsUntil(/app at http/),
+    secondsUntil(/providers? can run/),
+    secondsUntil(/Ctrl-C stops everything/),
+  ]);
+  if (!/outcome +Success/.test(start.stdout())) throw new Error(`The sample failed: ${start.tail()}`);
+  // du fails if a file vanishes while it counts, but still prints the total.
+  const { stdout } = spawnSync("du", ["--summarize", "--one-file-system", "--block-size=1MB", home], {
+    encoding: "utf8",
+  });
+  const diskMb = numberIn(stdout, /^(\d+)/);
+  say(
+    `${mode}, ${commit.slice(0, 8)}: link after ${linkSeconds} s, trained after ${seconds} s, ${diskMb} MB`,
+  );
+  return { linkSeconds, marketSeconds, seconds, diskMb };
 }
