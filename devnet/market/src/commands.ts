@@ -14,11 +14,12 @@ import { printFields, printTable } from "../../../cli/src/output/table.ts";
 import type { Terminal } from "../../../cli/src/output/terminal.ts";
 import { isAlive } from "../../../cli/src/processes.ts";
 import type { CommandResult, Handler } from "../../../cli/src/run.ts";
-import { besideDappBuild, startDapp } from "./dapp.ts";
+import { startDapp } from "./dapp.ts";
 import { printDemo } from "./demo/page.ts";
 import { runDemo, type Sample, samples } from "./demo/run.ts";
 import { repositoryRoot } from "./deploy.ts";
 import { stopNetwork } from "./down.ts";
+import { withLightFallback } from "./fallback.ts";
 import { describeMode, type ModeFlags, modeOf, requireMode } from "./mode.ts";
 import { privateHostsOf, requirePrivateHosts } from "./private-hosts.ts";
 import { terminalProgress } from "./progress.ts";
@@ -45,11 +46,11 @@ export const up: Handler<PartOptions & { dapp?: boolean }> = async (context, _, 
     requireMode(options, state.require().network.light);
     progress.detail("this market runs already; to change it, run `dekuper down` first");
   } else {
-    await startNetwork(plan);
+    await withLightFallback(startNetwork, plan, options);
     if (context.signal.aborted) await stopNetwork(state, progress);
   }
   if (options.dapp === true && state.require().dappUrl === undefined)
-    await startDapp(state, progress, context.signal);
+    await startDapp({ ...plan, isLight: state.require().network.light !== undefined });
   return describe(state);
 };
 
@@ -98,7 +99,7 @@ export const demo: Handler<DemoOptions> = async (context, _, options) => {
   );
   const { state, progress } = plan;
   const { signal } = context;
-  await startNetwork({ ...plan, keepFinishedPods: keep });
+  await withLightFallback(startNetwork, { ...plan, keepFinishedPods: keep }, options);
   const result = await runDemo(state, { sample, taskFile, progress, signal }).finally(() =>
     keep && !signal.aborted ? undefined : stopNetwork(state, progress),
   );
@@ -119,20 +120,25 @@ export const startUntilInterrupted: Handler<PartOptions> = async (context, _, op
   const { state, progress } = plan;
   const { out } = context;
   warnOfOtherMarket(out, state);
-  await besideDappBuild(plan, () => startNetwork(plan)); // if it finds another network there, that one must keep running
+  // If this finds another network there, that one must keep running.
+  await withLightFallback(startNetwork, { ...plan, withDapp: true }, options);
+  const { dappUrl, providers } = state.require();
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
   const wasRemoved = watchNetwork(state, progress, signal).finally(() => ended.abort());
   try {
-    const [url, result] = await Promise.all([
-      startDapp(state, progress, signal),
-      runDemo(state, { sample: "train", progress, signal }),
-    ]);
+    const result = await runDemo(state, { sample: "train", progress, signal });
     printDemo(out, result, await metricsOnDisk(result.outputPath));
     out.line(
       `\nFor the command, type this in another terminal:\nalias dekuper=${shellQuote(shellQuote(join(repositoryRoot, "cli/bin/dekuper.mjs")))}`,
     );
-    out.line(`\nOpen ${url}\nCtrl-C stops everything.`);
+    if (providers.some(({ clusterDir, isSimulated }) => clusterDir !== undefined && !isSimulated))
+      out.line(
+        "\nThe sample ran on the CPU. To train your own script on this machine's GPU:\n" +
+          "dekuper run --gpu 1 train.py\n" +
+          "The first GPU task downloads PyTorch for CUDA, which is several gigabytes.",
+      );
+    out.line(`\nOpen ${dappUrl}\nCtrl-C stops everything.`);
   } catch (error) {
     ended.abort();
     if (!(await wasRemoved)) throw error;

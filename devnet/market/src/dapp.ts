@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { acquireLock } from "@dekuper/kubernetes";
 import { newSecret } from "@dekuper/light-cluster";
-import { startDetached } from "../../../cli/src/processes.ts";
+import { isAlive, startDetached } from "../../../cli/src/processes.ts";
 import { admitConsumers, appAccounts } from "./admission.ts";
 import { repositoryRoot, runNode } from "./deploy.ts";
 import { freePort, untilReady } from "./processes.ts";
@@ -31,53 +31,44 @@ const SOURCES = [
   ":!*.md",
 ];
 
-/** Builds the dApp if its sources have changed, and serves it on a free port of loopback. */
-export async function startDapp(
-  state: NetworkState,
-  progress: Progress,
-  signal?: AbortSignal,
-): Promise<string> {
-  await buildDapp(progress, signal);
-  const token = state.require().network.light && newSecret();
-  const dapp = await launchDapp(state.networkFile, state.path("dapp.log"), token);
-  const { url, server } = dapp;
-  state.update((record) => ({ ...record, dappUrl: url, processes: [...record.processes, server] }));
-  if (token) await admitConsumers(state, await appAccounts(state.require(), new URL(url).origin));
-  await dapp.isReady(signal);
-  progress.done(`app at ${url}`);
-  return url;
+interface DappOptions {
+  readonly state: NetworkState;
+  readonly progress: Progress;
+  readonly signal?: AbortSignal | undefined;
+  readonly isLight: boolean;
 }
 
 /**
- * Builds the dApp while `start` runs, which leaves the processor idle at times. If the build fails, `startDapp` repeats it
- * and tells why.
+ * Builds the dApp if its sources have changed, serves it on a free port of loopback, and prints its link. Until `market` resolves,
+ * the app says that the market is starting.
  */
-export async function besideDappBuild(
-  { progress, signal }: { readonly progress: Progress; readonly signal?: AbortSignal | undefined },
-  start: () => Promise<unknown>,
+export async function startDapp(
+  { state, progress, signal, isLight }: DappOptions,
+  market?: Promise<unknown>,
 ): Promise<void> {
-  const failed = new AbortController();
-  const until = AbortSignal.any([failed.signal, ...(signal ? [signal] : [])]);
-  let isBuilt = false;
-  const built = buildDapp(progress, until).then(
-    () => {
-      isBuilt = true;
-    },
-    () => undefined,
+  await buildDapp(progress, signal);
+  signal?.throwIfAborted();
+  const token = isLight ? newSecret() : undefined;
+  const { url, server, isReady, showMarket } = await launchDapp(
+    state.networkFile,
+    state.path("dapp.log"),
+    token,
+    true,
   );
-  try {
-    await start();
-    if (!isBuilt) progress.step("waiting for the app's build");
-  } catch (error) {
-    failed.abort();
-    throw error;
-  } finally {
-    await built;
-  }
+  state.update((record) => ({ ...record, processes: [...record.processes, server] }));
+  await isReady(signal);
+  progress.done(`app at ${url}`);
+  await market;
+  if (isLight) await admitConsumers(state, await appAccounts(state.require(), new URL(url).origin));
+  await showMarket(signal);
+  state.update((record) => ({ ...record, dappUrl: url }));
 }
 
-/** Starts the server of the built dApp. `isReady` resolves when it answers. With a token, only its URL opens the network file. */
-export async function launchDapp(networkFile: string, logFile: string, token?: string) {
+/**
+ * Starts the server of the built dApp. `isReady` resolves when it answers. With a token, only its URL opens the network file.
+ * With `isStarting`, it withholds that file until `showMarket` is called.
+ */
+export async function launchDapp(networkFile: string, logFile: string, token?: string, isStarting = false) {
   const port = await freePort();
   // `localhost` is ::1 too, where another account could listen at the same port and read the token.
   const url = token ? `http://127.0.0.1:${port}/#token=${token}` : `http://localhost:${port}`;
@@ -86,12 +77,21 @@ export async function launchDapp(networkFile: string, logFile: string, token?: s
     file: process.execPath,
     args: [join(import.meta.dirname, "static-site.ts"), dappFolder, networkFile, String(port)],
     logFile,
-    env: { SITE_TOKEN: token ?? "" },
+    env: { SITE_TOKEN: token ?? "", SITE_STARTING: `${isStarting}` },
   });
-  const answers = async () =>
-    (await fetch(new URL("/network.json", url), { headers: { authorization: `Bearer ${token}` } })).ok;
-  const isReady = (signal?: AbortSignal) => untilReady(server, answers, { timeoutMs: START_MS, signal });
-  return { url, server, isReady };
+  const request = () =>
+    fetch(new URL("/network.json", url), { headers: { authorization: `Bearer ${token}` } });
+  const untilStatus = (status: number, signal?: AbortSignal) =>
+    untilReady(server, async () => (await request()).status === status, { timeoutMs: START_MS, signal });
+  return {
+    url,
+    server,
+    isReady: (signal?: AbortSignal) => untilStatus(isStarting ? 503 : 200, signal),
+    showMarket: (signal?: AbortSignal) => {
+      if (isAlive(server.identity)) process.kill(server.identity.pid, "SIGUSR2");
+      return untilStatus(200, signal);
+    },
+  };
 }
 
 /** Builds the dApp once for each content of its sources, also if several processes ask at the same time. */

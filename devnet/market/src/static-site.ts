@@ -6,7 +6,12 @@ import sirv from "sirv";
 import { isSameSecret } from "../../light/src/secret.ts";
 
 /** Reads the network file for each request, because `dekuper up` may write it later. It holds the local key, which `token` protects. */
-export function staticSite(folder: string, networkFile: string, token?: string): RequestListener {
+export function staticSite(
+  folder: string,
+  networkFile: string,
+  token?: string,
+  isStarting = (): boolean => false,
+): RequestListener {
   const files = sirv(folder, { dev: true, etag: true });
   return (request, response) => {
     const send = (status: number, type: string, path: string): void =>
@@ -19,6 +24,8 @@ export function staticSite(folder: string, networkFile: string, token?: string):
     const isAllowed = !token || isSameSecret(request.headers.authorization, `Bearer ${token}`);
     if (path === "/network.json" && !isAllowed)
       response.writeHead(401, { "www-authenticate": "Bearer" }).end();
+    else if (path === "/network.json" && isStarting())
+      response.writeHead(503, { "x-market-starting": "true" }).end();
     else if (path === "/network.json") send(200, "application/json", networkFile);
     else
       files(request, response, () =>
@@ -29,5 +36,13 @@ export function staticSite(folder: string, networkFile: string, token?: string):
 
 if (import.meta.main) {
   const [folder = "", networkFile = "", port] = process.argv.slice(2);
-  createServer(staticSite(folder, networkFile, process.env.SITE_TOKEN)).listen(Number(port), "127.0.0.1");
+  // A local market serves the app early, and sends this signal when it is ready.
+  let isStarting = process.env.SITE_STARTING === "true";
+  process.on("SIGUSR2", () => {
+    isStarting = false;
+  });
+  createServer(staticSite(folder, networkFile, process.env.SITE_TOKEN, () => isStarting)).listen(
+    Number(port),
+    "127.0.0.1",
+  );
 }

@@ -7,6 +7,7 @@ import { isAlive } from "../../../cli/src/processes.ts";
 import { DEV_DEPLOYER, mineEverySecond, startChain } from "./chain.ts";
 import { type ClusterOptions, type ClusterSource, openClusters } from "./clusters.ts";
 import { withMarketPorts } from "./command-image.ts";
+import { startDapp } from "./dapp.ts";
 import { deployMarket } from "./deploy.ts";
 import { stopNetwork } from "./down.ts";
 import { fundAccounts } from "./funding.ts";
@@ -29,6 +30,8 @@ export interface UpOptions extends ClusterOptions {
   readonly keepFinishedPods?: boolean;
   /** Whether daemons read the chain and copy results as seldom as on a public network. */
   readonly isUnhurried?: boolean;
+  /** Whether to build and serve the app while the market starts. */
+  readonly withDapp?: boolean;
   /** Default: none. */
   readonly hosts?: PrivateHosts;
 }
@@ -62,7 +65,7 @@ export async function startNetwork(options: UpOptions): Promise<StartedNetwork> 
 }
 
 async function start(options: UpOptions): Promise<StartedNetwork> {
-  const { state, progress, signal, deployerKey, keepFinishedPods = false, isUnhurried = false } = options;
+  const { state, progress, deployerKey } = options;
   mkdirSync(state.dir, { recursive: true, mode: 0o700 });
   const deployer =
     deployerKey === undefined
@@ -76,6 +79,24 @@ async function start(options: UpOptions): Promise<StartedNetwork> {
     processes: [],
     clusterDirs: [],
   });
+  const failed = new AbortController();
+  const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])]);
+  const market = startMarket({ ...options, signal }, deployer, consumer);
+  const dapp = options.withDapp
+    ? [startDapp({ state, progress, signal, isLight: options.mode === "light" }, market)]
+    : [];
+  // The first failure interrupts the other part, and is the one to report.
+  await Promise.all([market, ...dapp].map((part) => part.catch((error: unknown) => failed.abort(error))));
+  failed.signal.throwIfAborted();
+  return state.require();
+}
+
+async function startMarket(
+  options: UpOptions,
+  deployer: LocalAccount,
+  consumer: LocalAccount,
+): Promise<void> {
+  const { state, progress, signal, keepFinishedPods = false, isUnhurried = false } = options;
   const [clusters, chain] = await all(openClusters(options), openChain(options, deployer.privateKey));
   const operators = clusters.map(freshAccount);
   const light = clusters[0]?.light;
@@ -128,7 +149,6 @@ async function start(options: UpOptions): Promise<StartedNetwork> {
     ),
   );
   if (options.rpcUrl === undefined) await mineEverySecond(chain.rpcUrl);
-  return state.require();
 }
 
 /** Waits for all promises, even if one fails, because a part cannot be stopped while it is starting. */
