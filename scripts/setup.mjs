@@ -12,7 +12,7 @@
  * Each step is skipped if it was done before, and can be interrupted or run twice at once: it holds a lock, and its
  * result counts only when it is complete. Progress goes to stderr; stdout belongs to the command.
  */
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -24,25 +24,28 @@ import { exitWith, SetupError, say, toSetupError } from "../cli/bin/launcher/mes
 import { installNode } from "../cli/bin/launcher/newer-node.mjs";
 import { handOn, run, withNode } from "../cli/bin/launcher/programs.mjs";
 import { installSystemPackages, warnOfRegistryService } from "../devnet/machine/apt.mjs";
-import { chooseMode, kubernetesBlockers } from "../devnet/machine/check.mjs";
+import { chooseMode, isDebian, kubernetesBlockers, permanentBlockers } from "../devnet/machine/check.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const cloneKey = createHash("sha256").update(root).digest("hex").slice(0, 12);
 const separator = process.argv.indexOf("--");
 const options = process.argv.slice(2, separator < 0 ? undefined : separator);
 const [file, ...args] = separator < 0 ? [] : process.argv.slice(separator + 1);
+/** @type {(flag: string) => boolean} */
+const hasFlag = (flag) => args.some((arg) => arg.split("=")[0] === flag);
 
 // Any failure ends with the code SETUP_FAILED.
 try {
   const [withTests, withBench] = ["--with-tests", "--with-bench"].map((name) => options.includes(name));
-  const withKubernetes = options.includes("--with-cluster") && needsEmbeddedKubernetes(withBench);
-  // Elsewhere, the tests that lack a program are skipped.
-  const canInstall = withTests && process.getuid?.() === 0 && !kubernetesBlockers().includes("Debian");
-  if (options.includes("--with-cluster")) warnOfRegistryService();
-  if (withKubernetes) await installSystemPackages(join(root, "devnet/kubernetes/debian-packages.txt"));
-  if (canInstall) await installSystemPackages(join(root, "test/debian-packages.txt"));
-  if (withBench) await installSystemPackages(join(root, "bench/debian-packages.txt"));
+  const withKubernetes = options.includes("--with-cluster") && (await prepareForKubernetes(withBench));
+  // Ubuntu's chromium would bring the service snapd. Tests that lack a program are skipped.
+  if (process.getuid?.() === 0 && isDebian()) {
+    if (withTests) await installSystemPackages(join(root, "test/debian-packages.txt"));
+    if (withBench) await installSystemPackages(join(root, "bench/debian-packages.txt"));
+  }
   const node = isNodeAtLeast(24, 9) ? process.execPath : await installNode();
+  const trainsSample = ["start", "demo"].includes(args[0]) && !["--sample", "--help", "-h"].some(hasFlag);
+  if (withKubernetes && trainsSample) startTorchLayer(node);
   await installPackages(node);
   if (withTests || withBench || options.includes("--with-go")) provideGo(node);
   bundleCommand(node);
@@ -52,15 +55,31 @@ try {
 }
 
 /**
- * Reads the command's own flags, and stops before anything is installed if its market cannot run here.
- * @type {(isRequired: boolean) => boolean}
+ * Installs the packages of the embedded Kubernetes, if the command's own flags and this machine allow it. Where it cannot run,
+ * the command starts a light market, unless Kubernetes is required. Returns whether it will use Kubernetes.
+ * @type {(isRequired: boolean) => Promise<boolean>}
  */
-function needsEmbeddedKubernetes(isRequired) {
-  const has = (flag) => args.some((arg) => arg.split("=")[0] === flag);
-  if (has("--kubeconfig")) return false;
-  return (
-    chooseMode({ light: has("--light"), kubernetes: isRequired || has("--kubernetes") }) === "kubernetes"
-  );
+async function prepareForKubernetes(isRequired) {
+  warnOfRegistryService();
+  const flags = { light: hasFlag("--light"), kubernetes: isRequired || hasFlag("--kubernetes") };
+  if (hasFlag("--kubeconfig") || chooseMode(flags, permanentBlockers) === "light") return false;
+  await installSystemPackages(join(root, "devnet/kubernetes/debian-packages.txt")).catch((error) => {
+    if (flags.kubernetes) throw error;
+    say(toSetupError(error).message);
+  });
+  const blockers = kubernetesBlockers();
+  if (chooseMode(flags, () => blockers) === "kubernetes") return true;
+  say(`using a light market: Kubernetes needs ${blockers.join(", ")}`);
+  return false;
+}
+
+/**
+ * Starts the build of the torch image in the background. The command takes over its result, and it ends with this process.
+ * @type {(node: string) => void}
+ */
+function startTorchLayer(node) {
+  const program = join(root, "devnet/kubernetes/src/images/torch-head-start.ts");
+  spawn("setpriv", ["--pdeathsig", "TERM", "--", node, program], { stdio: "ignore" }).unref();
 }
 
 /**

@@ -39,7 +39,10 @@ export async function installSystemPackages(list) {
     const guarded = ["-o", `DPkg::Path=${guards}:/usr/sbin:/usr/bin:/sbin:/bin`];
     const install = ["install", "--yes", "--no-remove", "--no-install-recommends", ...missing];
     // apt's lock on its lists has no timeout, so the update holds ours.
-    await run("apt-get", ["update", ...APT_OPTIONS], { env, log, lock });
+    await run("apt-get", ["update", ...APT_OPTIONS], { env, log, lock }).catch((error) => {
+      // One broken source fails the update, though the others may have all that is missing.
+      say(`${error.message} Trying the package lists that it has.`);
+    });
     await run("dpkg", ["--configure", "-a"], { env, log });
     await run("apt-get", [...install, ...APT_OPTIONS, ...guarded], { env, log });
   });

@@ -1,21 +1,37 @@
 /** Finds out which local market this machine can run. Set-up calls it before anything is installed, so it needs only Node 18. */
 import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { isOnPath } from "../../cli/bin/launcher/machine.mjs";
 import { SetupError } from "../../cli/bin/launcher/messages.mjs";
 
 const POD_NAMESPACES = ["--net", "--mount", "--pid", "--fork", "--mount-proc"];
 
+const PROBE = fileURLToPath(new URL("probe.sh", import.meta.url));
+
 /** @type {() => string[]} */
 export function kubernetesBlockers() {
+  const blockers = permanentBlockers();
+  if (blockers.length > 0) return blockers;
+  const { stdout } = spawnSync("unshare", [...POD_NAMESPACES, "sh", PROBE], { encoding: "utf8" });
+  return stdout.split("\n").filter(Boolean);
+}
+
+/** @type {() => string[]} */
+export function permanentBlockers() {
   if (process.platform !== "linux") return ["Linux"];
   const isRoot = process.getuid() === 0;
   return [
     ...(isRoot ? [] : ["root"]),
-    // Derivatives have dpkg too, but their mirrors lack the packages of the torch image.
-    ...(/^ID="?debian"?$/m.test(readIfPresent("/etc/os-release")) && isOnPath("dpkg") ? [] : ["Debian"]),
+    // They make the images, from Debian's archive.
+    ...(["apt-get", "dpkg"].every(isOnPath) ? [] : ["apt"]),
     ...(!isRoot || canRunContainers() ? [] : ["the right to create namespaces and cgroups"]),
   ];
+}
+
+/** @type {() => boolean} */
+export function isDebian() {
+  return /^ID="?debian"?$/m.test(readIfPresent("/etc/os-release")) && isOnPath("dpkg");
 }
 
 /** @type {() => boolean} */
@@ -23,8 +39,8 @@ export function hasUserNamespaces() {
   return succeeds("unshare", ["--user", "--map-root-user", ...POD_NAMESPACES, "true"]);
 }
 
-/** @type {(flags: { light?: boolean, kubernetes?: boolean }) => "light" | "kubernetes"} */
-export function chooseMode({ light = false, kubernetes = false }) {
+/** @type {(flags: { light?: boolean, kubernetes?: boolean }, findBlockers?: () => string[]) => "light" | "kubernetes"} */
+export function chooseMode({ light = false, kubernetes = false }, findBlockers = kubernetesBlockers) {
   if (light && kubernetes) throw new SetupError("--light and --kubernetes exclude each other.");
   const missing = marketBlockers();
   if (missing.length > 0) {
@@ -35,7 +51,7 @@ export function chooseMode({ light = false, kubernetes = false }) {
     );
   }
   if (light) return "light";
-  const blockers = kubernetesBlockers();
+  const blockers = findBlockers();
   if (blockers.length === 0) return "kubernetes";
   if (!kubernetes) return "light";
   throw new SetupError(

@@ -123,8 +123,6 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
 
   for (const [who, machine, unshare, needs] of [
     ["an ordinary user", asUser, "", "root"],
-    ["root on Ubuntu", onMachine(0, "ubuntu"), "", "Debian"],
-    ["a user on Ubuntu", onMachine(1000, "ubuntu"), "", "root and Debian"],
     ["root in a container", asRoot, "exit 1", "the right to create namespaces and cgroups"],
   ] as const)
     it(`are not needed by ${who}, whose --kubernetes is refused before anything is installed`, async (t) => {
@@ -137,6 +135,44 @@ describe("Debian packages", { concurrency: true, timeout: 300_000 }, () => {
       await endsWith(project.start(["--with-cluster"], machine), done);
       assert.deepEqual(project.asked("apt-get"), []);
     });
+
+  it("of the cluster are installed by root on Ubuntu too, whose --kubernetes is accepted", async (t) => {
+    const project = new Project(t, { packages: ["absent"] });
+    project.writeCommand("");
+    await endsWith(
+      project.start(["--with-cluster", "--", "command.mjs", "--kubernetes"], onMachine(0, "ubuntu")),
+      done,
+    );
+    assert.ok(existsSync(project.path("installed", "absent")));
+  });
+
+  it("that the distribution lacks lead to a light market, with the cause", async (t) => {
+    const project = new Project(t, { packages: ["passt"] });
+    project.replace("apt-get", '[ "$1" = update ] || ! echo E: Unable to locate package passt');
+    project.replace("unshare", 'case "$*" in *probe.sh) echo the program pasta ;; esac');
+    project.writeCommand('console.log("started")');
+    const setUp = project.start(["--with-cluster", "--", "command.mjs"], onMachine(0, "ubuntu"));
+    await endsWith(setUp, done);
+    assert.match(setUp.stderr(), /locate package passt.*light market: Kubernetes needs the program pasta$/ms);
+    assert.equal(setUp.stdout(), "started\n");
+  });
+
+  it("are installed although one of the machine's sources is broken", async (t) => {
+    const project = new Project(t, { packages: ["absent"] });
+    project.replace("apt-get", '[ "$1" = install ]');
+    await endsWith(project.start(["--with-cluster"], asRoot), done);
+    assert.match(project.asked("apt-get").join(), /install .* absent /);
+  });
+
+  it("are tried out: a pasta that is refused rules out Kubernetes", {
+    skip: unless("kubernetes"),
+  }, async (t) => {
+    const project = new Project(t, { standIns: ["npm"] });
+    writeFileSync(project.path("bin", "pasta"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+    const setUp = project.start(["--with-cluster", "--", "command.mjs", "--kubernetes"]);
+    await endsWith(setUp, { code: 1, signal: null });
+    assert.match(setUp.stderr(), /Kubernetes needs a pasta that may open/);
+  });
 
   it("are not installed for --light or --kubeconfig", async (t) => {
     const project = new Project(t, { packages: ["absent"] });

@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  globSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -47,6 +55,14 @@ describe("programs from conda-forge", () => {
       call,
       / --no-deps --override-channels --channel conda-forge --prefix \S+( [\w-]+=[\d.]+=\w+)+$/,
     );
+  });
+
+  it("leave neither their downloads nor unused programs on the disk", async () => {
+    const machine = await machineWith(
+      `set -eu; ${INSTALL}; : > "$prefix/bin/kubeadm"; : > "$CONDA_PKGS_DIRS/a.conda"`,
+    );
+    const cwd = join(await machine.install(), "..");
+    assert.deepEqual(globSync("**/{kubeadm,*.conda}", { cwd }), []);
   });
 
   it("fail with the installer's words and a way on, leave nothing, and are tried again", async () => {

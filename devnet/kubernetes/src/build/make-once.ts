@@ -16,11 +16,17 @@ const WAIT_MS = 2 * 3600 * 1000;
 
 /**
  * Makes a folder of the cache unless it exists, and returns it. The folder appears when `make` has filled the draft.
- * `make` also gets a folder for temporary files. Processes that wait for the same lock see its progress.
+ * `make` also gets a folder for temporary files. Processes that wait for the same lock see its progress,
+ * and with `hidesWait` they show it as their own.
  */
 export async function makeOnce(
   folder: string,
-  { lockFile, onProgress = silent, signal }: CacheOptions & { lockFile: string },
+  {
+    lockFile,
+    onProgress = silent,
+    signal,
+    hidesWait,
+  }: CacheOptions & { lockFile: string; hidesWait?: boolean },
   make: (draft: string, tell: Progress, scratch: string) => Promise<void>,
 ): Promise<string> {
   if (existsSync(folder)) return folder;
@@ -32,7 +38,9 @@ export async function makeOnce(
   let maker = process.pid;
   const lock = await tellEachSecond(
     (line) => maker !== process.pid && onProgress(line),
-    (seconds) => `waiting for process ${maker}, ${Math.round(seconds)} s: ${readJson(shared) ?? ""}`,
+    (seconds) =>
+      (hidesWait ? "" : `waiting for process ${maker}, ${Math.round(seconds)} s: `) +
+      (readJson<string>(shared) ?? ""),
     () => acquireLock(lockFile, { waitMs: WAIT_MS, signal, onWait: ({ pid }) => (maker = pid) }),
   );
   const tell: Progress = (line) => {

@@ -16,6 +16,7 @@ export type ImageName = "pause" | "agent" | "node" | TaskImageName;
 export type TaskImageName = "busybox" | "torch" | "dekuper";
 
 interface Making {
+  cacheDir: string;
   contents: string;
   onLine: Progress;
   /** Folder for temporary files. */
@@ -98,11 +99,13 @@ export async function ensureImage(name: ImageName, options: CacheOptions): Promi
     const line = (seconds: number) => `making the image ${name}, ${Math.round(seconds)} s${doing}`;
     const digest = await tellEachSecond(tell, line, async () => {
       await recipe.writeLayer(layerFile, {
+        cacheDir,
         contents,
         scratch,
         signal,
         onLine: (said) => (doing = `: ${said}`),
       });
+      doing = ": writing its archive";
       if (Object.values(RECIPES).some((other) => other.base === name))
         writeJson(join(draft, "layer.json"), await layerOf(layerFile));
       return writeOciArchive({ layerFile, base, config: recipe.config, tag, output });

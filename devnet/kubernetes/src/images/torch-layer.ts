@@ -1,5 +1,8 @@
-import { readFileSync } from "node:fs";
+import { hash } from "node:crypto";
+import { linkSync, readFileSync, renameSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type CacheOptions, makeOnce } from "../build/make-once.ts";
 import { runCommand } from "../machine/command.ts";
 import type { Progress } from "../progress.ts";
 import { STABLE_SUITE, withStableSource } from "../tools/debian.ts";
@@ -125,9 +128,32 @@ export function torchArguments(source: string, output: string): string[] {
   ];
 }
 
+/** Returns the path of the layer in the cache, where it stays until its image is made. */
+export async function ensureTorchLayer(options: CacheOptions): Promise<string> {
+  const key = hash("sha256", torchContents()).slice(0, 12);
+  const folder = join(options.cacheDir, "kubernetes", "images", `layer-${key}`);
+  await makeOnce(
+    folder,
+    { ...options, lockFile: `${folder}.lock`, hidesWait: true },
+    (draft, tell, scratch) => bootstrap(join(draft, "layer.tar"), scratch, tell, options.signal),
+  );
+  return join(folder, "layer.tar");
+}
+
 export async function writeTorchLayer(
   output: string,
-  { onLine, scratch, signal }: { onLine: Progress; scratch: string; signal: AbortSignal | undefined },
+  { cacheDir, onLine, scratch, signal }: CacheOptions & { onLine: Progress; scratch: string },
+): Promise<void> {
+  const layer = await ensureTorchLayer({ cacheDir, signal, onProgress: onLine });
+  linkSync(layer, output);
+  renameSync(dirname(layer), join(scratch, "layer"));
+}
+
+async function bootstrap(
+  output: string,
+  scratch: string,
+  onLine: Progress,
+  signal?: AbortSignal,
 ): Promise<void> {
   await withStableSource((source) =>
     runCommand("mmdebstrap", torchArguments(source, output), {
@@ -139,6 +165,8 @@ export async function writeTorchLayer(
       env: {
         ...process.env,
         DPKG_FORCE: "unsafe-io", // no fsync for each file: an interrupted build starts again anyway
+        PIP_ROOT_USER_ACTION: "ignore",
+        PIP_DISABLE_PIP_VERSION_CHECK: "1",
         SOURCE_DATE_EPOCH: "0", // mmdebstrap stamps every file with it, so the same packages make the same layer
         TMPDIR: scratch,
       },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, globSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, describe, it } from "node:test";
@@ -34,6 +34,18 @@ describe("the store of images", () => {
     child.kill("SIGKILL");
     await once(child, "exit");
     await eventually("the end of the importing containerd", async () => processesNaming(stores).length === 0);
+  });
+
+  it("keeps only the unpacked files of a large image, and still takes an image on top of it", async () => {
+    const images = [await ensureImage("node", { cacheDir }), await ensureImage("dekuper", { cacheDir })];
+    const store = await ensureImageStore({ cacheDir, binDir, images });
+    const sizesOf = (pattern: string): number[] =>
+      globSync(join(store, pattern)).map((path) => statSync(path).size);
+    const { size } = statSync(process.execPath);
+    assert.deepEqual(sizesOf("*/snapshots/*/fs/bin/node"), [size]);
+    assert.equal(sizesOf("*/snapshots/*/fs/opt/dekuper/package.json").length, 1);
+    const blobs = sizesOf("*/blobs/sha256/*");
+    assert.ok(blobs.length > 0 && Math.max(...blobs) < size / 2, `blobs of ${blobs} bytes`);
   });
 
   it("is made once if two processes want it at the same time", async () => {
