@@ -5,6 +5,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { startDapp } from "../../devnet/market/src/dapp.ts";
+import { noProgress } from "../../devnet/market/src/progress.ts";
 import { NetworkState } from "../../devnet/market/src/state.ts";
 import { launchBrowser, newProfile } from "../../frontend/test/browser.ts";
 import { endOfRun, field, openDraft, openTab, runDraft } from "../../frontend/test/task-path.ts";
@@ -58,10 +60,36 @@ async function testMarket(state: string, url: string): Promise<void> {
     it("a run goes from sign-in to its files in a real browser", { skip: unless("chromium") }, () =>
       runInBrowser(url),
     );
+    it(
+      "the app's link opens before the market is ready, and the page then updates by itself",
+      { skip: unless("chromium") },
+      () => openEarly(network.state),
+    );
     testMove(network, first, second);
     testResumeByCommand(network, "H100");
     testRuns(network, second);
   });
+}
+
+async function openEarly(state: NetworkState): Promise<void> {
+  const [printed, market] = [Promise.withResolvers<string>(), Promise.withResolvers<void>()];
+  const progress = { ...noProgress, done: printed.resolve };
+  const served = startDapp(
+    { state, progress, isLight: state.require().network.light !== undefined },
+    market.promise,
+  );
+  served.catch(printed.reject);
+  const link = (await printed.promise).replace("app at ", "");
+  await using browser = await launchBrowser();
+  const page = await (await newProfile(browser)).newPage();
+  await page.goto(link);
+  await page.getByText("The local market is starting").waitFor();
+  market.resolve();
+  await served;
+  await page
+    .getByText(/ free at /)
+    .first()
+    .waitFor();
 }
 
 async function runInBrowser(url: string): Promise<void> {
