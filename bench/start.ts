@@ -94,6 +94,8 @@ export async function measureFirstStart(mode: MarketMode, commit: string): Promi
     secondsUntil(/Ctrl-C stops everything/),
   ]);
   if (!/outcome +Success/.test(start.stdout())) throw new Error(`The sample failed: ${start.tail()}`);
+  const [results] = /\S*dekuper-demo-\w+/.exec(start.stdout()) ?? [];
+  if (results) await rm(results, { recursive: true, force: true });
   // du fails if a file vanishes while it counts, but still prints the total.
   const { stdout } = spawnSync("du", ["--summarize", "--one-file-system", "--block-size=1MB", home], {
     encoding: "utf8",

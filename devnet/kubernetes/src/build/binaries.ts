@@ -42,7 +42,8 @@ async function buildBinaries(
   const keys = recipes.map((recipe) => recipeKey(recipe, goVersion));
   const root = join(cacheDir, "kubernetes", "binaries");
   const binDir = join(root, `bin-${digest([...keys, ...installed].join("\n"))}`);
-  const lockFile = join(root, "build.lock");
+  // A folder of nothing but links need not wait for another build.
+  const lockFile = join(root, recipes.length > 0 ? "build.lock" : "links.lock");
   return makeOnce(binDir, { ...options, lockFile }, async (draft, onProgress, scratch) => {
     const outputs = recipes.map((recipe, index) => join(root, `${recipe.name}-${keys[index]}`));
     await buildMissing(recipes, outputs, { onProgress, signal, scratch, env });

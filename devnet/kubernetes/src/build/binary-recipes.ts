@@ -13,6 +13,8 @@ export interface BinaryRecipe {
   cgo: boolean;
   /** Whether to compile without inlining and debug data, for a program that computes little. Default: false. */
   compilesFast?: boolean;
+  /** Whether the compiler must save memory rather than time. Default: false. */
+  isHuge?: boolean;
   /** Names of the built program. All names after the first are links to it. */
   programs: string[];
   links: string[];
@@ -67,6 +69,7 @@ export const BINARY_RECIPES: readonly BinaryRecipe[] = [
       `${path}.gitMinor=37`,
     ]),
     cgo: false,
+    isHuge: true,
     programs: ["dekuper-kubernetes"],
     links: [
       "etcd",

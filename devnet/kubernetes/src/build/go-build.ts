@@ -90,7 +90,7 @@ async function runGo(
       env: {
         ...env,
         CGO_ENABLED: recipe.cgo ? "1" : "0",
-        ...(recipe.compilesFast && { GOGC: "400" }), // the compiler collects its own garbage less often
+        ...(!recipe.isHuge && { GOGC: "400" }), // the compiler collects its own garbage less often
         GOWORK: "off",
         GOTMPDIR: scratch,
       },
