@@ -95,7 +95,7 @@ export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listC
   await it("runs a GPU task on a CUDA torch, which pip and uv accept as installed", async () => {
     user.write({ "describe.py": DESCRIBE_TORCH });
     const install = "install --no-index --break-system-packages torch==2.13.0 torchvision==0.28.0";
-    const command = `torchrun --standalone describe.py && python3 -m pip ${install} && uv pip ${install} --system`;
+    const command = `torchrun --standalone describe.py && touch /output/done && python3 -m pip ${install} && uv pip ${install} --system`;
     const log = await user.run(
       "run",
       user.task("cuda", command, { ...TORCH_TASK, gpu: 1, inputs: ["describe.py"] }),
