@@ -36,7 +36,7 @@ export async function testFailedInstall(options: Up): Promise<void> {
     await run.until(/installing PyTorch \S+ for CUDA \S+ 0\.00 of \S+ GB/);
     mayAnswer.resolve();
     assert.notEqual(await run.ended, 0);
-    assert.match(run.stdout().replace(/\s+/g, " "), /could not be installed: .*not found/);
+    assert.match(run.stdout().replace(/\s+/g, " "), /installing PyTorch failed: Because \S+ was not found/);
   }
   assert.deepEqual(await user.json("account"), balance);
   assert.deepEqual(globSync("*/wheels-*", { cwd: cache }), []);

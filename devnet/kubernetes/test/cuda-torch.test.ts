@@ -51,14 +51,11 @@ it("pods share one install and its failure, and a later pod starts another", asy
   assert.equal(gate.updateFor()?.image, undefined);
 
   installs[0]?.reject(
-    new Error("error: Failed to fetch torch\n  Caused by: retried\n  Caused by: Connection refused"),
+    new Error("error: Failed to fetch torch\n  cause: retried\n  cause: Connection refused"),
   );
   await settle();
   const failed = gate.updateFor(waiting)?.annotations;
-  assert.match(
-    failed?.["dekuper.io/image-error"] ?? "",
-    /installed: Failed to fetch torch: Connection refused$/,
-  );
+  assert.match(failed?.["dekuper.io/image-error"] ?? "", /^installing PyTorch failed: Connection refused$/);
   assert.equal(gate.updateFor(failed), undefined);
   assert.equal(installs.length, 1);
 

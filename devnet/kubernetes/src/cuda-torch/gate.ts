@@ -10,7 +10,6 @@ import { chooseBuild, nameOf, type TorchBuild } from "./builds.ts";
 
 const PROGRESS = "dekuper.io/image-progress";
 const ERROR = "dekuper.io/image-error";
-const MAX_CAUSE_LENGTH = 400;
 
 /** Marks the daemon's test pods, which try the GPUs without torch's CUDA. */
 export const TEST_POD_LABEL = { name: "dekuper.io/node", value: `0x${"0".repeat(40)}` } as const;
@@ -62,7 +61,7 @@ export class CudaTorchGate<Image> {
       },
       (error: Error) => {
         console.error(error);
-        this.#say(ERROR, `${name} could not be installed: ${causeOf(error)}`);
+        this.#say(ERROR, `installing PyTorch failed: ${causeOf(error)}`);
       },
     );
   }
@@ -72,12 +71,11 @@ export class CudaTorchGate<Image> {
   }
 }
 
-/** Of uv's chain of causes, the first says what failed and the last why. */
+/** Returns the last of uv's chain of causes, because a refusal has room for only one line. The cluster's log has them all. */
 function causeOf(error: Error): string {
   const text = String((error instanceof KubernetesError && error.details.said) || error.message);
-  const causes = text
-    .split(/^\s*(?:error:|Caused by:|cause:|[×├╰]\S*)/m)
-    .map((one) => one.replace(/[\s│]+/g, " ").trim())
-    .filter(Boolean);
-  return [...new Set([causes[0], causes.at(-1)])].join(": ").slice(-MAX_CAUSE_LENGTH);
+  return text
+    .replace(/^[\s\S]*^\s*(error|cause):/m, "")
+    .replace(/\s+/g, " ")
+    .trim();
 }

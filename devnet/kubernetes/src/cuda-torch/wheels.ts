@@ -92,5 +92,5 @@ function requireDisk(folder: string, gigabytes: number): void {
   const { bavail, bsize } = statfsSync(folder);
   const free = (bavail * bsize) / 1e9;
   if (free < gigabytes)
-    throw new Error(`it needs ${gigabytes.toFixed(1)} GB in ${folder}, and ${free.toFixed(1)} GB are free`);
+    throw new Error(`it needs ${gigabytes.toFixed(1)} GB, and ${free.toFixed(1)} GB are free in ${folder}`);
 }
