@@ -15,6 +15,7 @@ import {
 } from "@dekuper/protocol";
 import { leaseName } from "../chain/leases.ts";
 import type { ClusterDriver, LeaseObservation } from "../cluster/driver.ts";
+import { IMAGE_BUILD_FAILED_REASON } from "../cluster/workers/reasons.ts";
 import type { DownloadStatus, Downloads } from "../downloads/downloads.ts";
 import { pinDownloadsForLease } from "../downloads/keep-fetched.ts";
 import type { LeaseJournal, LeaseRecord } from "../journal/leases.ts";
@@ -228,7 +229,8 @@ export class WaitingPods {
     const problem =
       seen?.stage === "ended" ? "StartError" : seen?.stage === "pending" ? seen.reason : undefined;
     entry.problemSince = problem === undefined ? undefined : (entry.problemSince ?? now);
-    if (problem !== undefined && now - (entry.problemSince ?? now) >= POD_FAILURE_GRACE_SECONDS)
+    const graceSeconds = problem === IMAGE_BUILD_FAILED_REASON ? 0 : POD_FAILURE_GRACE_SECONDS;
+    if (problem !== undefined && now - (entry.problemSince ?? now) >= graceSeconds)
       this.refuse(lease, entry, problem, seen?.message ?? problem);
   }
 

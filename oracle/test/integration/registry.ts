@@ -2,9 +2,9 @@ import { execFileSync } from "node:child_process";
 import { cp, mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { RegistryLogin } from "@dekuper/protocol";
-import { writeBusyboxLayer } from "../../../devnet/kubernetes/src/images/busybox-layer.ts";
+import { ensureBusybox, writeBusyboxLayer } from "../../../devnet/kubernetes/src/images/busybox-layer.ts";
 import { writeOciArchive } from "../../../devnet/kubernetes/src/images/oci-archive.ts";
-import { clusterLayout } from "../../../devnet/kubernetes/src/layout.ts";
+import { clusterLayout, defaultCacheDir } from "../../../devnet/kubernetes/src/layout.ts";
 import {
   introduceRegistry,
   LOGIN,
@@ -49,7 +49,7 @@ export async function openRegistry(stateDir: string): Promise<TestRegistry> {
 async function storeImage(dir: string): Promise<string> {
   const layerFile = join(dir, "layer.tar");
   const output = join(dir, "image.tar");
-  await writeBusyboxLayer(layerFile);
+  await writeBusyboxLayer(await ensureBusybox(defaultCacheDir(), () => undefined), layerFile);
   // The variable makes it another image than the one that the cluster has.
   const config = { Env: ["PATH=/bin", "PRIVATE=yes"] };
   const digest = await writeOciArchive({ layerFile, config, tag: "private:1", output });

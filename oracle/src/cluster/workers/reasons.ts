@@ -34,6 +34,8 @@ const MAX_DETAIL_LENGTH = 300;
 export const GPUS_FAILED_REASON = "GpusFailed";
 /** Our own reason for a pod whose GPUs a program outside Kubernetes is using. */
 export const GPUS_IN_USE_REASON = "GpusInUse";
+/** Our own reason for a pod whose image the cluster has given up building. */
+export const IMAGE_BUILD_FAILED_REASON = "ImageBuildFailed";
 /** Our own reason for a pod that has waited too long for its network policy. */
 const POLICY_MISSING_REASON = "NetworkPolicyNotEnforced";
 
@@ -53,7 +55,7 @@ export function whyPodPending(
   if (pod === undefined) return { message: "The pod has not been created yet." };
   const { [podAnnotations.imageProgress]: progress, [podAnnotations.imageError]: error } =
     pod.metadata?.annotations ?? {};
-  if (error) return describePodProblem("ImageBuildFailed", "The image cannot be prepared", error);
+  if (error) return describePodProblem(IMAGE_BUILD_FAILED_REASON, "The image cannot be prepared", error);
   if (progress && !hasRunningAgent(pod)) return { message: progress.slice(0, MAX_DETAIL_LENGTH) };
   const { conditions, initContainerStatuses, containerStatuses } = pod.status ?? {};
   const scheduled = conditions?.find(({ type }) => type === "PodScheduled");
