@@ -67,12 +67,10 @@ async function writeLayer(output: string, build: TorchBuild, baseRoot: string): 
   await pipeline(layer, createWriteStream(output));
 }
 
-/** A view of a snapshot binds its folder, or has it as the top of an overlay. */
+/** A view of a snapshot binds its folder, or has it as the top of an overlay. containerd's garbage collector removes the view. */
 async function folderOfSnapshot(ctr: Ctr, chainId: string): Promise<string> {
-  const view = randomUUID();
   const [{ Source, Options }]: [{ Source: string; Options: string[] }] = JSON.parse(
-    await ctr("snapshots", "view", "--mounts", view, chainId),
+    await ctr("snapshots", "view", "--mounts", randomUUID(), chainId),
   );
-  await ctr("snapshots", "remove", view);
   return /^lowerdir=([^:\n]+)/m.exec(Options.join("\n"))?.[1] ?? Source;
 }
