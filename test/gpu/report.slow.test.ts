@@ -16,7 +16,7 @@ it("`npm run test:gpu` without root reaches a CUDA torch, and notices that the s
   const report = user.read("report");
   assert.match(report, /^market +passed\nself-test +skipped$.*^kernel +failed$/ms);
   assert.match(report, /torch \S+, CUDA 13\.0/);
-  // The README's fine-tune falls back to the CPU. Another torch would not fit into its storage.
-  assert.match(report, /^example +passed$/m);
+  // The README's fine-tune keeps that torch, and gets as far as moving its model to the card.
+  assert.match(report, /Installed \d+ packages.*starting from the base model.*cudaGetDeviceCount/s);
   assert.doesNotMatch(report, /its own torch/);
 });

@@ -23,7 +23,7 @@ export const BUILDS: readonly TorchBuild[] = [
     gigabytes: 4.8,
   },
   { torch: "2.10.0", torchvision: "0.25.0", cuda: "12.8", capabilities: { x64: [7, 12.9] }, gigabytes: 7 },
-  { torch: "2.7.1", torchvision: "0.22.1", cuda: "12.6", capabilities: { x64: [5, 9] }, gigabytes: 5.5 },
+  { torch: "2.7.1", torchvision: "0.22.1", cuda: "12.6", capabilities: { x64: [5, 9] }, gigabytes: 5.3 },
 ];
 
 /** The first driver of each major version of CUDA. It runs programs for all minor versions, and for all older major ones. */
