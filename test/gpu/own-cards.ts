@@ -60,8 +60,6 @@ print("metadata", *{one.version for one in importlib.metadata.distributions(name
 export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listCards: string): Promise<void> {
   const { user } = market;
   const script = `${listCards} || true; echo listed`;
-  // Kubernetes' busybox has no C library for nvidia-smi.
-  const more = market.record.network.light ? {} : { template: "pytorch" };
 
   await it("offers the large cards, names the one that it leaves out, and keeps simulated H100s", () => {
     assert.match(market.said, /not offering GPU 0 \(NVIDIA T400\)/);
@@ -70,12 +68,12 @@ export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listC
   });
 
   await it("gives a real card to `--gpu 1` right after the start", async () => {
-    const log = await user.run("run", user.task("first", script, more), "--gpu", "1");
+    const log = await user.run("run", user.task("first", script), "--gpu", "1");
     assert.equal(cardsIn(log).length, 1, log);
   });
 
   await it("gives two tasks a large card each, and a third no simulated one", async () => {
-    const start = () => market.start({ script: `${script}; ${HOLD}`, more, resources: { gpu: 1 } });
+    const start = () => market.start({ script: `${script}; ${HOLD}`, resources: { gpu: 1 } });
     const runs = [await start(), await start()];
     for (const run of runs) await market.untilLogged(run, "listed");
     const third = user.start("run", user.task("third", "echo ran", { gpu: 1 }), "--yes");
@@ -88,7 +86,7 @@ export async function testOwnCards(market: Awaited<ReturnType<typeof up>>, listC
 
   await it("shows no real card to a task without GPUs, or with simulated ones", async () => {
     for (const task of [{ at: [market.provider(0)] }, { resources: { gpu: "H100" } }]) {
-      const { log } = await market.result(await market.start({ script, more, ...task }));
+      const { log } = await market.result(await market.start({ script, ...task }));
       assert.match(log, /listed/);
       assert.deepEqual(cardsIn(log), []);
     }

@@ -37,7 +37,7 @@ it("a provider with NVIDIA's software and kube-router", async (t) => {
   const { kubeconfig, statusUrl } = provider;
   const at = [provider];
   const onGpus = (gpu: number, script = "nvidia-smi -L") =>
-    market.start({ script, at, more: { template: "pytorch" }, resources: { gpu, memory: "256Mi" } });
+    market.start({ script, at, resources: { gpu, memory: "256Mi" } });
   const cardsIn = ({ log }: { log: string }) =>
     [...log.matchAll(/UUID: (GPU-[\w-]+)/g)].map(([, uuid]) => uuid);
   const untilWarned = (words: RegExp) =>

@@ -1,6 +1,6 @@
 import { createWriteStream } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { type Pack, pack } from "tar-stream";
 import { runCommand } from "../machine/command.ts";
@@ -24,11 +24,27 @@ export async function ensureBusybox(
   );
 }
 
-/** Writes the layer of `busybox` and `pause`: Debian's statically linked busybox under all its names. */
-export async function writeBusyboxLayer(busybox: string, output: string): Promise<void> {
+/** The parts of glibc that NVIDIA's `nvidia-smi` and driver libraries load, beside `libc` itself. */
+export const GLIBC_PARTS = ["libdl.so.2", "libm.so.6", "libpthread.so.0", "librt.so.1"];
+
+/** Returns the paths of this machine's C library and its loader. */
+export async function findGlibc(): Promise<string[]> {
+  const loaded: string[] = (await runCommand("ldd", ["/bin/sh"])).match(/\/\S+/g) ?? [];
+  return loaded.flatMap((path) =>
+    path.endsWith("/libc.so.6") ? [path, ...GLIBC_PARTS.map((name) => join(dirname(path), name))] : path,
+  );
+}
+
+/** Writes the layer of `busybox` and `pause`: Debian's statically linked busybox under all its names, and copies of `libraries`. */
+export async function writeBusyboxLayer(
+  busybox: string,
+  output: string,
+  libraries: readonly string[] = [],
+): Promise<void> {
   const layer = pack();
   const written = pipeline(layer, createWriteStream(output));
   await addBusybox(busybox, layer);
+  for (const path of libraries) layer.entry(header(path.slice(1), { mode: 0o755 }), await readFile(path));
   layer.finalize();
   await written;
 }

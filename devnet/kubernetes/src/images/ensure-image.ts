@@ -7,7 +7,7 @@ import { type Progress, silent, tellEachSecond } from "../progress.ts";
 import { type ClusterImage, readJson, writeJson } from "../settings.ts";
 import { MIRROR_HINT } from "../tools/debian.ts";
 import { AGENT_CONFIG, buildAgent, pythonFiles, writeAgentLayer } from "./agent-layer.ts";
-import { ensureBusybox, writeBusyboxLayer } from "./busybox-layer.ts";
+import { ensureBusybox, findGlibc, GLIBC_PARTS, writeBusyboxLayer } from "./busybox-layer.ts";
 import { commandFiles, writeCommandLayer, writeNodeLayer } from "./command-layer.ts";
 import { COMPRESSED, type ImageConfig, type Layer, layerOf, writeOciArchive } from "./oci-archive.ts";
 import { torchContents, writeTorchLayer } from "./torch-layer.ts";
@@ -54,7 +54,8 @@ const RECIPES: Record<ImageName, ImageRecipe> = {
   busybox: {
     config: { Env: ["PATH=/bin"], Cmd: ["sh"] },
     contents: ensureBusybox,
-    writeLayer: (output, { contents }) => writeBusyboxLayer(contents, output),
+    sources: () => GLIBC_PARTS,
+    writeLayer: async (output, { contents }) => writeBusyboxLayer(contents, output, await findGlibc()),
   },
   node: {
     config: { Env: ["PATH=/bin"] },
