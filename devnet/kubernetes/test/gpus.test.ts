@@ -36,8 +36,8 @@ it("of mixed cards, the largest whole ones are offered, and the others are named
     ["GPU-d", "GPU-b"],
   );
   assert.deepEqual(leftOut, [
-    "not offering GPU 0 (NVIDIA T400): DEKUPER_REAL_GPUS=0 selects it",
-    "not offering GPU 2 (NVIDIA GeForce RTX 3060): DEKUPER_REAL_GPUS=2 selects it",
+    "not offering GPU 0 (NVIDIA T400): one model at a time, see DEKUPER_REAL_GPUS",
+    "not offering GPU 2 (NVIDIA GeForce RTX 3060): one model at a time, see DEKUPER_REAL_GPUS",
     "not offering GPU 4 (NVIDIA A100-PCIE-40GB): MIG is on",
   ]);
 });

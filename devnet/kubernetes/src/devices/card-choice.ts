@@ -31,7 +31,7 @@ export function chooseCards(installed: readonly Card[], wanted: string): CardCho
     .filter((card) => !cards.includes(card))
     .map(
       ({ index, name, hasMig }) =>
-        `not offering GPU ${index} (${name}): ${hasMig ? "MIG is on" : `DEKUPER_REAL_GPUS=${index} selects it`}`,
+        `not offering GPU ${index} (${name}): ${hasMig ? "MIG is on" : "one model at a time, see DEKUPER_REAL_GPUS"}`,
     );
   return { cards, leftOut };
 }
