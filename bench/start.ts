@@ -47,13 +47,20 @@ export async function measureStart(mode: MarketMode, measure = measureFirstStart
   const keys = Object.keys(ROWS) as (keyof FirstStart)[];
   const ratioOf = (key: keyof FirstStart): number => rounded(checkout[key] / release[key]);
   const ratios = Object.fromEntries(keys.map((key) => [key, ratioOf(key)]));
-  const table = markdownTable(
-    ["`npm start`", "this commit", BASELINE, "ratio"],
-    keys.map((key) => [ROWS[key], checkout[key], release[key], ratioOf(key)]),
+  say(
+    markdownTable(
+      ["`npm start`", "this commit", BASELINE, "ratio"],
+      keys.map((key) => [ROWS[key], checkout[key], release[key], ratioOf(key)]),
+    ),
   );
-  const title = mode === "light" ? "The first start of a light market" : "The first start with Kubernetes";
+  // The manual describes only the current release.
+  const table = markdownTable(
+    ["`npm start`", "measured"],
+    keys.map((key) => [ROWS[key], checkout[key]]),
+  );
+  const title = mode === "light" ? "The first start of a light market" : "The first start";
   const method =
-    "Each version starts once, in a fresh clone with an empty home folder, so npm packages, tools and builds all count. Node 24, Go and the machine's own packages are already installed. Disk is that folder after the sample, with the clone, all caches and the running market. Until the market is ready, the app only says that it is starting.";
+    "One start, in a fresh clone with an empty home folder, so npm packages, tools and builds all count. Node 24, Go and the machine's own packages are already installed. Disk is that folder after the sample, with the clone, all caches and the running market. Until the market is ready, the app only says that it is starting. The command also starts an earlier release in the same way, and prints both side by side.";
   return {
     figures: { [mode]: checkout.seconds, compared: { [mode]: { checkout, release, ratios } } },
     section: { title, table, method },
