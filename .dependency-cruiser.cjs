@@ -30,6 +30,9 @@ const layers = (root, names) => {
   ];
 };
 
+/** The daemon's code that decides, and has no effects. */
+const PLANNERS = "offers/plan/|leases/plan/|peers/mesh/sites";
+
 module.exports = {
   forbidden: [
     {
@@ -45,10 +48,14 @@ module.exports = {
     ...layers(`${client}/src/lease`, "upload order resume watch move".split(" ")),
     ...layers(
       "oracle/src",
-      "journal sales result config chain cluster store plan peer service progress volumes downloads state market mesh doctor lease operations owner bucket startup".split(
-        " ",
-      ),
+      "base config cluster storage chain peers offers leases monitoring startup".split(" "),
     ),
+    ...layers(
+      "oracle/src/storage",
+      "journal sales logs chunks disk volumes downloads state-folder".split(" "),
+    ),
+    ...layers("oracle/src/leases", "result plan progress bucket".split(" ")),
+    ...layers("oracle/src/monitoring", ["doctor", "console"]),
     ...layers(
       "frontend/features",
       "storage network key market wallet draft verify peers watch workers supervisor gpus notebook files charts account shell explorer provide order submit run runs".split(
@@ -74,26 +81,18 @@ module.exports = {
       name: "a-plan-is-pure",
       severity: "error",
       comment: "docs/internals/architecture.md: what decides has no effects",
-      from: { path: "^oracle/src/plan/" },
+      from: { path: `^oracle/src/(${PLANNERS})` },
       to: {
-        path: "viem/actions|client-node|libp2p|^(node:)?(fs|net|http|sqlite|crypto)|^oracle/src/(?!plan/|cluster/pools|cluster/unfit-image)",
+        path: `viem/actions|client-node|libp2p|^(node:)?(fs|net|http|sqlite|crypto)|^oracle/src/(?!${PLANNERS}|cluster/pools|cluster/unfit-image)`,
         dependencyTypesNot: ["type-only"],
       },
     },
     {
-      name: "what-acts-does-not-decide",
+      name: "a-lease-part-knows-no-reconciler",
       severity: "error",
-      comment:
-        "docs/internals/architecture.md: these talk to the outside, and other folders put them together",
-      from: { path: "^oracle/src/(chain|cluster|result|peer|store|journal|config)/" },
-      to: { path: "^oracle/src/(plan|market|lease|service|startup|doctor)/" },
-    },
-    {
-      name: "a-store-knows-no-peer",
-      severity: "error",
-      comment: "oracle/src/store keeps data on the disk, whoever asks for it",
-      from: { path: "^oracle/src/store/" },
-      to: { path: "^oracle/src/peer/" },
+      comment: "oracle/src/leases/README.md: the reconciler puts these folders together",
+      from: { path: "^oracle/src/leases/(result|plan|progress)/" },
+      to: { path: "^oracle/src/leases/[^/]+$" },
     },
     {
       name: "components-know-no-market",

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import type { NetworkState } from "../devnet/market/src/state.ts";
-import type { NodeStatus } from "../oracle/src/operations/status.ts";
+import type { NodeStatus } from "../oracle/src/monitoring/status.ts";
 import { numberIn } from "./report.ts";
 
 /** The kernel's clock tick, milliseconds. */

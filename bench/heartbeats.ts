@@ -6,8 +6,8 @@ import {
   type Network,
   registryPublicKey,
 } from "@dekuper/protocol";
-import type { PeerNode } from "../oracle/src/peer/peer-node.ts";
-import { createPeerNode } from "../oracle/src/peer/peer-node.ts";
+import type { PeerNode } from "../oracle/src/peers/peer-node.ts";
+import { createPeerNode } from "../oracle/src/peers/peer-node.ts";
 import type { RegisteredNode } from "./registered-nodes.ts";
 
 /** Nodes on the peer network that do nothing but send heartbeats. */

@@ -1,8 +1,8 @@
 /** A node's part store for the data bench: `part-node.ts FOLDER CONSUMER`. Sends the way to its server to its parent. */
 import { readFileSync } from "node:fs";
 import type { Address } from "viem";
-import { startChunkServer } from "../../oracle/src/peer/chunk-service.ts";
-import { readablePinPrefix } from "../../oracle/src/store/pins.ts";
+import { startChunkServer } from "../../oracle/src/peers/chunk-service.ts";
+import { readablePinPrefix } from "../../oracle/src/storage/chunks/pins.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 
 const [dir = "", consumer] = process.argv.slice(2) as [string, Address];

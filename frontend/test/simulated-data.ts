@@ -9,8 +9,8 @@ import {
   type TaskKey,
 } from "@dekuper/protocol";
 import type { ResultShare } from "@dekuper/protocol/internal";
-import { storeResultBundle } from "../../oracle/src/result/delivery.ts";
-import type { BlobStore } from "../../oracle/src/store/blob-store.ts";
+import { storeResultBundle } from "../../oracle/src/leases/result/delivery.ts";
+import type { BlobStore } from "../../oracle/src/storage/chunks/blob-store.ts";
 import { openTree } from "../../oracle/test/trees.ts";
 import { addManifest } from "../../packages/client/test/manifest-builder.ts";
 import type { SimulatedWorker, WorkerFiles } from "./simulated-run.ts";

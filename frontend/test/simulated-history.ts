@@ -8,7 +8,7 @@ import {
   type WorkerStats,
 } from "@dekuper/protocol";
 import { type Usage, withStats } from "@dekuper/protocol/internal";
-import type { Caller, RequestHandlers } from "../../oracle/src/peer/peer.ts";
+import type { Caller, RequestHandlers } from "../../oracle/src/peers/peer.ts";
 
 /** What a simulated node remembers of a lease besides its status. */
 export interface Remembered {

@@ -22,12 +22,12 @@ import {
   taskIdOf,
 } from "@dekuper/protocol";
 import { type Address, bytesToHex, type Hex, hexToBytes, zeroHash } from "viem";
-import { startChunkServer } from "../../oracle/src/peer/chunk-service.ts";
-import type { AccessPolicy, RequestHandlers } from "../../oracle/src/peer/peer.ts";
-import { createPeerNode } from "../../oracle/src/peer/peer-node.ts";
-import { signResult } from "../../oracle/src/result/statement.ts";
-import { createLogStore } from "../../oracle/src/store/log-store.ts";
-import { readablePinPrefix } from "../../oracle/src/store/pins.ts";
+import { signResult } from "../../oracle/src/leases/result/statement.ts";
+import { startChunkServer } from "../../oracle/src/peers/chunk-service.ts";
+import type { AccessPolicy, RequestHandlers } from "../../oracle/src/peers/peer.ts";
+import { createPeerNode } from "../../oracle/src/peers/peer-node.ts";
+import { readablePinPrefix } from "../../oracle/src/storage/chunks/pins.ts";
+import { createLogStore } from "../../oracle/src/storage/logs/log-store.ts";
 import { openStore } from "../../oracle/test/stores.ts";
 import type { TestChain } from "../../packages/client/test/chain.ts";
 import { registerNode } from "../../packages/client/test/operator.ts";

@@ -5,7 +5,7 @@ import { Duplex } from "node:stream";
 import type { Market } from "@dekuper/client";
 import { DekuperError, type Measured, sessionFrame, sessionStreams } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { SessionHandlers } from "../../oracle/src/peer/peer.ts";
+import type { SessionHandlers } from "../../oracle/src/peers/peer.ts";
 
 const { stdin: STDIN, stdout: STDOUT, stderr: STDERR, end: END, got: GOT } = sessionStreams;
 const HEAD_BYTES = 5;

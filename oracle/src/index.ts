@@ -3,21 +3,21 @@
 export type { ClusterCapacity, ClusterDriver, LeaseObservation } from "./cluster/driver.ts";
 export { createKubernetesDriver } from "./cluster/kubernetes-driver.ts";
 export { loadConfig, networkOf, parseConfig } from "./config/load.ts";
+/** @internal */
+export { nodeAddressOf, statusUrlOf } from "./config/node-access.ts";
 export { type OracleConfig, type OracleConfigInput, oracleConfigSchema } from "./config/schema.ts";
-export { type DoctorCheck, type DoctorReport, runDoctor } from "./doctor/doctor.ts";
-export { checkNode } from "./doctor/node-checks.ts";
+export { type DoctorCheck, type DoctorReport, runDoctor } from "./monitoring/doctor/doctor.ts";
+export { checkNode } from "./monitoring/doctor/node-checks.ts";
 /** @internal */
-export { checkSettings } from "./doctor/settings-check.ts";
+export { checkSettings } from "./monitoring/doctor/settings-check.ts";
 /** @internal */
-export { USUAL_TARGETS } from "./doctor/targets.ts";
-export type { LeaseStatus, NodeStatus } from "./operations/status.ts";
+export { USUAL_TARGETS } from "./monitoring/doctor/targets.ts";
+export type { LeaseStatus, NodeStatus } from "./monitoring/status.ts";
+export { type Drain, readDrain, writeDrain } from "./offers/availability/drain.ts";
+/** @internal */
+export { readConsolePrices, writeConsolePrices } from "./offers/console-prices.ts";
 export { type OracleHandle, type OracleOptions, runOracle } from "./oracle.ts";
-export { type Earning, readEarnings, readRequests } from "./sales/reports.ts";
+export { type Earning, readEarnings, readRequests } from "./storage/sales/reports.ts";
+export { writeBackup } from "./storage/state-folder/backup.ts";
 /** @internal */
-export { readConsolePrices, writeConsolePrices } from "./service/console-prices.ts";
-export { type Drain, readDrain, writeDrain } from "./service/drain.ts";
-/** @internal */
-export { nodeAddressOf, statusUrlOf } from "./service/start.ts";
-export { writeBackup } from "./state/backup.ts";
-/** @internal */
-export { stageBackup } from "./state/restore.ts";
+export { stageBackup } from "./storage/state-folder/restore.ts";

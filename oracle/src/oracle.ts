@@ -5,17 +5,16 @@
  */
 
 import { pino } from "pino";
-import { systemClock } from "./chain/clock.ts";
+import { systemClock } from "./base/clock.ts";
+import { Lifetime } from "./base/lifetime.ts";
+import { errorFields, type OracleLog } from "./base/log.ts";
+import { createMetrics } from "./base/metrics.ts";
 import type { ClusterDriver } from "./cluster/driver.ts";
 import { networkOf } from "./config/load.ts";
 import type { OracleConfig } from "./config/schema.ts";
-import { Ledger } from "./sales/ledger.ts";
-import { ConfigWatcher } from "./service/followed-config.ts";
-import { Health } from "./service/health.ts";
-import { Lifetime } from "./service/lifetime.ts";
-import { errorFields, type OracleLog } from "./service/log.ts";
-import { createMetrics } from "./service/metrics.ts";
-import { watchHealth } from "./service/watch-health.ts";
+import { Health } from "./offers/availability/health.ts";
+import { watchHealth } from "./offers/availability/watch-health.ts";
+import { ConfigWatcher } from "./offers/config-watcher.ts";
 import { connectChain } from "./startup/chain.ts";
 import { connectCluster } from "./startup/cluster.ts";
 import type { DaemonContext } from "./startup/components.ts";
@@ -26,6 +25,7 @@ import { createOwnerService } from "./startup/owner.ts";
 import { registerAndAnnounce, startPeerService } from "./startup/presence.ts";
 import { serveMonitoring } from "./startup/service.ts";
 import { openState } from "./startup/state.ts";
+import { Ledger } from "./storage/sales/ledger.ts";
 
 export interface OracleOptions {
   readonly config: OracleConfig;

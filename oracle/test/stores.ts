@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { buildAgent, defaultCacheDir } from "@dekuper/kubernetes";
 import { scratchFolder } from "../../packages/protocol/test/scratch.ts";
-import { type BlobStore, type BlobStoreOptions, createBlobStore } from "../src/store/blob-store.ts";
+import { type BlobStore, type BlobStoreOptions, createBlobStore } from "../src/storage/chunks/blob-store.ts";
 import { closeAfter, type Ends } from "./close-after.ts";
 
 let built: Promise<string> | undefined;

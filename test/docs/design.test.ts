@@ -7,8 +7,8 @@ import {
   SILENT_WORKER_TIMEOUT_MS,
   UNREACHABLE_WORKER_TIMEOUT_MS,
 } from "../../oracle/src/cluster/workers/liveness.ts";
-import { DEFAULT_PEER_LIMITS } from "../../oracle/src/peer/options.ts";
-import { FAST_SCALE_DOWN_DELAY_SECONDS, SCALE_DOWN_DELAY_SECONDS } from "../../oracle/src/plan/run.ts";
+import { FAST_SCALE_DOWN_DELAY_SECONDS, SCALE_DOWN_DELAY_SECONDS } from "../../oracle/src/leases/plan/run.ts";
+import { DEFAULT_PEER_LIMITS } from "../../oracle/src/peers/options.ts";
 import { MAX_PART_BYTES } from "../../packages/protocol/src/index.ts";
 import { PRESENCE_TIMEOUT_MS } from "../../packages/protocol/src/wire/heartbeat.ts";
 import { files, read } from "./checkout.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { oracleConfigSchema } from "../../oracle/src/config/schema.ts";
-import { START_TIMEOUT_SECONDS } from "../../oracle/src/plan/lease.ts";
-import { PARTITION_TIMEOUT_SECONDS } from "../../oracle/src/plan/sites.ts";
+import { START_TIMEOUT_SECONDS } from "../../oracle/src/leases/plan/lease.ts";
+import { PARTITION_TIMEOUT_SECONDS } from "../../oracle/src/peers/mesh/sites.ts";
 import * as protocol from "../../packages/protocol/src/index.ts";
 import { read } from "./checkout.ts";
 

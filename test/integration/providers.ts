@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { stopRun } from "@dekuper/client";
 import type { LocalProvider } from "../../devnet/market/src/state.ts";
-import { PARTITION_TIMEOUT_SECONDS } from "../../oracle/src/plan/sites.ts";
+import { PARTITION_TIMEOUT_SECONDS } from "../../oracle/src/peers/mesh/sites.ts";
 import { blockPorts, killMeshRelay, passTime, restartDaemon } from "../kit/faults.ts";
 import type { TestMarket } from "../kit/market.ts";
 import type { TrainingWatch } from "../kit/training-watch.ts";

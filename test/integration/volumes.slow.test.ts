@@ -1,4 +1,4 @@
-/** Runs that meet in one volume. `packages/client/test/volume-saves.test.ts` has the rules. */
+/** Runs that meet in one volume. `packages/client/test/data/volumes/volume-saves.test.ts` has the rules. */
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";

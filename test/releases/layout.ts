@@ -1,11 +1,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-/** Today's folders, and where release 0.1.0 has them. */
+/** Today's folders, and where earlier releases have them. */
 const MOVED = [
   ["packages/", ""],
   ["devnet/kubernetes", "kubernetes"],
   ["devnet/market/src", "cli/src/network"],
+  ["oracle/src/monitoring/doctor", "oracle/src/doctor"],
 ] as const;
 
 /** Returns where the sources in `folder` have what the checkout has at `path`, relative to `folder`. */

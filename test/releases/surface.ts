@@ -97,7 +97,7 @@ function typeFacts(checker: ts.TypeChecker, exported: ts.Symbol, isPromisedOnly:
 /** Answers that no tour collects, with their types: the demo makes its own market, and the doctor probes other hosts. */
 const DECLARED_ANSWERS = [
   { command: "demo", path: "devnet/market/src/demo/result.ts", type: "DemoResult" },
-  { command: "node doctor", path: "oracle/src/doctor/doctor.ts", type: "DoctorReport" },
+  { command: "node doctor", path: "oracle/src/monitoring/doctor/doctor.ts", type: "DoctorReport" },
 ] as const;
 
 async function declaredKeysOf(version: Version): Promise<string[]> {

@@ -15,9 +15,6 @@ import {
 } from "viem";
 import type { ChainReader } from "./reader.ts";
 
-/** Formats a lease as `taskId:index`, for use as a map key and in messages. */
-export const leaseName = ({ taskId, index }: LeaseRef): string => `${taskId}:${index}`;
-
 /** The on-chain state of an active lease of this node. Times are in Unix seconds. */
 export interface ActiveLease {
   readonly kind: "hired";

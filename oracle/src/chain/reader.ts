@@ -6,8 +6,8 @@
 
 import { DekuperError, rpcFaultOf, rpcTransport, rpcWordsOf } from "@dekuper/protocol";
 import { createPublicClient, type Hex, type PublicClient } from "viem";
-import { Backoff } from "./backoff.ts";
-import type { Clock } from "./clock.ts";
+import { Backoff } from "../base/backoff.ts";
+import type { Clock } from "../base/clock.ts";
 
 /** The fields of a block that the daemon uses. */
 export interface BlockRef {

@@ -2,16 +2,16 @@ import { EventEmitter, once } from "node:events";
 import { DekuperError, type Deployment, gasLimitOf, isDekuperError } from "@dekuper/protocol";
 import { type Hex, keccak256, type Log } from "viem";
 import type { PrivateKeyAccount } from "viem/accounts";
+import { Backoff } from "../base/backoff.ts";
+import type { Clock } from "../base/clock.ts";
 import type {
   JournalledTransaction,
   TransactionBroadcast,
   TransactionJournal,
   UnsignedTransaction,
-} from "../journal/transactions.ts";
-import { Backoff } from "./backoff.ts";
+} from "../storage/journal/transactions.ts";
 import { broadcast } from "./broadcast.ts";
 import { type CallIdentity, type ContractCall, contractOf, deduplicationKeyOf, encodeCall } from "./calls.ts";
-import type { Clock } from "./clock.ts";
 import { bumpedFees, type Fees, feesFor, suggestedTip } from "./fees.ts";
 import type { ChainReader } from "./reader.ts";
 import { revertedError, revertOf } from "./revert.ts";

@@ -15,7 +15,7 @@ import {
   workersOfSite,
 } from "@dekuper/protocol";
 import type { Address } from "viem";
-import { systemClock } from "../chain/clock.ts";
+import { systemClock } from "../base/clock.ts";
 import {
   PROBE_OPERATOR_ADDRESS,
   requireIsolation,

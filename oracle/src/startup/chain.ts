@@ -1,11 +1,11 @@
 import { readRevision } from "@dekuper/protocol";
 import { formatEther } from "viem";
+import { retryUntilReachable } from "../base/retry.ts";
 import { checkNetwork } from "../chain/checks.ts";
 import { ChainReader } from "../chain/reader.ts";
 import { TransactionQueue } from "../chain/transactions.ts";
-import { NodeDirectory } from "../market/directory.ts";
-import { GasWatch } from "../market/gas-watch.ts";
-import { retryUntilReachable } from "../service/start.ts";
+import { GasWatch } from "../offers/availability/gas-watch.ts";
+import { NodeDirectory } from "../peers/directory.ts";
 import type { ChainServices, DaemonContext } from "./components.ts";
 
 /** Waits for an RPC server on the expected chain, then creates the services that read from and write to that chain. */

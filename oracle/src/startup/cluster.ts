@@ -1,18 +1,18 @@
 import { DekuperError } from "@dekuper/protocol";
+import { retryUntilReachable } from "../base/retry.ts";
 import { reloadingKubeconfig } from "../cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../cluster/api/kubernetes-api.ts";
 import { announcedIpsOf } from "../cluster/api/own-address.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { GpuVerdict, GpuVerdicts } from "../cluster/gpu-verdicts.ts";
 import { createKubernetesDriver } from "../cluster/kubernetes-driver.ts";
-import { testCluster } from "../doctor/doctor.ts";
-import { findFormerKeys } from "../doctor/former-keys.ts";
-import { testGpus } from "../doctor/gpu-probe.ts";
-import { ClusterView } from "../lease/cluster-view.ts";
-import { GpuHolds } from "../market/gpu-holds.ts";
-import { FormerKeyWatch } from "../operations/former-key-watch.ts";
-import { SelfTest } from "../operations/self-test.ts";
-import { retryUntilReachable } from "../service/start.ts";
+import { ClusterView } from "../leases/cluster-view.ts";
+import { testCluster } from "../monitoring/doctor/doctor.ts";
+import { findFormerKeys } from "../monitoring/doctor/former-keys.ts";
+import { testGpus } from "../monitoring/doctor/gpu-probe.ts";
+import { FormerKeyWatch } from "../monitoring/former-key-watch.ts";
+import { SelfTest } from "../monitoring/self-test.ts";
+import { GpuHolds } from "../offers/gpu-holds.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
 /** Time limit for pulling the market's PyTorch image. After a timeout, the next test reuses the layers already pulled. */

@@ -5,22 +5,22 @@
 
 import type { Network } from "@dekuper/protocol";
 import type { Address } from "viem";
-import type { Clock } from "../chain/clock.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Lifetime } from "../base/lifetime.ts";
+import type { OracleLog } from "../base/log.ts";
+import type { Metrics } from "../base/metrics.ts";
 import type { ChainReader } from "../chain/reader.ts";
 import type { TransactionQueue } from "../chain/transactions.ts";
 import type { ClusterDriver } from "../cluster/driver.ts";
 import type { OracleConfig } from "../config/schema.ts";
-import type { ClusterView } from "../lease/cluster-view.ts";
-import type { NodeDirectory } from "../market/directory.ts";
-import type { GasWatch } from "../market/gas-watch.ts";
-import type { GpuHolds } from "../market/gpu-holds.ts";
-import type { FormerKeyWatch } from "../operations/former-key-watch.ts";
-import type { SelfTest } from "../operations/self-test.ts";
-import type { Ledger } from "../sales/ledger.ts";
-import type { Health } from "../service/health.ts";
-import type { Lifetime } from "../service/lifetime.ts";
-import type { OracleLog } from "../service/log.ts";
-import type { Metrics } from "../service/metrics.ts";
+import type { ClusterView } from "../leases/cluster-view.ts";
+import type { FormerKeyWatch } from "../monitoring/former-key-watch.ts";
+import type { SelfTest } from "../monitoring/self-test.ts";
+import type { GasWatch } from "../offers/availability/gas-watch.ts";
+import type { Health } from "../offers/availability/health.ts";
+import type { GpuHolds } from "../offers/gpu-holds.ts";
+import type { NodeDirectory } from "../peers/directory.ts";
+import type { Ledger } from "../storage/sales/ledger.ts";
 import type { DaemonState } from "./state.ts";
 
 /** Services shared by all components of the daemon. */

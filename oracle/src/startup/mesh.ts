@@ -1,14 +1,14 @@
 import { existsSync } from "node:fs";
 import type { LinksOffer } from "@dekuper/protocol";
 import { readLeases } from "../chain/leases.ts";
-import type { LeaseRecord } from "../journal/leases.ts";
-import { relayAddresses } from "../mesh/addresses.ts";
-import { ConnectionCache } from "../mesh/connection-cache.ts";
-import { BandwidthMeter } from "../mesh/measures.ts";
-import { MeshService } from "../mesh/mesh.ts";
-import { MeshRelay } from "../mesh/relay.ts";
-import type { PeerNode } from "../peer/peer-node.ts";
-import { BUNDLED_BINARY_PATH } from "../service/program.ts";
+import { BUNDLED_BINARY_PATH } from "../config/go-binary.ts";
+import { relayAddresses } from "../peers/mesh/addresses.ts";
+import { ConnectionCache } from "../peers/mesh/connection-cache.ts";
+import { BandwidthMeter } from "../peers/mesh/measures.ts";
+import { MeshService } from "../peers/mesh/mesh.ts";
+import { MeshRelay } from "../peers/mesh/relay.ts";
+import type { PeerNode } from "../peers/peer-node.ts";
+import type { LeaseRecord } from "../storage/journal/leases.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 
 /** The services that connect this provider's workers to those of other providers. */

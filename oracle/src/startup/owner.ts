@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { holdsMachines, leaseStatusOf } from "../operations/status.ts";
-import { OwnerService } from "../owner/owner-service.ts";
-import { type NodeReport, reportOf } from "../owner/report.ts";
-import { OwnerVerifier } from "../owner/verifier.ts";
-import type { ConfigWatcher } from "../service/followed-config.ts";
+import { OwnerService } from "../monitoring/console/owner-service.ts";
+import { type NodeReport, reportOf } from "../monitoring/console/report.ts";
+import { OwnerVerifier } from "../monitoring/console/verifier.ts";
+import { holdsMachines, leaseStatusOf } from "../monitoring/status.ts";
+import type { ConfigWatcher } from "../offers/config-watcher.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { MarketServices } from "./market.ts";
 

@@ -1,9 +1,9 @@
 import { formatEther } from "viem";
 import type { ClusterDriver } from "../cluster/driver.ts";
-import { holdsMachines, leaseStatusOf, type NodeStatus } from "../operations/status.ts";
-import type { PeerNode } from "../peer/peer-node.ts";
-import { SUGGESTED_FIXES } from "../service/health.ts";
-import { startHttpServer } from "../service/http-server.ts";
+import { startHttpServer } from "../monitoring/http-server.ts";
+import { holdsMachines, leaseStatusOf, type NodeStatus } from "../monitoring/status.ts";
+import { SUGGESTED_FIXES } from "../offers/availability/health.ts";
+import type { PeerNode } from "../peers/peer-node.ts";
 import type { ChainServices, ClusterServices, DaemonContext } from "./components.ts";
 import type { MarketServices } from "./market.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { mergeLeaseStates } from "../../src/chain/leases.ts";
-import { hired, T0 } from "../plan/builders.ts";
+import { hired, T0 } from "../leases/plan/builders.ts";
 
 const absent = (at: number) => ({ kind: "absent", at }) as const;
 

@@ -8,7 +8,7 @@ import { type MachineSelection, whyNotForSale } from "../../src/cluster/objects/
 import { renderGateway } from "../../src/cluster/objects/gateway.ts";
 import { defaultGpuRuntimeClass, gpuKindsOf } from "../../src/cluster/objects/gpus.ts";
 import { machinePoolOf } from "../../src/cluster/pools.ts";
-import { checkGpus } from "../../src/doctor/cluster-facts.ts";
+import { checkGpus } from "../../src/monitoring/doctor/cluster-facts.ts";
 import { agentImage, anOrder, jobOf, node } from "./builders.ts";
 
 const PRODUCT = "nvidia.com/gpu.product";

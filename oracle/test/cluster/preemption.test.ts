@@ -4,10 +4,10 @@ import type { AgentState } from "../../src/cluster/agents/agent-state.ts";
 import { renderJob, renderPodGroup } from "../../src/cluster/objects/job.ts";
 import { retainEvicted } from "../../src/cluster/workers/eviction.ts";
 import { observationOf } from "../../src/cluster/workers/observe.ts";
-import { planLease } from "../../src/plan/lease.ts";
-import { actionPlan } from "../../src/plan/plan.ts";
-import { isLeasePreempted, UNSEEN_PREEMPTION_SECONDS } from "../../src/plan/preemption.ts";
-import { aRun, facts, type RecordChange, T0, workers } from "../plan/builders.ts";
+import { planLease } from "../../src/leases/plan/lease.ts";
+import { actionPlan } from "../../src/leases/plan/plan.ts";
+import { isLeasePreempted, UNSEEN_PREEMPTION_SECONDS } from "../../src/leases/plan/preemption.ts";
+import { aRun, facts, type RecordChange, T0, workers } from "../leases/plan/builders.ts";
 import { aJob, aLease, anOrder, aPod, atEnd, atWork, node, saying } from "./builders.ts";
 
 /** Judges a lease of two workers, of which Kubernetes disrupts the second. */

@@ -10,7 +10,7 @@ import {
   whyAddressBlocked,
 } from "../../src/cluster/private-hosts.ts";
 import { parseConfig } from "../../src/config/load.ts";
-import { judgePrivateHosts } from "../../src/doctor/private-hosts.ts";
+import { judgePrivateHosts } from "../../src/monitoring/doctor/private-hosts.ts";
 import { agentImage, anOrder, node } from "./builders.ts";
 
 const cluster = ["10.0.0.2", "fd12::2", "88.99.1.2"];

@@ -5,8 +5,8 @@ import { scratchFolder, writeFiles } from "../../../packages/protocol/test/scrat
 import { ApiError, asDekuperError } from "../../src/cluster/api/api-errors.ts";
 import { reloadingKubeconfig } from "../../src/cluster/api/kubeconfig.ts";
 import { KubernetesApi } from "../../src/cluster/api/kubernetes-api.ts";
-import { ClusterView } from "../../src/lease/cluster-view.ts";
-import { Health } from "../../src/service/health.ts";
+import { ClusterView } from "../../src/leases/cluster-view.ts";
+import { Health } from "../../src/offers/availability/health.ts";
 
 const kubeconfigOf = (user: object) =>
   JSON.stringify({

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { before, it } from "node:test";
 import type { V1Pod } from "@kubernetes/client-node";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
-import { type ProbeOutput, parseProbeOutput } from "../../src/doctor/look-around.ts";
+import { type ProbeOutput, parseProbeOutput } from "../../src/monitoring/doctor/look-around.ts";
 import { until as eventually } from "../until.ts";
 import { api, core, imageOf, kubectl, see } from "./embedded-cluster.ts";
 import { inPod, logOf, openDriver, runToEnd, sh, soon, start } from "./leases.ts";

@@ -8,7 +8,7 @@ import {
   type DoctorReport,
   runDoctor as doctor,
   PROBE_OPERATOR_ADDRESS,
-} from "../../src/doctor/doctor.ts";
+} from "../../src/monitoring/doctor/doctor.ts";
 import { ApiProxy, type Fate, type SeenRequest } from "./api-proxy.ts";
 import { api, core, imageOf, kubeconfigOf, oracleAccount } from "./embedded-cluster.ts";
 import { withoutPacketFilter } from "./packet-filter.ts";

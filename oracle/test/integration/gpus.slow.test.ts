@@ -3,9 +3,9 @@ import { globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { machinePoolOf } from "../../src/cluster/pools.ts";
-import { testCluster } from "../../src/doctor/doctor.ts";
-import { type GpuTestOptions, testGpus } from "../../src/doctor/gpu-probe.ts";
-import { buildDriver } from "../doctor/cuda-driver.ts";
+import { testCluster } from "../../src/monitoring/doctor/doctor.ts";
+import { type GpuTestOptions, testGpus } from "../../src/monitoring/doctor/gpu-probe.ts";
+import { buildDriver } from "../monitoring/doctor/cuda-driver.ts";
 import { clusterOptions } from "./cluster-options.ts";
 
 const gpus = { count: 2, product: "NVIDIA-L40S", memoryMiB: 46_068 };

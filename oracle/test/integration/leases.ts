@@ -25,7 +25,7 @@ import type {
 import { createKubernetesDriver, type KubernetesDriverOptions } from "../../src/cluster/kubernetes-driver.ts";
 import { POD_GROUP_API } from "../../src/cluster/objects/job.ts";
 import { namespaceOf } from "../../src/cluster/objects/names.ts";
-import { InMemoryChunkStorage } from "../../src/doctor/memory-parts.ts";
+import { InMemoryChunkStorage } from "../../src/monitoring/doctor/memory-parts.ts";
 import { aTaskSpec } from "../task-spec.ts";
 import { openTree, storeTree } from "../trees.ts";
 import { clusterOptions } from "./cluster-options.ts";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { it } from "node:test";
 import { TaskKey } from "@dekuper/protocol";
 import { bytesToHex } from "viem";
-import { InMemoryChunkStorage } from "../../src/doctor/memory-parts.ts";
+import { InMemoryChunkStorage } from "../../src/monitoring/doctor/memory-parts.ts";
 import { storeTree } from "../trees.ts";
 import { ApiProxy } from "./api-proxy.ts";
 import { imageOf } from "./embedded-cluster.ts";

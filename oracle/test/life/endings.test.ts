@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { quoteTypedData, signedQuote, taskIdOf, taskRegistryAbi, type WorkerState } from "@dekuper/protocol";
 import { getAbiItem, zeroHash } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
-import { MAX_FAILED_RESTARTS } from "../../src/plan/run.ts";
+import { MAX_FAILED_RESTARTS } from "../../src/leases/plan/run.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { startRun } from "./run.ts";

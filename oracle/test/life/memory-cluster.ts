@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { DekuperError, type Digest, FEATURES, type LeaseRef, TaskKey } from "@dekuper/protocol";
 import { hexToBytes } from "viem";
-import { leaseName } from "../../src/chain/leases.ts";
+import { leaseName } from "../../src/base/lease-name.ts";
 import type {
   ChunkStorage,
   ClusterCapacity,

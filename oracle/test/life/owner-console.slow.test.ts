@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { openOwnerConsole } from "@dekuper/client/internal";
 import { envelopeOf, type RequestOf } from "@dekuper/protocol";
 import { type OwnerCommand, ownerCommandTypedData, ownerSessionTypedData } from "@dekuper/protocol/internal";
-import { readDrain } from "../../src/service/drain.ts";
+import { readDrain } from "../../src/offers/availability/drain.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { startOracle, until } from "./running-oracle.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { envelopeOf, type TaskFile } from "@dekuper/protocol";
-import { readEarnings, readRequests } from "../../src/sales/reports.ts";
-import { writeDrain } from "../../src/service/drain.ts";
+import { writeDrain } from "../../src/offers/availability/drain.ts";
+import { readEarnings, readRequests } from "../../src/storage/sales/reports.ts";
 import { chain } from "./chain.ts";
 import { startConsumer } from "./consumer.ts";
 import { said, startOracle, until } from "./running-oracle.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
 import { parseConfig } from "../../src/config/load.ts";
-import { checkSettings } from "../../src/doctor/settings-check.ts";
+import { checkSettings } from "../../src/monitoring/doctor/settings-check.ts";
 import { chain } from "./chain.ts";
 import { startOracle } from "./running-oracle.ts";
 

@@ -24,4 +24,4 @@ static char *setting(const char *name) {
 }
 
 #define getenv setting
-#include "cuda-driver.c" // Generated from oracle/test/doctor/cuda-driver.ts.
+#include "cuda-driver.c" // Generated from oracle/test/monitoring/doctor/cuda-driver.ts.

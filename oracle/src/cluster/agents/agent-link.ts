@@ -11,7 +11,7 @@ import { type Duplex, pipeline, type Readable, Transform } from "node:stream";
 import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
 import { tryParseJson } from "@dekuper/protocol";
-import { systemClock } from "../../chain/clock.ts";
+import { systemClock } from "../../base/clock.ts";
 import { AgentRefusal, type AgentRequest } from "./agent-request.ts";
 import { type AgentState, agentStateSchema } from "./agent-state.ts";
 import type { DirectPodRoute } from "./direct-way.ts";

@@ -8,7 +8,7 @@
 
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemClock } from "../../chain/clock.ts";
+import { systemClock } from "../../base/clock.ts";
 import { openExec } from "../api/exec.ts";
 import type { KubernetesApi, PodJson } from "../api/kubernetes-api.ts";
 import type { KubernetesDriverOptions } from "../driver-options.ts";

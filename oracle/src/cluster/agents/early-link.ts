@@ -1,4 +1,4 @@
-import type { Clock } from "../../chain/clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { AgentConnection } from "./agent-link.ts";
 
 /** When the first and last connection attempts are made. No pod starts sooner, and a later one is probably pulling an image. */

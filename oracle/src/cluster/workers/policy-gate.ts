@@ -6,7 +6,7 @@
 
 import { stringify } from "node:querystring";
 import { z } from "zod";
-import type { Clock } from "../../chain/clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { AgentCaller } from "../agents/agent-request.ts";
 import type { AgentState } from "../agents/agent-state.ts";
 import type { PodJson } from "../api/kubernetes-api.ts";

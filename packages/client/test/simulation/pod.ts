@@ -80,7 +80,7 @@ export function openTask(parts: Parts, { key: seed, salt, spec }: HandOver): Pic
 }
 
 /**
- * A model of one lease at its node, after `oracle/src/plan`. Its command takes one step a second until it has `STEPS`. It saves
+ * A model of one lease at its node, after `oracle/src/leases/plan`. Its command takes one step a second until it has `STEPS`. It saves
  * every `SAVES` steps, and after its first save also when it is told to end.
  */
 export class Pod {

@@ -1,0 +1,144 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { Proposal } from "@dekuper/client";
+import { parseGpu } from "@dekuper/protocol";
+import { address, aSpec } from "../../../packages/client/test/builders.ts";
+import { scratchFolder } from "../../../packages/protocol/test/scratch.ts";
+import { runHere } from "../../../test/kit/in-process.ts";
+import { gpuListingsOf, printGpuListings } from "../../src/consumer/gpus.ts";
+import { formatUsageTable } from "../../src/consumer/stats.ts";
+import { printActiveRuns } from "../../src/consumer/status.ts";
+import { describeSweep } from "../../src/consumer/sweep-words.ts";
+import { createProgress } from "../../src/output/progress.ts";
+import { launchPrompts } from "../../src/running/questions.ts";
+import { Reporter } from "../../src/running/reporter.ts";
+import { onScreen, overlongLines } from "../screen.ts";
+
+const token = { symbol: "dUSD", decimals: 6 };
+const [gpu, ratePerHour] = ["2x H100 80GB", 2_200_000n];
+
+describe("on a terminal of 80 columns", () => {
+  it("every plan and every question before a launch names the GPU", async () => {
+    const spec = aSpec({ duration: 3_600, resources: { ...aSpec().resources, gpus: 2, gpuModel: "" } });
+    const proposal = {
+      ...{ token, gpu, hires: 1, trials: 1, ways: [], declined: [], stopped: [] },
+      task: { spec, order: { duration: 4_200, prepaid: 3_600 } },
+      offers: [{ node: address(1), provider: "provider1", workers: 1, paid: 0n, ratePerHour, gpu }],
+      account: { free: 10n ** 9n, leases: [] },
+      price: { ratePerHour, atMost: 2_570_000n },
+    };
+    for (const change of [{}, { trials: 3 }, { isWaiting: true }, { warm: { seconds: 60 } }])
+      for (const verbose of [false, true]) {
+        const { context, seen } = onScreen({ answer: "y", options: { verbose } });
+        const prompts = launchPrompts(
+          context,
+          {} as never,
+          {},
+          new Reporter(context),
+          change.trials ? describeSweep : undefined,
+        );
+        await prompts.confirm?.({ ...proposal, ...change } as unknown as Proposal);
+        assert.deepEqual(overlongLines(seen()), []);
+        assert.match(seen(), /^\S+: 2x H100 80GB, .*\(2x H100 80GB\)[^(]*\? \[y\/N\] y\n$/s);
+        if (verbose) assert.match(seen(), /^provider1 .* 2x H100 80GB +2\.20 dUSD/m);
+        else if (!change.warm)
+          assert.match(seen(), /^cost +2\.57 dUSD at most, .*\(1h \+ 10m to save results\)$/m);
+      }
+  });
+
+  it("`gpus` lists the matching offers, cheapest first", () => {
+    const machines = [
+      { gpus: 8, gpuModel: "H100", gpuMemoryMiB: 81_559, count: 2, gpuHour: 2_000_000n },
+      { gpus: 4, gpuModel: "L40S", gpuMemoryMiB: 46_068, count: 1 },
+      { gpus: 0, gpuModel: "", count: 1 },
+    ];
+    const nodes = [
+      { address: address(1), offer: { name: "Lab", machines, rates: { gpuHour: 900_000n } } },
+    ] as never;
+    const { out, seen } = onScreen();
+    printGpuListings(out, gpuListingsOf(nodes), token, 3);
+    assert.match(seen(), /\nL40S 48GB +4 +4 +0\.90 dUSD +Lab .*\nH100 80GB +8 +16 +2\.00 dUSD .*\n\n/);
+    for (const wanted of ["h100", "60GB+", "8"])
+      assert.deepEqual(
+        gpuListingsOf(nodes, parseGpu(wanted)).map(({ gpuModel }) => gpuModel),
+        ["H100"],
+      );
+  });
+
+  it("`gpus` marks simulated GPUs, and lists only the real one for a request without a model", () => {
+    const real = { gpus: 1, gpuModel: "RTX-4090", gpuMemoryMiB: 24_564, count: 1 };
+    const machines = [real, { ...real, gpuModel: "L4", isSimulated: true, isByNameOnly: true }];
+    const nodes = [
+      { address: address(1), offer: { name: "Lab", machines, rates: { gpuHour: 900_000n } } },
+    ] as never;
+    const { out, seen } = onScreen();
+    printGpuListings(out, gpuListingsOf(nodes), token, 3);
+    assert.match(seen(), /\nRTX-4090 24GB +1 .*\nL4 24GB \(simulated\) .*gets L4 only if --gpu names/s);
+    assert.deepEqual(overlongLines(seen()), []);
+    assert.deepEqual(
+      gpuListingsOf(nodes, parseGpu(1)).map(({ gpuModel }) => gpuModel),
+      ["RTX-4090"],
+    );
+  });
+
+  it("a long step prints its progress into a pipe twice a minute", ({ mock }) => {
+    mock.timers.enable({ apis: ["Date"], now: 0 });
+    const lines: string[] = [];
+    const progress = createProgress({
+      streams: { stderr: {} },
+      note: (line: string) => lines.push(line),
+      paintNote: () => ">",
+    } as never);
+    for (let step = 0; step < 8; step++) {
+      progress.step("preparing", `${step} GB`, { mayBeLong: true });
+      mock.timers.tick(10_000);
+    }
+    assert.deepEqual(lines, ["> preparing", "  3 GB", "  6 GB"]);
+  });
+
+  it("`status` adds up what is billed, and counts a shared controller once", () => {
+    const run = { id: "0x12", name: "a", cost: 0n, controller: { taskId: "0x1", ratePerHour: 100_000n } };
+    const runs = [
+      { ...run, gpu, phase: "running", leases: [{ state: "running", ratePerHour }] },
+      { ...run, phase: "waiting", leases: [] },
+    ];
+    const { out, seen } = onScreen();
+    printActiveRuns(out, runs as never, token);
+    assert.match(seen(), /running +2x H100 80GB +2\.20 dUSD.*You are paying 2\.30 dUSD an hour/s);
+  });
+
+  it("`stats` fits the screen with many GPUs and workers", () => {
+    const bytes = 500 * 2 ** 30;
+    const gpus = Array(8).fill({ loadPercent: 100, memoryBytes: bytes });
+    const now = { at: 0, cpuMs: 0, memoryBytes: bytes, memoryLimitBytes: bytes, diskBytes: bytes, gpus };
+    const { out, seen } = onScreen();
+    const lines = formatUsageTable(
+      out,
+      [0, 1, 2, 3].map((worker) => ({ worker, now, cpus: 64 })),
+      aSpec().resources,
+    );
+    out.line(lines.join("\n"));
+    assert.deepEqual([lines.length, overlongLines(seen())], [23, []]);
+  });
+
+  it("a command that has ended gets no check mark for running", async () => {
+    const { context, seen } = onScreen();
+    const reporter = new Reporter(context);
+    for (const phase of ["starting", "running", "ending"])
+      await reporter.show({ kind: "status", status: { phase, workers: [] } } as never);
+    context.progress.fail("failed");
+    assert.deepEqual(seen().match(/[✓✗].*/g), ["✓ unpacking the inputs", "✗ failed"]);
+  });
+});
+
+it("`status` says that nothing runs without a market, but not if it cannot read one", async () => {
+  const status = (...flags: string[]) => runHere(["status", ...flags], { stateDir: scratchFolder() });
+  assert.partialDeepStrictEqual((await status("--json")).json(), {
+    isRunning: false,
+    providers: [],
+    parts: [],
+    runs: [],
+  });
+  assert.match((await status()).stdout, /^Nothing runs\.\n\nnext: .* up\n$/);
+  assert.match((await status("--network", "gone")).stdout, /^Could not check/);
+});

@@ -1,0 +1,190 @@
+import assert from "node:assert/strict";
+import { after, before, it } from "node:test";
+import { looksRight } from "../browser.ts";
+import { example, panelOf, shows } from "../form-page.ts";
+import { type GpuMarket, startGpuMarket } from "../gpu-market.ts";
+import { button, field, openDraft, openPage, RUN, runDraft, stopRun, unfold } from "../task-path.ts";
+
+const CHART = "oci://example.org/market/dekuper:1.0.0";
+const WALLET = "Local test account";
+
+let market: GpuMarket;
+before(async () => {
+  market = await startGpuMarket(["North", "South"], { chart: CHART });
+});
+after(() => market?.stop());
+
+it("the form, from a first visit to a first run", async (t) => {
+  const page = await market.visit();
+  t.after(() => page.context().close());
+
+  await t.test(
+    "warns of idle GPUs, separate models, a mistyped script, an Install that is no command, and an unread variable",
+    async () => {
+      await unfold(page);
+      for (const [label, text, warning] of [
+        ["GPUs per worker", "8", "it uses 1 of its 8 GPUs"],
+        ["Workers", "2", "the 2 workers do not train together"],
+        ["Providers", "2", "the 2 providers train separate models"],
+        ["Command", "python3 trian.py", "trian.py is not among the files"],
+        ["Install", "transformers", "pip install transformers"],
+        ["Sweep", "RATE=1,2", "no uploaded file reads it"],
+      ] as const) {
+        await field(page, label).fill(text);
+        await panelOf(page).getByText(warning).waitFor();
+      }
+      await looksRight(page, "slips", { inView: page.getByText(/^At most/) });
+      await page.setViewportSize({ width: 390, height: 844 });
+      await field(page, "Sweep").scrollIntoViewIfNeeded();
+      await button(page, /^Show \d warnings$/).click();
+      const top = (await panelOf(page).getByText("transformers is no command").boundingBox())?.y ?? -1;
+      assert.ok(top > 0 && top < 844, `${top}`);
+      await page.setViewportSize({ width: 1280, height: 844 });
+      await button(page, "Back to the example").click();
+      await button(page, "Discard my changes").click();
+      await shows(page, "python3 train.py");
+    },
+  );
+
+  await t.test("offers a shorter run for a small budget", async () => {
+    await field(page, "Never more than").fill("0.1");
+    await page.getByText(/^Even one minute needs a limit of 0\.4\d dUSD/).waitFor();
+    await field(page, "Never more than").fill("0.5");
+    await button(page, "Stop after 3m").click();
+    await page.getByText(/^At most 0\.4\d dUSD/).waitFor();
+  });
+
+  await t.test(
+    "says that a mistyped word is neither a host nor a set, and unfolds a field with a mistake",
+    async () => {
+      await example(page, "task.yaml");
+      await field(page, "task.yaml").fill(
+        "{ template: batch, command: ls, duration: 1m, network: huggingfce }",
+      );
+      await page
+        .getByText(/huggingfce is neither a host's name nor one of the sets .*huggingface/)
+        .first()
+        .waitFor();
+      await field(page, "task.yaml").fill("{ template: batch, command: ls, duration: 1m, grace: soon }");
+      await page.getByText(/^Expected a duration/).waitFor();
+    },
+  );
+
+  await t.test(
+    "prices one model at two providers before sign-in and with an empty balance, and measures their link after the deposit",
+    async () => {
+      const unmeasured = page.getByText(
+        "The link between these providers is measured once you have a balance.",
+      );
+      await example(page, "Two providers");
+      await field(page, "train.py").getByText("dekuper.torch").first().waitFor();
+      await panelOf(page)
+        .getByText(/^2 workers at 2 providers/)
+        .waitFor();
+      await unmeasured.waitFor();
+      assert.equal(
+        await panelOf(page)
+          .getByText(/^\d+ warnings?$/)
+          .count(),
+        0,
+      );
+      await looksRight(page, "two-providers");
+      await page.getByRole("banner").getByRole("button", { name: "Sign in" }).click();
+      await page.getByRole("dialog").getByRole("button", { name: WALLET }).click();
+      await button(page.getByRole("dialog"), /^Add 20/).waitFor();
+      await page.keyboard.press("Escape");
+      await page.getByText(/^It needs .* in your balance to start/).waitFor();
+      await button(page, "Run for 4.40 dUSD an hour").click({ trial: true });
+      await unmeasured.waitFor();
+      await button(page, /^Balance /).click();
+      await button(page, "Add money").click();
+      await button(page.getByRole("dialog"), /^Add 20/).click();
+      await unmeasured.waitFor({ state: "detached" });
+      await page.reload();
+      await button(page, "Run for 4.40 dUSD an hour").click({ trial: true });
+    },
+  );
+
+  await t.test("opens a terminal for the example Shell", async () => {
+    await example(page, "Shell");
+    await panelOf(page).getByText("A terminal, until you stop the run").waitFor();
+    assert.doesNotMatch(await page.getByRole("main").innerText(), /export -p/);
+    await looksRight(page, "shell-form");
+    await runDraft(page);
+    const shell = page.getByRole("region", { name: "Shell" });
+    await shell.getByText("Waiting for the setup").waitFor();
+    // A simulated session has no terminal, so a line ends only with Ctrl-J.
+    await shell.getByRole("textbox").pressSequentially("echo rank=$NODE_RANK");
+    await shell.getByRole("textbox").press("Control+j");
+    await shell.getByText("rank=0").waitFor();
+    // Nor is it persistent, like the sessions of an older provider.
+    await page.getByText("the shell and its jobs end when you leave this page").waitFor();
+    await stopRun(page);
+  });
+
+  await t.test("names the market's chart under Provide", async () => {
+    await openPage(page, market.url, "Provide");
+    await page.getByText(`helm upgrade --install dekuper ${CHART} `).waitFor();
+  });
+});
+
+it("offers any GPU if nobody has the chosen one", async (t) => {
+  const page = await market.visit();
+  t.after(() => page.context().close());
+  await openDraft(page, market.url, { resources: { gpu: "B200" } });
+  await page.getByText("No provider fits").waitFor();
+  await button(page, "Allow any GPU").click();
+  await button(page, RUN).waitFor();
+});
+
+it("lets a user go on while it opens a link", async (t) => {
+  const page = await market.visit();
+  t.after(() => page.context().close());
+  const errors: Error[] = [];
+  page.on("pageerror", (error) => errors.push(error));
+  const heading = page.getByRole("heading", { name: "New run", exact: true });
+  const leave = async () => {
+    await heading.waitFor();
+    await openPage(page, market.url, "Docs");
+    await heading.waitFor({ state: "detached" });
+  };
+  const open = (name: string) => page.evaluate(`next.router.push("/submit#task.yaml=name:+${name}")`);
+
+  // Just when the page takes the link out of its address.
+  await leave();
+  await page.evaluate(`next.router.events.on("hashChangeStart", function goOn() {
+    next.router.events.off("hashChangeStart", goOn);
+    queueMicrotask(() => (window.wentOn = next.router.push("/submit#on")));
+  })`);
+  await open("first");
+  await page.waitForURL(/#on$/);
+  await page.evaluate("wentOn"); // the address changes first, and Next rejects a change of the hash that a click cuts short
+
+  // While the page still reads its drafts.
+  await leave();
+  await page.evaluate(`{
+    const query = navigator.locks.query.bind(navigator.locks);
+    const left = new Promise((resolve) => (window.readOn = resolve));
+    navigator.locks.query = () => left.then(query);
+    localStorage.removeItem("dekuper.draft.3.Opened");
+  }`);
+  await open("second");
+  await leave();
+  await page.evaluate("readOn()");
+  await page.waitForFunction(`localStorage.getItem("dekuper.draft.3.Opened")?.includes("second")`);
+  await page.waitForTimeout(1_000);
+  assert.deepEqual([page.url(), errors], [`${market.url}/docs`, []]);
+});
+
+it("offers an interruptible node only once the user accepts that, and marks it", async (t) => {
+  await market.addLender("A100");
+  const page = await market.visit();
+  t.after(() => page.context().close());
+  await openDraft(page, market.url, { resources: { gpu: "A100" } });
+  await page.getByText("No provider fits").waitFor();
+  await looksRight(page, "interruptible-declined");
+  await button(page, "Accept interruption").click();
+  await panelOf(page).getByText("Interruptible, with 2m of notice.").waitFor();
+  await button(page, RUN).waitFor();
+  await looksRight(page, "interruptible-offer");
+});

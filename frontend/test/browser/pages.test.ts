@@ -1,0 +1,119 @@
+import assert from "node:assert/strict";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import { aNetwork } from "../../../packages/client/test/builders.ts";
+import { launchBrowser, looksRight, newProfile } from "../browser.ts";
+import { serveDapp } from "../dapp-server.ts";
+import { firstViewKb } from "../scripts-size.ts";
+import { button, field, unfold } from "../task-path.ts";
+
+/** Its RPC does not answer. */
+const NETWORK = { ...aNetwork(), burnerKey: `0x${"6".repeat(64)}` };
+
+/** Waits for earlier writes, and then blocks the store as a slow disk does. */
+const STALL_DRAFTS = `new Promise((stalled) => {
+  indexedDB.open("dekuper").onsuccess = ({ target }) => {
+    const store = target.result.transaction("drafts", "readwrite").objectStore("drafts");
+    const again = () => { store.count().onsuccess = () => { stalled(); again(); }; };
+    again();
+  };
+})`;
+
+describe("the dApp while the chain does not answer", () => {
+  let dapp: { url: string; stop(): Promise<void> };
+  let browser: Browser;
+  let page: Page;
+
+  before(async () => {
+    dapp = await serveDapp(NETWORK);
+    browser = await launchBrowser();
+  });
+
+  beforeEach(async () => {
+    page = await (await newProfile(browser)).newPage();
+  });
+
+  afterEach(() => page.context().close());
+
+  after(async () => {
+    await browser?.close();
+    await dapp?.stop();
+  });
+
+  it("says that the chain does not answer, and what to do", async () => {
+    await page.goto(dapp.url);
+    await page.getByText("RPC_UNAVAILABLE").first().waitFor();
+    await looksRight(page, "no-chain");
+  });
+
+  it("keeps a draft with its files over a reload, one for each example", async () => {
+    await page.goto(`${dapp.url}/submit`);
+    await field(page, "Command").fill("echo mine");
+    const file = { name: "words.txt", mimeType: "text/plain", buffer: Buffer.from("forty-two") };
+    await page.getByLabel("Add files").setInputFiles([file]);
+    await button(page, "Remove words.txt").waitFor();
+    await page.getByRole("radio", { name: "Fine-tune" }).click();
+    await field(page, "tune.py").waitFor();
+    await page.evaluate(STALL_DRAFTS);
+    await field(page, "Command").fill("echo another");
+    await page.reload();
+    assert.equal(await field(page, "Command").inputValue(), "echo another");
+    await page.getByRole("radio", { name: "Script" }).click();
+    await button(page, "Remove words.txt").waitFor();
+    assert.equal(await field(page, "Command").inputValue(), "echo mine");
+  });
+
+  it("shows task.yaml in the form, and the command for what needs a login", async () => {
+    await page.goto(`${dapp.url}/submit`);
+    await page.getByRole("radio", { name: "task.yaml" }).check();
+    await field(page, "task.yaml").fill("{ template: pytorch, timeout: 6h, inputs: [s3://bucket/data] }");
+    await page.getByText("This needs your login for AWS").waitFor();
+    await page.getByText("dekuper run task.yaml").waitFor();
+    assert.equal(await field(page, "Stop after").inputValue(), "6h");
+  });
+
+  it("names each mistake at its field", async () => {
+    await page.goto(`${dapp.url}/submit`);
+    await unfold(page);
+    await field(page, "Memory").fill("lots");
+    await field(page, "Stop after").fill("soon");
+    await page.getByText("Expected a size such as 500Mi or 64Gi.", { exact: true }).waitFor();
+    await page.getByText("Expected a duration such as 90s, 30m, 6h or 1h30m.", { exact: true }).waitFor();
+    await looksRight(page, "mistakes");
+  });
+
+  it("offers the test account on local networks only, whatever the network file holds", async () => {
+    const choices = async () => {
+      await page.goto(dapp.url);
+      await page.getByRole("banner").getByRole("button", { name: "Sign in" }).click();
+      await page.getByText("No wallet was found in this browser.").waitFor();
+      return page.getByRole("button", { name: "Local test account" }).count();
+    };
+    assert.equal(await choices(), 1);
+    await looksRight(page, "sign-in");
+    await page.route("**/network.json", (route) => route.fulfill({ json: { ...NETWORK, local: false } }));
+    assert.equal(await choices(), 0);
+  });
+
+  it("says so when the site has no network file", async () => {
+    await page.route("**/network.json", (route) => route.fulfill({ status: 404, json: {} }));
+    await page.goto(dapp.url);
+    await page.getByText("NETWORK_UNKNOWN").waitFor();
+  });
+
+  it("runs no inline script, and does not work in a frame", async () => {
+    await page.goto(dapp.url);
+    await page.getByText("RPC_UNAVAILABLE").first().waitFor(); // the app has started
+    await page.evaluate(`document.body.append(
+      Object.assign(document.createElement("script"), { text: "window.ran = true" }),
+      Object.assign(document.createElement("iframe"), { src: "/submit" }))`);
+    await page.frameLocator("iframe").getByText("This app does not work inside another page.").waitFor();
+    assert.equal(await page.evaluate("window.ran"), undefined);
+  });
+
+  it("has its headline in the HTML, which names under 200 kB of script", async () => {
+    assert.match(await (await fetch(dapp.url)).text(), /<h1>Train on GPUs all over the world/);
+    const size = await firstViewKb(dapp.url);
+    assert.ok(size > 50 && size < 200, `${size} kB`);
+  });
+});

@@ -1,0 +1,46 @@
+import { newRecord } from "@dekuper/client";
+import { createRoot } from "react-dom/client";
+import { aNetwork, aRun } from "../../../packages/client/test/builders.ts";
+import "../../ui/globals.css";
+import { readKey, storeCurrentKey } from "../../features/key/kept-key.ts";
+import { browserRunRecordStore } from "../../features/storage/browser-records.ts";
+import { browserStore } from "../../features/storage/browser-store.ts";
+import { openDatabase } from "../../features/storage/open-database.ts";
+import { StorageNotice } from "../../features/storage/storage-notice.tsx";
+
+/** Returns the version of a database and the entries of its stores, without the app's code. */
+async function dump(name = "dekuper") {
+  const answerOf = <Result,>(request: IDBRequest<Result>) =>
+    new Promise<Result>((resolve) => request.addEventListener("success", () => resolve(request.result)));
+  const database = await answerOf(indexedDB.open(name));
+  const stores: Record<string, unknown[]> = {};
+  for (const name of database.objectStoreNames) {
+    const store = database.transaction(name).objectStore(name);
+    const [keys, values] = await Promise.all([answerOf(store.getAllKeys()), answerOf(store.getAll())]);
+    stores[name] = keys.map((key, index) => [key, values[index]]);
+  }
+  database.close();
+  return { version: database.version, stores };
+}
+
+const run = aRun();
+/** What a test can call in the page. */
+const app = {
+  browserStore,
+  openDatabase,
+  keepKey: storeCurrentKey,
+  readKey,
+  dump,
+  deployment: aNetwork().deployment,
+  record: newRecord({ id: run.taskId, consumer: run.consumer, name: "train", createdAt: 1, run }),
+  records: browserRunRecordStore(aNetwork().deployment.taskRegistry),
+};
+export type StoragePage = typeof app;
+Object.assign(globalThis, { app });
+
+createRoot(document.querySelector("main") as HTMLElement).render(
+  <>
+    <h1>Storage</h1>
+    <StorageNotice />
+  </>,
+);

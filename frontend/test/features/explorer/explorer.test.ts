@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import type { MarketNode } from "@dekuper/client/internal";
+import type { Presence } from "@dekuper/protocol";
+import { zeroAddress } from "viem";
+import { anOffer } from "../../../../packages/client/test/operator.ts";
+import { paymentBarsOf } from "../../../features/explorer/payment-bars.ts";
+import { gpuModelsOf } from "../../../features/gpus/models.ts";
+import { CONNECTING, describeSilence, updatePresence } from "../../../features/peers/listening.ts";
+
+it("a silent node is offline only once the browser has heard other nodes for a while", () => {
+  let state = CONNECTING;
+  const after = (updates: number, hearsAnother: boolean): string => {
+    const presence = new Map(hearsAnother ? [[zeroAddress, {} as Presence]] : []);
+    for (let update = 0; update < updates; update++) state = updatePresence(state, presence);
+    return describeSilence(state);
+  };
+  assert.equal(after(10, false), "Connecting");
+  assert.equal(after(600, false), "Unknown");
+  assert.equal(after(10, true), "Connecting");
+  assert.equal(after(10, true), "Offline");
+  assert.equal(after(1, false), "Connecting", "the browser has lost its own connection");
+});
+
+it("a model's price comes from an interruptible node only if no other node has the model", () => {
+  const cheap = anOffer({ interruptible: { noticeSeconds: 60 }, rates: { gpuHour: 1n, vCpuHour: 0n } });
+  const priceAt = (...offers: MarketNode["offer"][]): unknown[] => {
+    const [model] = gpuModelsOf(
+      offers.map((offer) => ({ offer }) as MarketNode),
+      new Map(),
+    );
+    return [model?.from, model?.isInterruptible];
+  };
+  assert.deepEqual(priceAt(cheap, anOffer()), [2_000_000n, false]);
+  assert.deepEqual(priceAt(cheap), [1n, true]);
+});
+
+it("simulated GPUs get their own rows, below the real ones", () => {
+  const real = {
+    gpus: 1,
+    gpuModel: "L4",
+    gpuMemoryMiB: 23_034,
+    vCpus: 1,
+    memoryMiB: 1,
+    storageMiB: 1,
+    count: 1,
+  };
+  const simulated = { ...real, isSimulated: true };
+  const offer = anOffer({
+    machines: [{ ...simulated, gpuModel: "H100", gpuMemoryMiB: 81_559 }, simulated, real],
+  });
+  assert.deepEqual(
+    gpuModelsOf([{ offer } as MarketNode], new Map()).map(
+      ({ model, isSimulated }) => `${model} ${isSimulated}`,
+    ),
+    ["L4 false", "H100 true", "L4 true"],
+  );
+});
+
+it("a chart of payments loses none at the edges of its period, whatever that period's length", () => {
+  const from = 1_800_000_123;
+  for (const seconds of [0, 36, 3_600, 86_400, 30 * 86_400]) {
+    const until = from + seconds;
+    const payments = [
+      { time: from, amount: 1n },
+      { time: until, amount: 2n },
+    ];
+    const amounts = paymentBarsOf(payments, { from, until }).bars.map(({ amount }) => amount);
+    assert.match(amounts.join(""), seconds === 0 ? /^3$/ : /^10{10,47}2$/);
+  }
+});

@@ -1,0 +1,4 @@
+import type { LeaseRef } from "@dekuper/protocol";
+
+/** Formats a lease as `taskId:index`, for use as a map key and in messages. */
+export const leaseName = ({ taskId, index }: LeaseRef): string => `${taskId}:${index}`;

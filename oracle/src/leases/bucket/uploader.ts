@@ -1,0 +1,190 @@
+/**
+ * The node has no credentials for a consumer's bucket, only presigned URLs for a fixed set of numbered objects, called
+ * slots. An upload first writes packs of chunks into unused slots, and then a manifest that lists them, so an interrupted
+ * upload leaves the previous snapshot intact.
+ */
+
+import { readFileSync, renameSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { setImmediate } from "node:timers/promises";
+import {
+  type BucketGrant,
+  type BundleInfo,
+  type Digest,
+  inParallel,
+  linkTo,
+  MANIFEST_SLOTS,
+  MAX_BUCKET_SLOTS,
+  MAX_MANIFEST_PARTS,
+  MAX_PART_BYTES,
+  type Manifest,
+  parseLongJson,
+  type SealedPart,
+  sealAll,
+  sealBundle,
+  type TaskKey,
+} from "@dekuper/protocol";
+import type { SnapshotInfo } from "@dekuper/protocol/internal";
+import { decrypt, encryptInPieces } from "../../storage/journal/sealed.ts";
+import type { BucketTransport } from "./bucket-line.ts";
+import { planPacks } from "./packs.ts";
+
+/** Packs are uploaded in parallel because S3 accepts only about 100 MB/s per connection. */
+const MAX_PARALLEL_UPLOADS = 16;
+
+/** The state saved on disk, so that a restarted daemon can resume without the client and never overwrites a pack in use. */
+interface UploaderState {
+  readonly links: BucketGrant;
+  /** When the client sent the presigned URLs, in Unix seconds. */
+  readonly grantedAt: number;
+  /** The last two manifests, the newest first. */
+  readonly held: readonly Manifest[];
+  /** A manifest whose packs are all uploaded, but whose own upload has not been confirmed. */
+  readonly pending?: Manifest | undefined;
+}
+
+/** Uploads one lease's snapshots to the consumer's bucket, which always holds the last completely uploaded snapshot. */
+export class Uploader {
+  private readonly file: string;
+  private readonly key: TaskKey;
+  private readonly store: (part: SealedPart) => Promise<void>;
+  private state: UploaderState | undefined;
+  private saving: Promise<void> = Promise.resolve();
+  private isClosed = false;
+
+  /**
+   * The state in `file` is encrypted with the task's key, which the node deletes with the lease. `store` puts a chunk in
+   * the blob store for the duration of the upload.
+   */
+  constructor(file: string, key: TaskKey, store: Uploader["store"]) {
+    this.file = file;
+    this.key = key;
+    this.store = store;
+    try {
+      this.state = parseLongJson(
+        decrypt(key.reveal(), readFileSync(file)),
+        MAX_BUCKET_SLOTS,
+      ) as UploaderState;
+    } catch {
+      this.state = undefined; // the client resends the presigned URLs when the run's status shows none
+    }
+  }
+
+  get grantedAt(): number | undefined {
+    return this.state?.grantedAt;
+  }
+
+  get newest(): BundleInfo | undefined {
+    return this.state?.held[0]?.checkpoint;
+  }
+
+  /** Tells whether the newest manifest in the bucket already lists this checkpoint and output. */
+  has({ checkpoint, output }: Pick<SnapshotInfo, "checkpoint" | "output">): boolean {
+    const [newest] = this.state?.held ?? [];
+    const held = newest?.snapshot ?? { checkpoint: newest?.checkpoint, output: undefined };
+    return held.checkpoint?.digest === checkpoint?.digest && held.output?.digest === output?.digest;
+  }
+
+  grant(links: BucketGrant, grantedAt: number): Promise<void> {
+    return this.save({ links, grantedAt });
+  }
+
+  /** Stops all further writes to the state file. */
+  close(): void {
+    this.isClosed = true;
+  }
+
+  /** Uploads a snapshot. `sizes` gives the size of each of its chunks, in file order. Calls must not overlap. */
+  async upload(
+    snapshot: SnapshotInfo,
+    sizes: Map<Digest, number>,
+    line: BucketTransport,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.commit(line, signal);
+    if (this.state === undefined || this.has(snapshot)) return;
+    const checkpoint = snapshot.checkpoint ?? (await this.addEmptyBundle(sizes, snapshot.takenAt));
+    const { held, links } = this.state;
+    const { kept, fresh } = await planPacks(sizes, held, links.signatures.length);
+    const sequence = (held[0]?.sequence ?? -1) + 1;
+    const pending: Manifest = { version: 1, sequence, checkpoint, snapshot, packs: [...kept, ...fresh] };
+    if ((await serializeManifest(pending)).length > MAX_MANIFEST_PARTS * MAX_PART_BYTES)
+      throw new RangeError(`the checkpoint has ${sizes.size} chunks, which is more than a manifest can name`);
+    await inParallel(fresh, MAX_PARALLEL_UPLOADS, ({ slot, parts }) =>
+      line.put(
+        this.linkTo(slot),
+        parts.map(([name]) => name),
+        signal,
+      ),
+    );
+    await this.save({ pending });
+    await this.commit(line, signal);
+  }
+
+  /** Adds an empty placeholder checkpoint, because Dekuper 0.3.0 clients expect a checkpoint in every manifest. */
+  private async addEmptyBundle(sizes: Map<Digest, number>, takenAt: number): Promise<BundleInfo> {
+    const empty = await sealBundle(this.key, [{}]);
+    await this.store(empty);
+    sizes.set(empty.name, empty.bytes.length);
+    return { digest: empty.name, size: empty.bytes.length, takenAt };
+  }
+
+  private async commit(line: BucketTransport, signal: AbortSignal): Promise<void> {
+    const { pending, held = [] } = this.state ?? {};
+    if (pending === undefined) return;
+    const parts = await sealAll(this.key, await serializeManifest(pending));
+    for (const part of parts) await this.store(part);
+    await line.put(
+      this.linkTo(pending.sequence % MANIFEST_SLOTS),
+      parts.map(({ name }) => name),
+      signal,
+    );
+    await this.save({ pending: undefined, held: [pending, ...held].slice(0, MANIFEST_SLOTS) });
+  }
+
+  private linkTo(slot: number): string {
+    const { base = "", query = "", signatures = [] } = this.state?.links ?? {};
+    return linkTo(base, query, { path: `${slot}`, signature: signatures[slot] ?? "" });
+  }
+
+  /** Writes a change to the state file, after all earlier writes have finished. */
+  private save(change: Partial<UploaderState>): Promise<void> {
+    const saved = this.saving.then(() => this.write({ held: [], ...this.state, ...change } as UploaderState));
+    this.saving = saved.catch(() => undefined);
+    return saved;
+  }
+
+  private async write(state: UploaderState): Promise<void> {
+    const { held, pending, ...rest } = state;
+    const text: (Uint8Array | string)[] = [JSON.stringify(rest).slice(0, -1), ',"held":['];
+    for (const [at, manifest] of held.entries())
+      text.push(at === 0 ? "" : ",", await serializeManifest(manifest));
+    text.push(...(pending === undefined ? ["]}"] : ['],"pending":', await serializeManifest(pending), "}"]));
+    const draft = `${this.file}.draft`;
+    const plain = text.map((piece) => (typeof piece === "string" ? Buffer.from(piece) : piece));
+    await writeFile(draft, await encryptInPieces(this.key.reveal(), plain), { flush: true });
+    if (this.isClosed) rmSync(draft, { force: true });
+    else renameSync(draft, this.file);
+    this.state = state;
+  }
+}
+
+const manifestJsonCache = new WeakMap<Manifest, Uint8Array>();
+
+/**
+ * Serializes a manifest. For a 2 TB snapshot that is 20 MB of JSON, so this caches the result and yields to the event loop
+ * after each pack.
+ */
+async function serializeManifest(manifest: Manifest): Promise<Uint8Array> {
+  const known = manifestJsonCache.get(manifest);
+  if (known !== undefined) return known;
+  const { packs, ...rest } = manifest;
+  const pieces = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"packs":[`)];
+  for (const [at, pack] of packs.entries()) {
+    pieces.push(Buffer.from((at === 0 ? "" : ",") + JSON.stringify(pack)));
+    await setImmediate();
+  }
+  const text = Buffer.concat([...pieces, Buffer.from("]}")]);
+  manifestJsonCache.set(manifest, text);
+  return text;
+}

@@ -1,0 +1,253 @@
+import { isDeepStrictEqual } from "node:util";
+import {
+  type AnswerOf,
+  DekuperError,
+  destinationsOf,
+  type EndReason,
+  isDekuperError,
+  type LeaseRef,
+  type Member,
+  type RequestOf,
+  type RunStatus,
+  type SiteLink,
+  siteOf,
+} from "@dekuper/protocol";
+import { endedBecause } from "@dekuper/protocol/internal";
+import { leaseName } from "../base/lease-name.ts";
+import type { ActiveLease } from "../chain/leases.ts";
+import type { ChainReader } from "../chain/reader.ts";
+import type { LeaseObservation } from "../cluster/driver.ts";
+import type { Caller, RequestHandlers } from "../peers/peer.ts";
+import type { BlobStore } from "../storage/chunks/blob-store.ts";
+import { digestOfPin, savedPinPrefixOfKind } from "../storage/chunks/pins.ts";
+import type {
+  EarlierAttemptSave,
+  LeaseJournal,
+  LeaseRecord,
+  LeaseSecrets,
+} from "../storage/journal/leases.ts";
+import { bundleInfoOf, snapshotInfoOf } from "../storage/journal/snapshots.ts";
+import { deletionTimeOf } from "./deletion.ts";
+import type { ExtensionSigner } from "./extensions.ts";
+import type { LogCapture } from "./log-capture.ts";
+import { findSpecMismatch, type TaskDataStore } from "./task-data.ts";
+import { workerStatesOf } from "./worker-states.ts";
+
+export interface RunServiceDeps {
+  readonly journal: LeaseJournal;
+  readonly material: Pick<TaskDataStore, "spec" | "keep">;
+  readonly blobs: Pick<BlobStore, "pins">;
+  readonly logs: Pick<LogCapture, "lastWrite">;
+  /** Returns the lease's terms as last read from the chain. */
+  readonly termsOf: (lease: LeaseRef) => ActiveLease | undefined;
+  /** Returns the lease's state as last observed in the cluster. */
+  readonly seen: (lease: LeaseRef) => LeaseObservation | undefined;
+  /** Returns the state of the connections to the run's other providers. */
+  readonly linksOf: (lease: LeaseRef) => readonly SiteLink[];
+  /** Reads the chain at once, and more often for some seconds, because a consumer is waiting. */
+  readonly hurry: () => void;
+  readonly extensions: Pick<ExtensionSigner, "sign">;
+  /** Returns the Unix time at which all commands will be stopped, if the node is being drained. */
+  readonly drainAt?: () => number | undefined;
+  /** Returns the fields that other components of the daemon add to a run's status. */
+  readonly moreOf?: (record: LeaseRecord) => Partial<RunStatus>;
+  readonly reader: Pick<ChainReader, "now">;
+}
+
+/** The maximum number of spec digests that fit in one response. */
+const MAX_SPECS_PER_RESPONSE = 200;
+/** Exit code after SIGKILL. */
+const SIGKILL_EXIT_CODE = 128 + 9;
+
+/** Answers consumers' requests about their runs. */
+export class RunService
+  implements
+    Pick<RequestHandlers, "start" | "status" | "spec" | "note" | "stop" | "pause" | "extend" | "kept">
+{
+  private readonly deps: RunServiceDeps;
+
+  constructor(deps: RunServiceDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Accepts the task's key, and stores it on disk before responding. Throws `BLOB_NOT_FOUND` if the spec or inputs are
+   * missing, and `BLOB_CORRUPT` if the key does not decrypt them.
+   */
+  async start({ taskId, index, ...named }: RequestOf<"start">, caller: Caller): Promise<RunStatus> {
+    const record = this.find({ taskId, index }, caller);
+    const isOver = record.isClosed || record.result !== undefined || record.left !== undefined;
+    const { members = [] } = named;
+    if (record.key === undefined && !isOver) {
+      const { key: seed, salt, spec, inputs, checkpoint, output, reached, secrets: masked, volumes } = named;
+      const saved = { checkpoint, output, reached, fallback: named.fallback };
+      this.deps.journal.recordNote(record, named.note);
+      await this.take(record, { seed, salt, spec, inputs, ...saved, masked, volumes }, members);
+    } else if (record.site !== undefined && !isDeepStrictEqual(record.members, members))
+      this.deps.journal.recordMembers(record, record.site, members);
+    this.deps.hurry();
+    return this.status({ taskId, index }, caller);
+  }
+
+  async status(lease: LeaseRef, caller: Caller): Promise<RunStatus> {
+    const record = this.find(lease, caller);
+    const { steps, startedAt, attempt, envelope, run, checkpoint, previousCheckpoint, output, result, left } =
+      record;
+    const ended = endReasonOf(record);
+    const lastLogAt = await this.deps.logs.lastWrite(lease, envelope.workers);
+    const terms = this.deps.termsOf(lease);
+    const fundedUntil = terms?.fundedUntil;
+    // A command that has not started yet will get all the time by which the lease was extended.
+    const { round, keepsUntil } = record;
+    const applied = (this.deps.seen(lease)?.extendedSeconds ?? 0) + (round?.extendedBefore ?? 0) || undefined;
+    const extendedSeconds =
+      steps.has("started") && keepsUntil === undefined ? applied : terms?.extendedSeconds;
+    const traffic = (run ?? this.deps.seen(lease))?.traffic;
+    const wasKilled = this.deps.seen(lease)?.workers.some(({ exitCode }) => exitCode === SIGKILL_EXIT_CODE);
+    const drainAt = (result ?? left) === undefined ? this.deps.drainAt?.() : undefined;
+    const deletesAt = deletionTimeOf(record);
+    return {
+      phase: phaseOf(record),
+      ...(drainAt === undefined ? {} : { drainAt }),
+      attempt: attempt - (round?.firstAttempt ?? 1) + Number(steps.has("started")),
+      ...(round && { round: round.number }),
+      ...(keepsUntil && { keepsUntil }),
+      workers: [
+        ...(run?.workers ?? workerStatesOf(this.deps.seen(lease), envelope.workers, record.isInterruptible)),
+      ],
+      ...(startedAt === undefined ? {} : { startedAt }),
+      ...(lastLogAt === undefined ? {} : { lastLogAt }),
+      ...(fundedUntil === undefined ? {} : { fundedUntil }),
+      ...(extendedSeconds === undefined ? {} : { extendedSeconds }),
+      ...(traffic === undefined || destinationsOf(envelope).length === 0 ? {} : { traffic }),
+      ...(checkpoint === undefined ? {} : { checkpoint: bundleInfoOf(checkpoint) }),
+      ...(previousCheckpoint === undefined ? {} : { previousCheckpoint: bundleInfoOf(previousCheckpoint) }),
+      ...(output === undefined ? {} : { output: bundleInfoOf(output) }),
+      ...(record.snapshot && !record.snapshot.isGiven && { snapshot: record.snapshot }),
+      ...(record.fallback && !record.fallback.isGiven && { fallback: snapshotInfoOf(record.fallback) }),
+      ...(record.newer && {
+        newer: { ...snapshotInfoOf(record.newer), isAtEnd: record.newer.attempt === attempt },
+      }),
+      ...(record.earlier && { earlier: earlierAttemptStatus(record, record.earlier) }),
+      ...(envelope.providers === undefined ? {} : { links: [...this.deps.linksOf(lease)] }),
+      ...(result === undefined ? {} : { result }),
+      ...(deletesAt && { deletesAt: Math.floor(deletesAt) }),
+      ...(left === undefined ? {} : { left }),
+      ...(ended === undefined ? {} : { ended }),
+      ...(record.pause?.sentAt !== undefined &&
+        (result ?? left) === undefined && {
+          pause: { isSaved: isPausedAndSaved(record), ...(wasKilled && { wasKilled }) },
+        }),
+      ...this.deps.moreOf?.(record),
+    };
+  }
+
+  async spec(lease: LeaseRef, caller: Caller): ReturnType<RequestHandlers["spec"]> {
+    const specs = await this.deps.blobs.pins(savedPinPrefixOfKind(this.find(lease, caller), "spec"));
+    specs.sort((one, other) => other.changedAt - one.changedAt);
+    return { digests: specs.slice(0, MAX_SPECS_PER_RESPONSE).map(({ name }) => digestOfPin(name)) };
+  }
+
+  async note(lease: LeaseRef, caller: Caller): ReturnType<RequestHandlers["note"]> {
+    const { note } = this.find(lease, caller);
+    return note === undefined ? {} : { note };
+  }
+
+  /** Stops the commands. The node delivers their output so far, and does not keep the pods warm. */
+  async stop({ why, ...lease }: RequestOf<"stop">, caller: Caller): Promise<RunStatus> {
+    const record = this.find(lease, caller);
+    if (!record.isClosed && record.result === undefined) this.deps.journal.recordStop(lease, "consumer", why);
+    else if (record.keepsUntil !== undefined) this.deps.journal.recordRelease(lease);
+    this.deps.hurry();
+    return this.status(lease, caller);
+  }
+
+  async pause(
+    { seconds, isFinal = false, ...lease }: RequestOf<"pause">,
+    caller: Caller,
+  ): Promise<RunStatus> {
+    const { journal, reader, hurry } = this.deps;
+    const record = this.find(lease, caller);
+    if (phaseOf(record) === "running")
+      journal.recordPause(lease, {
+        until: reader.now() + seconds,
+        isFinal: isFinal && isPausedAndSaved(record),
+      });
+    hurry();
+    return this.status(lease, caller);
+  }
+
+  async extend({ endsAt, ...lease }: RequestOf<"extend">, caller: Caller): Promise<AnswerOf<"extend">> {
+    const { extensions, termsOf, seen, hurry } = this.deps;
+    const facts = { record: this.find(lease, caller), terms: termsOf(lease), seen: seen(lease) };
+    hurry();
+    return extensions.sign(facts, endsAt);
+  }
+
+  async kept(
+    { taskId, index, checkpoint }: RequestOf<"kept">,
+    caller: Caller,
+  ): Promise<Record<string, never>> {
+    const record = this.find({ taskId, index }, caller);
+    if (record.checkpoint?.digest === checkpoint) this.deps.journal.recordKept(record, checkpoint);
+    if (record.result?.statement.delivery === checkpoint) this.deps.journal.recordResultSaved(record);
+    return {};
+  }
+
+  /** Checks the decrypted spec and stores the key. Aborts the lease if the spec does not match the task that was prepared. */
+  private async take(record: LeaseRecord, secrets: LeaseSecrets, members: readonly Member[]): Promise<void> {
+    const { journal, material } = this.deps;
+    const { index, envelope } = record;
+    const leave = (reason: string, has: string) => journal.recordLeft(record, { reason, has });
+    try {
+      const spec = await material.spec(record, secrets);
+      const difference = findSpecMismatch(spec, envelope);
+      if (difference !== undefined) return leave("spec-differs", difference);
+      await material.keep(record, secrets);
+      if (spec.providers !== undefined) journal.recordMembers(record, siteOf(spec, index), members);
+    } catch (error) {
+      if (!isDekuperError(error, "MESSAGE_INVALID")) throw error;
+      return leave("spec-invalid", error.message.slice(0, 128));
+    }
+    journal.recordKey(record, secrets);
+  }
+
+  /** Finds a lease of the caller. Throws for other consumers' leases as if they did not exist. */
+  find(lease: LeaseRef, { consumer }: Caller): LeaseRecord {
+    const record = this.deps.journal.find(lease);
+    if (record === undefined || record.consumer !== consumer)
+      throw new DekuperError("NOT_FOUND", `This node has no lease ${leaseName(lease)} of this consumer's.`);
+    return record;
+  }
+}
+
+/** Returns the run's phase as it is reported to the consumer. */
+export function phaseOf({ steps, key, run, result, left }: LeaseRecord): RunStatus["phase"] {
+  if (result !== undefined || left !== undefined) return "over";
+  if (!steps.has("hired") || key === undefined) return "waiting";
+  if (!steps.has("started")) return "starting";
+  return run === undefined ? "running" : "ending";
+}
+
+const isPausedAndSaved = ({ pause, attempt, savedAttempt }: LeaseRecord): boolean =>
+  pause?.sentAt !== undefined && savedAttempt === attempt;
+
+/** Returns why the commands were stopped, in cases where the result's outcome does not explain it. */
+function endReasonOf({ stopCause, stopReason, run }: LeaseRecord): EndReason | undefined {
+  if (stopCause === undefined && run?.noGpu !== undefined) return { reason: run.noGpu };
+  if (stopCause === "moved") return endedBecause("moved");
+  if (stopCause === "idle") return endedBecause("idle", "node");
+  return stopCause === "disk-full" ? endedBecause("task-disk-full") : stopReason;
+}
+
+function earlierAttemptStatus(
+  { round }: LeaseRecord,
+  { attempt, checkpoint, output, step }: EarlierAttemptSave,
+): RunStatus["earlier"] {
+  return {
+    attempt: attempt - (round?.firstAttempt ?? 1) + 1,
+    ...(checkpoint && { checkpoint: bundleInfoOf(checkpoint) }),
+    ...(output && { output: bundleInfoOf(output) }),
+    ...(step !== undefined && { step }),
+  };
+}

@@ -1,0 +1,94 @@
+import type { Envelope } from "@dekuper/protocol";
+import { zeroHash } from "viem";
+import type { LeaseObservation } from "../cluster/driver.ts";
+import { resultPinPrefix } from "../storage/chunks/pins.ts";
+import type { EndedRun, LeaseRecord } from "../storage/journal/leases.ts";
+import type { LeaseActionDeps } from "./action-deps.ts";
+import { podRanksOf } from "./places.ts";
+import type { StallTimeout } from "./progress/silence.ts";
+import { storeResultBundle } from "./result/delivery.ts";
+import { signResult } from "./result/statement.ts";
+import { taskKeyFromSecrets } from "./task-data.ts";
+import { workerStatesOf } from "./worker-states.ts";
+
+/** Exit code after SIGTERM. */
+const SIGTERM_EXIT_CODE = 128 + 15;
+
+/**
+ * Stores the checkpoints, outputs and logs of all workers, then signs the result. `keepsUntil` returns when the warm pods
+ * expire.
+ */
+export async function storeAndSignResult(
+  record: LeaseRecord,
+  seen: LeaseObservation,
+  deps: LeaseActionDeps,
+  limit: StallTimeout,
+  keepsUntil?: () => number | undefined,
+): Promise<void> {
+  const { journal, snapshots, logs, blobs, clock } = deps;
+  const { key, envelope } = record;
+  if (key === undefined) return;
+  const ended = summarizeEndedRun(record, seen, Math.floor(clock.now() / 1000));
+  journal.recordRun(record, ended);
+  const { run = ended } = journal.find(record) ?? {};
+  const output = await snapshots.last(record, podRanksOf(seen), limit);
+  await deps.volumes.save(record, podRanksOf(seen)[0], limit);
+  const resultOf = async (rank: number) => {
+    limit.touch();
+    const log = await logs.finish(record, seen.workers[rank] ?? { rank }, limit.signal);
+    // If the pod agent noticed the full disk before an eviction, it has already said so in the log.
+    const isEvicted = record.stopCause === "disk-full" && seen.workers[rank]?.state !== "ended";
+    return { tree: output?.trees[rank] ?? null, log: isEvicted ? withEvictionNotice(log, envelope) : log };
+  };
+  const pin = `${resultPinPrefix(record, record.round?.number)}logs`;
+  const delivery = await storeResultBundle(
+    taskKeyFromSecrets(key),
+    envelope.workers,
+    resultOf,
+    (...part) => blobs.put(pin, ...part),
+    {
+      share: { site: record.site ?? 0, providers: envelope.providers ?? 1 },
+      read: (name) => blobs.read(name),
+    },
+  );
+  await blobs.sync(pin);
+  const result = await signResult({ ...record, inputs: key.inputs }, run, delivery, deps);
+  journal.recordResult(record, result, keepsUntil?.());
+}
+
+/** Appends an explanation to the log of a worker that the kubelet evicted for exceeding its storage. */
+async function* withEvictionNotice(
+  log: AsyncIterable<Uint8Array>,
+  { resources }: Envelope,
+): AsyncIterable<Uint8Array> {
+  yield* log;
+  yield Buffer.from(
+    `dekuper: The task's files exceeded its storage of ${resources.storageMiB} MiB, so its pod was deleted. ` +
+      "The result has the last copy of its files. Raise `resources.storage`.\n",
+  );
+}
+
+/** Describes how a run ended. `now` (Unix seconds) is used as the end time if the run was stopped while a worker was missing. */
+function summarizeEndedRun(
+  { startedAt, envelope, stopCause, isInterruptible }: LeaseRecord,
+  seen: LeaseObservation,
+  now: number,
+): EndedRun {
+  const { end, imageDigest = zeroHash } = seen;
+  const endedAt = end?.finishedAt ?? now;
+  const exitCode = end?.exitCode ?? -1;
+  return {
+    // A full disk is a failure, but clients would read exit code 0 as success.
+    exitCode: stopCause === "disk-full" && exitCode === 0 ? SIGTERM_EXIT_CODE : exitCode,
+    outOfMemory: end?.outOfMemory ?? false,
+    ...(end?.noGpu !== undefined && { noGpu: end.noGpu }),
+    timeLimit: end?.timeLimit ?? false,
+    imageDigest,
+    startedAt: Math.min(startedAt ?? endedAt, endedAt),
+    endedAt,
+    workers: workerStatesOf(seen, envelope.workers, isInterruptible).map((state) =>
+      stopCause && state === "failed" ? "ended" : state,
+    ),
+    ...(seen.traffic === undefined ? {} : { traffic: seen.traffic }),
+  };
+}

@@ -1,0 +1,67 @@
+import type { Duplex } from "node:stream";
+import {
+  type AnswerOf,
+  DekuperError,
+  type ErrorCode,
+  type LeaseRef,
+  type RequestOf,
+  type WorkerStats,
+} from "@dekuper/protocol";
+import type { ClusterDriver } from "../cluster/driver.ts";
+import type { ChunkServer } from "../peers/chunk-service.ts";
+import type { Caller, RequestHandlers, SessionHandlers } from "../peers/peer.ts";
+import { phaseOf, type RunService } from "./runs.ts";
+
+type SessionDriver = Pick<ClusterDriver, "join" | "stats" | "admitSsh">;
+
+/** Gives consumers shell, port and SSH access to their running workers, and reports the workers' resource usage. */
+export class WorkerSessions implements SessionHandlers, Pick<RequestHandlers, "stats" | "ssh"> {
+  private readonly driver: SessionDriver;
+  private readonly runs: Pick<RunService, "find">;
+  private readonly desk: Pick<ChunkServer, "route">;
+
+  constructor(driver: SessionDriver, runs: Pick<RunService, "find">, desk: Pick<ChunkServer, "route">) {
+    this.desk = desk;
+    this.driver = driver;
+    this.runs = runs;
+  }
+
+  async shell({ taskId, index, rank, ...target }: RequestOf<"shell">, caller: Caller): Promise<Duplex> {
+    // Let a shell reconnect during a restart, so that the cluster can tell it what happened to its command.
+    const key = this.running({ taskId, index }, rank, caller, target.isAgain ? undefined : "WRONG_STATE");
+    return this.driver.join(key, rank, target, caller.signal);
+  }
+
+  async dial({ rank, port, ...lease }: RequestOf<"dial">, caller: Caller): Promise<Duplex> {
+    const key = this.running(lease, rank, caller, "PORT_CLOSED");
+    return this.driver.join(key, rank, { port }, caller.signal);
+  }
+
+  async ssh({ rank, ...lease }: RequestOf<"ssh">, caller: Caller): Promise<AnswerOf<"ssh">> {
+    const key = this.running(lease, rank, caller, "WRONG_STATE");
+    const way = await this.driver.admitSsh?.(key, rank, caller.signal);
+    if (way === undefined)
+      throw new DekuperError("PORT_CLOSED", "The node has no direct way to this worker.");
+    const { address, ...keys } = way;
+    return { ...keys, ...(await this.desk.route(this.runs.find(lease, caller).consumer, address)) };
+  }
+
+  async stats({ rank, ...lease }: RequestOf<"stats">, caller: Caller): Promise<WorkerStats> {
+    return this.driver.stats(this.running(lease, rank, caller, "WRONG_STATE"), rank, caller.signal);
+  }
+
+  /**
+   * Checks that the worker is running. Throws `WRONG_STATE` if the run has ended, or the code `notYet` (if given) if it
+   * has not started.
+   */
+  private running(lease: LeaseRef, rank: number, caller: Caller, notYet: ErrorCode | undefined): LeaseRef {
+    const record = this.runs.find(lease, caller);
+    const phase = record.keepsUntil === undefined ? phaseOf(record) : "running";
+    const { workers } = record.envelope;
+    if (phase === "over" || phase === "ending") throw new DekuperError("WRONG_STATE", "The run has ended.");
+    if (phase !== "running" && notYet !== undefined)
+      throw new DekuperError(notYet, "The run's command has not started yet.");
+    if (rank < workers) return lease;
+    throw new DekuperError("NOT_FOUND", `The run has no worker ${rank}: its last is ${workers - 1}.`);
+  }
+}

@@ -1,0 +1,78 @@
+import { type Deployment, isOpenAllowance, paymentEscrowAbi } from "@dekuper/protocol";
+import { type Address, getAddress, type PublicClient } from "viem";
+import type { ChainReader } from "../chain/reader.ts";
+import type { AccessPolicy } from "../peers/peer.ts";
+import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
+import type { LeaseJournal } from "../storage/journal/leases.ts";
+
+/** How long account data from the chain is cached. */
+const CACHE_TTL_MS = 3_000;
+const MAX_CACHE_ENTRIES = 1_024;
+
+type ContractAddresses = Pick<Deployment, "paymentEscrow" | "taskRegistry" | "token" | "allowanceRegistry">;
+
+/** Reads consumers' escrow balances, and checks which account an allowance belongs to. */
+export class Accounts {
+  private readonly reader: Pick<ChainReader, "read">;
+  private readonly deployment: ContractAddresses;
+  private readonly clock: { now(): number };
+  private readonly answers = new Map<string, { readonly at: number; readonly answer: Promise<unknown> }>();
+
+  constructor(reader: Pick<ChainReader, "read">, deployment: ContractAddresses, clock: { now(): number }) {
+    this.reader = reader;
+    this.deployment = deployment;
+    this.clock = clock;
+  }
+
+  /** Returns an account's available escrow balance, in token base units. Throws `RPC_UNAVAILABLE`. */
+  freeOf(consumer: Address): Promise<bigint> {
+    const account = getAddress(consumer);
+    return this.cached(account, (client) =>
+      client.readContract({
+        address: this.deployment.paymentEscrow,
+        abi: paymentEscrowAbi,
+        functionName: "balanceOf",
+        args: [account],
+      }),
+    );
+  }
+
+  /**
+   * Tells whether an account is on the `consumers` allowlist, or descends from such an account through open allowances. Without an
+   * allowlist, every account is served. Throws `RPC_UNAVAILABLE`.
+   */
+  async isServed(consumer: Address, consumers: readonly Address[] | undefined): Promise<boolean> {
+    if (consumers === undefined || consumers.includes(consumer)) return true;
+    return this.cached(`served ${consumer}`, (client) =>
+      isOpenAllowance(client, this.deployment, consumer, consumers),
+    );
+  }
+
+  private cached<Answer>(name: string, read: (client: PublicClient) => Promise<Answer>): Promise<Answer> {
+    const at = this.clock.now();
+    const known = this.answers.get(name);
+    if (known !== undefined && at - known.at < CACHE_TTL_MS) return known.answer as Promise<Answer>;
+    const answer = this.reader.read(read);
+    answer.catch(() => this.answers.delete(name));
+    this.answers.delete(name);
+    this.answers.set(name, { at, answer });
+    const [oldest] = this.answers.keys();
+    if (this.answers.size > MAX_CACHE_ENTRIES && oldest !== undefined) this.answers.delete(oldest);
+    return answer;
+  }
+}
+
+/** Creates the policy for what consumers may read and upload. A customer is a consumer with a lease here or an escrow balance. */
+export function createAccessPolicy(
+  journal: Pick<LeaseJournal, "find" | "ofConsumer">,
+  accounts: Accounts,
+  room: Pick<DiskAllocator, "grant">,
+): AccessPolicy {
+  return {
+    consumerOf: (lease) => journal.find(lease)?.consumer,
+    isCustomer: async (consumer) =>
+      journal.ofConsumer(consumer).some(({ hiredAt }) => hiredAt !== undefined) ||
+      (await accounts.freeOf(consumer)) > 0n,
+    grant: (...upload) => room.grant(...upload),
+  };
+}

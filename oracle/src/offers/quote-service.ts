@@ -1,0 +1,365 @@
+/**
+ * Handles the three requests that precede an order. `offer` is anonymous, and says whether the node can run a task and at
+ * what price. `prepare` creates the pods and loads their data before billing starts, and the client polls it until they
+ * are ready. `quote` signs the price that the consumer then submits to the chain. Each step checks capacity, disk space
+ * and gas again, because they can change in between.
+ */
+
+import {
+  type AnswerOf,
+  costOf,
+  type Deployment,
+  type Envelope,
+  FEATURES,
+  isDekuperError,
+  type LeaseRef,
+  type LinksOffer,
+  lacksFeatures,
+  leaseSeconds,
+  missingFeatures,
+  type NodeOffer,
+  QUOTE_SECONDS,
+  quoteTypedData,
+  type Refusal,
+  type RequestOf,
+  signedQuote,
+  taskIdOf,
+} from "@dekuper/protocol";
+import type { Address, LocalAccount } from "viem";
+import { systemClock } from "../base/clock.ts";
+import { leaseName } from "../base/lease-name.ts";
+import { sanitizeText } from "../base/log.ts";
+import type { ChainReader } from "../chain/reader.ts";
+import type { Caller, RequestHandlers } from "../peers/peer.ts";
+import type { VolumeService } from "../peers/volume-service.ts";
+import type { DiskAllocator } from "../storage/disk/disk-capacity.ts";
+import type { LeaseJournal, LeaseRecord } from "../storage/journal/leases.ts";
+import type { Accounts } from "./accounts.ts";
+import type { GasWatch } from "./availability/gas-watch.ts";
+import type { Capacity } from "./capacity.ts";
+import type { HostCheck } from "./host-check.ts";
+import type { ImageChecker } from "./images.ts";
+import { ClusterOutageTolerance } from "./patience.ts";
+import { type ControllerSlots, getsControllerSlot } from "./plan/controller-slots.ts";
+import { expectedRoomAt } from "./plan/expected-room.ts";
+import { placementOptionsFor } from "./plan/prices.ts";
+import { checkOrderTerms, type Offer, type OfferContext, planOffer } from "./plan/quote.ts";
+import { planLeaseAdmission, type UnpaidLease } from "./plan/turns.ts";
+import type { QuoteNonceAllocator } from "./slots.ts";
+import type { WaitingPods } from "./waiting-pods.ts";
+
+export interface QuoteServiceDeps {
+  readonly deployment: Deployment;
+  readonly account: Pick<LocalAccount, "address" | "signTypedData">;
+  readonly reader: Pick<ChainReader, "now">;
+  readonly journal: Pick<LeaseJournal, "prepare" | "find" | "live" | "recordQuote">;
+  readonly controllerSlots?: ControllerSlots | undefined;
+  readonly room: Pick<DiskAllocator, "refusalOf" | "spareStorageOf">;
+  readonly gas: Pick<GasWatch, "refusalOf">;
+  readonly accounts: Pick<Accounts, "freeOf" | "isServed">;
+  readonly capacity: Pick<Capacity, "read">;
+  readonly images: Pick<ImageChecker, "find" | "check">;
+  readonly hosts: Pick<HostCheck, "unreachable">;
+  readonly volumes: Pick<VolumeService, "offerFor" | "hasRoom">;
+  readonly slots: Pick<QuoteNonceAllocator, "choose">;
+  readonly pods: Pick<
+    WaitingPods,
+    | "waiting"
+    | "ask"
+    | "lastAsked"
+    | "dismiss"
+    | "isDismissed"
+    | "standingOf"
+    | "look"
+    | "hasGiven"
+    | "features"
+  >;
+  /** Returns the current sales settings. If `consumers` is set, only those accounts and their allowances are served. */
+  readonly settings: () => Pick<OfferContext, "rates" | "maxDuration" | "maxInputBytes" | "network"> & {
+    readonly consumers?: readonly Address[] | undefined;
+    readonly interruptible?: NodeOffer["interruptible"];
+  };
+  /** Returns the node's connectivity for multi-provider runs, or undefined if it cannot take part in them. */
+  readonly links: () => LinksOffer | undefined;
+  /** Returns the reason code for why the node is not accepting orders, or undefined if it is. See `refusalWords`. */
+  readonly problem: () => string | undefined;
+  readonly onRefusal: (reason: string) => void;
+  /** Fires when the daemon stops. */
+  readonly signal: AbortSignal;
+}
+
+type PrepareProgress = Omit<Extract<AnswerOf<"prepare">, { isReady: boolean }>, "ratePerHour">;
+
+type RequestedLease = Parameters<LeaseJournal["prepare"]>[0];
+
+type OfferDecision =
+  | (Exclude<Offer, { readonly refused: Refusal }> & { readonly room: OfferContext })
+  | { readonly refused: Refusal };
+
+/** Clients that do not know this reason show it together with `has`. */
+const NOT_INTERRUPTIBLE: Refusal = { reason: "interruptible", has: "its owner may preempt runs" };
+
+/** Answers requests for offers, prepares orders, and signs prices. */
+export class QuoteService implements Pick<RequestHandlers, "offer" | "prepare" | "quote"> {
+  private readonly deps: QuoteServiceDeps;
+  private readonly patience = new ClusterOutageTolerance(systemClock);
+
+  constructor(deps: QuoteServiceDeps) {
+    this.deps = deps;
+  }
+
+  /** Makes an offer. It does not query the image's registry, or anonymous callers could make the node send requests to others. */
+  async offer({
+    envelope,
+    volumes,
+    hosts,
+    acceptsInterruption,
+  }: RequestOf<"offer">): Promise<AnswerOf<"offer">> {
+    const { interruptible } = this.deps.settings();
+    if (interruptible && !acceptsInterruption) return this.refuse(NOT_INTERRUPTIBLE);
+    const judged = await this.judge(envelope);
+    if ("refused" in judged) {
+      const isOfDisk = /^disk(-reserved)?$/.test(judged.refused.reason);
+      return { ...this.refuse(judged.refused), ...(isOfDisk && (await this.spareStorage(envelope))) };
+    }
+    const image = await this.deps.images.find(envelope.image, this.deps.signal);
+    if ("refused" in image) return this.refuse(image.refused);
+    const unreachable = hosts && (await this.deps.hosts.unreachable(hosts, envelope.network));
+    const { workers, ratePerHour, room } = judged;
+    const links = room.links === undefined ? {} : { links: room.links };
+    return {
+      workers,
+      ratePerHour,
+      hasImage: image.isHere,
+      features: [...(this.deps.pods.features() ?? FEATURES)],
+      ...links,
+      ...(interruptible && { interruptible }),
+      ...(unreachable && { unreachable }),
+      ...(volumes && this.deps.volumes.offerFor(volumes)),
+      ...(await this.spareStorage({ ...envelope, workers })),
+    };
+  }
+
+  /** Reports the spare storage for a GPU task. Other tasks always ask for a fixed amount. */
+  private async spareStorage(envelope: Envelope): Promise<{ spareStorageMiB?: number }> {
+    const spareStorageMiB =
+      envelope.resources.gpus > 0 ? await this.deps.room.spareStorageOf(envelope) : undefined;
+    return spareStorageMiB === undefined ? {} : { spareStorageMiB };
+  }
+
+  async prepare(request: RequestOf<"prepare">, caller: Caller): Promise<AnswerOf<"prepare">> {
+    const consumer = requireConsumer(caller);
+    const lease = { taskId: taskIdOf(this.deps.deployment, consumer, request.order), index: request.index };
+    return this.patience.answer(leaseName(lease), this.prepareLease(lease, consumer, request));
+  }
+
+  private async prepareLease(
+    lease: LeaseRef,
+    consumer: Address,
+    request: RequestOf<"prepare">,
+  ): Promise<AnswerOf<"prepare">> {
+    const { journal, images, pods, signal } = this.deps;
+    const { order, envelope, inputLinks } = request;
+    const known = journal.find(lease);
+    if (known?.steps.has("hired") === true)
+      return { isReady: true, doing: "hired", ratePerHour: known.quote?.ratePerHour ?? 0n };
+    const isInterruptible = this.deps.settings().interruptible !== undefined;
+    if ((isInterruptible || known?.isInterruptible) && !request.acceptsInterruption)
+      return this.refuse(NOT_INTERRUPTIBLE);
+    const judged = await this.judge(withAllWorkersRequired(envelope), consumer, known);
+    if ("refused" in judged) return this.refuse(judged.refused);
+    const { ratePerHour, pools, room } = judged;
+    const wanted = { ...lease, consumer, order, envelope, pools, isInterruptible };
+    const balance = await this.freeFor(wanted, room);
+    const terms = checkOrderTerms(order, envelope, ratePerHour, balance);
+    if (terms !== undefined) return this.refuse(terms);
+    // The node has no credentials for a private image, so it does not query the registry.
+    const image = await images[envelope.isPrivate ? "find" : "check"](envelope.image, signal);
+    if ("refused" in image) return this.refuse(image.refused);
+    if (!this.takesTurn(wanted, room, balance))
+      return {
+        isReady: false,
+        doing: "waiting for another order of this account",
+        isQueued: true,
+        ratePerHour,
+      };
+    const record = journal.prepare(wanted);
+    await pods.ask(record, inputLinks);
+    await pods.look(signal);
+    const standing = this.standingOf(journal.find(lease) ?? record);
+    if ("refused" in standing) return this.refuse(standing.refused);
+    this.requireFeatures(envelope); // The pods' agents may have just reported their features.
+    const features = pods.features();
+    return { ...standing, ...(features && { features: [...features] }), ratePerHour };
+  }
+
+  async quote(lease: RequestOf<"quote">, caller: Caller): Promise<AnswerOf<"quote">> {
+    const { journal, account, deployment, reader, slots } = this.deps;
+    const record = journal.find(lease);
+    if (record === undefined || record.consumer !== caller.consumer || record.steps.has("hired"))
+      return this.refuse({ reason: "not-prepared" });
+    const { order, envelope } = record;
+    const judged = await this.judge(withAllWorkersRequired(envelope), caller.consumer, record);
+    if ("refused" in judged) return this.refuse(judged.refused);
+    const { ratePerHour, room } = judged;
+    const refused =
+      checkOrderTerms(order, envelope, ratePerHour, await this.freeFor(record, room)) ?? this.doubtOf(record);
+    if (refused !== undefined) return this.refuse(refused);
+    const expiry = reader.now() + QUOTE_SECONDS;
+    const nonce = await slots.choose(record, room, (nonce) => {
+      journal.recordQuote(lease, { ratePerHour, expiry, nonce });
+      return nonce;
+    });
+    const terms = { ...lease, ratePerHour, expiry, nonce };
+    const signature = await account.signTypedData(quoteTypedData(deployment, terms));
+    // Check again: a second daemon with the same key may have been detected while signing.
+    const problem = this.deps.problem();
+    return problem === undefined
+      ? { quote: signedQuote(terms, signature) }
+      : this.refuse({ reason: problem });
+  }
+
+  /**
+   * Decides whether the node can run a task, and at what price. `consumer` is undefined for offers, which are anonymous.
+   * `known` is the order's lease if it is being prepared, whose pods already wait on certain instance types.
+   */
+  private async judge(envelope: Envelope, consumer?: Address, known?: LeaseRecord): Promise<OfferDecision> {
+    const { capacity, links, problem, signal } = this.deps;
+    const { consumers, ...settings } = this.deps.settings();
+    if (consumer !== undefined && !(await this.deps.accounts.isServed(consumer, consumers)))
+      return { refused: { reason: "not-served" } };
+    this.requireFeatures(envelope);
+    if (envelope.mounts !== undefined && !this.deps.volumes.hasRoom(consumer))
+      return { refused: { reason: "no-volumes" } };
+    const blocked = problem();
+    if (blocked !== undefined) return { refused: { reason: blocked } };
+    try {
+      const room = {
+        ...(await capacity.read(signal)),
+        ...settings,
+        links: links(),
+        problem: problem(),
+        hasControllerSlot: getsControllerSlot(envelope, this.deps.controllerSlots, () =>
+          this.soldBeside(known),
+        ),
+      };
+      const offer = planOffer(envelope, room, known?.pools);
+      if ("refused" in offer) {
+        const freeAt = offer.refused.reason === "busy" ? expectedRoomAt(envelope, room) : undefined;
+        return { refused: { ...offer.refused, ...(freeAt !== undefined && { freeAt }) } };
+      }
+      const refused =
+        (await this.deps.room.refusalOf({ ...envelope, workers: offer.workers })) ??
+        this.deps.gas.refusalOf(leaseSeconds(envelope));
+      return refused === undefined ? { ...offer, room } : { refused };
+    } catch (error) {
+      if (isDekuperError(error, "CLUSTER_UNREACHABLE")) return { refused: { reason: "cluster-unreachable" } };
+      throw error;
+    }
+  }
+
+  /** Returns the tasks of the other leases that are running, or whose quote can still be ordered. */
+  private soldBeside(own: LeaseRef | undefined): Envelope[] {
+    const { journal, reader } = this.deps;
+    const isSold = ({ steps, quote, result, left }: LeaseRecord): boolean =>
+      steps.has("hired") ? (result ?? left) === undefined : (quote?.expiry ?? 0) >= reader.now();
+    return journal
+      .live()
+      .filter((lease) => isSold(lease) && (own === undefined || leaseName(lease) !== leaseName(own)))
+      .map(({ envelope }) => envelope);
+  }
+
+  /** Returns a refusal if a GPU order cannot be quoted yet, because its pods have failed or have not detected their GPUs. */
+  private doubtOf(record: LeaseRecord): Refusal | undefined {
+    if (record.envelope.resources.gpus === 0) return undefined;
+    const standing = this.deps.pods.standingOf(record);
+    if (standing.kind === "refused") return standing.refused;
+    return standing.kind === "coming" ? { reason: "not-ready" } : undefined;
+  }
+
+  /** Throws `VERSION_UNSUPPORTED` if the pod agent is too old for a task. */
+  private requireFeatures({ needs }: Envelope): void {
+    const missing = missingFeatures(needs, this.deps.pods.features() ?? FEATURES);
+    if (missing.length > 0) throw lacksFeatures("pod agent", missing);
+  }
+
+  /** Returns the consumer's balance, less the prepayments for the task's other leases that are waiting on this node. */
+  private async freeFor(
+    lease: Pick<LeaseRecord, "taskId" | "index" | "consumer">,
+    room: OfferContext,
+  ): Promise<bigint> {
+    const { accounts, pods } = this.deps;
+    const others = pods
+      .waiting()
+      .filter(({ taskId, index }) => taskId === lease.taskId && index !== lease.index);
+    const costs = others.map((other) => prepaymentOf(other, room));
+    const free = costs.reduce((left, cost) => left - cost, await accounts.freeOf(lease.consumer));
+    return free > 0n ? free : 0n;
+  }
+
+  /** Tells whether to prepare this lease now or queue it behind the account's other orders. It may displace some of them. */
+  private takesTurn(wanted: RequestedLease, room: OfferContext, balance: bigint): boolean {
+    const { pods, reader } = this.deps;
+    const own = pods
+      .waiting()
+      .filter((lease) => lease.consumer === wanted.consumer && !pods.isDismissed(lease));
+    if (own.some(({ taskId, index }) => taskId === wanted.taskId && index === wanted.index)) return true;
+    const unpaid = (lease: RequestedLease, askedAt: number): RequestedLease & UnpaidLease => {
+      const { resources, workers } = lease.envelope;
+      return { ...lease, resources, workers, askedAt, cost: prepaymentOf(lease, room) };
+    };
+    const others = own
+      .filter(({ taskId }) => taskId !== wanted.taskId)
+      .map((lease) => unpaid(lease, pods.lastAsked(lease)));
+    const displaced = planLeaseAdmission(unpaid(wanted, reader.now()), others, { ...room, balance });
+    if (displaced === "wait") return false;
+    for (const lease of displaced) pods.dismiss(lease);
+    return true;
+  }
+
+  /** Tells whether an order is ready, and what it is waiting for. The client says when it has sent all data. */
+  private standingOf(record: LeaseRecord): PrepareProgress | { readonly refused: Refusal } {
+    const { pods } = this.deps;
+    const standing = pods.standingOf(record);
+    if (standing.kind === "refused") return standing;
+    if (standing.kind === "coming") {
+      const { doing, wantsLinks } = standing;
+      return { isReady: false, doing: toSentenceFragment(doing), ...(wantsLinks && { wantsLinks }) };
+    }
+    if (!pods.hasGiven(record))
+      return { isReady: false, doing: "waiting for the task's data", lacksData: true };
+    if (standing.kind === "yielding")
+      return { isReady: true, doing: "ready, and the pods are made when you order" };
+    return standing.hasInputs
+      ? { isReady: true, doing: "ready" }
+      : { isReady: false, doing: "putting the task's data into the pods", isLoading: true };
+  }
+
+  private refuse(refused: Refusal): { readonly refused: Refusal } {
+    this.deps.onRefusal(refused.reason);
+    return { refused };
+  }
+}
+
+/** Returns the amount that the order will lock in escrow for this lease. */
+function prepaymentOf({ order, envelope, pools }: RequestedLease, room: OfferContext): bigint {
+  const { rate = 0n } = placementOptionsFor(envelope.resources, room, pools)[0] ?? {};
+  return costOf(rate * BigInt(envelope.workers), Math.min(order.duration, order.prepaid));
+}
+
+/** Raises `minWorkers` to `workers`, because the offer has already fixed the number of workers. */
+const withAllWorkersRequired = (envelope: Envelope): Envelope => ({
+  ...envelope,
+  minWorkers: envelope.workers,
+});
+
+/** Returns the caller's account. The channel server only passes these requests on for signed-in consumers. */
+function requireConsumer({ consumer }: Caller): Address {
+  if (consumer === undefined) throw new Error("The caller has no consumer.");
+  return consumer;
+}
+
+/** Lowercases a sentence's first letter and drops its period, so that it can be embedded in another message. */
+function toSentenceFragment(sentence: string): string {
+  return sanitizeText(sentence.charAt(0).toLowerCase() + sentence.slice(1).replace(/\.$/, ""), 200);
+}

@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import type { TreeIndex } from "@dekuper/protocol";
+import { hasSavedWork, PRIVATE_TREE_PREFIX } from "@dekuper/protocol/internal";
+import { layoutOf } from "../../src/data/layout.ts";
+import { withRestoreFeatures } from "../../src/data/restore.ts";
+import { restartLocatorOf } from "../../src/data/sink.ts";
+import { aSpec } from "../builders.ts";
+
+const MODEL = `${PRIVATE_TREE_PREFIX}home/model`;
+const treeWith = (size: number, target = "model"): TreeIndex => ({
+  version: 1,
+  parts: [],
+  files: [],
+  links: [],
+  folders: [],
+  skipped: [],
+  unnamed: 0,
+  shadowed: {
+    files: [{ path: MODEL, size, mode: 0o644, mtime: 0, parts: [] }],
+    links: [{ path: `${MODEL}.link`, target }],
+  },
+});
+
+it("a model at home is saved work and needs a provider that restores it, but a scratch file does not", () => {
+  const verdicts = [treeWith(2 ** 20), treeWith(100)].map((index) => [
+    hasSavedWork(index),
+    withRestoreFeatures(aSpec(), true, 0, [{ root: "0x", index, parts: [] }]).needs,
+  ]);
+  assert.deepEqual(verdicts, [
+    [true, ["restore", "private-files"]],
+    [false, ["restore"]],
+  ]);
+});
+
+it("a snapshot that cannot be read needs a provider that restores private files", () => {
+  assert.deepEqual(withRestoreFeatures(aSpec(), true, 0, "unreadable").needs, ["restore", "private-files"]);
+});
+
+it("each worker's private files lie apart from the output, and no link leads out of them", () => {
+  const { files, shadowed, shadowedLinks } = layoutOf([
+    { rank: 0, index: treeWith(1, "../../../x") },
+    { rank: 1, index: treeWith(1) },
+  ]);
+  assert.deepEqual(
+    [...files, ...shadowed, ...shadowedLinks].map(({ path }) => path),
+    ["private/home/model", "private/worker-1/home/model", "private/worker-1/home/model.link"],
+  );
+});
+
+it("a restart from a result takes the private files of the last good snapshot", () => {
+  const paths = ["private/worker-1/home/model", "private/snapshot/worker-1/home/model"];
+  assert.deepEqual(paths.map(restartLocatorOf(paths)), [
+    undefined,
+    { path: `worker-1/${MODEL}`, isShadowed: true },
+  ]);
+});

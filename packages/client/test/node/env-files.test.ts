@@ -1,0 +1,110 @@
+import { deepEqual, doesNotMatch, equal, match, rejects } from "node:assert/strict";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { readTaskFile } from "@dekuper/client/node";
+import { MAX_TASK_FILE_BYTES } from "@dekuper/protocol";
+import { scratchFolder } from "../../../protocol/test/scratch.ts";
+import { readEnvFiles } from "../../src/node/env-files.ts";
+import { kindsOf, withEnvFile } from "../prepared.ts";
+
+const envOf = async (content: string | Uint8Array) =>
+  (await withEnvFile(content, { SHELLS: "shell", EMPTY: "" })).spec.env;
+const taskOf = (content: string | Uint8Array) =>
+  readTaskFile(join(scratchFolder({ "a.yaml": content }), "a.yaml"));
+
+describe("a .env file", () => {
+  // The values are those of `dotenv_values` in python-dotenv 1.2.4.
+  for (const [text, value] of [
+    ["A=abc#123", "abc#123"],
+    ["export  A = a b  # why", "a b"],
+    ["A= # why", ""],
+    ["A=#fff", "#fff"],
+    ["'A'=1", "1"],
+    ['A="{\\"a\\": 1}" # why', '{"a": 1}'],
+    ['A="a\\tb\\\\n\\x"', "a\tb\\n\\x"],
+    ["A='it\\'s\\n'", "it's\\n"],
+    ["A=C:\\new", "C:\\new"],
+    ['A="one\r\n# two"', "one\n# two"],
+    ["A=`a`", "`a`"],
+    ["A=pa$sword$SHELLS$", "pa$sword$SHELLS$"],
+    [`B=/data\nA=\${B}/train`, "/data/train"],
+    [`A='\${SHELLS}'`, "shell"],
+    [`SHELLS=file\nA=\${SHELLS}`, "file"],
+    [`A=\${NONE:-a}\${EMPTY:-b}\${NONE:c}\${`, `a\${NONE:c}\${`],
+    [`A=1\nA=\${A}2`, "12"],
+  ] as const)
+    it(`gives ${JSON.stringify(value)} for ${JSON.stringify(text)}`, async () => {
+      const task = await withEnvFile(text, { SHELLS: "shell", EMPTY: "" });
+      deepEqual([task.spec.env.A, task.warnings], [value, []]);
+    });
+
+  it("can use the variables of an earlier file", async () => {
+    const folder = scratchFolder({ a: "A=1", b: `A=\${A}2` });
+    deepEqual((await readEnvFiles({ envFile: ["a", "b"] }, folder)).values, { A: "12" });
+  });
+
+  it("has a warning for each line that sets nothing, which shows no value", async () => {
+    const task = await withEnvFile(`A=1\n\nB: hidden\nhidden\nC=\${NONE}\nD="hidden\nE=2`);
+    deepEqual(task.spec.env, { A: "1", C: "", E: "2" });
+    deepEqual(
+      task.warnings?.map(({ message }) => message.split(": ")[0]),
+      [".env:3", ".env:4", ".env:6", ".env:5"],
+    );
+    deepEqual(new Set(kindsOf(task)), new Set(["env-line-skipped", "env-not-set"]));
+    doesNotMatch(JSON.stringify(task.warnings), /hidden/);
+  });
+
+  it("is refused at a name that a task cannot have", async () => {
+    await rejects(envOf("A=1\nmy.name=2"), { message: /^\.env:2: expected a variable name/ });
+    await rejects(envOf("MASTER_PORT=1"), { message: ".env:1: Dekuper sets MASTER_PORT itself." });
+  });
+
+  it("is refused if its references double a value again and again", async () => {
+    await rejects(envOf(`A=x\n${`A=\${A}\${A}\n`.repeat(100)}`), { message: /^\.env:\d+: the values grow/ });
+  });
+});
+
+describe("a task file or a .env file", () => {
+  const utf16 = (text: string) => Buffer.from(text, "utf16le");
+
+  it("is read in the encodings and line ends that editors save", async () => {
+    for (const save of [
+      (text: string) => `\ufeff${text}`,
+      (text: string) => text.replaceAll("\n", "\r"),
+      (text: string) => utf16(`\ufeff${text.replaceAll("\n", "\r\n")}`),
+      (text: string) => utf16(`\ufeff${text}`).swap16(),
+      (text: string) => utf16(text),
+      (text: string) => Buffer.concat([Buffer.from("# café\n", "latin1"), Buffer.from(text)]),
+    ]) {
+      deepEqual(await envOf(save("A=é😀\nB=2\n")), { A: "é😀", B: "2" });
+      deepEqual((await taskOf(save("duration: 1m\nenv:\n  A: é😀\n"))).env, { A: "é😀" });
+    }
+  });
+
+  it("is refused if it cannot be decoded", async () => {
+    const message = /:\d: this is not text in UTF-8 or UTF-16/;
+    for (const read of [envOf, taskOf]) {
+      await rejects(read(Buffer.from("A=1\nB=café", "latin1")), { message: /:2: this is not text/ });
+      await rejects(read(utf16("\ufeffA=1").subarray(0, -1)), { message });
+      await rejects(read(utf16("\ufeffA=\ud800")), { message });
+      await rejects(read(Uint8Array.of(0xff, 0xfe, 0, 0, 65, 0, 0, 0)), { message });
+    }
+  });
+
+  it("may have 1 MB, and no more", async () => {
+    const full = (text: string) => text.padEnd(MAX_TASK_FILE_BYTES, "#");
+    deepEqual(await envOf(full("A=1\n")), { A: "1" });
+    equal((await taskOf(full("duration: 1m\n"))).resources.duration, "1m");
+    for (const read of [envOf, taskOf])
+      await rejects(read(`${full("")}#`), { code: "TASK_FILE_INVALID", message: /the limit is 1 MB/ });
+  });
+
+  it("is refused if it never ends", { skip: process.platform === "win32" }, async () => {
+    await rejects(readTaskFile("/dev/zero"), /too large/);
+    await rejects(readEnvFiles({ envFile: ["/dev/zero"] }, "/"), /too large/);
+  });
+
+  it("is not called missing if it is a folder", async () => {
+    match(String(await readTaskFile(scratchFolder()).catch(String)), /is a folder/);
+  });
+});

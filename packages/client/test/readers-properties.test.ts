@@ -1,3 +1,0 @@
-import { describeReaders } from "./readers-properties.ts";
-
-describeReaders({ taskFiles: 400, envFiles: 80, values: 40 });

@@ -1,0 +1,151 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { newSpendingKey, type PreparedTask, prepareTask, warningsOf } from "@dekuper/client";
+import {
+  envelopeOf,
+  leaseInputBytes,
+  parseTaskFile,
+  type SourceFolder,
+  type TreePart,
+} from "@dekuper/protocol";
+import { zeroAddress, zeroHash } from "viem";
+import { scratchFolder } from "../../../../protocol/test/scratch.ts";
+import { withRestoreFeatures } from "../../../src/data/restore.ts";
+import { sendTask } from "../../../src/lease/upload/inputs.ts";
+import { readInputs, summariseInputs } from "../../../src/node/inputs.ts";
+import { copyInputs, readInputsCopy } from "../../../src/node/inputs-copy.ts";
+import { layOutPicked } from "../../../src/task/inputs/picked.ts";
+import { aNetwork } from "../../builders.ts";
+import { newHome, Project } from "../../project-folder.ts";
+
+newHome();
+const settings = { network: aNetwork(), token: { symbol: "USDC", decimals: 6 }, key: newSpendingKey() };
+const SPLIT = { from: "sets/data", split: true };
+const SIZES = { a: 50_000, b: 30_000, "c/1": 20_000, "c/2": 20_000, d: 10_000, e: 10_000 };
+const texts = Object.fromEntries(
+  Object.entries(SIZES).map(([name, size]) => [`sets/data/${name}`, name.padEnd(size)]),
+);
+const project = new Project({ ...texts, "train.py": "print()" });
+
+const fileOf = (fields: object) =>
+  parseTaskFile(JSON.stringify({ name: "a", template: "batch", command: "ls", duration: "1m", ...fields }));
+async function load(fields: object, from = project) {
+  const file = fileOf(fields);
+  const inputs = await readInputs(file, from.folder);
+  return { inputs, task: await prepareTask({ ...settings, file, inputs }) };
+}
+const ranksIn = (entries: SourceFolder["files" | "links"] = []) =>
+  Object.fromEntries(entries.map(({ path, rank }) => [path.replace("sets/data/", ""), rank]));
+
+describe("an input with `split`", () => {
+  const ranks = { a: 0, b: 1, "c/1": 1, "c/2": 0, d: 1, e: 1 };
+
+  it("gives each worker whole files of about the same bytes, on a disk and in a browser alike", async () => {
+    const fields = { workers: 2, inputs: ["train.py", SPLIT] };
+    const { inputs } = await load(fields);
+    assert.deepEqual(ranksIn(inputs.files), { ...ranks, "train.py": undefined });
+    assert.deepEqual(summariseInputs(inputs)?.shares, [
+      { files: 2, bytes: 70_000 },
+      { files: 4, bytes: 70_000 },
+    ]);
+    const picked = Object.entries({ ...texts, "train.py": "" }).map(([path, text]) => ({
+      path,
+      blob: new Blob([text]),
+    }));
+    assert.deepEqual(
+      ranksIn((await layOutPicked(fileOf(fields), picked.reverse(), [])).files),
+      ranksIn(inputs.files),
+    );
+  });
+
+  it("deals files of one size in turn, also the matches of a pattern", async () => {
+    const { inputs } = await load(
+      { workers: 3, inputs: [{ from: "*.tar", split: true }] },
+      new Project([..."01234"].map((at) => `${at}.tar`)),
+    );
+    assert.deepEqual(
+      inputs.files.map(({ rank }) => rank),
+      [0, 1, 2, 0, 1],
+    );
+  });
+
+  it("holds beside `.`, takes the links at its second place along, and spares a file that is named by itself", async () => {
+    const { inputs } = await load({ workers: 2, inputs: [".", SPLIT, "sets/data/e"] });
+    assert.deepEqual(ranksIn(inputs.files), { ...ranks, e: undefined, "train.py": undefined });
+    const links = ranksIn(inputs.links);
+    assert.deepEqual([links["data/a"], links["data/b"], links["data/e"]], [0, 1, undefined]);
+  });
+
+  it("counts only the largest share for `storage`, all for the node's disk, and needs a feature", async () => {
+    const [whole, split, alone] = [
+      (await load({ workers: 2, inputs: [{ from: "sets/data", to: "d" }] })).task.spec,
+      (await load({ workers: 2, inputs: [{ ...SPLIT, to: "d" }] })).task.spec,
+      (await load({ inputs: [{ ...SPLIT, to: "d" }] })).task.spec,
+    ];
+    assert.deepEqual([whole.inputBytes, split.inputBytes], [43 * 4096, 23 * 4096]);
+    assert.ok(leaseInputBytes(envelopeOf(split)) >= whole.inputBytes);
+    assert.deepEqual([whole.needs, split.needs, alone.needs], [undefined, ["split"], undefined]);
+  });
+
+  it("sends each provider only its own workers' parts, also one that takes over a site", async () => {
+    const { task } = await load({ workers: 4, providers: 2, inputs: ["train.py", SPLIT] });
+    const sentTo = async (one: PreparedTask, index: number) => {
+      const sent: TreePart[] = [];
+      await sendTask(
+        { put: async (_node, _lease, part) => void sent.push(part) },
+        zeroAddress,
+        { taskId: zeroHash, index },
+        one,
+      );
+      return sent.flatMap(({ rank, size }) => (rank === undefined ? [] : `${rank}: ${size - 81}`)).sort();
+    };
+    assert.deepEqual(await sentTo(task, 0), ["0: 50000", "1: 30000"]);
+    assert.deepEqual(await sentTo(task, 1), ["0: 30000", "1: 30000"]);
+    assert.deepEqual(await sentTo({ ...task, spec: { ...task.spec, site: 1 } }, 0), ["0: 30000", "1: 30000"]);
+  });
+
+  it("keeps its shares in the copy from which a run moves", async () => {
+    const [{ inputs }, folder] = [await load({ workers: 2, inputs: [SPLIT] }), scratchFolder()];
+    await copyInputs(inputs, folder);
+    const copy = await readInputsCopy(folder);
+    assert.deepEqual([ranksIn(copy?.files), ranksIn(copy?.links)], [ranks, ranksIn(inputs.links)]);
+  });
+
+  it("is refused where a worker would lack its share, or nobody would read one", async () => {
+    const inputs = [SPLIT];
+    await assert.rejects(
+      load({ workers: "2-4", inputs }),
+      /workers: got 2-4, expected one number with `split`/,
+    );
+    await assert.rejects(load({ providers: "2-3", inputs }), /providers: got 2-3, expected one number/);
+    await assert.rejects(
+      load({ workers: 7, inputs }),
+      /6 files to split in sets\/data, expected at least one for each of the 7/,
+    );
+    await assert.rejects(
+      load({ workers: 2, inputs: [{ from: "s3://a/b", split: true }] }),
+      /split only with files of your machine/,
+    );
+    const forTwo = (await load({ workers: 2, inputs })).inputs;
+    await assert.rejects(
+      prepareTask({ ...settings, file: fileOf({ workers: 3 }), inputs: forTwo }),
+      /for 2 workers/,
+    );
+    assert.equal((await load({ workers: 2, providers: "any", inputs })).task.spec.workers, 2);
+  });
+});
+
+describe("a checkpoint beyond the limits of released nodes", () => {
+  it("needs a feature when its size is known, and gets a warning when only `storage` is", async () => {
+    const file = fileOf({ workers: 8, storage: "300Gi", checkpoints: "s3://a/b" });
+    const task = await prepareTask({ ...settings, file, bucketHost: "s3.example" });
+    assert.deepEqual(withRestoreFeatures(task.spec, false, 2e12).needs, ["bucket", "large-checkpoints"]);
+    assert.deepEqual(withRestoreFeatures(withRestoreFeatures(task.spec, false, 2e12), false, 5e11).needs, [
+      "bucket",
+    ]);
+    const warnings = (features: string[]) =>
+      warningsOf(task, [{ provider: "one", features }]).map(({ message }) => message);
+    assert.match(warnings(["bucket"]).join(), /one may not get a checkpoint of more than 512.0 GiB/);
+    assert.deepEqual(warnings(["bucket", "large-checkpoints"]), []);
+  });
+});

@@ -1,0 +1,49 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { describe, it } from "node:test";
+import { bytesFile, isSameWork, newSpendingKey, type PreparedTask, prepareTask } from "@dekuper/client";
+import { parseTaskFile, type SourceFolder, type TaskSpec } from "@dekuper/protocol";
+import { zeroHash } from "viem";
+import { withInputLayoutOfRun } from "../../src/task/same-work.ts";
+import { aNetwork } from "../builders.ts";
+
+const settings = { network: aNetwork(), token: { symbol: "dUSD", decimals: 6 }, key: newSpendingKey() };
+const taskOf = (lines: string, inputs?: SourceFolder) => {
+  const text = `name: x\ntemplate: batch\nresources: { duration: 1m, storage: 5Gi }\n${lines}`;
+  return prepareTask({ ...settings, file: parseTaskFile(text, "task.yaml"), inputs });
+};
+const runOf = async ({ spec, inputs }: PreparedTask, change: Partial<TaskSpec> = {}) => ({
+  spec: { ...spec, ...change },
+  inputs: await inputs?.sealed(),
+});
+const folderOf = (path: string, text = "1") => ({ files: [bytesFile(path, new TextEncoder().encode(text))] });
+
+describe("the same work", () => {
+  it("includes a run with the command and the output limit of release 0.1.0", async () => {
+    const task = await taskOf("command: source env.sh\nsetup: source env.sh");
+    const released = {
+      command: ["sh", "-c", "source env.sh"],
+      setup: "source env.sh",
+      output: { maxBytes: 2 ** 30 },
+    };
+    const run = await runOf(task, released);
+    deepEqual([await isSameWork(run, task), await isSameWork(task, run)], [true, true]);
+    equal(await isSameWork(run, await taskOf("command: source other.sh\nsetup: source env.sh")), false);
+    const raised = await taskOf("command: source env.sh\nsetup: source env.sh\noutput: { maxSize: 5Gi }");
+    equal(await isSameWork(run, raised), false);
+  });
+
+  it("includes a run whose inputs lie where release 0.1.0 put them", async () => {
+    const run = await runOf(await taskOf("command: ls", folderOf("x")), { output: { maxBytes: 2 ** 30 } });
+    const moved = (text: string) => ({ ...folderOf("data/x", text), asReleased: folderOf("x", text) });
+    const task = await taskOf("command: ls", moved("1"));
+    equal(await isSameWork(run, task), true);
+    equal((await (await withInputLayoutOfRun(run, task)).inputs?.sealed())?.content, run.inputs?.content);
+    equal(await isSameWork(run, await taskOf("command: ls", moved("2"))), false);
+  });
+
+  it("includes a run that resumed an earlier one", async () => {
+    const task = await taskOf("command: ls", folderOf("x"));
+    const run = await runOf(task, { after: zeroHash, needs: ["restore"], inputBytes: 2 ** 20 });
+    equal(await isSameWork(run, task), true);
+  });
+});
