@@ -64,28 +64,26 @@ export const preparations: readonly Suite[] = [
   ...marketPreparations,
 ];
 
-const BROWSER_TESTS = "closed-page|pages|sdk|storage|*.slow";
-
 /** Suites that spend much of their time waiting for a chain, a peer or a browser. */
 const waiting: readonly Suite[] = [
   nodeTests({
     group: "browser",
     name: "dApp",
-    files: [`frontend/test/@(${BROWSER_TESTS}).test.ts`],
+    files: ["frontend/test/browser/**/*.test.ts"],
     concurrency: 2,
     needs: ["contracts", "chromium"],
     inputs: [...network, ...frontend],
   }),
   ...(
     [
-      ["oracle with a chain", "life"],
-      ["oracle with peers", "peer"],
-      ["oracle", "!(integration|life|peer)"],
+      ["oracle with a chain", "life/**/"],
+      ["oracle with peers", "peers/**/"],
+      ["oracle", "{,!(integration|life|peers)/**/}"],
     ] as const
   ).map(([name, folders]) =>
     inOneProcess({
       name,
-      files: [`oracle/test/${folders}/*.test.ts`],
+      files: [`oracle/test/${folders}*.test.ts`],
       needs: ["contracts", "go"],
       inputs: [...oracle, ...client, ...contracts],
       isInMemory: true,
@@ -140,7 +138,7 @@ const inGo: readonly Suite[] = [
 const units: readonly Suite[] = [
   inOneProcess({
     name: "client",
-    files: ["packages/client/test/{,statement/}*.test.ts"],
+    files: ["packages/client/test/{,!(loopback|simulation)/**/}*.test.ts"],
     needs: ["contracts"],
     inputs: client,
   }),
@@ -160,16 +158,16 @@ const units: readonly Suite[] = [
     needs: ["contracts"],
     inputs: [...network, ...frontend, "test/releases", "package.json"],
   }),
-  inOneProcess({ name: "protocol", files: ["packages/protocol/test/*.test.ts"], inputs: protocol }),
+  inOneProcess({ name: "protocol", files: ["packages/protocol/test/**/*.test.ts"], inputs: protocol }),
   inOneProcess({
     name: "app without a browser",
-    files: [`frontend/test/!(${BROWSER_TESTS}).test.ts`],
+    files: ["frontend/test/{,!(browser|light|pods)/**/}*.test.ts"],
     needs: ["contracts"],
     inputs: [...network, ...frontend],
   }),
   isolated({
     name: "local market",
-    files: ["devnet/{light,machine,market}/test/*.test.ts"],
+    files: ["devnet/{light,machine,market}/test/**/*.test.ts"],
     needs: ["contracts"],
     inputs: network,
   }),
@@ -180,7 +178,11 @@ const units: readonly Suite[] = [
     inputs: [...network, "bench", "docs/reference/benchmarks.md"],
   }),
   inOneProcess({ name: "the judge's savers", files: ["test/saves/saver.test.ts"], inputs: ["test/saves"] }),
-  inOneProcess({ name: "kubernetes", files: ["devnet/kubernetes/test/*.test.ts"], inputs: kubernetes }),
+  inOneProcess({
+    name: "kubernetes",
+    files: ["devnet/kubernetes/test/{,!(integration)/**/}*.test.ts"],
+    inputs: kubernetes,
+  }),
 ].flat();
 
 const ofContracts: readonly Suite[] = [
