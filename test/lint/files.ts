@@ -21,7 +21,7 @@ export function filesToLint(checkout: string, language: Language): string[] {
 }
 
 /** A file without an extension says its language in its `#!` line. */
-function languageOf(file: string): Language | undefined {
+export function languageOf(file: string): Language | undefined {
   if (extname(file) !== "") return BY_EXTENSION[extname(file)];
   const [, program] = /^#!.*\b(sh|bash|python3?)\b/.exec(readFileSync(file, "utf8")) ?? [];
   if (program === undefined) return undefined;

@@ -11,9 +11,9 @@ const env = { ...process.env, ...GO_BUILD };
 /** Checks files, given by their paths in the checkout. Returns what it finds, as text. */
 type Linter = (checkout: string, files: readonly string[]) => string[];
 
-/** Returns what the usual linters of a language find in a checkout's files. Empty if all is well. */
-export function lint(checkout: string, language: Language): string[] {
-  const files = filesToLint(checkout, language);
+/** Returns what the usual linters of a language find in a checkout's files, or `only` in some. Empty if all is well. */
+export function lint(checkout: string, language: Language, only?: readonly string[]): string[] {
+  const files = filesToLint(checkout, language).filter((file) => only?.includes(file) ?? true);
   return files.length === 0 ? [] : linters[language](checkout, files);
 }
 
