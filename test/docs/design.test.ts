@@ -54,8 +54,17 @@ describe("the design pages", () => {
 
   it("name every folder of the daemon", () => {
     const folders = new Set([...files].flatMap((path) => /^oracle\/src\/([^/]+)\//.exec(path)?.[1] ?? []));
-    assert.ok(folders.has("plan"));
-    const names = [...folders].map((name) => `\`${name}\``);
-    assert.deepEqual(missingIn("docs/internals/daemon.md", names), []);
+    assert.ok(folders.has("leases"));
+    const links = [...folders].map((name) => `[\`${name}\`](../../oracle/src/${name}/README.md)`);
+    assert.deepEqual(missingIn("docs/internals/architecture.md", links), []);
+    for (const path of files) {
+      const [, layer, folder] = /^(oracle\/src\/[^/]+)\/([^/]+)\//.exec(path) ?? [];
+      if (layer) assert.deepEqual(missingIn(`${layer}/README.md`, [`\`${folder}\``]), []);
+    }
+  });
+
+  it("lead from each of the nine subsystems to its code and to a guide", () => {
+    const [, section = ""] = /## Subsystems(.*?)\n## /s.exec(read("docs/internals/architecture.md")) ?? [];
+    assert.equal(section.match(/^\| .+ \| \[`.+\/\) \| \[.+\.md\) \|$/gm)?.length, 9);
   });
 });
