@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { taskRegistryAbi } from "@dekuper/protocol";
 import { createPublicClient, webSocket } from "viem";
-import { LEASE_NAMESPACE_PREFIX } from "../oracle/src/cluster/objects/names.ts";
+import { LEASE_NAMESPACE_PREFIX, labels } from "../oracle/src/cluster/objects/names.ts";
 import type { TestMarket } from "../test/kit/market.ts";
 import { root } from "../test/lib/run-suite.ts";
 import { type Kubectl, openBareNamespace } from "./bare-jobs.ts";
@@ -118,9 +118,9 @@ export class FirstLines implements AsyncDisposable {
   /** Waits until the cluster has removed the last run, so that neither side pays for that, and then for a phase of the second. */
   async #untilIdle(phase: number): Promise<void> {
     const deadline = performance.now() + IDLE_WITHIN_MS;
-    while (
-      (await this.kubectl(["get", "namespaces", "--output", "name"])).includes(`/${LEASE_NAMESPACE_PREFIX}`)
-    ) {
+    // The canaries' namespace stays for as long as the daemon runs.
+    const listing = ["get", "namespaces", "--output", "name", "--selector", `${labels.probe}!=canary`];
+    while ((await this.kubectl(listing)).includes(`/${LEASE_NAMESPACE_PREFIX}`)) {
       if (performance.now() > deadline) throw new Error("The last run's namespace is still there.");
       await sleep(500);
     }
