@@ -6,13 +6,22 @@ import { type GeneratedFile, pathOf } from "./generated-file.ts";
 
 const PATH = "packages/client/src/task/command/installer-source.ts";
 
+/**
+ * Empties a Python file's docstrings and comment lines, because the installer counts against the size limit of a
+ * task's setup. Line numbers are preserved for tracebacks. A test checks that the code itself is unchanged.
+ */
+const withoutComments = (source: string): string =>
+  source
+    .replace(/(?<=^ *)""".*?"""$/gms, (docstring) => `""${docstring.replace(/[^\n]/g, "")}`)
+    .replace(/^ *#.*$/gm, "");
+
 /** The files of `dekuper-install`, in the form in which a task's setup carries them. */
 export const installerSource: GeneratedFile = {
   path: PATH,
   render: async () => {
     const files: Record<string, string> = {};
     for (const path of globSync("packages/python/installer/*.py", { cwd: pathOf(".") }).sort())
-      files[basename(path)] = await readFile(pathOf(path), "utf8");
+      files[basename(path)] = withoutComments(await readFile(pathOf(path), "utf8"));
     const json = JSON.stringify(files);
     const present = await readFile(pathOf(PATH), "utf8").catch(() => "");
     // Another build of zlib may compress the same text differently.

@@ -1,4 +1,4 @@
-"""`dekuper-install`: installs a project's packages in a pod, or restores them from the provider's cache."""
+"""The entry point of `dekuper-install`, which installs a project's packages in a pod or restores them from cache."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ import time
 
 import archives
 import sources
-from environment import BASE, DOWNLOADS, ROOT, Environment, remove_user_link
-from process import Failure, say
+from environment import DOWNLOADS_DIR, ENVIRONMENT_DIR, INSTALLER_DIR, Environment, remove_user_site_hook
+from process import CommandError, log_line
 from recipes import build
 
 
@@ -40,35 +40,37 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def main() -> None:
-    options, began = parse_arguments(), time.time()
-    remove_user_link()
-    for folder in (ROOT, DOWNLOADS):
+    options = parse_arguments()
+    started_at = time.time()
+    remove_user_site_hook()
+    for folder in (ENVIRONMENT_DIR, DOWNLOADS_DIR):
         shutil.rmtree(folder, ignore_errors=True)
-    key = archives.key_of(options)
+    key = archives.cache_key(options)
     if archives.restore(key, options.rebuild):
-        environment, outcome = Environment.load(), "Restored the installed packages"
+        environment = Environment.load()
+        outcome = "Restored the installed packages"
         for note in environment.notes:
-            say(note)
+            log_line(note)
     else:
-        say("Installing packages...")
+        log_line("Installing packages...")
         archives.prepare_downloads(is_fresh=bool(options.rebuild))
-        builds = sources.Builds([*options.local, *filter(None, [options.project])])
+        builds = sources.BuildTracker([*options.local, *filter(None, [options.project])])
         try:
             environment = build(options)
         finally:
-            builds.remove_scratch()
+            builds.remove_build_leftovers()
         environment.store()
         archives.save(key, options.rebuild, environment, builds)
-        shutil.rmtree(DOWNLOADS, ignore_errors=True)
-        count = len(environment.installed())
+        shutil.rmtree(DOWNLOADS_DIR, ignore_errors=True)
+        count = len(environment.installed_packages())
         outcome = f"Installed {count} package{'' if count == 1 else 's'}"
-    environment.activate(BASE / "bin" / "dekuper-activate")
-    say(f"{outcome} in {time.time() - began:.1f} s.")
+    environment.activate(INSTALLER_DIR / "bin" / "dekuper-activate")
+    log_line(f"{outcome} in {time.time() - started_at:.1f} s.")
 
 
 try:
     main()
-except Failure as failure:
-    sys.exit(failure.report())
+except CommandError as failure:
+    sys.exit(failure.output_tail())
 except OSError as error:
     sys.exit(f"dekuper-install: {error}")

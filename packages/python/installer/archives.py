@@ -1,7 +1,8 @@
-"""Keeps installed environments in the folder that the provider caches for the project.
+"""Stores installed environments in the folder that the provider caches between a project's runs.
 
-Each is one tar file, which the command cannot change by installing more. It has the downloads too, for when the
-requirements change. They are hard links to the installed files, and so take no room.
+Each environment is one tar archive, so packages that the task installs later cannot alter it. The archive
+also contains the download cache, which speeds up the next build when the requirements change. The downloads
+are hard links to the installed files, so they take up no extra space.
 """
 
 from __future__ import annotations
@@ -16,58 +17,68 @@ from contextlib import suppress
 from pathlib import Path
 
 import sources
-from environment import BASE, DOWNLOADS, ROOT, Environment, image_packages
-from process import Failure, read_text, run, succeeds
+from environment import DOWNLOADS_DIR, ENVIRONMENT_DIR, INSTALLER_DIR, Environment, image_packages
+from process import CommandError, command_succeeds, read_text, run
 from project import inline_dependencies
 from requirements import read_groups
 
-FOLDER = Path(os.environ.get("DEKUPER_ROOT", "/"), "dekuper", "cache", "environment")
-IS_CACHED = "environment" in os.environ.get("DEKUPER_CACHES", "").split()
-# Each run gets all archives, so older ones stay only while they are small.
-MAX_ARCHIVES, MAX_OLDER_BYTES = 3, 2**30
-MAX_BYTES, MAX_UNUSED_BYTES = 12 * 2**30, 2**28
-BUILD_VARIABLES = re.compile(r"^(PIP|UV|CONDA|MAMBA|POETRY|CMAKE)_|CUDA_(ARCH|HOME)|FORCE_CUDA|FLAGS$")
+CACHE_DIR = Path(os.environ.get("DEKUPER_ROOT", "/"), "dekuper", "cache", "environment")
+IS_CACHE_ENABLED = "environment" in os.environ.get("DEKUPER_CACHES", "").split()
+MAX_ARCHIVES = 3
+# Every run receives a copy of the whole cache, so older archives are retained only up to this total size.
+MAX_TOTAL_BYTES = 2**30
+# Environments larger than this are not cached.
+MAX_ENVIRONMENT_BYTES = 12 * 2**30
+MAX_UNUSED_DOWNLOAD_BYTES = 2**28
+# Matches the environment variables that can affect which packages are installed or how they are compiled.
+BUILD_VARIABLE_PATTERN = re.compile(r"^(PIP|UV|CONDA|MAMBA|POETRY|CMAKE)_|CUDA_(ARCH|HOME)|FORCE_CUDA|FLAGS$")
 
 
-def image_key() -> str:
-    # A local market gives GPU tasks another build of torch under the same image name.
+def image_cache_key() -> str:
+    # Include torch's build, because a local market gives GPU tasks a different one under the same image name.
     torch = image_packages().get("torch")
     build = [torch.version, torch.requires] if torch else None
-    return sources.digest_of([], read_text(BASE / "image"), os.uname().machine, build)[:8]
+    return sources.hash_files([], read_text(INSTALLER_DIR / "image"), os.uname().machine, build)[:8]
 
 
-def key_of(options: Namespace) -> str:
-    lists = list(options.requirement)
-    files = set((BASE / "program").glob("*.py"))
+def cache_key(options: Namespace) -> str:
+    """Returns a hash of the installer, its options, the dependency files, build variables and GPU models."""
+    requirement_files = list(options.requirement)
+    files = set((INSTALLER_DIR / "program").glob("*.py"))
     if options.conda:
         files.add(Path(options.conda))
         included = re.findall(r"- (?:-r|--requirement)[ =]*(?:file:)?(\S+)", read_text(options.conda))
-        lists += filter(os.path.isfile, (os.path.join(os.path.dirname(options.conda), one) for one in included))
+        requirement_files += filter(
+            os.path.isfile, (os.path.join(os.path.dirname(options.conda), name) for name in included)
+        )
     for folder in filter(None, [options.project, options.uv_sync]):
-        files |= sources.matching(Path(folder), [*sources.PACKAGE_FILES, "*.lock", "uv.toml"])
+        files |= sources.glob_all(Path(folder), [*sources.PACKAGE_METADATA_GLOBS, "*.lock", "uv.toml"])
     files.update(map(Path, options.local))
-    groups = read_groups(lists)
-    return sources.digest_of(
+    groups = read_groups(requirement_files)
+    return sources.hash_files(
         files.union(*(group.files for group in groups)),
         {**vars(options), "rebuild": None, "script": options.script and inline_dependencies(options.script)},
         [os.path.expandvars(line) for group in groups for line in [*group.options, *group.lines]],
-        sorted(item for item in os.environ.items() if BUILD_VARIABLES.search(item[0])),
+        sorted(item for item in os.environ.items() if BUILD_VARIABLE_PATTERN.search(item[0])),
         gpu_models(),
     )
 
 
 def gpu_models() -> list[str]:
-    """Extensions are compiled for the GPUs that they find."""
+    """Returns the machine's GPU models.
+
+    They are part of the cache key, because CUDA extensions are compiled for them.
+    """
     files = Path("/proc/driver/nvidia/gpus").glob("*/information")
     return sorted({read_text(file).partition("\n")[0] for file in files})
 
 
-def newest_first(pattern: str) -> list[Path]:
-    return sorted(FOLDER.glob(pattern), key=os.path.getmtime, reverse=True) if IS_CACHED else []
+def cache_files_newest_first(pattern: str) -> list[Path]:
+    return sorted(CACHE_DIR.glob(pattern), key=os.path.getmtime, reverse=True) if IS_CACHE_ENABLED else []
 
 
 def extract(archive: Path, *folders: Path) -> bool:
-    if succeeds("tar", "-xof", archive, "-C", BASE, *(folder.name for folder in folders)):
+    if command_succeeds("tar", "-xof", archive, "-C", INSTALLER_DIR, *(folder.name for folder in folders)):
         return True
     for folder in folders:
         shutil.rmtree(folder, ignore_errors=True)
@@ -75,13 +86,17 @@ def extract(archive: Path, *folders: Path) -> bool:
 
 
 def restore(key: str, rebuild: str | None) -> bool:
-    """With `rebuild`, only an environment that was built for that word will do: a restart then builds no third."""
-    for path in newest_first(f"{image_key()}-{key}-*.json"):
+    """Restores the newest cached environment that is still valid, and returns whether there was one.
+
+    `rebuild` is the random token of a run that asked for a fresh environment. Only an archive saved with that
+    token is accepted, so the run builds once and reuses the result when it restarts.
+    """
+    for path in cache_files_newest_first(f"{image_cache_key()}-{key}-*.json"):
         with suppress(ValueError, KeyError):
             manifest = json.loads(path.read_text())
-            is_wanted = rebuild in (None, manifest["rebuild"]) and sources.is_current(manifest)
-            if is_wanted and extract(path.with_suffix(".tar"), ROOT):
-                copy_files(manifest["products"], ROOT / "products", Path())
+            is_wanted = rebuild in (None, manifest["rebuild"]) and sources.are_sources_unchanged(manifest)
+            if is_wanted and extract(path.with_suffix(".tar"), ENVIRONMENT_DIR):
+                copy_files(manifest["products"], ENVIRONMENT_DIR / "products", Path())
                 return True
     return False
 
@@ -94,43 +109,59 @@ def copy_files(names: list[str], source: Path, target: Path) -> None:
 
 
 def prepare_downloads(is_fresh: bool) -> None:
-    for archive in [] if is_fresh else newest_first(f"{image_key()}-*.tar")[:1]:
-        extract(archive, ROOT, DOWNLOADS)
-        shutil.rmtree(ROOT, ignore_errors=True)
-    for folder in (ROOT, DOWNLOADS):
+    """Sets up the download cache, and seeds it from the newest archive for this image unless `is_fresh` is set."""
+    archives = [] if is_fresh else cache_files_newest_first(f"{image_cache_key()}-*.tar")
+    if archives:
+        # Extract the environment too, because the archived downloads are hard links to its files.
+        extract(archives[0], ENVIRONMENT_DIR, DOWNLOADS_DIR)
+        shutil.rmtree(ENVIRONMENT_DIR, ignore_errors=True)
+    for folder in (ENVIRONMENT_DIR, DOWNLOADS_DIR):
         folder.mkdir(exist_ok=True)
-    if IS_CACHED or is_fresh:
-        os.environ.update(UV_CACHE_DIR=str(DOWNLOADS / "uv"), UV_LINK_MODE="hardlink")
-        os.environ["CONDA_PKGS_DIRS"] = str(DOWNLOADS / "conda")
+    if IS_CACHE_ENABLED or is_fresh:
+        os.environ.update(UV_CACHE_DIR=str(DOWNLOADS_DIR / "uv"), UV_LINK_MODE="hardlink")
+        os.environ["CONDA_PKGS_DIRS"] = str(DOWNLOADS_DIR / "conda")
     if is_fresh:
         os.environ["PIP_NO_CACHE_DIR"] = "1"
-    # uv would reuse its build of a local folder as long as setup.py is the same.
+    # Delete uv's cached builds of local folders. It reuses them until setup.py changes, even if other sources
+    # have changed.
     cache = Path(os.environ.get("UV_CACHE_DIR") or Path.home() / ".cache" / "uv")
-    for builds in sources.matching(cache, ("sdists-*/path", "sdists-*/editable")):
+    for builds in sources.glob_all(cache, ("sdists-*/path", "sdists-*/editable")):
         shutil.rmtree(builds, ignore_errors=True)
 
 
-def save(key: str, rebuild: str | None, environment: Environment, builds: sources.Builds) -> None:
-    """The provider copies only the first worker's cache. An archive without a manifest serves only as downloads."""
-    if not IS_CACHED or os.environ.get("PET_NODE_RANK", "0") != "0":
+def save(key: str, rebuild: str | None, environment: Environment, builds: sources.BuildTracker) -> None:
+    """Archives the environment for later runs.
+
+    Caching is optional, so a failure here does not fail the setup. Only the first worker saves, because the
+    provider retains only that worker's cache. An incomplete environment gets no manifest, so later runs reuse
+    its downloads but never restore it.
+    """
+    if not IS_CACHE_ENABLED or os.environ.get("PET_NODE_RANK", "0") != "0":
         return
-    archive, draft = FOLDER / f"{image_key()}-{key}-{time.time_ns()}.tar", FOLDER.with_name(".draft")
-    with suppress(Failure, OSError):
-        manifest = {**builds.describe(environment), "rebuild": rebuild}
-        copy_files(manifest["products"], Path(), ROOT / "products")
-        size, unused = (int(line.split()[0]) * 1024 for line in run("du", "-sk", ROOT, DOWNLOADS).splitlines())
-        if size > MAX_BYTES:
+    archive = CACHE_DIR / f"{image_cache_key()}-{key}-{time.time_ns()}.tar"
+    temporary = CACHE_DIR.with_name(".draft")
+    with suppress(CommandError, OSError):
+        manifest = {**builds.create_manifest(environment), "rebuild": rebuild}
+        copy_files(manifest["products"], Path(), ENVIRONMENT_DIR / "products")
+        size, unused = (
+            int(line.split()[0]) * 1024 for line in run("du", "-sk", ENVIRONMENT_DIR, DOWNLOADS_DIR).splitlines()
+        )
+        if size > MAX_ENVIRONMENT_BYTES:
             return
-        if unused > MAX_UNUSED_BYTES + size / 4:
-            shutil.rmtree(DOWNLOADS)
-            DOWNLOADS.mkdir()
-        for count, older in enumerate(newest_first("*.tar"), 2):
+        # Downloads of packages that are not installed accumulate over rebuilds. Discard the download cache
+        # once they add substantially to the archive's size.
+        if unused > MAX_UNUSED_DOWNLOAD_BYTES + size / 4:
+            shutil.rmtree(DOWNLOADS_DIR)
+            DOWNLOADS_DIR.mkdir()
+        # Evict the archives that exceed the limits or that this one supersedes. The new archive counts as the
+        # first.
+        for count, older in enumerate(cache_files_newest_first("*.tar"), 2):
             size += older.stat().st_size
-            if count > MAX_ARCHIVES or size > MAX_OLDER_BYTES or older.name.startswith(f"{image_key()}-{key}"):
+            if count > MAX_ARCHIVES or size > MAX_TOTAL_BYTES or older.name.startswith(f"{image_cache_key()}-{key}"):
                 older.with_suffix(".json").unlink(missing_ok=True)
                 older.unlink()
-        run("tar", "-cf", draft, "-C", BASE, ROOT.name, DOWNLOADS.name)
-        draft.rename(archive)
+        run("tar", "-cf", temporary, "-C", INSTALLER_DIR, ENVIRONMENT_DIR.name, DOWNLOADS_DIR.name)
+        temporary.rename(archive)
         if environment.is_complete:
             archive.with_suffix(".json").write_text(json.dumps(manifest))
-    draft.unlink(missing_ok=True)
+    temporary.unlink(missing_ok=True)

@@ -1,4 +1,4 @@
-"""Creates the environment of an environment.yml or of `conda list --export`, with micromamba."""
+"""Creates a conda environment with micromamba, from an environment.yml or the output of `conda list --export`."""
 
 from __future__ import annotations
 
@@ -8,80 +8,91 @@ import tempfile
 from pathlib import Path
 
 import diagnosis
-from environment import ROOT, Environment
-from process import Failure, read_text, run
-from requirements import MIN_EXPORTED_LINES, Requirements
-from tools import library, provide
+from environment import ENVIRONMENT_DIR, Environment
+from process import CommandError, read_text, run
+from requirements import MIN_LINES_OF_EXPORT, Requirements
+from tools import ensure_program, import_or_install
 
-EXPORT_CHANNELS = ["pytorch", "nvidia", "defaults", "conda-forge"]
-WITH_BUILD = re.compile(r"^([^=\s]+==?[^=\s,<>]+)=\S+$")
+# The output of `conda list --export` names no channels, so its packages are looked up in these.
+DEFAULT_EXPORT_CHANNELS = ["pytorch", "nvidia", "defaults", "conda-forge"]
+SPEC_WITH_BUILD_STRING = re.compile(r"^([^=\s]+==?[^=\s,<>]+)=\S+$")
 
 
-def package_of(spec: str) -> str:
+def package_name(spec: str) -> str:
     return re.split(r"[^\w.-]", spec.rpartition("::")[2])[0]
 
 
 def create(environment: Environment, file: str, name: str) -> Requirements:
-    """Returns what the file leaves to pip."""
-    text, for_pip = read_text(file), Requirements(folder=Path(file).parent)
+    """Creates the conda environment described by `file`, and returns the requirements left for pip."""
+    text = read_text(file)
+    pip_requirements = Requirements(folder=Path(file).parent)
     if file.endswith(".txt"):
         entries = re.findall(r"(?m)^[\w.-]+=[^=\s]+=\S+$", text)
         lines = ["==".join(entry.split("=")[:2]) for entry in entries if entry.endswith("=pypi_0")]
         specs = [entry for entry in entries if not entry.endswith("=pypi_0")]
-        table: dict = {"channels": EXPORT_CHANNELS}
+        config: dict = {"channels": DEFAULT_EXPORT_CHANNELS}
     else:
-        yaml = library("yaml", "pyyaml==6.0.2")
-        table = yaml.load(text, yaml.BaseLoader)
-        entries = table.get("dependencies") or []
+        yaml = import_or_install("yaml", "pyyaml==6.0.2")
+        config = yaml.load(text, yaml.BaseLoader)
+        entries = config.get("dependencies") or []
         lines = [line for entry in entries if isinstance(entry, dict) for line in entry.get("pip") or []]
         specs = [entry for entry in entries if entry and isinstance(entry, str)]
-    is_pinned = len(specs) >= MIN_EXPORTED_LINES and all("=" in spec for spec in specs)
-    for_pip.is_export = is_pinned or "prefix" in table or any(map(WITH_BUILD.match, specs))
+    is_pinned = len(specs) >= MIN_LINES_OF_EXPORT and all("=" in spec for spec in specs)
+    pip_requirements.is_export = is_pinned or "prefix" in config or any(map(SPEC_WITH_BUILD_STRING.match, specs))
     for line in lines:
-        for_pip.add_line(line, for_pip.folder)
+        pip_requirements.add_line(line, pip_requirements.folder)
 
-    provide("micromamba")
-    root = ROOT / "conda"
+    ensure_program("micromamba")
+    root = ENVIRONMENT_DIR / "conda"
     environment.prefix = str(root / "envs" / name)
     env = {"MAMBA_ROOT_PREFIX": str(root), "CONDA_ENVS_PATH": str(root / "envs"), "PYTHONNOUSERSITE": "1"}
     while True:
         try:
             with tempfile.NamedTemporaryFile("w", suffix=".yml") as copy:
-                json.dump({"channels": table.get("channels") or [], "dependencies": [*specs, "pip"]}, copy)
+                json.dump({"channels": config.get("channels") or [], "dependencies": [*specs, "pip"]}, copy)
                 copy.flush()
-                priority = ["--channel-priority", "flexible"] * file.endswith(".txt")
+                priority = ["--channel-priority", "flexible"] if file.endswith(".txt") else []
                 run("micromamba", "create", "--yes", "--name", name, "--file", copy.name, *priority, env=env)
             break
-        except Failure as failure:
-            repaired = repair(environment, specs, failure, for_pip.is_export)
+        except CommandError as failure:
+            repaired = relax_specs(environment, specs, failure, pip_requirements.is_export)
             if repaired == specs:
                 raise
             specs = repaired
     run("micromamba", "clean", "--yes", "--tarballs", "--index-cache", env=env)
+    # Capture the variables that conda's activation scripts set, so that the task's command gets them too.
     before = run("env", "-0", env=env).split("\0")
     for entry in run("micromamba", "run", "--name", name, "env", "-0", env=env).split("\0"):
         variable, _, value = entry.partition("=")
         if entry not in before and re.fullmatch(r"(?!(PATH|PWD|SHLVL|_)$)\w+", variable):
             env[variable] = value
-    environment.variables.update({**env, **(table.get("variables") or {})})
-    return for_pip
+    environment.variables.update({**env, **(config.get("variables") or {})})
+    return pip_requirements
 
 
-def repair(environment: Environment, specs: list[str], failure: Failure, is_export: bool) -> list[str]:
-    """Loosens another system's export step by step: the builds first, then a version, then the package."""
+def relax_specs(environment: Environment, specs: list[str], failure: CommandError, is_export: bool) -> list[str]:
+    """Relaxes the specs of an environment that was exported on another platform and cannot be solved on Linux.
+
+    Each call gives up as little as possible: first all build strings, then the version of a missing package,
+    and finally the package itself.
+
+    The specs are returned unchanged if the file is handwritten, because then every entry is intentional. The
+    same holds after a network error, which does not prove that a package is missing.
+    """
     missing = diagnosis.missing_conda_packages(failure)
-    if not missing or not is_export or re.search(r"Download error|Failed to load subdir|Retrying in", failure.text):
+    is_network_error = re.search(r"Download error|Failed to load subdir|Retrying in", failure.unwrapped_output)
+    if not missing or not is_export or is_network_error:
         return specs
-    if any(map(WITH_BUILD.match, specs)):
-        environment.note("The file has the builds of another system, so only its versions are kept.")
-        return [WITH_BUILD.sub(r"\1", spec) for spec in specs]
+    if any(map(SPEC_WITH_BUILD_STRING.match, specs)):
+        environment.add_note("The file has the builds of another system, so only its versions are kept.")
+        return [SPEC_WITH_BUILD_STRING.sub(r"\1", spec) for spec in specs]
     repaired = []
     for spec in specs:
-        if package_of(spec) not in missing:
+        if package_name(spec) not in missing:
             repaired.append(spec)
-        elif spec == package_of(spec):
-            environment.note(f"Skipping {spec}, which does not exist for Linux.")
+        elif spec == package_name(spec):
+            environment.add_note(f"Skipping {spec}, which does not exist for Linux.")
         else:
-            environment.note(f"Linux lacks {spec}, so any version will do.")
-            repaired.append(package_of(spec))
+            environment.add_note(f"Linux lacks {spec}, so any version will do.")
+            repaired.append(package_name(spec))
     return repaired

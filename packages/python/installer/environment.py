@@ -1,4 +1,7 @@
-"""The environment that setup makes. It lies in one folder, so that it can be cached, and needs no root."""
+"""The Python environment that the installer builds.
+
+It lives in a single folder, so it can be cached and does not require root privileges.
+"""
 
 from __future__ import annotations
 
@@ -15,47 +18,53 @@ from functools import lru_cache
 from importlib.metadata import Distribution, distributions
 from pathlib import Path
 
-from process import run, say
-from requirements import normalize
+from process import log_line, run
+from requirements import normalize_name
 
-BASE = Path(__file__).resolve().parent.parent
-ROOT, DOWNLOADS = BASE / "env", BASE / "downloads"
-USER_LINK = Path(site.getusersitepackages(), "dekuper-environment.pth")
+INSTALLER_DIR = Path(__file__).resolve().parent.parent
+ENVIRONMENT_DIR = INSTALLER_DIR / "env"
+DOWNLOADS_DIR = INSTALLER_DIR / "downloads"
+# This file makes the installed packages visible to programs that start the image's Python directly.
+USER_SITE_HOOK = Path(site.getusersitepackages(), "dekuper-environment.pth")
 IMAGE_PYTHON = f"python3.{sys.version_info[1]}"
 
 
 def distributions_in(folders: list[str]) -> dict[str, Distribution]:
     found: dict[str, Distribution] = {}
-    for one in distributions(path=folders):
-        for name in one.metadata.get_all("Name") or []:
-            found.setdefault(normalize(name), one)
+    for distribution in distributions(path=folders):
+        for name in distribution.metadata.get_all("Name") or []:
+            found.setdefault(normalize_name(name), distribution)
     return found
 
 
 @lru_cache(maxsize=None)
 def image_packages() -> dict[str, Distribution]:
-    return distributions_in(image_folders())
+    """Returns the Python packages that are preinstalled in the container image, by normalized name."""
+    return distributions_in(image_site_packages())
 
 
-def image_folders() -> list[str]:
-    return [one for one in sys.path if one.endswith("-packages") and not one.startswith(str(BASE))]
+def image_site_packages() -> list[str]:
+    return [folder for folder in sys.path if folder.endswith("-packages") and not folder.startswith(str(INSTALLER_DIR))]
 
 
-def remove_user_link() -> None:
+def remove_user_site_hook() -> None:
     with suppress(OSError):
-        USER_LINK.unlink()
+        USER_SITE_HOOK.unlink()
 
 
 @dataclass
 class Environment:
-    prefix: str = str(ROOT / "python")
+    prefix: str = str(ENVIRONMENT_DIR / "python")
+    # Whether the packages preinstalled in the container image can be imported from this environment.
     shares_image: bool = False
-    # False if a step has failed that may succeed next time.
+    # This is False if an optional step failed that might succeed on retry. The environment is then rebuilt
+    # next time instead of being restored from the cache.
     is_complete: bool = True
     variables: dict[str, str] = field(default_factory=dict)
     python_path: list[str] = field(default_factory=list)
-    # A folder of the project in which tools expect the environment.
+    # The project's `.venv` folder, where uv and Poetry expect the environment. It is filled with symlinks.
     alias: str | None = None
+    # The messages that tell the user how the installation deviates from the project's requirements.
     notes: list[str] = field(default_factory=list)
 
     @property
@@ -66,36 +75,46 @@ class Environment:
     def site_packages(self) -> Path:
         return next(Path(self.prefix).glob("lib/python*/site-packages")).resolve()
 
-    def installed(self) -> dict[str, Distribution]:
+    def installed_packages(self) -> dict[str, Distribution]:
         return distributions_in([str(self.site_packages)])
 
-    def has(self, name: str) -> bool:
-        return name in self.installed() or (self.shares_image and name in image_packages())
+    def has_package(self, name: str) -> bool:
+        return name in self.installed_packages() or (self.shares_image and name in image_packages())
 
-    def note(self, line: str) -> None:
-        """Tells the user now, and again whenever this environment is restored."""
+    def add_note(self, line: str) -> None:
+        """Prints a message for the user, and saves it to be repeated when this environment is restored."""
         if line not in self.notes:
             self.notes.append(line)
-            say(line)
+            log_line(line)
 
     def create(self, shares_image: bool, python: str | Path = sys.executable) -> None:
-        run(python, "-m", "venv", "--clear", "--without-pip", *["--system-site-packages"] * shares_image, self.prefix)
+        flags = ["--clear", "--without-pip"]
+        if shares_image:
+            flags.append("--system-site-packages")
+        run(python, "-m", "venv", *flags, self.prefix)
         self.shares_image = shares_image
         if shares_image and sys.prefix != sys.base_prefix:
-            self.share_image()
+            self.inherit_image_packages()
 
-    def share_image(self) -> None:
-        lines = [f"import site; site.addsitedir({folder!r})\n" for folder in image_folders()]
-        lines.append(f"{Path(os.__file__).parent}\n")  # It may have the image's sitecustomize.
+    def inherit_image_packages(self) -> None:
+        lines = [f"import site; site.addsitedir({folder!r})\n" for folder in image_site_packages()]
+        # Add the image's standard library folder too, because it may contain a `sitecustomize` module.
+        lines.append(f"{Path(os.__file__).parent}\n")
         (self.site_packages / "~image.pth").write_text("".join(lines))
         self.shares_image = True
 
     @contextmanager
-    def showing_image(self) -> Iterator[None]:
-        """uv sees only one folder, and would download another torch. Entries without files stand for the image's."""
-        own, stubs = self.installed(), []
-        for name, package in image_packages().items() if self.shares_image else ():
-            if name in own:
+    def stub_image_packages(self) -> Iterator[None]:
+        """Temporarily makes the container image's packages appear to be installed in this environment.
+
+        uv inspects only the environment's own site-packages, and would otherwise download torch again. Each
+        stub consists of a package's metadata without its files.
+        """
+        installed = self.installed_packages()
+        stubs = []
+        inherited = image_packages() if self.shares_image else {}
+        for name, package in inherited.items():
+            if name in installed:
                 continue
             stub = self.site_packages / f"{name.replace('-', '_')}-{package.version}.dist-info"
             lines = ["Metadata-Version: 2.1", f"Name: {name}", f"Version: {package.version}"]
@@ -116,9 +135,11 @@ class Environment:
                     shutil.rmtree(stub)
 
     def wrap_image_programs(self) -> None:
-        """The image's own torchrun or pip would start the image's Python."""
+        """Recreates the image's console scripts, such as torchrun, to use this environment's Python."""
+        if not self.shares_image:
+            return
         entries = [entry for package in image_packages().values() for entry in package.entry_points]
-        for entry in entries if self.shares_image else ():
+        for entry in entries:
             program = Path(self.prefix, "bin", entry.name)
             if entry.group == "console_scripts" and not program.exists():
                 module, _, function = map(str.strip, entry.value.partition("[")[0].partition(":"))
@@ -127,15 +148,19 @@ class Environment:
                 program.chmod(0o755)
 
     def store(self) -> None:
-        (ROOT / "environment.json").write_text(json.dumps(asdict(self)))
+        (ENVIRONMENT_DIR / "environment.json").write_text(json.dumps(asdict(self)))
 
     @staticmethod
     def load() -> Environment:
-        return Environment(**json.loads((ROOT / "environment.json").read_text()))
+        return Environment(**json.loads((ENVIRONMENT_DIR / "environment.json").read_text()))
 
     def activate(self, script: Path) -> None:
-        """Writes the exports for the command. Programs that name another path to Python find the packages too."""
-        tools = "".join(f":{folder}" for folder in sorted(ROOT.glob("tools/*/bin")))
+        """Writes the shell script that activates this environment for the task's command.
+
+        It also exposes the packages to programs that bypass PATH and run `.venv/bin/python` or the image's
+        Python.
+        """
+        tools = "".join(f":{folder}" for folder in sorted(ENVIRONMENT_DIR.glob("tools/*/bin")))
         lines = [f"{name}={shlex.quote(value)}" for name, value in self.variables.items()]
         lines.append(f'PATH="{self.prefix}/bin:$HOME/.local/bin:$PATH{tools}"')
         if self.python_path:
@@ -148,6 +173,6 @@ class Environment:
                 Path(self.alias, entry.name).symlink_to(entry)
         if self.shares_image and site.ENABLE_USER_SITE:
             with suppress(OSError):
-                USER_LINK.parent.mkdir(parents=True, exist_ok=True)
+                USER_SITE_HOOK.parent.mkdir(parents=True, exist_ok=True)
                 addition = f"site.addsitedir({str(self.site_packages)!r})"
-                USER_LINK.write_text(f"import site, sys; sys.prefix == {sys.prefix!r} and {addition}\n")
+                USER_SITE_HOOK.write_text(f"import site, sys; sys.prefix == {sys.prefix!r} and {addition}\n")

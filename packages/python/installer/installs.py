@@ -1,4 +1,4 @@
-"""Installs requirements with uv or pip, and reacts to their errors."""
+"""Installs requirements with uv or pip, and recovers from common installation errors."""
 
 from __future__ import annotations
 
@@ -11,153 +11,222 @@ from pathlib import Path
 
 import diagnosis
 from environment import Environment, image_packages
-from process import Failure, run, succeeds
-from requirements import Requirements, name_of, normalize, path_of
+from process import CommandError, command_succeeds, run
+from requirements import Requirements, normalize_name, requirement_name, requirement_path
 from tools import find_uv, pip_settings
 
-# What a build may get although no file lists it. Any other module's name may be a stranger's at the index.
-BUILD_TOOLS = {
+# The packages that are installed automatically when a build imports them without declaring them, by module
+# name. Other names are never guessed, because anyone could have published a package under such a name.
+TRUSTED_BUILD_DEPENDENCIES = {
     name: name for name in ["Cython", "ninja", "numpy", "packaging", "pip", "psutil", "pybind11", "torch", "wheel"]
 }
-BUILD_TOOLS["pkg_resources"] = "setuptools<81"
-# Released clients skip these packages of conda, Debian and other systems in any file, so such files must keep working.
-SKIPPED_BY_RELEASES = re.compile(
+TRUSTED_BUILD_DEPENDENCIES["pkg_resources"] = "setuptools<81"
+# Packages specific to conda, Debian, macOS or Windows, which are skipped if the index does not have them.
+# Released clients skip them even in handwritten requirements files, so such files must keep working.
+SKIPPABLE_PLATFORM_PACKAGES = re.compile(
     r"(py|pypi)win32|pywinpty|windows-curses|pyobjc.*|tensorflow-(macos|metal|intel)|pkg-resources|python-apt"
     r"|mkl-(fft|random|service)|(ana)?conda(-.*)?|libmambapy|menuinst|navigator-updater"
 )
-NO_ISOLATION = "--no-build-isolation"
-PRETEND_VERSION = "SETUPTOOLS_SCM_PRETEND_VERSION"
+NO_BUILD_ISOLATION = "--no-build-isolation"
+SCM_VERSION_VARIABLE = "SETUPTOOLS_SCM_PRETEND_VERSION"
 
 
-class TorchConflict(Failure):
-    """The requirements rule out the image's torch."""
+class TorchConflict(CommandError):
+    """Raised when the requirements are incompatible with the version of torch in the container image."""
 
 
-def torch_constraint(sign: str) -> str:
+def image_torch_constraint(comparison: str) -> str:
     torch = image_packages().get("torch")
-    return f"torch{sign}{torch.version if sign == '==' else torch.version.partition('+')[0]}" if torch else ""
+    if torch is None:
+        return ""
+    # A local version label such as "+cu124" is not allowed in an ordered comparison.
+    version = torch.version if comparison == "==" else torch.version.partition("+")[0]
+    return f"torch{comparison}{version}"
 
 
 @dataclass
 class Installer:
     environment: Environment
-    torch: str = ""
+    # A constraint such as `torch==2.6.0` that applies to every installation, or an empty string for none.
+    torch_constraint: str = ""
     is_offline: bool = False
     flags: list[str] = field(default_factory=list)
 
-    def add(self, *lines: str) -> None:
+    def install_packages(self, *lines: str) -> None:
         self.install(Requirements(list(lines)))
 
-    def install(self, wanted: Requirements, *flags: str) -> None:
-        """Each repair changes the request, and none is tried twice. The error that has no repair is the real one."""
-        if not wanted.lines:
+    def install(self, requirements: Requirements, *flags: str) -> None:
+        """Installs the requirements, and retries with a workaround after each failure that has a known cause.
+
+        No workaround is applied twice, so the loop ends. A failure without a workaround is raised to the
+        caller.
+        """
+        if not requirements.lines:
             return None
-        uv, provided = find_uv(self.is_offline), set()
-        while wanted.lines:
+        uv = find_uv(self.is_offline)
+        provided_modules = set()
+        while requirements.lines:
             try:
-                return self.attempt(uv, wanted, flags)
-            except Failure as failure:
-                if self.torch and diagnosis.conflicts_with(failure, self.torch):
+                return self.run_install_command(uv, requirements, flags)
+            except CommandError as failure:
+                if self.torch_constraint and diagnosis.conflicts_with(failure, self.torch_constraint):
                     raise TorchConflict(failure.output) from None
                 module = diagnosis.module_missing_in_build(failure)
-                if (lines := self.repair_lines(failure, wanted)) is not None:
-                    wanted = replace(wanted, lines=lines)
-                elif module and module not in provided:
-                    provided.add(module)
-                    if NO_ISOLATION not in flags:
-                        wanted, flags = self.install_others(failure, wanted, flags), (*flags, NO_ISOLATION)
-                    self.provide_for_build(module, wanted)
-                elif diagnosis.lacks_git_version(failure) and PRETEND_VERSION not in os.environ:
-                    os.environ.update({PRETEND_VERSION: "0.0.0", "SETUPTOOLS_SCM_IGNORE_DUBIOUS_OWNER": "1"})
-                elif uv and not diagnosis.is_build(failure) and not diagnosis.wanted_python(failure):
-                    uv = None  # pip accepts more options, and flawed metadata.
+                if (lines := self.repair_requirements(failure, requirements)) is not None:
+                    requirements = replace(requirements, lines=lines)
+                elif module and module not in provided_modules:
+                    provided_modules.add(module)
+                    # The build imports a module that it does not declare, so let it see the environment's
+                    # packages.
+                    if NO_BUILD_ISOLATION not in flags:
+                        requirements = self.install_all_but_failed_build(failure, requirements, flags)
+                        flags = (*flags, NO_BUILD_ISOLATION)
+                    self.install_build_dependency(module, requirements)
+                elif diagnosis.lacks_git_version(failure) and SCM_VERSION_VARIABLE not in os.environ:
+                    # The build cannot read its version from Git history, so give it a placeholder version.
+                    os.environ.update({SCM_VERSION_VARIABLE: "0.0.0", "SETUPTOOLS_SCM_IGNORE_DUBIOUS_OWNER": "1"})
+                elif uv and not diagnosis.is_build_failure(failure) and not diagnosis.required_python_version(failure):
+                    # Fall back to pip, which supports more options than uv and tolerates invalid package
+                    # metadata.
+                    uv = None
                 else:
                     raise
 
-    def repair_lines(self, failure: Failure, wanted: Requirements) -> list[str] | None:
-        foreign, missing = diagnosis.for_other_system(failure), diagnosis.unavailable(failure)
-        if not foreign and (python := diagnosis.wanted_python(failure)) and (uv := find_uv(self.is_offline)):
-            try:  # uv names the Python first, even if that has no wheel for Linux either.
-                self.attempt(uv, wanted, ("--dry-run", "--no-deps", f"--python-version={python}"))
-            except Failure as other:
-                foreign, missing = diagnosis.for_other_system(other), diagnosis.unavailable(other)
-        old_name, new_name = diagnosis.renamed(failure) or (None, "")
-        for line in filter(name_of, wanted.lines):
-            name, others = name_of(line), [one for one in wanted.lines if one != line]
+    def repair_requirements(self, failure: CommandError, requirements: Requirements) -> list[str] | None:
+        """Returns the requirement lines with the failing one replaced or removed, or None if no repair applies.
+
+        A renamed package is replaced by its successor, and a package for another operating system is dropped.
+
+        A package that the index lacks is repaired only if it probably came from `pip freeze` on another
+        machine, because otherwise the user needs to see the error. Its local version label, such as `+cu118`,
+        is removed first. If it has none, the package is dropped.
+        """
+        wrong_platform = diagnosis.package_for_other_platform(failure)
+        missing = diagnosis.package_missing_from_index(failure)
+        if (
+            not wrong_platform
+            and (python := diagnosis.required_python_version(failure))
+            and (uv := find_uv(self.is_offline))
+        ):
+            # uv blames the Python version even if the package has no Linux wheel for any version. A dry run
+            # with the suggested version reveals whether that is the real cause.
+            try:
+                self.run_install_command(uv, requirements, ("--dry-run", "--no-deps", f"--python-version={python}"))
+            except CommandError as other:
+                wrong_platform = diagnosis.package_for_other_platform(other)
+                missing = diagnosis.package_missing_from_index(other)
+        old_name, new_name = diagnosis.renamed_package(failure) or (None, "")
+        for line in filter(requirement_name, requirements.lines):
+            name = requirement_name(line)
+            others = [entry for entry in requirements.lines if entry != line]
             if name == old_name:
-                self.environment.note(f"{name} says that its name is {new_name}, so that is installed.")
+                self.environment.add_note(f"{name} says that its name is {new_name}, so that is installed.")
                 return [*others, new_name]
-            if name == foreign:
-                self.environment.note(f"Skipping {line}, which does not exist for Linux.")
+            if name == wrong_platform:
+                self.environment.add_note(f"Skipping {line}, which does not exist for Linux.")
                 return others
-            is_optional = wanted.is_export or line.endswith("==0.0.0") or SKIPPED_BY_RELEASES.fullmatch(name)
+            is_optional = (
+                requirements.is_export or line.endswith("==0.0.0") or SKIPPABLE_PLATFORM_PACKAGES.fullmatch(name)
+            )
             if name == missing and is_optional:
-                public = re.sub(r"(==[\w.]+)\+[\w.]+", r"\1", line)
-                action = "it is skipped" if public == line else f"{public} is installed"
-                self.environment.note(f"The index lacks {line}, which another machine has exported, so {action}.")
-                return others if public == line else [*others, public]
+                without_local_version = re.sub(r"(==[\w.]+)\+[\w.]+", r"\1", line)
+                action = "it is skipped" if without_local_version == line else f"{without_local_version} is installed"
+                self.environment.add_note(f"The index lacks {line}, which another machine has exported, so {action}.")
+                return others if without_local_version == line else [*others, without_local_version]
         return None
 
-    def install_others(self, failure: Failure, wanted: Requirements, flags: tuple[str, ...]) -> Requirements:
-        """A build that imports a package comes after all others, so that it sees their final versions."""
-        culprit = diagnosis.failed_build(failure)
+    def install_all_but_failed_build(
+        self, failure: CommandError, requirements: Requirements, flags: tuple[str, ...]
+    ) -> Requirements:
+        """Installs everything except the package whose build failed, and returns the remaining requirements.
+
+        That package's build imports its dependencies, so it must come last to compile against their final
+        versions. Requirements with hashes are not split, because hash checking needs the complete list.
+        """
+        culprit = diagnosis.failed_build_target(failure)
 
         def is_culprit(line: str) -> bool:
-            if (path := path_of(line)) is not None:
-                return not culprit or (wanted.folder / path).resolve().name in culprit
-            if name_of(line):
-                return name_of(line) == name_of(culprit)
+            if (path := requirement_path(line)) is not None:
+                return not culprit or (requirements.folder / path).resolve().name in culprit
+            if requirement_name(line):
+                return requirement_name(line) == requirement_name(culprit)
             return not culprit or line.split()[-1] in culprit
 
-        late = list(filter(is_culprit, wanted.lines))
-        if not late or any("--hash" in line for line in late):
-            return wanted
-        early = [line for line in wanted.lines if line not in late]
-        self.install(replace(wanted, lines=early), *flags)
+        deferred = list(filter(is_culprit, requirements.lines))
+        if not deferred or any("--hash" in line for line in deferred):
+            return requirements
+        early = [line for line in requirements.lines if line not in deferred]
+        self.install(replace(requirements, lines=early), *flags)
         pins = [line for line in early if re.fullmatch(r"[\w.-]+\s*[<>=!~][^+]*", line)]
-        return replace(wanted, lines=late, constraints=[*wanted.constraints, *pins])
+        return replace(requirements, lines=deferred, constraints=[*requirements.constraints, *pins])
 
-    def provide_for_build(self, module: str, wanted: Requirements) -> None:
-        lines = [name for name in ("setuptools", "wheel", "ninja") if not self.environment.has(name)]
-        if not succeeds(self.environment.python, "-c", f"import importlib.util as u; assert u.find_spec({module!r})"):
-            listed = [line for line in wanted.lines if name_of(line) == normalize(module) and [line] != wanted.lines]
-            lines += listed or filter(None, [BUILD_TOOLS.get(module)])
-        for line in [] if self.is_offline else lines:
+    def install_build_dependency(self, module: str, requirements: Requirements) -> None:
+        """Installs the basic build tools and the package that provides `module`, for a build without isolation."""
+        lines = [name for name in ("setuptools", "wheel", "ninja") if not self.environment.has_package(name)]
+        if not command_succeeds(
+            self.environment.python, "-c", f"import importlib.util as u; assert u.find_spec({module!r})"
+        ):
+            listed = [
+                line
+                for line in requirements.lines
+                if requirement_name(line) == normalize_name(module) and [line] != requirements.lines
+            ]
+            lines += listed or filter(None, [TRUSTED_BUILD_DEPENDENCIES.get(module)])
+        if self.is_offline:
+            return
+        for line in lines:
             try:
-                self.attempt(find_uv(False), replace(wanted, lines=[line]), ())
-            except Failure:
-                continue  # The build's next error says whether it was needed.
+                self.run_install_command(find_uv(False), replace(requirements, lines=[line]), ())
+            except CommandError:
+                # The build may not need this package. If it does, its next attempt fails with a more useful
+                # error.
+                continue
 
-    def attempt(self, uv: str | None, wanted: Requirements, flags: tuple[str, ...]) -> None:
+    def run_install_command(self, uv: str | None, requirements: Requirements, flags: tuple[str, ...]) -> None:
         python = self.environment.python
         env = {"PATH": f"{python.parent}:{os.environ['PATH']}"}
         with tempfile.TemporaryDirectory() as folder:
-            files = {"-r": [*wanted.options, *wanted.lines], "-c": [*wanted.constraints, self.torch]}
-            words = [*self.flags, *sorted({*flags, *["--no-index", NO_ISOLATION] * self.is_offline})]
+            files = {
+                "-r": [*requirements.options, *requirements.lines],
+                "-c": [*requirements.constraints, self.torch_constraint],
+            }
+            offline_flags = ["--no-index", NO_BUILD_ISOLATION] if self.is_offline else []
+            arguments = [*self.flags, *sorted({*flags, *offline_flags})]
             for option, lines in files.items():
                 if any(lines):
-                    words += [option, f"{folder}/requirements{option}.txt"]
-                    Path(words[-1]).write_text("\n".join(lines) + "\n", "utf-8")
+                    arguments += [option, f"{folder}/requirements{option}.txt"]
+                    Path(arguments[-1]).write_text("\n".join(lines) + "\n", "utf-8")
             if uv is None:
-                has_pip = self.environment.has("pip")
+                has_pip = self.environment.has_package("pip")
                 pip = [str(python), "-m", "pip"] if has_pip else [sys.executable, "-m", "pip", f"--python={python}"]
-                words += ["--use-pep517", "--no-compile", "--src", f"{self.environment.prefix}/src"]
-                words += ["--ignore-requires-python"] * ("--no-deps" in flags)
-                run(*pip, "install", *words, cwd=wanted.folder, env=env)
+                arguments += ["--use-pep517", "--no-compile", "--src", f"{self.environment.prefix}/src"]
+                if "--no-deps" in flags:
+                    arguments.append("--ignore-requires-python")
+                run(*pip, "install", *arguments, cwd=requirements.folder, env=env)
                 return
             if "cert" in pip_settings():
                 env["SSL_CERT_FILE"] = pip_settings()["cert"]
-            with self.environment.showing_image():
-                run(uv, "pip", "install", "--python", python, *like_pip(wanted), *words, cwd=wanted.folder, env=env)
+            with self.environment.stub_image_packages():
+                run(
+                    uv,
+                    "pip",
+                    "install",
+                    "--python",
+                    python,
+                    *pip_compatible_uv_flags(requirements),
+                    *arguments,
+                    cwd=requirements.folder,
+                    env=env,
+                )
 
 
-def like_pip(wanted: Requirements) -> list[str]:
-    """The options with which uv takes packages from where pip would."""
+def pip_compatible_uv_flags(requirements: Requirements) -> list[str]:
+    """Returns the flags that make uv use the same indexes and settings as pip, whose configuration uv ignores."""
     settings = dict(pip_settings())
-    if any(re.match(r"-i|--index-url", line) for line in wanted.options):
+    if any(re.match(r"-i|--index-url", line) for line in requirements.options):
         settings.pop("index-url", None)
-    words = ["--no-config", "--no-sources", "--index-strategy", "unsafe-best-match"]
+    arguments = ["--no-config", "--no-sources", "--index-strategy", "unsafe-best-match"]
     for name in ("index-url", "extra-index-url", "find-links", "trusted-host", "no-binary", "only-binary"):
-        words += [f"--{name}={value}" for value in settings.get(name, "").split()]
-    words += [f"--constraint={path}" for path in os.environ.get("PIP_CONSTRAINT", "").split()]
-    return words + [f"--{name}" for name in ("no-index", "pre") if settings.get(name, "").lower() in ("1", "true")]
+        arguments += [f"--{name}={value}" for value in settings.get(name, "").split()]
+    arguments += [f"--constraint={path}" for path in os.environ.get("PIP_CONSTRAINT", "").split()]
+    return arguments + [f"--{name}" for name in ("no-index", "pre") if settings.get(name, "").lower() in ("1", "true")]

@@ -1,4 +1,4 @@
-"""Installs exactly what uv.lock or poetry.lock has, with the project's own tool."""
+"""Installs the exact versions from uv.lock or poetry.lock, using uv or Poetry respectively."""
 
 from __future__ import annotations
 
@@ -8,26 +8,29 @@ from pathlib import Path
 
 import diagnosis
 from installs import Installer
-from process import Failure, run
+from process import CommandError, run
 from project import Project
-from requirements import Requirements, name_of
-from tools import provide
+from requirements import Requirements, requirement_name
+from tools import ensure_program
 
 
-def sync(options: Namespace, installer: Installer, project: Project) -> None:
+def install_from_lockfile(options: Namespace, installer: Installer, project: Project) -> None:
     environment = installer.environment
     environment.alias = str(Path(options.uv_sync or options.project, ".venv").resolve())
     env = {"VIRTUAL_ENV": environment.prefix, "UV_PROJECT_ENVIRONMENT": environment.prefix}
     if options.poetry:
-        provide("poetry")
+        ensure_program("poetry")
         extras = [f"--extras={extra}" for extra in options.extra]
         run("poetry", "install", "--no-interaction", "--no-root", *extras, cwd=project.folder, env=env)
         return
-    provide("uv")
+    ensure_program("uv")
     lock = Path(options.uv_sync, "uv.lock")
     is_locked = lock.exists()
     command = ["uv", "sync", "--inexact", "--no-install-project", f"--python={environment.python}"]
-    command += ["--frozen"] * is_locked + ["--no-dev"] * options.no_dev
+    if is_locked:
+        command.append("--frozen")
+    if options.no_dev:
+        command.append("--no-dev")
     for flag, values in (("extra", options.extra), ("group", options.group), ("no-install-package", options.skip)):
         command += [f"--{flag}={value}" for value in values]
     try:
@@ -38,18 +41,23 @@ def sync(options: Namespace, installer: Installer, project: Project) -> None:
 
 
 def run_uv_sync(command: list[str], installer: Installer, project: Project, env: dict[str, str]) -> None:
-    """A package whose build imports another is built again once the others are there."""
+    """Runs `uv sync`, and retries if a package's build imports a module that it does not declare.
+
+    Many CUDA extensions import torch in setup.py. Such a package is built again without build isolation,
+    after the module has been installed. Each combination of package and module is retried only once.
+    """
     tried = set()
     while True:
         try:
             run(*command, cwd=project.folder, env=env)
             return
-        except Failure as failure:
-            module, name = diagnosis.module_missing_in_build(failure), name_of(diagnosis.failed_build(failure))
+        except CommandError as failure:
+            module = diagnosis.module_missing_in_build(failure)
+            name = requirement_name(diagnosis.failed_build_target(failure))
             if not module or not name or (name, module) in tried:
                 raise
             tried.add((name, module))
             if "--frozen" in command:
                 run_uv_sync([*command, f"--no-install-package={name}"], installer, project, env)
-            installer.provide_for_build(module, Requirements())
+            installer.install_build_dependency(module, Requirements())
             command = [*command, f"--no-build-isolation-package={name}"]

@@ -1,4 +1,7 @@
-"""Builds the environment. It keeps the image's torch where it can, because another is a download of 3 GB."""
+"""Builds the environment with pip, a lockfile or conda, depending on what the project provides.
+
+It reuses the container image's torch whenever possible, because installing another means a 3 GB download.
+"""
 
 from __future__ import annotations
 
@@ -13,127 +16,165 @@ from pathlib import Path
 import conda
 import diagnosis
 import locks
-from environment import IMAGE_PYTHON, ROOT, Environment, image_packages
-from installs import Installer, TorchConflict, torch_constraint
-from process import Failure, run, succeeds
+from environment import ENVIRONMENT_DIR, IMAGE_PYTHON, Environment, image_packages
+from installs import Installer, TorchConflict, image_torch_constraint
+from process import CommandError, command_succeeds, run
 from project import Project, inline_dependencies
 from requirements import Requirements, read_groups
-from tools import conda_install, pip_variables, provide
+from tools import conda_install, ensure_program, pip_environment_overrides
 
-COMPARISONS = {">=": operator.ge, ">": operator.gt, "<=": operator.le, "<": operator.lt, "==": operator.eq}
-MISSING_MODULES = "import importlib.util as u, sys; print('', *(m for m in sys.argv[1:] if not u.find_spec(m)))"
+VERSION_COMPARISONS = {">=": operator.ge, ">": operator.gt, "<=": operator.le, "<": operator.lt, "==": operator.eq}
+FIND_MISSING_MODULES_SCRIPT = (
+    "import importlib.util as u, sys; print('', *(m for m in sys.argv[1:] if not u.find_spec(m)))"
+)
 
 
 def build(options: Namespace) -> Environment:
-    environment = Environment(variables=pip_variables())
+    """Creates the environment, and installs everything that the command-line options ask for."""
+    environment = Environment(variables=pip_environment_overrides())
     os.environ.update(environment.variables)
-    use_https(options.https)
+    rewrite_git_urls_to_https(options.https)
     for program in options.tool:
-        provide(program)
-    installer = Installer(environment, torch_constraint("=="), options.no_index)
-    if options.only_binary:  # Otherwise an old release would compile for minutes before it fails.
+        ensure_program(program)
+    installer = Installer(environment, image_torch_constraint("=="), options.no_index)
+    # Require wheels for these packages, because an old version would compile for minutes and then fail.
+    if options.only_binary:
         installer.flags = [f"--only-binary={name}" for name in options.only_binary.split(",")]
     if options.own_torch:
-        environment.note("The project has its own torch, so the image's packages are not used.")
-        installer.torch = ""
-    recipe = with_conda if options.conda else with_lock if options.uv_sync or options.poetry else with_pip
-    recipe(options, installer)
-    if environment.alias or options.for_run:  # `uv run` and `poetry run` then take this environment.
+        environment.add_note("The project has its own torch, so the image's packages are not used.")
+        installer.torch_constraint = ""
+    if options.conda:
+        build_with_conda(options, installer)
+    elif options.uv_sync or options.poetry:
+        build_from_lockfile(options, installer)
+    else:
+        build_with_pip(options, installer)
+    # Make `uv run` and `poetry run` use this environment instead of creating their own.
+    if environment.alias or options.for_run:
         environment.variables.update(VIRTUAL_ENV=environment.prefix, UV_PROJECT_ENVIRONMENT=environment.prefix)
         environment.variables.update(UV_PYTHON=str(environment.python), UV_NO_SYNC="1")
-    adapt_to_pod(installer)
+    apply_pod_workarounds(installer)
     environment.wrap_image_programs()
     return environment
 
 
-def use_https(hosts: list[str]) -> None:
-    """A pod has no SSH key."""
+def rewrite_git_urls_to_https(hosts: list[str]) -> None:
+    """Makes Git fetch from these hosts over HTTPS instead of SSH, because a pod has no SSH key."""
     for host in hosts:
-        for start in (f"ssh://git@{host}/", f"git@{host}:"):
-            at = int(os.environ.get("GIT_CONFIG_COUNT", "0"))
-            os.environ[f"GIT_CONFIG_KEY_{at}"] = f"url.https://{host}/.insteadOf"
-            os.environ[f"GIT_CONFIG_VALUE_{at}"], os.environ["GIT_CONFIG_COUNT"] = start, str(at + 1)
+        for ssh_prefix in (f"ssh://git@{host}/", f"git@{host}:"):
+            index = int(os.environ.get("GIT_CONFIG_COUNT", "0"))
+            os.environ[f"GIT_CONFIG_KEY_{index}"] = f"url.https://{host}/.insteadOf"
+            os.environ[f"GIT_CONFIG_VALUE_{index}"] = ssh_prefix
+            os.environ["GIT_CONFIG_COUNT"] = str(index + 1)
 
 
-def image_python_fits(versions: str | None, signs: str = "[<>=]=?") -> bool:
-    bounds = [(sign, tuple(map(int, v.split(".")))) for sign, v in re.findall(rf"({signs})([\d.]*\d)", versions or "")]
-    return all(COMPARISONS[sign](sys.version_info[: len(bound)], bound) for sign, bound in bounds)
+def image_python_satisfies(versions: str | None, comparison_pattern: str = "[<>=]=?") -> bool:
+    for comparison, version in re.findall(rf"({comparison_pattern})([\d.]*\d)", versions or ""):
+        bound = tuple(map(int, version.split(".")))
+        if not VERSION_COMPARISONS[comparison](sys.version_info[: len(bound)], bound):
+            return False
+    return True
 
 
-def project_of(options: Namespace) -> Project | None:
+def load_project(options: Namespace) -> Project | None:
     return Project(options.project, options.extra, not options.no_project_install) if options.project else None
 
 
-def with_pip(options: Namespace, installer: Installer) -> None:
-    """Tries the image's Python and torch first, and gives up only what an error rules out."""
-    environment, python = installer.environment, None
-    if image_python_fits(options.python, ">=?"):
+def build_with_pip(options: Namespace, installer: Installer) -> None:
+    """Installs the requirements with the image's Python and torch, and replaces those only if that fails.
+
+    At first, only the project's minimum Python version is enforced, because upper bounds are often stricter
+    than necessary. After a failure, it switches to another Python at most once: the one that the project
+    declares, or else the one that the error asks for. A conflict with torch lifts the constraint on torch.
+    """
+    environment = installer.environment
+    python = None
+    if image_python_satisfies(options.python, ">=?"):
         environment.create(shares_image=not options.own_torch)
     else:
-        python = separate(installer, options.fallback_python)
+        python = switch_to_isolated_environment(installer, options.fallback_python)
     while True:
         try:
-            return install_all(options, installer, project_of(options), read_groups(options.requirement))
-        except Failure as failure:
-            planned = None if image_python_fits(options.python) else options.fallback_python
-            wanted = None if python or options.no_index else planned or diagnosis.wanted_python(failure)
-            if wanted:
+            return install_all(options, installer, load_project(options), read_groups(options.requirement))
+        except CommandError as failure:
+            declared_python = None if image_python_satisfies(options.python) else options.fallback_python
+            can_switch_python = not python and not options.no_index
+            next_python = declared_python or diagnosis.required_python_version(failure)
+            if can_switch_python and next_python:
                 try:
-                    python = separate(installer, wanted)
-                except Failure as other:
-                    raise Failure(f"{other.output}\n{failure.output}") from None
+                    python = switch_to_isolated_environment(installer, next_python)
+                except CommandError as other:
+                    raise CommandError(f"{other.output}\n{failure.output}") from None
             elif isinstance(failure, TorchConflict):
                 if environment.shares_image and not options.no_index:
-                    separate(installer, None)
-                installer.torch = ""
+                    switch_to_isolated_environment(installer, None)
+                installer.torch_constraint = ""
             else:
                 raise
 
 
-def separate(installer: Installer, python: str | None) -> str | None:
-    """The image's torchvision and CUDA libraries would break another torch."""
+def switch_to_isolated_environment(installer: Installer, python: str | None) -> str | None:
+    """Starts over in an environment without the image's packages, and tells the user.
+
+    Returns `python`. Replacing torch alone would not work, because the image's torchvision and CUDA libraries
+    match only its own.
+    """
     own = f"Python {python} and torch" if python else "torch"
-    installer.environment.note(f"The packages do not fit the image's. They get an environment with its own {own}.")
-    create_alone(installer, python)
+    installer.environment.add_note(f"The packages do not fit the image's. They get an environment with its own {own}.")
+    create_isolated_environment(installer, python)
     return python
 
 
-def create_alone(installer: Installer, python: str | None) -> None:
+def create_isolated_environment(installer: Installer, python: str | None) -> None:
     if python:
-        conda_install(ROOT / "interpreter", f"python {python}.*")
-        run(ROOT / "interpreter/bin/python", "-m", "venv", "--clear", installer.environment.prefix)
+        conda_install(ENVIRONMENT_DIR / "interpreter", f"python {python}.*")
+        run(ENVIRONMENT_DIR / "interpreter/bin/python", "-m", "venv", "--clear", installer.environment.prefix)
         installer.environment.shares_image = False
     else:
         installer.environment.create(shares_image=False)
-    installer.torch = installer.torch and torch_constraint("<=")
-    installer.add("pip", "setuptools")
+    relax_torch_constraint(installer)
+    installer.install_packages("pip", "setuptools")
 
 
-def with_lock(options: Namespace, installer: Installer) -> None:
-    python = None if image_python_fits(options.python) else options.fallback_python
+def relax_torch_constraint(installer: Installer) -> None:
+    """Allows versions of torch up to the image's. A newer one might require a newer GPU driver."""
+    if installer.torch_constraint:
+        installer.torch_constraint = image_torch_constraint("<=")
+
+
+def build_from_lockfile(options: Namespace, installer: Installer) -> None:
+    python = None if image_python_satisfies(options.python) else options.fallback_python
     if python or options.own_torch:
-        create_alone(installer, python)
+        create_isolated_environment(installer, python)
     else:
         installer.environment.create(shares_image=True)
     project = Project(options.project, options.extra, not options.no_project_install)
-    locks.sync(options, installer, project)
-    install_all(options, installer, project, [], has_dependencies=True)
+    locks.install_from_lockfile(options, installer, project)
+    install_all(options, installer, project, [], are_dependencies_installed=True)
 
 
-def with_conda(options: Namespace, installer: Installer) -> None:
+def build_with_conda(options: Namespace, installer: Installer) -> None:
+    """Creates the conda environment, and then installs its pip requirements.
+
+    It inherits the image's packages if it has the same Python version and no torch of its own. If the pip
+    requirements then conflict with the image's torch, it retries without those packages.
+    """
     environment = installer.environment
-    for_pip = conda.create(environment, options.conda, options.name or "project")
+    pip_requirements = conda.create(environment, options.conda, options.name or "project")
     os.environ.update(environment.variables)
-    if environment.site_packages.parent.name == IMAGE_PYTHON and not (options.own_torch or environment.has("torch")):
-        environment.share_image()
+    if environment.site_packages.parent.name == IMAGE_PYTHON and not (
+        options.own_torch or environment.has_package("torch")
+    ):
+        environment.inherit_image_packages()
     else:
-        installer.torch = installer.torch and torch_constraint("<=")
+        relax_torch_constraint(installer)
     try:
-        install_all(options, installer, project_of(options), [for_pip])
+        install_all(options, installer, load_project(options), [pip_requirements])
     except TorchConflict:
         (environment.site_packages / "~image.pth").unlink(missing_ok=True)
-        installer.torch, environment.shares_image = "", False
-        install_all(options, installer, project_of(options), [for_pip])
+        installer.torch_constraint = ""
+        environment.shares_image = False
+        install_all(options, installer, load_project(options), [pip_requirements])
 
 
 def install_all(
@@ -141,69 +182,89 @@ def install_all(
     installer: Installer,
     project: Project | None,
     groups: list[Requirements],
-    has_dependencies: bool = False,
+    are_dependencies_installed: bool = False,
 ) -> None:
-    environment, has_lists = installer.environment, bool(groups)
+    """Installs the requirements files, the project and its dependencies, and any missing imports, in that order."""
+    environment = installer.environment
+    has_requirement_files = bool(groups)
     if options.script:
         groups = [*groups, Requirements(inline_dependencies(options.script))]
     for group in groups:
         if group.skipped:
-            environment.note(f"Skipping what a pod cannot install: {', '.join(group.skipped)}.")
-        installer.install(project.without_itself(group) if project and project.is_package else group)
-    if project and not has_dependencies:
+            environment.add_note(f"Skipping what a pod cannot install: {', '.join(group.skipped)}.")
+        installer.install(project.remove_self_references(group) if project and project.is_package else group)
+    if project and not are_dependencies_installed:
         try:
-            wanted = project.dependencies(installer)
-            wanted.options += groups[-1].options if groups else []
-            installer.install(wanted)
-        except Failure as failure:
-            if project.is_required or not has_lists:  # Beside a list, the metadata may be outdated.
+            requirements = project.dependencies(installer)
+            if groups:
+                requirements.options += groups[-1].options
+            installer.install(requirements)
+        except CommandError as failure:
+            # If the project also has a requirements file, its package metadata may be outdated. The failure
+            # is then only a warning, unless that file asks for the project itself.
+            if project.is_required or not has_requirement_files:
                 raise
-            warn(environment, "The project's own dependencies", failure)
+            warn_not_installed(environment, "The project's own dependencies", failure)
     if project:
         project.install(installer)
-    if "torch" in (installed := environment.installed()):
-        installer.torch = f"torch=={installed['torch'].version}"
-    install_imports(options.imports, installer)
-    replace(installer, is_offline=False).add(*options.package)
+    if "torch" in (installed := environment.installed_packages()):
+        installer.torch_constraint = f"torch=={installed['torch'].version}"
+    install_missing_imports(options.imports, installer)
+    replace(installer, is_offline=False).install_packages(*options.package)
     if project:
-        prefer_checkout(project, installer)
+        prefer_uploaded_code(project, installer)
 
 
-def warn(environment: Environment, subject: str, failure: Failure) -> None:
-    environment.is_complete &= isinstance(failure, TorchConflict)
-    environment.note("\n".join([f"{subject} could not be installed:", *failure.report().splitlines()[-12:]]))
+def warn_not_installed(environment: Environment, subject: str, failure: CommandError) -> None:
+    # A torch conflict would recur, but other errors may be transient, so the next run should try again.
+    if not isinstance(failure, TorchConflict):
+        environment.is_complete = False
+    environment.add_note("\n".join([f"{subject} could not be installed:", *failure.output_tail().splitlines()[-12:]]))
 
 
-def install_imports(pairs: list[str], installer: Installer) -> None:
-    """Each pair is `MODULE` or `MODULE=PACKAGE`, for an import that no file lists."""
-    environment, packages = installer.environment, {pair.split("=")[0]: pair.split("=")[-1] for pair in pairs}
+def install_missing_imports(pairs: list[str], installer: Installer) -> None:
+    """Installs the packages that the code imports but that no requirements file lists.
+
+    Each entry of `pairs` is `MODULE`, or `MODULE=PACKAGE` if the two names differ.
+    """
+    environment = installer.environment
+    packages = {pair.split("=")[0]: pair.split("=")[-1] for pair in pairs}
     env = {"PYTHONPATH": ":".join([*environment.python_path, os.environ.get("PYTHONPATH", "")])}
-    found = run(environment.python, "-c", MISSING_MODULES, *packages, env=env).splitlines()[-1] if packages else ""
+    found = (
+        run(environment.python, "-c", FIND_MISSING_MODULES_SCRIPT, *packages, env=env).splitlines()[-1]
+        if packages
+        else ""
+    )
     try:
-        installer.add(*[packages[module] for module in found.split()])
-    except Failure as failure:
-        warn(environment, "The imported packages", failure)
+        installer.install_packages(*[packages[module] for module in found.split()])
+    except CommandError as failure:
+        warn_not_installed(environment, "The imported packages", failure)
 
 
-def prefer_checkout(project: Project, installer: Installer) -> None:
-    """Replaces any release of the project, or of a project around it, with the uploaded code."""
-    top = Path.cwd()
-    outer = [Project(folder, []) for folder in project.folder.parents if top in (folder, *folder.parents)]
-    for one in [project, *(other for other in outer if installer.environment.has(other.name))]:
-        one.install(installer)
-        # The import hook of an editable install comes after the image's folders.
-        if one.is_package and not one.has_failed and one.name in image_packages():
-            one.import_from_folder(installer)
+def prefer_uploaded_code(project: Project, installer: Installer) -> None:
+    """Makes the uploaded project, and any project containing it, take precedence over published releases."""
+    upload_root = Path.cwd()
+    enclosing = [Project(folder, []) for folder in project.folder.parents if upload_root in (folder, *folder.parents)]
+    for candidate in [project, *(other for other in enclosing if installer.environment.has_package(other.name))]:
+        candidate.install(installer)
+        # The image's copy of the package would shadow an editable install, so put the project on PYTHONPATH.
+        if candidate.is_package and not candidate.has_install_failed and candidate.name in image_packages():
+            candidate.add_to_python_path(installer)
 
 
-def adapt_to_pod(installer: Installer) -> None:
-    environment, installed = installer.environment, installer.environment.installed()
+def apply_pod_workarounds(installer: Installer) -> None:
+    environment = installer.environment
+    installed = installer.environment.installed_packages()
     if "torch" in installed and re.match(r"[01]\.", installed["torch"].version):
-        environment.variables["GLIBC_TUNABLES"] = "glibc.rtld.execstack=2"  # glibc 2.41 refuses its executable stack.
+        # torch before 2.0 needs an executable stack, which glibc 2.41 refuses by default.
+        environment.variables["GLIBC_TUNABLES"] = "glibc.rtld.execstack=2"
     for name, package in installed.items():
-        if re.fullmatch(r"opencv-(contrib-)?python", name) and not succeeds(environment.python, "-c", "import cv2"):
-            try:  # The usual build needs a desktop's libraries.
+        if re.fullmatch(r"opencv-(contrib-)?python", name) and not command_succeeds(
+            environment.python, "-c", "import cv2"
+        ):
+            # OpenCV's default build needs GUI libraries that the image lacks, so install the headless build.
+            try:
                 headless = Requirements([f"{name}-headless=={package.version}"])
                 installer.install(headless, "--no-deps", "--force-reinstall")
-            except Failure as failure:
-                warn(environment, "OpenCV's headless build", failure)
+            except CommandError as failure:
+                warn_not_installed(environment, "OpenCV's headless build", failure)

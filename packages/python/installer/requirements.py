@@ -1,4 +1,7 @@
-"""Reads requirements files, and repairs what another machine has written. The user's files stay as they are."""
+"""Parses requirements files, and repairs entries that work only on the machine that generated them.
+
+The repairs happen in memory, so the user's files are never modified.
+"""
 
 from __future__ import annotations
 
@@ -10,44 +13,47 @@ from pathlib import Path
 
 from process import read_text
 
-# A list with this many lines, all pinned, was written by a tool.
-MIN_EXPORTED_LINES = 10
-URL = re.compile(r"(?:https?|ssh|git)://|git@|git\+file:|\$\{")
+# A file with at least this many requirements, all pinned, is assumed to come from a tool like `pip freeze`.
+MIN_LINES_OF_EXPORT = 10
+URL_PATTERN = re.compile(r"(?:https?|ssh|git)://|git@|git\+file:|\$\{")
 
 
-def normalize(name: str) -> str:
+def normalize_name(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def name_of(line: str) -> str:
+def requirement_name(line: str) -> str:
     match = re.match(r"([a-zA-Z0-9][\w.-]*)\s*(?:[\[(<>=!~;@]|--|$)", line) or re.search(r"#egg=([\w.-]+)", line)
-    return normalize(match[1]) if match else ""
+    return normalize_name(match[1]) if match else ""
 
 
-def extras_of(line: str) -> list[str]:
+def requirement_extras(line: str) -> list[str]:
     match = re.search(r"\[(.*?)\]", line.partition(";")[0])
     return re.findall(r"[\w.-]+", match[1]) if match else []
 
 
-def path_of(line: str) -> str | None:
+def requirement_path(line: str) -> str | None:
     target = re.sub(r"^(-e|--editable)[\s=]*", "", line)
     is_path = re.search(r"^([.~/]|file:|[a-zA-Z]:\\|[\w.-]+/)|^[^@]*\.(whl|tar\.gz|zip)$", target)
-    if URL.search(target) or not (is_path or target != line):
+    if URL_PATTERN.search(target) or not (is_path or target != line):
         return None
     return re.sub(r"^file:(//)?|\[.*|\s*;.*|#egg=.*", "", target)
 
 
 @dataclass
 class Requirements:
-    """What one call of the installer gets. Paths in `lines` count from `folder`."""
+    """The input for one run of pip or uv. Paths in `lines` are relative to `folder`."""
 
     lines: list[str] = field(default_factory=list)
     folder: Path = Path()
     options: list[str] = field(default_factory=list)
     constraints: list[str] = field(default_factory=list)
+    # The entries that cannot be installed in a pod, which are reported to the user.
     skipped: list[str] = field(default_factory=list)
-    # The files that were read, and the wheels that they name.
+    # The requirements files that were read and the local wheels that they refer to, for use in the cache key.
     files: list[Path] = field(default_factory=list)
+    # Whether a tool such as `pip freeze` generated the list, in which case unavailable packages may be
+    # skipped.
     is_export: bool = False
 
     def add_file(self, path: Path, is_constraint: bool = False) -> None:
@@ -58,15 +64,19 @@ class Requirements:
         lines = re.sub(r"(^|\s)#.*", "", text).replace("\\\n", " ").split("\n")
         for line in filter(None, map(str.strip, lines)):
             self.add_line(line, path.parent, is_constraint)
-        self.is_export |= len(self.lines) >= MIN_EXPORTED_LINES and all(re.search("==|@", one) for one in self.lines)
+        if len(self.lines) >= MIN_LINES_OF_EXPORT and all(re.search("==|@", line) for line in self.lines):
+            self.is_export = True
 
-    def add_line(self, line: str, beside: Path, is_constraint: bool = False) -> None:
+    def add_line(self, line: str, containing_folder: Path, is_constraint: bool = False) -> None:
         option = re.match(r"(-[rcf]|--requirement|--constraint|--find-links)[\s=]*(?:file:)?(.+)", line)
-        if option and not URL.search(line):
-            kind, typed = option[1].lstrip("-")[0], option[2].strip("\"'")
-            path = next((one / typed for one in (beside, self.folder) if (one / typed).exists()), None)
+        if option and not URL_PATTERN.search(line):
+            kind = option[1].lstrip("-")[0]
+            argument = option[2].strip("\"'")
+            path = next(
+                (folder / argument for folder in (containing_folder, self.folder) if (folder / argument).exists()), None
+            )
             if path is None:
-                self.skipped.append(typed)
+                self.skipped.append(argument)
             elif kind == "f":
                 self.options.append(f"-f {path.resolve().as_uri()}")
                 self.files += sorted(path.glob("*-*.*")) if path.is_dir() else [path]
@@ -74,30 +84,42 @@ class Requirements:
                 self.add_file(path, is_constraint or kind == "c")
         elif re.match(r"-(?![er]|-editable|-requirement)", line):
             self.options.append(line)
-        elif (repaired := self.repair(line)) is None:
+        elif (repaired := self.repair_line(line)) is None:
             self.skipped.append(line[:60])
+        elif is_constraint:
+            self.constraints.append(repaired)
         else:
-            (self.constraints if is_constraint else self.lines).append(repaired)
+            self.lines.append(repaired)
 
-    def repair(self, line: str) -> str | None:
-        elsewhere = re.match(r"([\w.-]+(?:\[.*\])?)\s*@\s*file://(/\S*)", line)
-        if elsewhere and not os.path.exists(elsewhere[2]):
+    def repair_line(self, line: str) -> str | None:
+        """Returns a requirement in a form that can be installed in a pod, or None if it must be skipped.
+
+        `name @ file:///...` with a path from another machine becomes just the name. A local path is accepted
+        only if it was uploaded with the project. conda's `name=1.0` and `pip list`'s `name 1.0` become
+        `name==1.0`.
+        """
+        file_url = re.match(r"([\w.-]+(?:\[.*\])?)\s*@\s*file://(/\S*)", line)
+        if file_url and not os.path.exists(file_url[2]):
             self.is_export = True
-            return elsewhere[1]
-        if (path := path_of(line)) is not None:
+            return file_url[1]
+        if (path := requirement_path(line)) is not None:
             if (self.folder / path).is_file():
                 self.files.append(self.folder / path)
-            is_here = (self.folder / path).exists() and not os.path.relpath(self.folder / path).startswith("..")
-            return line if is_here else None
+            is_in_project = (self.folder / path).exists() and not os.path.relpath(self.folder / path).startswith("..")
+            return line if is_in_project else None
         line = re.sub(r"^([\w.-]+)(?: *= *| +)(\d[\w.+]*)$", r"\1==\2", line)
-        # At the index, such a name is an outdated backport or a stranger's.
-        if name_of(line) in {"python", *getattr(sys, "stdlib_module_names", ())} and ";" not in line:
+        # Skip standard library modules. A package of that name is an outdated backport or an unrelated
+        # upload.
+        if requirement_name(line) in {"python", *getattr(sys, "stdlib_module_names", ())} and ";" not in line:
             return None
-        return line if name_of(line) or URL.search(line) else None
+        return line if requirement_name(line) or URL_PATTERN.search(line) else None
 
 
 def read_groups(paths: list[str]) -> list[Requirements]:
-    """The files of one folder are resolved together. A later folder's pins replace an earlier one's."""
+    """Reads requirements files, and groups them by folder so that each group is resolved together.
+
+    The groups are installed in order, so the pins of a later folder override those of an earlier one.
+    """
     groups: dict[Path, Requirements] = {}
     for path in map(Path, paths):
         folder = path.parent.parent if path.parent.name == "requirements" else path.parent

@@ -1,4 +1,7 @@
-"""Gets the programs that an image lacks. It needs only pip: PyTorch's images may have no conda, curl or bzip2."""
+"""Installs tools that the container image lacks, such as uv and micromamba.
+
+It relies only on pip, because PyTorch's images may have no conda, curl or bzip2.
+"""
 
 from __future__ import annotations
 
@@ -13,47 +16,48 @@ from pathlib import Path
 from types import ModuleType
 from urllib.parse import urlsplit
 
-from environment import DOWNLOADS, ROOT
-from process import Failure, run, succeeds
+from environment import DOWNLOADS_DIR, ENVIRONMENT_DIR
+from process import CommandError, command_succeeds, run
 
-# Rattler's threads can crash Python's shutdown.
-CONDA_INSTALL = """import asyncio, os, sys, rattler as r
+# The script ends with `os._exit`, because Rattler's threads can crash Python during a normal shutdown.
+CONDA_INSTALL_SCRIPT = """import asyncio, os, sys, rattler as r
 found = asyncio.run(r.solve(["conda-forge"], sys.argv[2:], virtual_packages=r.VirtualPackage.detect()))
 asyncio.run(r.install(found, sys.argv[1], show_progress=False))
 os._exit(0)"""
 
 
-def pip_target(requirement: str, folder: Path | None = None) -> Path:
-    folder = folder or DOWNLOADS / re.sub(r"\W", "-", requirement)
+def pip_install_to_folder(requirement: str, folder: Path | None = None) -> Path:
+    folder = folder or DOWNLOADS_DIR / re.sub(r"\W", "-", requirement)
     if not folder.exists():
         run(sys.executable, "-m", "pip", "install", "--no-compile", "--retries", "2", "--target", folder, requirement)
     return folder
 
 
-def library(module: str, requirement: str) -> ModuleType:
+def import_or_install(module: str, requirement: str) -> ModuleType:
     try:
         return import_module(module)
     except ImportError:
-        sys.path.append(str(pip_target(requirement)))
+        sys.path.append(str(pip_install_to_folder(requirement)))
         invalidate_caches()
         return import_module(module)
 
 
 def conda_install(prefix: str | Path, *packages: str) -> None:
     shutil.rmtree(prefix, ignore_errors=True)
-    env = {"PYTHONPATH": str(pip_target("py-rattler==0.30.0"))}
-    run(sys.executable, "-c", CONDA_INSTALL, prefix, *packages, env=env)
+    env = {"PYTHONPATH": str(pip_install_to_folder("py-rattler==0.30.0"))}
+    run(sys.executable, "-c", CONDA_INSTALL_SCRIPT, prefix, *packages, env=env)
 
 
-def provide(program: str) -> None:
-    """Puts a program on the PATH, also for the command."""
+def ensure_program(program: str) -> None:
+    """Installs a program unless it is already on PATH, and makes it available to the task's command too."""
     if shutil.which(program):
         return
-    folder = ROOT / "tools" / program
+    folder = ENVIRONMENT_DIR / "tools" / program
     if program == "uv":
-        pip_target("uv", folder)  # A project may require a recent one.
+        # Do not pin the version of uv, because a project may require a recent one.
+        pip_install_to_folder("uv", folder)
     elif program == "poetry":
-        provide("uv")
+        ensure_program("uv")
         env = {"UV_TOOL_DIR": str(folder / "lib"), "UV_TOOL_BIN_DIR": str(folder / "bin")}
         run("uv", "tool", "install", "--python", sys.executable, "poetry>=2,<3", env=env)
     else:
@@ -66,14 +70,18 @@ def find_uv(is_offline: bool) -> str | None:
     if shutil.which("uv") or is_offline:
         return shutil.which("uv")
     try:
-        program = str(pip_target("uv==0.9.5") / "bin" / "uv")
-    except Failure:
+        program = str(pip_install_to_folder("uv==0.9.5") / "bin" / "uv")
+    except CommandError:
         return None
-    return program if succeeds(program, "--version") else None
+    return program if command_succeeds(program, "--version") else None
 
 
-def pip_variables() -> dict[str, str]:
-    """Makes pip follow the index that the task names for uv, and drop the pins of every package in NVIDIA's images."""
+def pip_environment_overrides() -> dict[str, str]:
+    """Returns the environment variables that adjust pip's configuration for this task.
+
+    They point pip at the index that the task configures for uv, and disable the constraints file with which
+    NVIDIA's images pin every package.
+    """
     variables = {}
     index = urlsplit(os.environ.get("UV_DEFAULT_INDEX", ""))
     if index.scheme.startswith("http") and not os.environ.get("PIP_INDEX_URL"):
@@ -86,7 +94,7 @@ def pip_variables() -> dict[str, str]:
 
 @lru_cache(maxsize=None)
 def pip_settings() -> dict[str, str]:
-    """The settings of pip's files and variables, which uv does not read."""
+    """Returns pip's effective settings, from both its configuration files and environment variables."""
     listed = run(sys.executable, "-m", "pip", "config", "list")
     return {
         name: ast.literal_eval(value)
