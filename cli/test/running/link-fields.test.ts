@@ -19,6 +19,6 @@ it("the plan of a script with dekuper.torch says how many syncs fit, and when on
     new URL("../../../packages/python/dekuper/torch/pace.py", import.meta.url),
     "utf8",
   );
-  assert.ok(library.includes(`\nTIME_SHARE = ${estimateModelSyncs(found)?.share}\n`));
+  assert.ok(library.includes(`\nMAX_OVERHEAD_FRACTION = ${estimateModelSyncs(found)?.share}\n`));
   assert.equal(estimateModelSyncs(await planOf("import torch\n")), undefined);
 });

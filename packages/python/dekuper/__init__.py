@@ -1,4 +1,4 @@
-"""Plans, runs, follows, stops and fetches tasks, by way of the `dekuper` command."""
+"""The Python SDK of Dekuper. It plans, runs, follows, stops and fetches tasks by calling the `dekuper` command."""
 
 from __future__ import annotations
 
@@ -31,11 +31,12 @@ __all__ = [
     "sweep",
 ]
 
-# Pods import this package with the Python of their image, which may be 3.8.
+# These aliases use `Union` because pods import this package with their image's Python, which may be 3.8.
 Path = Union[str, "os.PathLike[str]"]
 Words = Union[str, "Sequence[str]"]
+"""One value or a list of values, for a command-line flag that can be repeated."""
 
-_BEFORE_ORDER = ("waiting", "hiring")
+_PHASES_BEFORE_LAUNCH = ("waiting", "hiring")
 
 
 @dataclass(frozen=True)
@@ -48,67 +49,82 @@ class LogPiece:
 
 @dataclass(frozen=True)
 class Run:
-    """A run on the market. It continues when this program ends."""
+    """A handle to a run on the market. The run continues after this program exits."""
 
     id: str
     name: str
 
     def show(self, *metrics: str) -> Json:
-        """Returns its phase, workers, money, `figures` (its losses, or these metrics), and after a failure `advice`."""
+        """Returns the run's status, including its phase, workers and cost.
+
+        `figures` contains the given metrics, or the losses by default. A failed run may also have `advice`.
+        """
         return answer(["show", self.id, *(f"--metric={name}" for name in metrics)])
 
     def follow(self) -> Iterator[LogPiece]:
-        """Yields its log from the beginning, until its command has ended."""
+        """Yields the run's log from the beginning, and keeps following it until the task's command exits."""
         for event in events(["logs", self.id, "--follow"]):
             if event["event"] == "log":
                 yield LogPiece(event["worker"], event["text"])
 
     def wait(self, seconds_between_looks: float = 2) -> Json:
-        """Waits until it has ended, through all moves and replacements. Returns the same as `show`.
+        """Waits until the run has ended, even if it changes providers, and returns the same status as `show`.
 
-        Its result is here then. That of a managed run comes with `fetch`.
+        By then, the result has been downloaded to this machine. For a managed run, call `fetch` to download
+        it. `seconds_between_looks` is the polling interval.
         """
-        shown = self._show_when(lambda phase: phase in ("ended", "warm"), seconds_between_looks)
-        if advice := shown.get("advice"):
+        status = self._poll_until(lambda phase: phase in ("ended", "warm"), seconds_between_looks)
+        if advice := status.get("advice"):
             warnings.warn(f"{self.name}: {advice['cause']} Next, {advice['change']}.", stacklevel=2)
-        return shown
+        return status
 
     def extend(self, by: str) -> Json:
-        """Adds time, such as `4h`, also beyond its budget."""
+        """Extends the run by a duration such as `4h`, even if that exceeds its budget."""
         return answer(["extend", self.id, by])
 
     def move(self, to: str | None = None) -> Json:
-        """Moves it to another provider, by default the best one."""
-        return answer(["move", self.id, *_flags(to=to)])
+        """Moves the run to the provider `to`, or by default to the best other provider."""
+        return answer(["move", self.id, *_to_flags(to=to)])
 
     def stop(self, *, now: bool = False) -> Json:
-        """Ends it. With `now`, the pay stops at once, and the last output is lost."""
+        """Stops the run. With `now`, billing ends immediately, and the latest output is lost."""
         return answer(["stop", self.id, *(["--now"] if now else [])])
 
     def fetch(self, to: Path | None = None) -> Json:
-        """Waits for its end, downloads its result and checks it. `outputPath` has the files."""
+        """Waits for the run to end, then downloads and verifies its result.
+
+        The returned `outputPath` is the folder that contains the files.
+        """
         self.wait()
-        return _fetched(["fetch", self.id, *_flags(to=to)])
+        return _fetch_and_warn(["fetch", self.id, *_to_flags(to=to)])
 
     def fetch_checkpoint(self, to: Path | None = None) -> Json:
-        """Downloads its newest checkpoint, also while it runs. `path` has the files."""
-        return _fetched(["fetch", self.id, "--checkpoint", *_flags(to=to)])
+        """Downloads the run's newest checkpoint, even while it is running.
+
+        The returned `path` is the folder that contains the files.
+        """
+        return _fetch_and_warn(["fetch", self.id, "--checkpoint", *_to_flags(to=to)])
 
     def fetch_earlier(self, to: Path | None = None) -> Json:
-        """Downloads what it had saved before a restart, a move or a resume, also while it runs. `path` has the files."""
-        return _fetched(["fetch", self.id, "--earlier", *_flags(to=to)])
+        """Downloads the files that the run saved before it was restarted, moved or resumed.
 
-    def _show_when(self, is_reached: Callable[[str], bool], seconds: float) -> Json:
-        told: set[str] = set()
+        This also works while it is running. The returned `path` is the folder that contains the files.
+        """
+        return _fetch_and_warn(["fetch", self.id, "--earlier", *_to_flags(to=to)])
+
+    def _poll_until(self, is_target_phase: Callable[[str], bool], seconds: float) -> Json:
+        """Polls the run's status until its phase matches, and reports each of its warnings once."""
+        reported: set[str] = set()
         while True:
-            shown = answer(["show", self.id], {"DEKUPER_POLLING": "1"})
-            messages = [warning["message"] for warning in shown.get("warnings", ())]
-            _warn(message for message in messages if message not in told)
-            told.update(messages)
-            if is_reached(shown["phase"]):
-                return shown
-            is_managed = "controller" in shown and not shown["controller"]["isGone"]
-            if shown["supervisor"] is None and shown["project"] is not None and not is_managed:  # it has died
+            status = answer(["show", self.id], {"DEKUPER_POLLING": "1"})
+            messages = [warning["message"] for warning in status.get("warnings", ())]
+            _warn(message for message in messages if message not in reported)
+            reported.update(messages)
+            if is_target_phase(status["phase"]):
+                return status
+            is_managed = "controller" in status and not status["controller"]["isGone"]
+            # If the background process that supervises the run has died, start a new one.
+            if status["supervisor"] is None and status["project"] is not None and not is_managed:
                 answer(["attach", "--detach", self.id])
             time.sleep(seconds)
 
@@ -140,13 +156,16 @@ def plan(
     controller_disk: str | None = None,
     share_bucket_login: bool = False,
 ) -> Json:
-    """Returns the price of a task file, a script or a command, and who would take it. Launches nothing."""
-    flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
-    flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
-    flags += _flags(managed=managed, controller=controller)
-    flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    return answer(["plan", *flags, "--", os.fspath(file), *args], _own(env))
+    """Returns the price of a task file, script or command, and the providers that would accept it.
+
+    Nothing is launched. The arguments mean the same as for `run`.
+    """
+    flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
+    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
+    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
+    flags += _to_flags(managed=managed, controller=controller)
+    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
+    return answer(["plan", *flags, "--", os.fspath(file), *args], _encode_task_env(env))
 
 
 def run(
@@ -181,32 +200,40 @@ def run(
     detach: bool = False,
     stop_on_exit: bool = False,
 ) -> Run:
-    """Launches a run without a question, and returns when the task has started.
+    """Launches a run without asking for confirmation, and returns once the task has started.
 
-    `file` is a task file, a script, or the program of any command, as in `run("torchrun", ["-m", "pkg.train"])`.
-    A background supervisor then follows the run, and brings its result to `to`. `if_running` decides what happens to a
-    running run of this name. With `wait`, it waits for a free provider, and with `detach` it does so in the background.
-    `resume` is true, or names a run; with `earlier`, it takes that run's save from before a restart.
-    `stop_on_exit` stops the run when this program ends, unless it is killed.
-    With `managed`, a controller at a provider supervises it instead. `controller` names the nodes that may run that.
+    A background process then supervises the run and downloads its result. Arguments that are not listed
+    here correspond to the flags of `dekuper run`.
+
+    Args:
+        file: A task file, a script, or the program of any command, as in `run("torchrun", ["-m", "pkg.train"])`.
+        to: The folder to download the result to.
+        if_running: What to do if a run with the same name is still running.
+        wait: Waits for a provider to become available.
+        detach: Leaves that waiting to the background process, and returns immediately.
+        resume: True to resume the previous run, or the name of the run to resume.
+        earlier: Resumes from the files that the run saved before a restart.
+        managed: Supervises the run from a controller at a provider instead of from this machine.
+        controller: The nodes that may host that controller.
+        stop_on_exit: Stops the run when this program exits, unless the program is killed.
     """
-    flags = _flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
-    flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
-    flags += _flags(managed=managed, controller=controller)
-    flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    submitted = _submit(file, args, env, if_running, [*flags, *_flags(to=to, wait=wait)])
-    started = _run_of(submitted, stop_on_exit)
-    if detach or submitted["phase"] not in _BEFORE_ORDER:
+    flags = _to_flags(gpu=gpu, duration=duration, keep=keep, only=only, never=never, region=region)
+    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
+    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible, resume=resume, earlier=earlier)
+    flags += _to_flags(managed=managed, controller=controller)
+    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
+    submitted = _submit(file, args, env, if_running, [*flags, *_to_flags(to=to, wait=wait)])
+    started = _run_from_submission(submitted, stop_on_exit)
+    if detach or submitted["phase"] not in _PHASES_BEFORE_LAUNCH:
         return started
     try:
-        shown = started._show_when(lambda phase: phase not in _BEFORE_ORDER, 1)
+        status = started._poll_until(lambda phase: phase not in _PHASES_BEFORE_LAUNCH, 1)
     except KeyboardInterrupt:
         started.stop()
         raise
-    if not shown["leases"]:
-        raise DekuperError(shown["end"]["error"] or {"code": "WRONG_STATE", "message": shown["end"]["words"]})
-    return Run(shown["id"], shown["name"])
+    if not status["leases"]:
+        raise DekuperError(status["end"]["error"] or {"code": "WRONG_STATE", "message": status["end"]["words"]})
+    return Run(status["id"], status["name"])
 
 
 def sweep(
@@ -237,33 +264,44 @@ def sweep(
     share_bucket_login: bool = False,
     stop_on_exit: bool = False,
 ) -> list[Run]:
-    """Submits a trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`. They launch in the background."""
-    texts = {name: [str(value) for value in some] for name, some in values.items()}
-    if any("," in text for some in texts.values() for text in some):
+    """Submits one trial for each combination of `values`, such as `{"lr": [0.1, 0.01]}`.
+
+    The trials are launched in the background.
+    """
+    texts = {name: [str(value) for value in choices] for name, choices in values.items()}
+    if any("," in text for choices in texts.values() for text in choices):
         raise DekuperError({"code": "USAGE", "message": "A value of a sweep cannot hold a comma."})
-    swept = [f"{name}={','.join(some)}" for name, some in texts.items()]
-    flags = _flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=swept)
-    flags += _flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
-    flags += _flags(input=input, allow_host=allow_host, interruptible=interruptible)
-    flags += _flags(managed=managed, controller=controller)
-    flags += _flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
-    return [_run_of(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]]
+    sweep_arguments = [f"{name}={','.join(choices)}" for name, choices in texts.items()]
+    flags = _to_flags(gpu=gpu, duration=duration, to=to, only=only, never=never, region=region, sweep=sweep_arguments)
+    flags += _to_flags(cpu=cpu, memory=memory, storage=storage, workers=workers, budget=budget, image=image)
+    flags += _to_flags(input=input, allow_host=allow_host, interruptible=interruptible)
+    flags += _to_flags(managed=managed, controller=controller)
+    flags += _to_flags(controller_disk=controller_disk, share_bucket_login=share_bucket_login)
+    return [
+        _run_from_submission(trial, stop_on_exit) for trial in _submit(file, args, env, if_running, flags)["trials"]
+    ]
 
 
 def find(name: str) -> Run:
     """Returns the run with this name or id."""
-    shown = answer(["show", "--", name])
-    return Run(shown["id"], shown["name"])
+    status = answer(["show", "--", name])
+    return Run(status["id"], status["name"])
 
 
 def copies() -> list[Json]:
-    """Returns what this machine keeps of runs beside their results, with `bytes` and `keptUntil`."""
+    """Lists the copies of run data, such as checkpoints, that this machine stores in addition to results.
+
+    Each entry has its size in `bytes` and its expiry in `keptUntil`.
+    """
     found: list[Json] = answer(["copies", "list"])["copies"]
     return found
 
 
 def clear_copies(*runs: str) -> Json:
-    """Deletes the copies of these ended runs, or of all, without a question. Their checkpoints may be the only ones."""
+    """Deletes the local copies of the given ended runs, or of all ended runs, without asking for confirmation.
+
+    The deleted checkpoints may not exist anywhere else.
+    """
     cleared: Json = answer(["copies", "clear", "--", *runs])
     return cleared
 
@@ -273,9 +311,9 @@ def _warn(texts: Iterable[str]) -> None:
         warnings.warn(text, stacklevel=4)
 
 
-def _fetched(words: Sequence[str]) -> Json:
-    fetched: Json = answer(words)
-    _warn(f"Left out {one['path']}: {one.get('words', one['reason'])}." for one in fetched.get("skipped", ()))
+def _fetch_and_warn(arguments: Sequence[str]) -> Json:
+    fetched: Json = answer(arguments)
+    _warn(f"Left out {file['path']}: {file.get('words', file['reason'])}." for file in fetched.get("skipped", ()))
     return fetched
 
 
@@ -283,37 +321,42 @@ def _submit(
     file: Path, args: Sequence[str], env: Mapping[str, str] | None, if_running: str | None, flags: Sequence[str]
 ) -> Json:
     choice = [f"--{if_running}"] if if_running else []
-    submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], _own(env))
-    _warn([submitted["expiring"]] if "expiring" in submitted else [])
+    submitted: Json = answer(["run", "--detach", *choice, *flags, "--", os.fspath(file), *args], _encode_task_env(env))
+    if "expiring" in submitted:
+        _warn([submitted["expiring"]])
     return submitted
 
 
-def _run_of(submitted: Json, stop_on_exit: bool) -> Run:
+def _run_from_submission(submitted: Json, stop_on_exit: bool) -> Run:
     started = Run(submitted["id"], submitted["name"])
     if stop_on_exit:
         atexit.register(started.stop)
-        # Without a handler, SIGTERM skips what is registered.
+        # By default, SIGTERM ends Python without running its `atexit` callbacks.
         if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
             signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     return started
 
 
-def _flags(**values: float | Path | Sequence[str] | None) -> list[str]:
-    """Turns arguments into the flags of the same names. A list repeats its flag."""
-    words = []
+def _to_flags(**values: float | Path | Sequence[str] | None) -> list[str]:
+    """Converts keyword arguments to command-line flags of the same names. A list repeats its flag for each item."""
+    flags = []
     for name, value in values.items():
         flag = f"--{name.replace('_', '-')}"
         if isinstance(value, bool):
-            words.extend([flag] if value else [])
+            if value:
+                flags.append(flag)
         elif isinstance(value, (int, float)):
-            words.append(f"{flag}={value}")
+            flags.append(f"{flag}={value}")
         elif isinstance(value, (str, os.PathLike)):
-            words.append(f"{flag}={os.fspath(value)}")
+            flags.append(f"{flag}={os.fspath(value)}")
         elif value:
-            words.extend(f"{flag}={each}" for each in value)
-    return words
+            flags.extend(f"{flag}={item}" for item in value)
+    return flags
 
 
-def _own(env: Mapping[str, str] | None) -> dict[str, str]:
-    """Hands over the task's variables. In the command's arguments, every user of the machine could read them."""
+def _encode_task_env(env: Mapping[str, str] | None) -> dict[str, str]:
+    """Packs the task's environment variables into one variable for the `dekuper` command.
+
+    They may be secret, and every user of this machine could read them if they were passed as arguments.
+    """
     return {"DEKUPER_TASK_FLAGS": json.dumps({"env": [f"{name}={value}" for name, value in (env or {}).items()]})}

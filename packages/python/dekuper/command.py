@@ -14,7 +14,7 @@ Json = Dict[str, Any]
 
 
 class DekuperError(Exception):
-    """An error of the command. `code` has a heading in docs/reference/errors.md."""
+    """An error reported by the `dekuper` command. docs/reference/errors.md explains each `code`."""
 
     def __init__(self, error: Json) -> None:
         self.code: str = error["code"]
@@ -25,15 +25,18 @@ class DekuperError(Exception):
 
 
 def events(words: Sequence[str], env: Mapping[str, str] | None = None) -> Generator[Json, None, None]:
-    """Yields the command's events, the answer last. Closing it early ends the command, but no run."""
+    """Runs `dekuper` with the arguments `words` and yields its events, the last of which is the result.
+
+    Closing the generator early terminates the command, but does not stop any run.
+    """
     program = shlex.split(os.environ.get("DEKUPER_COMMAND", "dekuper"))
-    with tempfile.TemporaryFile("w+", errors="replace") as said:
+    with tempfile.TemporaryFile("w+", errors="replace") as stderr_file:
         try:
             process = subprocess.Popen(
                 [*program, "--events", "--yes", *words],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
-                stderr=said,
+                stderr=stderr_file,
                 env={**os.environ, "DEKUPER_CALLER": "python", **(env or {})},
                 encoding="utf-8",
             )
@@ -41,25 +44,25 @@ def events(words: Sequence[str], env: Mapping[str, str] | None = None) -> Genera
             message = f"There is no command {program[0]}."
             hint = "Install it, or name it in DEKUPER_COMMAND."
             raise DekuperError({"code": "PART_MISSING", "message": message, "hint": hint}) from cause
-        is_answered = False
+        has_answer = False
         with process:
             try:
                 for line in process.stdout or ():
                     event: Json = json.loads(line)
                     if event["event"] == "error":
                         raise DekuperError(event["error"])
-                    is_answered = event["event"] == "answer"
+                    has_answer = event["event"] == "answer"
                     yield event
             finally:
-                if not is_answered:
+                if not has_answer:
                     process.terminate()
-        if not is_answered:
-            said.seek(0)
-            message = f"The command ended without an answer: {said.read()[-2000:]}"
+        if not has_answer:
+            stderr_file.seek(0)
+            message = f"The command ended without an answer: {stderr_file.read()[-2000:]}"
             raise DekuperError({"code": "INTERNAL", "message": message})
 
 
 def answer(words: Sequence[str], env: Mapping[str, str] | None = None) -> Any:
-    """Returns what the command prints with --json."""
+    """Runs `dekuper` with the arguments `words`, and returns the result that it would print with --json."""
     *_, last = events(words, env)
     return last["answer"]

@@ -1,4 +1,4 @@
-"""Tells the pod's agent about a script's saves. Outside a pod, nothing happens."""
+"""Notifies the pod's agent that a script has saved a checkpoint. Outside a pod, these functions do nothing."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from dekuper.command import DekuperError
 
 
 def commit() -> None:
-    """Makes the present files of all workers the state that a restart finds, and returns once they are held.
+    """Marks the current files of all workers as the checkpoint to restore after a restart.
 
-    Call it from one process at each provider, when all have saved.
-    From then on, the provider takes snapshots only at commits.
+    Returns once the provider has stored the files. Call it from one process at each provider, after all
+    processes have finished saving. After the first commit, the provider takes snapshots only at commits.
     """
     try:
-        failure = _send(b"commit\n")
+        failure = _send_to_agent(b"commit\n")
     except OSError as error:
         failure = str(error)
     if failure:
@@ -24,18 +24,19 @@ def commit() -> None:
 
 
 def _announce_save() -> None:
-    """Says that this worker's save is complete, so that a snapshot follows soon. It waits for no copy."""
+    """Asks the agent to snapshot this worker's completed checkpoint soon, without waiting for the snapshot."""
     with suppress(OSError):
-        _send(b"saved\n")
+        _send_to_agent(b"saved\n")
 
 
-def _send(request: bytes) -> str:
-    """Returns the reason for a failure, or an empty text."""
+def _send_to_agent(request: bytes) -> str:
+    """Sends a request to the pod's agent. Returns its error message, or an empty string on success."""
     path = os.environ.get("DEKUPER_COMMIT_SOCKET")
     if not path:
         return ""
     with socket.socket(socket.AF_UNIX) as agent:
-        agent.settimeout(None)  # The script may have set a default.
+        # Override any default timeout that the script has set for sockets.
+        agent.settimeout(None)
         agent.connect(path)
         agent.sendall(request)
         with agent.makefile() as answer:

@@ -1,4 +1,4 @@
-"""Finds tensors on the wrong device without a GPU: real values in a subclass that claims another device."""
+"""Detects device placement bugs without a GPU, using a CPU tensor subclass that pretends to be on one."""
 
 import signal
 import unittest
@@ -6,105 +6,125 @@ from unittest import mock
 
 import dekuper.torch
 import torch
-from cluster import ClusterTest, digest
+from cluster import ClusterTest, model_digest
 from dekuper.torch import checkpoint, codec, outer, pace
-from regression import signal_at
+from regression import signal_at_step
 from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_flatten, tree_map
 
-DEVICE = torch.device("hip", 0)
-WITHOUT_SUBCLASSES = getattr(torch._C, "DisableTorchFunctionSubclass", torch._C.DisableTorchFunction)
+FAKE_GPU = torch.device("hip", 0)
+disable_subclass_dispatch = getattr(torch._C, "DisableTorchFunctionSubclass", torch._C.DisableTorchFunction)
 
 
-class Elsewhere(torch.Tensor):
+class FakeGpuTensor(torch.Tensor):
     @classmethod
     def __torch_function__(cls, function, types, args=(), kwargs=None):
-        return as_a_gpu_would(function, args, kwargs or {})
+        return call_with_device_checks(function, args, kwargs or {})
 
 
-class WithDevice(TorchFunctionMode):
-    """Also sees the calls that put a tensor on the device. It holds for one thread, and the others must make none."""
+class FakeGpuMode(TorchFunctionMode):
+    """Intercepts the torch calls that create tensors on the fake GPU or move them there.
+
+    The mode applies only to the current thread, so background threads must not make such calls.
+    """
 
     def __torch_function__(self, function, types, args=(), kwargs=None):
-        return as_a_gpu_would(function, args, kwargs or {})
+        return call_with_device_checks(function, args, kwargs or {})
 
 
-def as_a_gpu_would(function, args, kwargs):
-    name, values = getattr(function, "__name__", ""), tree_flatten((args, kwargs))[0]
-    is_there = any(isinstance(value, Elsewhere) for value in values)
-    with WITHOUT_SUBCLASSES():
+def call_with_device_checks(function, args, kwargs):
+    name = getattr(function, "__name__", "")
+    values = tree_flatten((args, kwargs))[0]
+    is_on_gpu = any(isinstance(value, FakeGpuTensor) for value in values)
+    with disable_subclass_dispatch():
         if name in ("__get__", "__set__"):
             return (
-                DEVICE if is_there and function.__self__ is torch.Tensor.device else _marked(function(*args), is_there)
+                FAKE_GPU
+                if is_on_gpu and function.__self__ is torch.Tensor.device
+                else _tag_with_device(function(*args), is_on_gpu)
             )
-        if is_there and name in ("data_ptr", "numpy", "__reduce_ex__"):
+        if is_on_gpu and name in ("data_ptr", "numpy", "__reduce_ex__"):
             raise RuntimeError(f"{name} reads a device's memory as the host's")
-        hosts = [it for it in values if isinstance(it, torch.Tensor) and not isinstance(it, Elsewhere) and it.dim()]
-        if is_there and hosts and name != "copy_":
-            raise RuntimeError(f"{name} got tensors of two devices")
-        named = [
-            torch.device(it) for it in values if isinstance(it, torch.device) or (isinstance(it, str) and it == "cpu")
+        cpu_tensors = [
+            value
+            for value in values
+            if isinstance(value, torch.Tensor) and not isinstance(value, FakeGpuTensor) and value.dim()
         ]
-        goes_there = name != "cpu" and (named[0] == DEVICE if named else is_there)
-        args, kwargs = tree_map(lambda it: torch.device("cpu") if isinstance(it, torch.device) else it, (args, kwargs))
+        if is_on_gpu and cpu_tensors and name != "copy_":
+            raise RuntimeError(f"{name} got tensors of two devices")
+        named_devices = [
+            torch.device(value)
+            for value in values
+            if isinstance(value, torch.device) or (isinstance(value, str) and value == "cpu")
+        ]
+        is_result_on_gpu = name != "cpu" and (named_devices[0] == FAKE_GPU if named_devices else is_on_gpu)
+        args, kwargs = tree_map(
+            lambda value: torch.device("cpu") if isinstance(value, torch.device) else value, (args, kwargs)
+        )
         result = function(*args, **kwargs)
-        if goes_there != is_there and name in ("to", "cpu"):
+        if is_result_on_gpu != is_on_gpu and name in ("to", "cpu"):
             result = result.clone()
-        return result if name == "copy_" else _marked(result, goes_there)
+        return result if name == "copy_" else _tag_with_device(result, is_result_on_gpu)
 
 
-def _marked(result, is_there):
+def _tag_with_device(result, is_on_gpu):
     def mark(value):
-        is_wrong = isinstance(value, torch.Tensor) and isinstance(value, Elsewhere) != is_there
-        return value.as_subclass(Elsewhere if is_there else torch.Tensor) if is_wrong else value
+        is_wrong = isinstance(value, torch.Tensor) and isinstance(value, FakeGpuTensor) != is_on_gpu
+        return value.as_subclass(FakeGpuTensor if is_on_gpu else torch.Tensor) if is_wrong else value
 
     return mark(result) if isinstance(result, torch.Tensor) else result
 
 
-def on_the_device(stop_at=None, seed=0):
-    """Pulls all weights to 1, with gradients that need no autograd."""
+def fake_gpu_script(stop_at=None, seed=0):
+    """Returns a script that trains all weights towards 1 on the fake GPU, setting the gradients without autograd."""
 
     def train():
-        compress, groups = outer.compress, iter(100 * codec.GROUPS)
+        compress = outer.compress
+        groups = iter(100 * codec.GROUP_SIZES)
 
-        def compress_there(values, *args):
-            assert values.device == DEVICE
+        def compress_on_gpu(values, *args):
+            assert values.device == FAKE_GPU
             return compress(values, *args)
 
-        mock.patch.object(outer, "compress", compress_there).start()
-        mock.patch.object(pace.Pace, "group", lambda *_: next(groups)).start()
-        checkpoint.MIN_SECONDS, checkpoint.TIME_SHARE, checkpoint.WRITING_SHARE = 0, 1e9, 1e9
-        with WithDevice():
+        mock.patch.object(outer, "compress", compress_on_gpu).start()
+        mock.patch.object(pace.SyncSchedule, "choose_group_size", lambda *_: next(groups)).start()
+        checkpoint.MIN_SAVE_INTERVAL_SECONDS = 0
+        checkpoint.MAX_STALL_FRACTION = 1e9
+        checkpoint.MAX_WRITE_FRACTION = 1e9
+        with FakeGpuMode():
             torch.manual_seed(seed)
             net = torch.nn.Module()
-            net.register_buffer("count", torch.zeros(2, device=DEVICE))
+            net.register_buffer("count", torch.zeros(2, device=FAKE_GPU))
             for name, dtype in (("exact", torch.float32), ("rough", torch.bfloat16)):
-                net.register_parameter(name, torch.nn.Parameter(torch.randn(90, 90, dtype=dtype, device=DEVICE)))
+                net.register_parameter(name, torch.nn.Parameter(torch.randn(90, 90, dtype=dtype, device=FAKE_GPU)))
             optimizer = torch.optim.SGD(net.parameters(), 0.1, momentum=0.5, foreach=False)
-            for _ in (loop := dekuper.torch.across(net, optimizer, [0], steps=80, sync_every=1)):
+            loop = dekuper.torch.across(net, optimizer, [0], steps=80, sync_every=1)
+            for _ in loop:
                 for parameter in net.parameters():
                     parameter.grad = parameter.detach() - 1
                 optimizer.step()
                 net.count.add_(1)
-                signal_at(stop_at, signal.SIGTERM)(loop)
+                signal_at_step(stop_at, signal.SIGTERM)(loop)
             devices = {value.device for state in optimizer.state.values() for value in state.values()}
-            return {"digest": digest(net), "distance": (net.exact - 1).abs().mean().item(), "devices": devices}
+            return {"digest": model_digest(net), "distance": (net.exact - 1).abs().mean().item(), "devices": devices}
 
     return train
 
 
 @unittest.skipIf(torch.__version__ < "2", "older releases show a mode too few calls")
-class OnAnotherDevice(ClusterTest):
-    def test_the_stand_in_refuses_what_a_gpu_refuses(self):
-        with WithDevice():
-            there = torch.ones(3).to(DEVICE)
-            self.assertRaisesRegex(RuntimeError, "two devices", torch.add, there * 2, torch.ones(3))
-            self.assertRaisesRegex(RuntimeError, "device's memory", codec.memory_of, there)
-            self.assertEqual(there.cpu().add(torch.ones(3)).tolist(), [2, 2, 2])
+class DevicePlacementTest(ClusterTest):
+    def test_the_fake_gpu_rejects_mixed_devices_and_host_access(self):
+        with FakeGpuMode():
+            gpu_tensor = torch.ones(3).to(FAKE_GPU)
+            self.assertRaisesRegex(RuntimeError, "two devices", torch.add, gpu_tensor * 2, torch.ones(3))
+            self.assertRaisesRegex(RuntimeError, "device's memory", codec.byte_view, gpu_tensor)
+            self.assertEqual(gpu_tensor.cpu().add(torch.ones(3)).tolist(), [2, 2, 2])
 
-    def test_syncs_of_each_density_a_download_saves_and_a_resume_keep_each_tensor_on_its_device(self):
-        for provider in [self.start(on_the_device(stop_at=9, seed=at), at, of=2) for at in range(2)]:
+    def test_tensors_stay_on_their_device_through_syncs_downloads_and_checkpoints(self):
+        for provider in [self.start(fake_gpu_script(stop_at=9, seed=index), index, providers=2) for index in range(2)]:
             self.assertEqual(provider.exit_codes(), [143], provider.log())
-        for result in self.one_model(*(self.start(on_the_device(), at, of=2) for at in range(2))):
+        for result in self.assert_same_model(
+            *(self.start(fake_gpu_script(), index, providers=2) for index in range(2))
+        ):
             self.assertLess(result["distance"], 0.1)
-            self.assertEqual(result["devices"], {DEVICE})
+            self.assertEqual(result["devices"], {FAKE_GPU})

@@ -7,15 +7,15 @@ import time
 from unittest import mock
 
 import torch
-from cluster import ClusterTest, Pause, impatient, until
+from cluster import ClusterTest, Pause, wait_until, without_join_wait
 from dekuper.torch import checkpoint, codec, pace, syncs, wire
-from regression import samples, script
+from regression import make_dataset, training_script
 
-WIDE = {"width": 40_001, "rows": 128}
-"""Gives three fragments."""
+WIDE_MODEL_OPTIONS = {"width": 40_001, "rows": 128}
+"""These options make the model large enough to be split into three fragments."""
 
 
-def patched(train, *patches):
+def with_patches(train, *patches):
     def run():
         for patch in patches:
             mock.patch.object(*patch).start()
@@ -24,50 +24,69 @@ def patched(train, *patches):
     return run
 
 
-class Faults(ClusterTest):
+class FaultToleranceTest(ClusterTest):
     def test_an_update_that_is_a_thousand_times_too_large_is_refused_and_its_provider_named(self):
-        send, pause, sent = wire.Connection.send, Pause(30), Pause(0)
+        send = wire.Connection.send
+        pause = Pause(30)
+        sent = Pause(0)
 
         def send_scaled(connection, header, payloads=()):
             if "update" in header and header["update"][1] == 3:
-                values = codec.Change(payloads[1], codec.CHUNK, "cpu").add_to(torch.zeros(codec.CHUNK))
-                payloads = [payloads[0], codec.compress(values, 1000, codec.DENSE)]
-                sent.reach()
+                values = codec.BlockDelta(payloads[1], codec.CHUNK_SIZE, "cpu").add_to(torch.zeros(codec.CHUNK_SIZE))
+                payloads = [payloads[0], codec.compress(values, 1000, codec.DENSE_GROUP_SIZE)]
+                sent.mark_reached()
             send(connection, header, payloads)
 
-        healthy = self.start(script(400, in_step=pause, sync_every=5), 0, of=2, ranks=2)
-        train = script(400, in_step=lambda loop: loop.stats.syncs >= 3 and Pause(0)(loop), sync_every=5)
-        faulty = self.start(patched(train, (wire.Connection, "send", send_scaled)), 1, of=2, ranks=2)
+        def hang_after_third_sync(loop):
+            if loop.stats.syncs >= 3:
+                Pause(0)(loop)
+
+        healthy = self.start(training_script(400, on_step=pause, sync_every=5), 0, providers=2, ranks=2)
+        train = training_script(400, on_step=hang_after_third_sync, sync_every=5)
+        faulty = self.start(with_patches(train, (wire.Connection, "send", send_scaled)), 1, providers=2, ranks=2)
         sent.wait()
         pause.release()
         self.assertEqual(healthy.exit_codes(), [1, 1])
         self.assertEqual(healthy.log().count("TrainingError: Provider 1 has made an absurd update"), 2, healthy.log())
         faulty.signal(signal.SIGKILL)
         faulty.exit_codes()
-        self.assertLess(self.start(impatient(script(400)), 0, of=2, ranks=2).results()[0]["loss"], 0.2)
+        self.assertLess(
+            self.start(without_join_wait(training_script(400)), 0, providers=2, ranks=2).results()[0]["loss"], 0.2
+        )
 
-    def test_a_provider_whose_weights_jump_sends_nothing_and_resumes_without_the_jump(self):
-        def jump(loop):
+    def test_corrupted_weights_are_neither_sent_nor_restored(self):
+        def corrupt_weights(loop):
             if loop.own_steps == 21:
                 loop.net[0].weight.data.mul_(1e4)
 
         pause = Pause(10)
-        healthy = self.start(script(300, in_step=pause, sync_every=5), 0, of=2)
-        always = [(checkpoint, "MIN_SECONDS", 0), (checkpoint, "WRITING_SHARE", 1e9), (checkpoint, "TIME_SHARE", 1e9)]
-        in_turn = (checkpoint, "_has_room_for", lambda size: False)
-        faulty = self.start(patched(script(300, in_step=jump, sync_every=5), in_turn, *always), 1, of=2)
+        healthy = self.start(training_script(300, on_step=pause, sync_every=5), 0, providers=2)
+        save_every_step = [
+            (checkpoint, "MIN_SAVE_INTERVAL_SECONDS", 0),
+            (checkpoint, "MAX_WRITE_FRACTION", 1e9),
+            (checkpoint, "MAX_STALL_FRACTION", 1e9),
+        ]
+        save_in_foreground = (checkpoint, "_has_memory_for", lambda size: False)
+        faulty = self.start(
+            with_patches(
+                training_script(300, on_step=corrupt_weights, sync_every=5), save_in_foreground, *save_every_step
+            ),
+            1,
+            providers=2,
+        )
         faulty.wait_for("Provider 1 has made an absurd update")
         faulty.exit_codes()
-        again = self.start(script(300, sync_every=5), 1, of=2)
-        again.wait_for("dekuper: step")
+        restarted = self.start(training_script(300, sync_every=5), 1, providers=2)
+        restarted.wait_for("dekuper: step")
         pause.release()
-        self.assertLess(self.one_model(healthy, again)[0]["loss"], 0.2)
+        self.assertLess(self.assert_same_model(healthy, restarted)[0]["loss"], 0.2)
 
-    def test_a_newcomer_gets_the_model_once_however_slowly_while_the_other_makes_steps(self):
-        send, served = wire.Connection.send, Pause(0)
+    def test_a_slow_model_download_happens_once_and_does_not_block_the_sender(self):
+        send = wire.Connection.send
+        served = Pause(0)
 
         def send_slowly(connection, header, payloads=()):
-            """Sends a byte now and then, until the test lets the weights go."""
+            """Stalls a weight download by sending one byte at a time, until the test releases it."""
             if "peaks" not in header:
                 return send(connection, header, payloads)
             stream = connection._stream
@@ -75,7 +94,7 @@ class Faults(ClusterTest):
             def trickle(data):
                 if len(data) < 2**16 or served.is_released():
                     return stream.send(data)
-                served.reach()
+                served.mark_reached()
                 time.sleep(0.05)
                 return stream.send(data[:1])
 
@@ -83,80 +102,102 @@ class Faults(ClusterTest):
             send(connection, header, payloads)
             connection._stream = stream
 
-        connect, agree, is_found = socket.create_connection, syncs.Syncs._agree, Pause(0)
+        connect = socket.create_connection
+        coordinate = syncs.SyncCoordinator._coordinate_ranks
+        is_found = Pause(0)
 
         def connect_late(*args):
-            """Rank 1 reaches the other provider only after rank 0 has asked it to agree on that."""
+            """Refuses rank 1's connections until rank 0 has found the peer, so that the ranks briefly disagree."""
             if os.environ["RANK"] == "1" and not is_found.is_released():
                 raise ConnectionRefusedError
             return connect(*args)
 
-        def agree_and_tell(own, *args):
-            was_present = bool(own._peers.present)
-            verdict = agree(own, *args)
+        def coordinate_and_notify(coordinator, *args):
+            was_present = bool(coordinator._peers.connected)
+            verdict = coordinate(coordinator, *args)
             if was_present:
                 is_found.release()
             return verdict
 
-        late = [(socket, "create_connection", connect_late), (syncs.Syncs, "_agree", agree_and_tell)]
-        began, made = Pause(3), Pause(60)
-        train = script(90, in_step=lambda loop: (began(loop), made(loop)), sync_every=3, **WIDE)
-        donor = self.start(patched(impatient(train), (wire.Connection, "send", send_slowly)), 0, of=2, ranks=2)
-        began.wait()
-        newcomer = self.start(patched(script(90, seed=1, sync_every=3, **WIDE), *late), 1, of=2, ranks=2)
+        late = [
+            (socket, "create_connection", connect_late),
+            (syncs.SyncCoordinator, "_coordinate_ranks", coordinate_and_notify),
+        ]
+        early_pause = Pause(3)
+        late_pause = Pause(60)
+
+        def pause_twice(loop):
+            early_pause(loop)
+            late_pause(loop)
+
+        train = training_script(90, on_step=pause_twice, sync_every=3, **WIDE_MODEL_OPTIONS)
+        donor = self.start(
+            with_patches(without_join_wait(train), (wire.Connection, "send", send_slowly)), 0, providers=2, ranks=2
+        )
+        early_pause.wait()
+        newcomer = self.start(
+            with_patches(training_script(90, seed=1, sync_every=3, **WIDE_MODEL_OPTIONS), *late),
+            1,
+            providers=2,
+            ranks=2,
+        )
         served.wait()
-        began.release()
-        made.wait()
+        early_pause.release()
+        late_pause.wait()
         self.assertNotIn("took the model", newcomer.log())
         served.release()
         newcomer.wait_for("provider 1 joins")
-        made.release()
-        self.one_model(donor, newcomer)
+        late_pause.release()
+        self.assert_same_model(donor, newcomer)
         self.assertEqual(newcomer.log().count("taking the model"), 1, newcomer.log())
 
-    def test_a_provider_that_has_trained_apart_takes_the_model_in_the_middle_of_its_training(self):
-        connect, is_mended, pauses = socket.create_connection, Pause(0), [Pause(90), Pause(45)]
+    def test_the_provider_that_is_behind_downloads_the_model_when_a_partition_heals(self):
+        connect = socket.create_connection
+        partition_healed = Pause(0)
+        pauses = [Pause(90), Pause(45)]
 
-        def connect_if_mended(*args):
-            if not is_mended.is_released():
+        def connect_if_healed(*args):
+            if not partition_healed.is_released():
                 raise ConnectionRefusedError
             return connect(*args)
 
-        trainings = [impatient(script(300, in_step=pause, sync_every=5)) for pause in pauses]
-        with mock.patch.object(socket, "create_connection", connect_if_mended):
-            ahead, behind = (self.start(train, at, of=2, ranks=2) for at, train in enumerate(trainings))
+        trainings = [without_join_wait(training_script(300, on_step=pause, sync_every=5)) for pause in pauses]
+        with mock.patch.object(socket, "create_connection", connect_if_healed):
+            ahead, behind = (self.start(train, index, providers=2, ranks=2) for index, train in enumerate(trainings))
         for pause in pauses:
             pause.wait()
-        is_mended.release()
+        partition_healed.release()
         behind.wait_for("provider 0 takes part")
         pauses[1].release()
         behind.wait_for("took the model from provider 0")
         pauses[0].release()
-        self.assertLess(self.one_model(ahead, behind)[0]["loss"], 0.2)
+        self.assertLess(self.assert_same_model(ahead, behind)[0]["loss"], 0.2)
         self.assertNotIn("took the model", ahead.log())
 
     def test_with_rare_sparse_syncs_the_delivered_model_is_as_good_as_the_last_local_one(self):
-        def note(loop):
-            _, x, y = samples(512).tensors
+        def print_local_loss(loop):
+            _, x, y = make_dataset(512).tensors
             if loop.own_steps > 0:
                 print(
                     "local loss", torch.nn.functional.mse_loss(copy.deepcopy(loop.net).eval()(x), y).item(), flush=True
                 )
 
-        train = patched(script(200, in_step=note, rows=512, sync_every=40), (pace, "LINE_SHARE", 0))
-        both = [self.start(train, at, of=2) for at in range(2)]
-        delivered = self.one_model(*both)[0]["loss"]
+        train = with_patches(
+            training_script(200, on_step=print_local_loss, rows=512, sync_every=40), (pace, "MAX_TRANSFER_FRACTION", 0)
+        )
+        both = [self.start(train, index, providers=2) for index in range(2)]
+        delivered = self.assert_same_model(*both)[0]["loss"]
         local = [float(re.findall(r"local loss ([\d.e-]+)", provider.log())[-1]) for provider in both]
         self.assertLess(delivered, 1.5 * max(local))
 
-    def test_the_first_lines_say_how_many_syncs_there_will_be(self):
-        def until_measured(loop):
-            until(lambda: loop._training._syncs._peers.line)
+    def test_the_log_forecasts_the_number_of_syncs(self):
+        def wait_for_bandwidth_probe(loop):
+            wait_until(lambda: loop._training._syncs._peers.bandwidth)
 
         pause = Pause(0)
-        first = self.start(script(60, in_step=until_measured, sync_every=10), 0, of=2)
-        other = self.start(script(60, in_step=pause, sync_every=10), 1, of=2)
+        first = self.start(training_script(60, on_step=wait_for_bandwidth_probe, sync_every=10), 0, providers=2)
+        other = self.start(training_script(60, on_step=pause, sync_every=10), 1, providers=2)
         first.wait_for("set providers: 1")
         pause.release()
-        self.one_model(first, other)
+        self.assert_same_model(first, other)
         self.assertIn("expect about 3 syncs, one every 10 steps", first.log())

@@ -2,81 +2,103 @@ import signal
 
 import dekuper.torch
 import torch
-from cluster import ClusterTest, Pause, digest
-from regression import samples, signal_at
+from cluster import ClusterTest, Pause, model_digest
+from regression import make_dataset, signal_at_step
 from torch import nn
 from torch.utils.data import DataLoader
 
-EPOCHS, STEPS = 4, 20
+EPOCHS = 4
+STEPS_PER_EPOCH = 20
 
 
-def in_epochs(style, in_step=lambda epoch, loop: None):
-    """Validates after each epoch. `style` says how the script gets its batches."""
+def multi_epoch_script(style, on_step=lambda epoch, loop: None):
+    """Returns a training script that validates after each epoch.
+
+    The style `epochs` uses `Loop.epochs`, `calls` calls `across` once per epoch, and `stages` additionally
+    freezes the first layer halfway through.
+    """
 
     def train():
         torch.manual_seed(0)
-        net, data, steps, losses = nn.Sequential(nn.Linear(16, 16), nn.Linear(16, 4)), samples(16 * STEPS), [], {}
-        loader, optimizer = DataLoader(data, 16, shuffle=True), torch.optim.Adam(net.parameters(), 0.02)
+        net = nn.Sequential(nn.Linear(16, 16), nn.Linear(16, 4))
+        data = make_dataset(16 * STEPS_PER_EPOCH)
+        steps = []
+        losses = {}
+        loader = DataLoader(data, 16, shuffle=True)
+        optimizer = torch.optim.Adam(net.parameters(), 0.02)
 
         def epochs():
             if style == "epochs":
-                loop = dekuper.torch.across(net, optimizer, loader, steps=EPOCHS * STEPS)
+                loop = dekuper.torch.across(net, optimizer, loader, steps=EPOCHS * STEPS_PER_EPOCH)
                 yield from ((epoch, loop, batches) for epoch, batches in loop.epochs(EPOCHS))
                 return
             for epoch in range(EPOCHS):
                 net[0].requires_grad_(style != "stages" or epoch < 2)
-                yield epoch, (loop := dekuper.torch.across(net, optimizer, loader, steps=STEPS)), loop
+                loop = dekuper.torch.across(net, optimizer, loader, steps=STEPS_PER_EPOCH)
+                yield epoch, loop, loop
 
         for epoch, loop, batches in epochs():
             for _, x, y in batches:
-                in_step(epoch, loop)
+                on_step(epoch, loop)
                 nn.functional.mse_loss(net(x), y).backward()
                 optimizer.step()
                 optimizer.zero_grad(set_to_none=True)
                 steps.append(epoch)
             losses[epoch] = nn.functional.mse_loss(net(data.tensors[1]), data.tensors[2]).item()
-        return {"digest": digest(net), "steps": steps, "losses": losses}
+        return {"digest": model_digest(net), "steps": steps, "losses": losses}
 
     return train
 
 
-def in_epoch(wanted, act):
-    return lambda epoch, loop: epoch == wanted and act(loop)
+def only_in_epoch(target_epoch, hook):
+    def on_step(epoch, loop):
+        if epoch == target_epoch:
+            hook(loop)
+
+    return on_step
 
 
-class LoopsOverEpochs(ClusterTest):
-    def test_each_epoch_trains_as_at_home_also_after_sigterm(self):
+class MultipleLoopsTest(ClusterTest):
+    def test_each_epoch_matches_local_training_even_after_sigterm(self):
         for style in ("epochs", "calls", "stages"):
-            stop = in_epoch(3, signal_at(3 * STEPS + 5 if style == "epochs" else 5, signal.SIGTERM))
-            self.assertEqual(self.start(in_epochs(style, stop), disk=style).exit_codes(), [143])
-            resumed, home = self.one_model(self.start(in_epochs(style), disk=style), self.start(in_epochs(style), of=0))
-            self.assertEqual(home["steps"], [epoch for epoch in range(EPOCHS) for _ in range(STEPS)])
-            self.assertEqual(resumed["steps"], [3] * (STEPS - 5))
-            self.assertEqual(len(list(self.folder.glob(f"{style}/*/*/checkpoint-*"))), 1 + (style == "stages"))
+            stop = only_in_epoch(3, signal_at_step(3 * STEPS_PER_EPOCH + 5 if style == "epochs" else 5, signal.SIGTERM))
+            self.assertEqual(self.start(multi_epoch_script(style, stop), disk=style).exit_codes(), [143])
+            resumed, reference = self.assert_same_model(
+                self.start(multi_epoch_script(style), disk=style), self.start(multi_epoch_script(style), providers=0)
+            )
+            self.assertEqual(reference["steps"], [epoch for epoch in range(EPOCHS) for _ in range(STEPS_PER_EPOCH)])
+            self.assertEqual(resumed["steps"], [3] * (STEPS_PER_EPOCH - 5))
+            checkpoint_folders = list(self.folder.glob(f"{style}/*/*/checkpoint-*"))
+            self.assertEqual(len(checkpoint_folders), 2 if style == "stages" else 1)
 
     def test_two_providers_train_each_epoch_together(self):
         for style in ("epochs", "calls"):
-            results = self.one_model(*(self.start(in_epochs(style), at, of=2, disk=style) for at in range(2)))
-            self.assertGreaterEqual(sum(len(result["steps"]) for result in results), EPOCHS * STEPS)
+            results = self.assert_same_model(
+                *(self.start(multi_epoch_script(style), index, providers=2, disk=style) for index in range(2))
+            )
+            self.assertGreaterEqual(sum(len(result["steps"]) for result in results), EPOCHS * STEPS_PER_EPOCH)
             for result in results:
                 self.assertEqual(list(result["losses"]), sorted(result["losses"]))
-                self.assertLess(result["losses"][EPOCHS - 1], 0.4)  # from above 2
+                # The untrained model has a loss above 2.
+                self.assertLess(result["losses"][EPOCHS - 1], 0.4)
         self.assertEqual(results[0]["losses"], results[1]["losses"])
 
-    def replaced_in_the_last_loop(self, style):
+    def replace_provider_in_last_loop(self, style):
         pause = Pause(0)
-        survivor = self.start(in_epochs(style, in_epoch(3, pause)), 1, of=2)
-        self.start(in_epochs(style, in_epoch(3, signal_at(1, signal.SIGKILL))), 0, of=2).exit_codes()
-        return survivor, self.start(in_epochs(style), 0, of=2, disk="empty"), pause
+        survivor = self.start(multi_epoch_script(style, only_in_epoch(3, pause)), 1, providers=2)
+        self.start(
+            multi_epoch_script(style, only_in_epoch(3, signal_at_step(1, signal.SIGKILL))), 0, providers=2
+        ).exit_codes()
+        return survivor, self.start(multi_epoch_script(style), 0, providers=2, disk="empty"), pause
 
     def test_a_newcomer_skips_to_the_loop_of_the_others_and_takes_their_model(self):
-        survivor, newcomer, pause = self.replaced_in_the_last_loop("calls")
+        survivor, newcomer, pause = self.replace_provider_in_last_loop("calls")
         newcomer.wait_for("took the model from provider 1")
         pause.release()
-        self.assertLessEqual(set(self.one_model(newcomer, survivor)[0]["steps"]), {3})
+        self.assertLessEqual(set(self.assert_same_model(newcomer, survivor)[0]["steps"]), {3})
 
     def test_a_newcomer_that_has_missed_a_stage_does_not_train_on_untrained_weights(self):
-        self.replaced_in_the_last_loop("stages")[1].wait_for("has missed an earlier loop")
+        self.replace_provider_in_last_loop("stages")[1].wait_for("has missed an earlier loop")
 
     def test_an_epoch_that_is_left_early_is_an_error(self):
         net = nn.Linear(1, 1)

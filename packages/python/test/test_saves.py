@@ -11,71 +11,81 @@ from unittest import mock
 import dekuper.torch
 import torch
 import torch.distributed as dist
-from cluster import ClusterTest, digest
+from cluster import ClusterTest, model_digest
 from dekuper.torch import archive, checkpoint
-from regression import script, signal_at
+from regression import signal_at_step, training_script
 from torch import nn
 
 
-def always_due(train):
+def saving_every_step(train):
     def run():
-        checkpoint.MIN_SECONDS, checkpoint.TIME_SHARE, checkpoint.WRITING_SHARE = 0, 1e9, 1e9
+        checkpoint.MIN_SAVE_INTERVAL_SECONDS = 0
+        checkpoint.MAX_STALL_FRACTION = 1e9
+        checkpoint.MAX_WRITE_FRACTION = 1e9
         return train()
 
     return run
 
 
-def tuning(stop_at=None, seed=0):
-    """A large frozen base, of which the script changes one tensor by hand."""
+def fine_tuning_script(stop_at=None, seed=0):
+    """Returns a script that fine-tunes a model with a large frozen layer, and modifies that layer's bias directly."""
 
     def train():
         torch.manual_seed(seed)
         random.seed(0)
         net = nn.Sequential(nn.Linear(512, 512).requires_grad_(False), nn.BatchNorm1d(512), nn.Linear(512, 1))
         optimizer = torch.optim.Adam(parameter for parameter in net.parameters() if parameter.requires_grad)
-        for _ in (loop := dekuper.torch.across(net, optimizer, [0], steps=8)):
+        loop = dekuper.torch.across(net, optimizer, [0], steps=8)
+        for _ in loop:
             optimizer.zero_grad()
             net(torch.randn(4, 512)).square().mean().backward()
             optimizer.step()
             net[0].bias.data.add_(random.random())
-            signal_at(stop_at, signal.SIGTERM)(loop)
-        return {"digest": digest(net)}
+            signal_at_step(stop_at, signal.SIGTERM)(loop)
+        return {"digest": model_digest(net)}
 
     return train
 
 
-class Saves(ClusterTest):
-    def files(self, pattern="*"):
+class CheckpointTest(ClusterTest):
+    def checkpoint_files(self, pattern="*"):
         return sorted(self.folder.glob(f"first/dekuper-0/*/*/{pattern}"))
 
-    def test_dropout_and_the_shuffle_go_on_as_without_a_break(self):
-        for disk, workers, stops in (("a", 0, (9, 13, 15)), ("b", 1, (15,))):  # An epoch has 13 steps.
+    def test_resuming_reproduces_dropout_and_shuffling(self):
+        # An epoch has 13 steps, so the script is stopped before, at and after an epoch boundary.
+        for disk, workers, stops in (("a", 0, (9, 13, 15)), ("b", 1, (15,))):
             options = {"rows": 200, "dropout": 0.2, "workers": workers}
             for stop in stops:
-                self.start(script(30, in_step=signal_at(stop, signal.SIGTERM), **options), disk=disk).exit_codes()
-            resumed = self.start(script(30, **options), disk=disk)
-            results = self.one_model(resumed, self.start(script(30, plain=True, **options), of=0))
+                self.start(
+                    training_script(30, on_step=signal_at_step(stop, signal.SIGTERM), **options), disk=disk
+                ).exit_codes()
+            resumed = self.start(training_script(30, **options), disk=disk)
+            results = self.assert_same_model(
+                resumed, self.start(training_script(30, plain=True, **options), providers=0)
+            )
             self.assertEqual(len(results[0]["schedule"]), 15)
 
     def test_a_frozen_base_is_not_saved_but_what_changes_in_it_is(self):
-        self.assertEqual(self.start(tuning(stop_at=4)).exit_codes(), [143])
-        self.assertLess(sum(map(os.path.getsize, self.files())), 512 * 512)
-        self.one_model(self.start(tuning()), self.start(tuning(), of=0))
+        self.assertEqual(self.start(fine_tuning_script(stop_at=4)).exit_codes(), [143])
+        self.assertLess(sum(map(os.path.getsize, self.checkpoint_files())), 512 * 512)
+        self.assert_same_model(self.start(fine_tuning_script()), self.start(fine_tuning_script(), providers=0))
 
-    def test_the_log_says_if_the_frozen_base_is_another_one(self):
-        self.start(tuning(stop_at=4)).exit_codes()
-        self.start(tuning(seed=1)).wait_for("the frozen 0.weight is not saved, and differs")
+    def test_a_changed_frozen_base_model_is_logged(self):
+        self.start(fine_tuning_script(stop_at=4)).exit_codes()
+        self.start(fine_tuning_script(seed=1)).wait_for("the frozen 0.weight is not saved, and differs")
 
-    def test_steps_go_on_while_a_save_is_written_and_do_not_get_into_it(self):
+    def test_training_continues_during_a_background_save_without_altering_it(self):
         def train():
-            write, may_write, checkpoint.MEMORY_LIMITS = archive.write, threading.Event(), ()
+            write = archive.write
+            may_write = threading.Event()
+            checkpoint.CGROUP_MEMORY_LIMIT_FILES = ()
 
             def write_late(folder, *args):
                 if folder.name != "checkpoint-1":
                     may_write.wait()
                 write(folder, *args)
 
-            def in_step(loop):
+            def on_step(loop):
                 if loop.own_steps == 6:
                     may_write.set()
                     checkpoint._wait_for_writers()
@@ -83,82 +93,87 @@ class Saves(ClusterTest):
                     os.killpg(0, signal.SIGKILL)
 
             with mock.patch.object(archive, "write", write_late):
-                script(12, in_step=in_step)()
+                training_script(12, on_step=on_step)()
 
-        self.start(always_due(train), ranks=2).exit_codes()
-        self.assertEqual({path.parent.name for path in self.files()}, {"checkpoint-2"})
-        resumed = self.start(script(12), ranks=2).results()[0]
-        whole = self.start(script(12), ranks=2, disk="other").results()[0]
-        self.assertEqual((resumed["digest"], len(resumed["schedule"])), (whole["digest"], 10))
+        self.start(saving_every_step(train), ranks=2).exit_codes()
+        self.assertEqual({path.parent.name for path in self.checkpoint_files()}, {"checkpoint-2"})
+        resumed = self.start(training_script(12), ranks=2).results()[0]
+        uninterrupted = self.start(training_script(12), ranks=2, disk="other").results()[0]
+        self.assertEqual((resumed["digest"], len(resumed["schedule"])), (uninterrupted["digest"], 10))
 
-    def test_without_memory_for_a_copy_it_saves_between_the_steps(self):
-        (limit := self.folder / "memory.max").write_text("1000000\n")
-        with mock.patch.object(checkpoint, "MEMORY_LIMITS", [limit]):
-            self.start(always_due(script(12, in_step=signal_at(5, signal.SIGKILL)))).exit_codes()
-        self.assertEqual(len(self.start(script(12)).results()[0]["schedule"]), 8)
+    def test_saves_block_when_there_is_no_memory_for_a_copy(self):
+        limit = self.folder / "memory.max"
+        limit.write_text("1000000\n")
+        with mock.patch.object(checkpoint, "CGROUP_MEMORY_LIMIT_FILES", [limit]):
+            self.start(saving_every_step(training_script(12, on_step=signal_at_step(5, signal.SIGKILL)))).exit_codes()
+        self.assertEqual(len(self.start(training_script(12)).results()[0]["schedule"]), 8)
 
-    def test_a_save_that_fails_in_the_background_ends_the_training_and_the_one_before_stays(self):
+    def test_a_failed_background_save_ends_training_and_keeps_the_previous_checkpoint(self):
         write = archive.write
 
-        def write_once(folder, *args):
+        def fail_after_first_write(folder, *args):
             if folder.name != "checkpoint-1":
                 (folder / "__0_0.distcp").write_bytes(b"half")
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
             write(folder, *args)
 
-        with mock.patch.object(archive, "write", write_once):
-            self.start(always_due(script(12))).wait_for("checkpoint-2: [Errno 28] No space left")
-        self.assertEqual(len(self.start(script(12)).results()[0]["schedule"]), 11)
+        with mock.patch.object(archive, "write", fail_after_first_write):
+            self.start(saving_every_step(training_script(12))).wait_for("checkpoint-2: [Errno 28] No space left")
+        self.assertEqual(len(self.start(training_script(12)).results()[0]["schedule"]), 11)
 
     def test_under_ddp_each_process_writes_a_share_and_needs_only_its_own_file(self):
         options = {"width": 4096, "rows": 128}
-        self.start(script(6, in_step=signal_at(3, signal.SIGTERM), **options), ranks=2).exit_codes()
-        sizes = list(map(os.path.getsize, self.files("*.distcp")))
+        self.start(training_script(6, on_step=signal_at_step(3, signal.SIGTERM), **options), ranks=2).exit_codes()
+        sizes = list(map(os.path.getsize, self.checkpoint_files("*.distcp")))
         self.assertLess(max(sizes), 0.7 * sum(sizes))
-        for rank in range(2):  # as with `shards: own`
+        # Give each rank a folder with only its own shard file, as the task setting `shards: own` does.
+        for rank in range(2):
             shutil.copytree(self.folder / "first", self.folder / f"own-{rank}")
             next(self.folder.glob(f"own-{rank}/*/*/*/__{1 - rank}_0.distcp")).unlink()
 
         def train():
             os.environ["CHECKPOINT_DIR"] = str(self.folder / f"own-{dist.get_rank()}")
-            return script(6, **options)()
+            return training_script(6, **options)()
 
         resumed = self.start(train, ranks=2).results()[0]
-        self.assertEqual(resumed["digest"], self.start(script(6, **options), ranks=2, disk="b").results()[0]["digest"])
-        self.start(script(6, **options), disk="own-0").wait_for("remove `shards: own`")
+        self.assertEqual(
+            resumed["digest"], self.start(training_script(6, **options), ranks=2, disk="b").results()[0]["digest"]
+        )
+        self.start(training_script(6, **options), disk="own-0").wait_for("remove `shards: own`")
 
-    def test_a_checkpoint_of_ddp_goes_on_in_fewer_processes(self):
-        self.start(script(12, in_step=signal_at(5, signal.SIGTERM)), ranks=3).exit_codes()
-        self.assertEqual(len(self.start(script(12), ranks=2).results()[0]["schedule"]), 7)
+    def test_a_ddp_checkpoint_resumes_with_fewer_processes(self):
+        self.start(training_script(12, on_step=signal_at_step(5, signal.SIGTERM)), ranks=3).exit_codes()
+        self.assertEqual(len(self.start(training_script(12), ranks=2).results()[0]["schedule"]), 7)
 
-    def test_checkpoints_of_release_0_2_0_go_on(self):
-        def write_as_released(provider, steps, syncs):
-            def in_step(loop):
+    def test_checkpoints_of_release_0_2_0_can_be_resumed(self):
+        def write_legacy_checkpoint(provider, steps, syncs):
+            def on_step(loop):
                 if loop.own_steps == steps:
                     parts = {
-                        name: part.state_dict() for name, part in {**loop._training._saved, "model": loop.net}.items()
+                        name: part.state_dict()
+                        for name, part in {**loop._training._components, "model": loop.net}.items()
                     }
                     state = {"parts": parts, "counts": (steps, steps, steps), "syncs": syncs}
                     torch.save(state, self.folder / f"first/dekuper-{provider}.pt", pickle_protocol=4)
                     os.killpg(0, signal.SIGKILL)
 
             (self.folder / "first").mkdir(exist_ok=True)
-            self.start(script(30, in_step=in_step), of=0).exit_codes()
+            self.start(training_script(30, on_step=on_step), providers=0).exit_codes()
 
-        write_as_released(0, 7, None)
-        resumed = self.start(script(30), ranks=2).results()[0]
+        write_legacy_checkpoint(0, 7, None)
+        resumed = self.start(training_script(30), ranks=2).results()[0]
         self.assertEqual((resumed["schedule"][0], len(resumed["schedule"])), ((7, 7), 23))
         shutil.rmtree(self.folder / "first")
         for provider in range(2):
             version = {"base": "", "updates": {}, "steps": {"0.a": 5, "1.b": 5}}
-            write_as_released(
+            write_legacy_checkpoint(
                 provider, 12, {"replica": {"version": version}, "outer": {}, "unsent_steps": 2 * provider}
             )
-        results = self.one_model(*(self.start(script(30), at, of=2) for at in range(2)))
+        results = self.assert_same_model(*(self.start(training_script(30), index, providers=2) for index in range(2)))
         self.assertEqual([result["own"] - len(result["schedule"]) for result in results], [5, 7])
 
-    def test_release_0_2_0_cannot_take_a_new_checkpoint_for_none(self):
-        self.start(script(2)).results()
+    def test_release_0_2_0_fails_on_a_new_checkpoint_instead_of_ignoring_it(self):
+        self.start(training_script(2)).results()
         load = "import pickle, sys, zipfile; z = zipfile.ZipFile(sys.argv[1]); pickle.loads(z.read(z.namelist()[0]))"
         command = [sys.executable, "-c", load, self.folder / "first/dekuper-0.pt"]
         ended = subprocess.run(command, capture_output=True, check=False)

@@ -1,4 +1,4 @@
-"""Keeps the newest whole save of one loop, writes the next in the background, and says when that is due."""
+"""Schedules a training loop's checkpoints, writes them in the background, and retains the newest complete one."""
 
 from __future__ import annotations
 
@@ -19,150 +19,197 @@ import torch
 from dekuper.snapshots import _announce_save
 from dekuper.torch import archive
 from dekuper.torch.errors import TrainingError
-from dekuper.torch.ranks import Ranks
-from dekuper.torch.tensors import bytes_of
+from dekuper.torch.ranks import RankGroup
+from dekuper.torch.tensors import local_size_bytes
 
-TIME_SHARE = 0.02
-"""Of the time for which saves may hold up the steps."""
-WRITING_SHARE = 0.1
-MIN_SECONDS = 5.0
-MEMORY_LIMITS = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
-THREAD = "dekuper-save"
-Entries = dict  # tensors by their keys
+MAX_STALL_FRACTION = 0.02
+"""The largest fraction of wall time for which saving checkpoints may stall training."""
+MAX_WRITE_FRACTION = 0.1
+"""The largest fraction of wall time spent writing checkpoints, including in the background."""
+MIN_SAVE_INTERVAL_SECONDS = 5.0
+CGROUP_MEMORY_LIMIT_FILES = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
+WRITER_THREAD_NAME = "dekuper-save"
+MAX_MEMORY_FRACTION = 0.8
+"""The fraction of the worker's memory limit that may be in use once tensors are copied for a background save."""
+TensorsByKey = dict
 
 
 class Checkpoint:
-    """Each save is a numbered folder, and `.metadata` its last file. By that, a start tells whether it is whole."""
+    """The checkpoints of a training loop, each in a numbered folder.
+
+    `.metadata` is written last, so a folder without that file is incomplete and is never restored.
+    """
 
     def __init__(self, root: Path, provider: int, series: int) -> None:
-        self._series = root / f"dekuper-{provider}" / f"loop-{series}"
-        self._old_file = root / f"dekuper-{provider}.pt" if series == 0 else None
-        self._number = Ranks().from_first(self._newest)
-        self._writer: threading.Thread | None = None
-        self._failure: TrainingError | None = None
-        self._due_at: float | None = None
-        archive.import_dcp()  # An import in the background could deadlock with one of the script.
-        self._prune()
+        self._series_folder = root / f"dekuper-{provider}" / f"loop-{series}"
+        self._legacy_file = root / f"dekuper-{provider}.pt" if series == 0 else None
+        self._latest_number = RankGroup().compute_on_rank_zero(self._find_latest_number)
+        self._writer_thread: threading.Thread | None = None
+        self._write_error: TrainingError | None = None
+        self._next_save_at: float | None = None
+        # Import it now, because an import in the writer thread could deadlock with one in the training
+        # script.
+        archive.import_distributed_checkpoint()
+        self._delete_other_checkpoints()
 
     @property
     def exists(self) -> bool:
-        return self._number > 0
+        return self._latest_number > 0
 
     @property
     def folder(self) -> Path:
-        return self._series / f"checkpoint-{self._number}"
+        return self._series_folder / f"checkpoint-{self._latest_number}"
 
     @property
     def is_due(self) -> bool:
-        """The first save is due at once: a provider restarts only a command that has saved something new."""
-        return self._due_at is None or time.monotonic() >= self._due_at
+        """Whether it is time to save the next checkpoint.
+
+        The first one is due immediately, because a provider restarts a failed command only if it has saved
+        something new.
+        """
+        return self._next_save_at is None or time.monotonic() >= self._next_save_at
 
     @property
     def is_writing(self) -> bool:
-        return self._writer is not None and self._writer.is_alive()
+        return self._writer_thread is not None and self._writer_thread.is_alive()
 
-    def read_old_file(self) -> dict[str, Any] | None:
-        """Reads a checkpoint of release 0.2.0. Where torch can map the file, the processes share its memory."""
-        if self._old_file is None or not self._old_file.exists():
+    def read_legacy_checkpoint(self) -> dict[str, Any] | None:
+        """Reads a checkpoint in the single-file format of release 0.2.0, or returns None if there is none.
+
+        The file is memory-mapped if torch supports that, so the processes share one copy of it.
+        """
+        if self._legacy_file is None or not self._legacy_file.exists():
             return None
         options = {"mmap": True} if "mmap" in inspect.signature(torch.load).parameters else {}
         try:
-            return torch.load(str(self._old_file), map_location="cpu", weights_only=False, **options)
+            return torch.load(str(self._legacy_file), map_location="cpu", weights_only=False, **options)
         except (pickle.UnpicklingError, RuntimeError, EOFError, OSError, SystemExit) as cause:
-            raise TrainingError(f"{self._old_file} is damaged. Start a new run.") from cause
+            raise TrainingError(f"{self._legacy_file} is damaged. Start a new run.") from cause
 
-    def save(self, collect: Callable[[], tuple[Entries, Entries]], can_wait: bool) -> None:
-        """`collect` returns tensors that the next step changes, and those that stay. All processes must call it.
+    def save(self, collect: Callable[[], tuple[TensorsByKey, TensorsByKey]], blocking: bool) -> None:
+        """Saves a checkpoint, in the background if possible.
 
-        It writes in the background, from a copy of the changing ones, unless `can_wait` or memory is short.
-        The first save is never in the background, so that its errors come at once.
+        All ranks must call it. `collect` returns the tensors that the next training step modifies, which a
+        background save must copy first, and the tensors that never change.
+
+        The save blocks if the caller asks for that, or if any rank lacks the memory for the copy. The first
+        save also blocks, so that errors surface immediately.
         """
-        ranks = Ranks()
-        self._check(ranks)
-        since, (changing, steady) = time.monotonic(), collect()
-        is_short = not _has_room_for(sum(map(bytes_of, changing.values())))
-        self._number += 1
-        with ranks.failing_together(), self._writing():
+        ranks = RankGroup()
+        self._finish_pending_write(ranks)
+        started_at = time.monotonic()
+        mutable, immutable = collect()
+        is_low_on_memory = not _has_memory_for(sum(map(local_size_bytes, mutable.values())))
+        self._latest_number += 1
+        with ranks.propagate_errors(), self._wrap_write_errors():
             self.folder.mkdir(parents=True, exist_ok=True)
-        if ranks.maxima(can_wait or self._due_at is None or is_short)[0]:
-            self._write({**changing, **steady}, ranks, since, None)
-            self._check(ranks)
+        is_first_save = self._next_save_at is None
+        if ranks.any(blocking or is_first_save or is_low_on_memory):
+            self._write({**mutable, **immutable}, ranks, started_at, None)
+            self._finish_pending_write(ranks)
             return
-        entries = {**{key: tensor.to("cpu", copy=True) for key, tensor in changing.items()}, **steady}
-        self._writer = threading.Thread(target=self._write, args=(entries, ranks, since, time.monotonic()))
-        self._writer.name = THREAD
-        self._writer.start()
+        entries = {**{key: tensor.to("cpu", copy=True) for key, tensor in mutable.items()}, **immutable}
+        self._writer_thread = threading.Thread(target=self._write, args=(entries, ranks, started_at, time.monotonic()))
+        self._writer_thread.name = WRITER_THREAD_NAME
+        self._writer_thread.start()
 
     def wait(self) -> None:
-        if self._writer:
-            self._writer.join()
+        if self._writer_thread:
+            self._writer_thread.join()
 
-    def _check(self, ranks: Ranks) -> None:
+    def _finish_pending_write(self, ranks: RankGroup) -> None:
+        """Waits for the background write, and raises on all ranks if it failed on any of them."""
         self.wait()
-        ranks.raise_any(str(self._failure) if self._failure else None, self._failure)
+        ranks.raise_if_any_failed(str(self._write_error) if self._write_error else None, self._write_error)
 
     @contextmanager
-    def _writing(self) -> Iterator[None]:
+    def _wrap_write_errors(self) -> Iterator[None]:
         try:
             yield
-        except archive.failures() as cause:
-            raise TrainingError(f"Cannot save {self.folder}: {archive.reason(cause)}") from cause
+        except archive.checkpoint_error_types() as cause:
+            raise TrainingError(f"Cannot save {self.folder}: {archive.summarize_error(cause)}") from cause
 
-    def _write(self, entries: Entries, ranks: Ranks, since: float, steps_go_on_at: float | None) -> None:
+    def _write(
+        self, entries: TensorsByKey, ranks: RankGroup, started_at: float, training_resumed_at: float | None
+    ) -> None:
         try:
-            with self._writing():
+            with self._wrap_write_errors():
                 archive.write(self.folder, entries, ranks.background_group)
-                if self._old_file and self._due_at is None and ranks.rank == 0:
-                    _leave_note_for_old_release(self._old_file)
+                if self._legacy_file and self._next_save_at is None and ranks.rank == 0:
+                    _write_legacy_guard_file(self._legacy_file)
         except TrainingError as error:
-            self._failure = error
+            self._write_error = error
             return
         finally:
             entries.clear()
-        self._prune()
+        self._delete_other_checkpoints()
         _announce_save()
+        self._schedule_next_save(started_at, training_resumed_at)
+
+    def _schedule_next_save(self, started_at: float, training_resumed_at: float | None) -> None:
+        """Schedules the next save late enough that both stalling and writing stay within their time budgets.
+
+        The first save's stall is ignored. It blocks for the whole write, whereas later saves usually block
+        only while they copy the tensors.
+        """
         now = time.monotonic()
-        # The first save takes as long as a later one's writing, and not as its copying.
-        held_up = 0 if self._due_at is None else (steps_go_on_at or now) - since
-        self._due_at = since + max(MIN_SECONDS, held_up / TIME_SHARE, (now - since) / WRITING_SHARE)
+        is_first_save = self._next_save_at is None
+        stall_seconds = 0 if is_first_save else (training_resumed_at or now) - started_at
+        write_seconds = now - started_at
+        self._next_save_at = started_at + max(
+            MIN_SAVE_INTERVAL_SECONDS, stall_seconds / MAX_STALL_FRACTION, write_seconds / MAX_WRITE_FRACTION
+        )
 
-    def _newest(self) -> int:
-        whole = self._series.glob("checkpoint-*/.metadata")
-        return max((int(file.parent.name.split("-")[1]) for file in whole), default=0)
+    def _find_latest_number(self) -> int:
+        metadata_files = self._series_folder.glob("checkpoint-*/.metadata")
+        return max((int(file.parent.name.split("-")[1]) for file in metadata_files), default=0)
 
-    def _prune(self) -> None:
-        for folder in self._series.glob("checkpoint-*"):
+    def _delete_other_checkpoints(self) -> None:
+        for folder in self._series_folder.glob("checkpoint-*"):
             if folder != self.folder:
-                shutil.rmtree(folder, ignore_errors=True)  # The worker's other processes do the same.
+                # Ignore errors, because the worker's other processes delete the same folder concurrently.
+                shutil.rmtree(folder, ignore_errors=True)
 
 
-class _TooNew:
+class _ExitWhenUnpickled:
     def __reduce__(self) -> tuple[Any, ...]:
         note = "dekuper: this file is only a note. The checkpoint is the folder beside it"
         return sys.exit, (f"{note}, and a run needs Dekuper 0.3 or newer at its provider to resume it.",)
 
 
-def _leave_note_for_old_release(path: Path) -> None:
-    """Release 0.2.0 knows only this file. Without it, that release would train from the beginning."""
-    torch.save(_TooNew(), partial := path.with_suffix(".new"))
-    os.replace(partial, path)
+def _write_legacy_guard_file(path: Path) -> None:
+    """Writes a file that makes release 0.2.0 exit with an explanation if it tries to resume this run.
+
+    That release does not look for checkpoint folders, so it would otherwise silently train from scratch.
+    """
+    temporary = path.with_suffix(".new")
+    torch.save(_ExitWhenUnpickled(), temporary)
+    os.replace(temporary, path)
 
 
-def _has_room_for(size: int) -> bool:
-    """Says whether each process of the worker can take so many bytes more than it has ever had."""
-    import resource  # Windows lacks it, where scripts may run at home.
+def _has_memory_for(size_bytes: int) -> bool:
+    """Returns whether every process of this worker can allocate `size_bytes` on top of its peak memory use."""
+    # Windows has no `resource` module, and users may run their scripts there, so import it late.
+    import resource
 
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
-    for path in MEMORY_LIMITS:
-        with suppress(OSError, ValueError):  # "max" is no limit.
-            return (peak + size) * int(os.environ.get("LOCAL_WORLD_SIZE", "1")) < 0.8 * int(Path(path).read_text())
+    peak_bytes = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
+    for path in CGROUP_MEMORY_LIMIT_FILES:
+        # Skip a file that is missing or that contains "max", which means unlimited.
+        with suppress(OSError, ValueError):
+            processes = int(os.environ.get("LOCAL_WORLD_SIZE", "1"))
+            limit_bytes = int(Path(path).read_text())
+            return (peak_bytes + size_bytes) * processes < MAX_MEMORY_FRACTION * limit_bytes
     return True
 
 
 def _wait_for_writers() -> None:
-    """A DataLoader's new worker would inherit the open file, and a node takes an open file for half-written."""
+    """Waits for background checkpoint writes to finish before this process forks.
+
+    A forked DataLoader worker would inherit the open checkpoint file, and the provider's snapshots treat an
+    open file as incomplete.
+    """
     for thread in threading.enumerate():
-        if thread.name == THREAD and thread is not threading.current_thread():
+        if thread.name == WRITER_THREAD_NAME and thread is not threading.current_thread():
             thread.join()
 
 

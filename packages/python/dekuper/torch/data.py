@@ -1,4 +1,4 @@
-"""Gives each process its share of the data, from the position that it had reached."""
+"""Shards the training data among processes, and resumes each process at its saved position."""
 
 from __future__ import annotations
 
@@ -17,83 +17,112 @@ from torch.utils.data import BatchSampler, DataLoader, IterableDataset, RandomSa
 from dekuper.torch.errors import TrainingError
 from dekuper.torch.placement import Placement
 from dekuper.torch.ranks import rank_and_size
+from dekuper.torch.tensors import ceil_div
 
 
 @dataclass
-class Position:
-    """Where a process is in its data."""
+class DataPosition:
+    """How far a process has read its training data. The field names are stored in checkpoints."""
 
     epoch: int = 0
     read: int = 0
-    """Items of this epoch, with those of other shares."""
+    """The number of items read in this epoch, including those skipped because they belong to other shards."""
     taken: int = 0
-    """Items of this share, in all epochs."""
+    """The number of items consumed from this process's shard, over all epochs."""
     random: torch.Tensor | None = None
-    """The state of torch's generator when the epoch began. It gives the same shuffle again."""
+    """The state of torch's random generator at the start of the epoch, which reproduces the epoch's shuffle."""
     loader: Any = None
-    """The `state_dict` of data that has one. With it, nothing is read a second time."""
+    """The `state_dict` of a stateful data loader, which lets it resume without rereading earlier items."""
 
 
 @dataclass(frozen=True)
-class Share:
-    """One of every `count` items. The shares rotate with each epoch, so no data stays with an absent provider."""
+class DataShard:
+    """Selects every `count`-th item of the data for one reader.
+
+    The shards rotate with each epoch, so the data of an unavailable provider is eventually read by the
+    others.
+    """
 
     index: int
     count: int
     seed: int | None = None
-    """Gives all who split the same data the same shuffle."""
+    """A shuffle seed that makes all readers of the same data see it in the same order."""
 
-    def stream(self, source: Any, skip: int, position: Position | None = None) -> Iterator[Any]:
-        """Yields this share of one epoch after the other, without its first `skip` items. Keeps `position` current."""
-        at = position or Position()
-        start = replace(at) if at.loader is not None else Position()
-        skip, empty_epochs, at.taken = skip - start.taken, -bool(start.read), start.taken
+    def stream(self, source: Any, skip: int, position: DataPosition | None = None) -> Iterator[Any]:
+        """Yields this shard's items, epoch after epoch, omitting the first `skip`.
+
+        Updates `position` as it reads.
+        """
+        cursor = position or DataPosition()
+        start = replace(cursor) if cursor.loader is not None else DataPosition()
+        skip -= start.taken
+        cursor.taken = start.taken
+        # A resumed epoch may have no items left, which does not mean that the data is exhausted.
+        empty_epochs = -1 if start.read else 0
         for epoch in itertools.count(start.epoch):
-            first, read = (self.index + epoch) % self.count, start.read if epoch == start.epoch else 0
-            size = len(range(first, _length(source), self.count))
-            if 0 < size <= skip and not read:
-                skip, empty_epochs, at.taken = skip - size, 0, at.taken + size
+            offset = (self.index + epoch) % self.count
+            already_read = start.read if epoch == start.epoch else 0
+            shard_size = len(range(offset, _length_or_zero(source), self.count))
+            if 0 < shard_size <= skip and not already_read:
+                # The whole epoch was consumed before the restart, so skip it without reading it.
+                skip -= shard_size
+                cursor.taken += shard_size
+                empty_epochs = 0
                 continue
             _set_epoch(source, epoch)
-            if read:
+            if already_read:
                 source.load_state_dict(start.loader)
             empty_epochs += 1
-            for index, item in enumerate(self._shuffle(source, epoch, at), read):
-                if index % self.count == first:
-                    skip, empty_epochs, at.read, at.taken = skip - 1, 0, index + 1, at.taken + 1
+            for index, item in enumerate(self._start_epoch(source, epoch, cursor), already_read):
+                if index % self.count == offset:
+                    skip -= 1
+                    cursor.read = index + 1
+                    cursor.taken += 1
+                    empty_epochs = 0
                     if skip < 0:
                         yield item
             if empty_epochs >= self.count:
                 raise TrainingError("The data ended before the last step. Pass data that can be iterated again.")
 
-    def _shuffle(self, source: Iterable[Any], epoch: int, at: Position) -> Iterator[Any]:
-        is_resumed, at.epoch = at.random is not None and at.epoch == epoch, epoch
+    def _start_epoch(self, source: Iterable[Any], epoch: int, position: DataPosition) -> Iterator[Any]:
+        """Returns an iterator over one epoch, in an order that can be reproduced after a restart."""
+        is_resumed = position.random is not None and position.epoch == epoch
+        position.epoch = epoch
         if self.seed is None and not is_resumed:
-            at.random = torch.get_rng_state()
+            position.random = torch.get_rng_state()
             return iter(source)
-        with torch.random.fork_rng(devices=[]):  # A sampler draws its order with its first item.
+        with torch.random.fork_rng(devices=[]):
             if self.seed is None:
-                torch.set_rng_state(at.random)
+                torch.set_rng_state(position.random)
             else:
                 torch.default_generator.manual_seed(self.seed * 1_000_003 + epoch)
             items = iter(source)
+            # A sampler shuffles when its first item is requested, so fetch that item while the generator is
+            # seeded.
             return itertools.chain(list(itertools.islice(items, 1)), items)
 
 
-class Batches:
-    """This process's batches, for ever. A plain DataLoader is copied, so that it loads only this share."""
+class ResumableBatches:
+    """An endless iterator over this process's batches, which can resume from a checkpoint.
 
-    def __init__(self, data: Any, placement: Placement, skip: int, loop: int = 0, state: Any = None) -> None:
-        """Goes on after `skip` batches, with the help of a `state_dict`."""
-        self._data, self._position = data, Position(**(state or {}))
+    A plain DataLoader is copied and given a sharded sampler, so it loads only the batches that this process
+    uses.
+    """
+
+    def __init__(self, data: Any, placement: Placement, skip: int, loop_index: int = 0, state: Any = None) -> None:
+        """Resumes after `skip` batches. `state` is the result of an earlier call to `state_dict`."""
+        self._data = data
+        self._position = DataPosition(**(state or {}))
         self._is_stateful = hasattr(data, "state_dict") and hasattr(data, "load_state_dict")
         if not self._is_stateful:
             self._position.loader = None
-        # Reading the last batch again leaves all iterators as they were, also in their use of random numbers.
-        is_repeated = skip > 0 and self._position.loader is None
-        self._batches = self._open(data, placement, skip - is_repeated, loop)
-        if is_repeated:
+        # Replay the last consumed batch, so that the loader's iterators are in the same state as at the
+        # checkpoint and have drawn the same random numbers.
+        if skip > 0 and self._position.loader is None:
+            self._batches = self._create_iterator(data, placement, skip - 1, loop_index)
             next(self._batches)
+        else:
+            self._batches = self._create_iterator(data, placement, skip, loop_index)
 
     def __iter__(self) -> Iterator[Any]:
         return self
@@ -102,91 +131,126 @@ class Batches:
         return next(self._batches)
 
     def state_dict(self) -> dict[str, Any]:
-        is_read = self._is_stateful and self._position.read > 0
-        return {**vars(self._position), "loader": self._data.state_dict() if is_read else None}
+        has_loader_state = self._is_stateful and self._position.read > 0
+        return {**vars(self._position), "loader": self._data.state_dict() if has_loader_state else None}
 
-    def _open(self, data: Any, placement: Placement, skip: int, loop: int) -> Iterator[Any]:
+    def _create_iterator(self, data: Any, placement: Placement, skip: int, loop_index: int) -> Iterator[Any]:
         if type(data) is DataLoader:
             loader: Any = object.__new__(DataLoader)
             vars(loader).update(vars(data), _iterator=None)
-            if placement.checkpoints:
-                _shield_workers(loader)
-            if _is_indexed(loader):
-                _share_loader(loader, placement, skip, loop, self._position)
+            if placement.checkpoint_dir:
+                _shield_workers_from_sigterm(loader)
+            if _has_map_style_dataset(loader):
+                _shard_loader(loader, placement, skip, loop_index, self._position)
                 return itertools.chain.from_iterable(itertools.repeat(loader))
             data = loader
-        elif isinstance(data, DataLoader) and placement.checkpoints:
-            _shield_workers(getattr(data, "base_dataloader", data))  # inside Accelerate's
-        return Share(placement.provider, placement.providers).stream(data, skip, self._position)
+        elif isinstance(data, DataLoader) and placement.checkpoint_dir:
+            # Accelerate wraps the actual loader, and exposes it as `base_dataloader`.
+            _shield_workers_from_sigterm(getattr(data, "base_dataloader", data))
+        return DataShard(placement.provider, placement.provider_count).stream(data, skip, self._position)
 
 
-def take_over(loader: DataLoader, placement: Placement, steps: int, accumulate: int, loop: int = 0) -> bool:
-    """Prepares a framework's loader after so many steps of this provider. Says whether its batches have changed."""
-    _shield_workers(loader)
-    if placement.providers == 1 and steps == 0:
+def prepare_framework_loader(
+    loader: DataLoader, placement: Placement, steps: int, accumulate: int, loop_index: int = 0
+) -> bool:
+    """Shards a framework's DataLoader in place, and skips the batches of the `steps` already completed.
+
+    Returns whether the loader now yields different batches.
+    """
+    _shield_workers_from_sigterm(loader)
+    if placement.provider_count == 1 and steps == 0:
         return False
-    length = _length(loader)  # The last step of an epoch may have fewer batches.
-    epochs, steps = divmod(steps, -(-length // accumulate)) if length else (0, steps)
-    _share_loader(loader, placement, epochs * length + steps * accumulate, loop)
+    length = _length_or_zero(loader)
+    epochs = 0
+    if length:
+        # Round up, because the last step of an epoch may accumulate fewer batches.
+        epochs, steps = divmod(steps, ceil_div(length, accumulate))
+    _shard_loader(loader, placement, epochs * length + steps * accumulate, loop_index)
     return True
 
 
-def _share_loader(loader: DataLoader, placement: Placement, skip: int, loop: int, at: Position | None = None) -> None:
-    """Changes a loader in place. It keeps its length, and each pass goes on where the one before has ended."""
-    share = Share(placement.provider, placement.providers)
-    if not _is_indexed(loader):
-        vars(loader).update(dataset=_SharedDataset(loader.dataset, share, skip, loader.batch_size or 1), _iterator=None)
+def _shard_loader(
+    loader: DataLoader, placement: Placement, skip: int, loop_index: int, position: DataPosition | None = None
+) -> None:
+    """Modifies a DataLoader in place so that it yields only this process's shard.
+
+    The loader keeps its length, and each pass over it continues where the previous pass ended.
+    """
+    shard = DataShard(placement.provider, placement.provider_count)
+    if not _has_map_style_dataset(loader):
+        vars(loader).update(
+            dataset=_ShardedDataset(loader.dataset, shard, skip, loader.batch_size or 1), _iterator=None
+        )
         return
     name = "sampler" if loader.batch_sampler is None else "batch_sampler"
     source = getattr(loader, name)
-    if placement.providers > 1:
-        (rank, size), seed = rank_and_size(), loop << 20  # Each loop shuffles anew.
-        if type(source.sampler if type(source) is BatchSampler else source) in (RandomSampler, SequentialSampler):
-            share = Share(placement.provider * size + rank, placement.providers * size, seed)
-        else:  # The sampler splits the data among the ranks itself. Accelerate's needs the same shuffle at all.
-            share = Share(share.index, share.count, seed if hasattr(source, "num_processes") else seed + rank)
-    # DataLoader refuses assignments to these attributes.
-    vars(loader).update({name: _SharedSampler(source, share, skip, at), "_iterator": None})
+    if placement.provider_count > 1:
+        rank, size = rank_and_size()
+        seed = loop_index << 20  # Each training loop of the script gets a different shuffle.
+        sampler = source.sampler if type(source) is BatchSampler else source
+        if type(sampler) in (RandomSampler, SequentialSampler):
+            shard = DataShard(placement.provider * size + rank, placement.provider_count * size, seed)
+        else:
+            # Any other sampler is assumed to split the data among the ranks itself. Accelerate's sampler
+            # can do that only if all ranks shuffle with the same seed.
+            is_accelerate_sampler = hasattr(source, "num_processes")
+            shard = DataShard(shard.index, shard.count, seed if is_accelerate_sampler else seed + rank)
+    # DataLoader forbids replacing its sampler after construction, so bypass its `__setattr__`.
+    vars(loader).update({name: _ShardedSampler(source, shard, skip, position), "_iterator": None})
 
 
-def _shield_workers(loader: DataLoader) -> None:
-    """Takes a loader's workers out of the process group. Its SIGTERM would kill them, and fail the step before the save."""
+def _shield_workers_from_sigterm(loader: DataLoader) -> None:
+    """Makes a DataLoader's workers leave the Unix process group when they start.
+
+    A SIGTERM sent to the group would otherwise kill them, and the current step would fail before the
+    checkpoint is saved.
+    """
     loader.worker_init_fn = partial(_leave_process_group, loader.worker_init_fn)
 
 
-def shield_running_workers() -> None:
-    """Does the same for workers that a framework has already forked."""
+def shield_running_workers_from_sigterm() -> None:
+    """Moves running DataLoader workers out of the Unix process group, so that its SIGTERM does not kill them."""
     for child in multiprocessing.active_children():
         if child.daemon and child.pid:
             with suppress(OSError):
                 os.setpgid(child.pid, 0)
 
 
-def _leave_process_group(then: Callable[[int], None] | None, worker: int) -> None:
-    os.setpgid(0, 0)  # A worker still ends with its parent.
-    if then:
-        then(worker)
+def _leave_process_group(original_init_fn: Callable[[int], None] | None, worker: int) -> None:
+    # The worker still exits when its parent process does.
+    os.setpgid(0, 0)
+    if original_init_fn:
+        original_init_fn(worker)
 
 
-class _SharedSampler:
-    def __init__(self, source: Any, share: Share, skip: int, position: Position | None) -> None:
-        """With a position, the first pass ends with the epoch. A framework needs passes of the whole length."""
-        self._source, self._stream = source, share.stream(source, skip, position)
-        self._skipped = skip % (_length(source) or 1) if position else 0
+class _ShardedSampler:
+    def __init__(self, source: Any, shard: DataShard, skip: int, position: DataPosition | None) -> None:
+        """Wraps a sampler so that it yields only one shard.
+
+        With a `position`, the first pass is shortened to the remainder of the resumed epoch. Frameworks pass
+        None, because they expect every pass to have the full length.
+        """
+        self._source = source
+        self._stream = shard.stream(source, skip, position)
+        self._first_pass_offset = skip % (_length_or_zero(source) or 1) if position else 0
 
     def __len__(self) -> int:
         return len(self._source)
 
     def __iter__(self) -> Iterator[Any]:
-        length, self._skipped = _length(self._source) - self._skipped, 0
+        length = _length_or_zero(self._source) - self._first_pass_offset
+        self._first_pass_offset = 0
         yield from itertools.islice(self._stream, length or None)
 
 
-class _SharedDataset(IterableDataset):
-    """A share of a streamed dataset. It has no end: the count of steps ends the training."""
+class _ShardedDataset(IterableDataset):
+    """One shard of an iterable dataset. It repeats endlessly, because the step count decides when training ends."""
 
-    def __init__(self, source: Any, share: Share, skip: int, batch_size: int) -> None:
-        self._source, self._share, self._skip, self._batch_size = source, share, skip, batch_size
+    def __init__(self, source: Any, shard: DataShard, skip: int, batch_size: int) -> None:
+        self._source = source
+        self._shard = shard
+        self._skip = skip
+        self._batch_size = batch_size
 
     def __len__(self) -> int:
         return len(self._source)
@@ -194,20 +258,22 @@ class _SharedDataset(IterableDataset):
     def __iter__(self) -> Iterator[Any]:
         worker = torch.utils.data.get_worker_info()
         batches = len(range(worker.id, self._skip, worker.num_workers)) if worker else self._skip
-        samples = self._share.stream(self._source, batches * self._batch_size)
+        make_dataset = self._shard.stream(self._source, batches * self._batch_size)
         try:
-            yield from samples
+            yield from make_dataset
         except TrainingError:
-            if worker is None:  # A dataset may have fewer shards than the loader has workers.
+            # It is not an error if a worker gets no data, because a dataset may have fewer shards than the
+            # loader has workers.
+            if worker is None:
                 raise
 
 
-def _is_indexed(loader: DataLoader) -> bool:
+def _has_map_style_dataset(loader: DataLoader) -> bool:
     return not isinstance(loader.dataset, IterableDataset)
 
 
-def _length(source: Any) -> int:
-    """Returns 0 if the length is unknown."""
+def _length_or_zero(source: Any) -> int:
+    """Returns `len(source)`, or 0 if the source has no length."""
     try:
         return len(source)
     except TypeError:

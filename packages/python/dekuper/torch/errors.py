@@ -1,5 +1,5 @@
-"""The error of `dekuper.torch`."""
+"""Defines the exception that `dekuper.torch` raises."""
 
 
 class TrainingError(RuntimeError):
-    """The training cannot go on as it is set up. The message says what to change."""
+    """Raised when training cannot continue as configured. The message explains what to change."""

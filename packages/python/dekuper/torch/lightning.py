@@ -1,4 +1,4 @@
-"""The callback for Lightning."""
+"""A Lightning callback that trains one model across several providers."""
 
 from __future__ import annotations
 
@@ -9,12 +9,13 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
-from dekuper.torch.data import shield_running_workers, take_over
+from dekuper.torch.data import prepare_framework_loader, shield_running_workers_from_sigterm
 from dekuper.torch.errors import TrainingError
 from dekuper.torch.placement import is_in_pod
+from dekuper.torch.tensors import ceil_div
 from dekuper.torch.training import Training
 
-# Lightning has two names, and a Trainer accepts only the callbacks of its own.
+# Lightning is published under two package names, and a Trainer accepts only callbacks from its own package.
 if "pytorch_lightning" in sys.modules and "lightning.pytorch" not in sys.modules:
     from pytorch_lightning import Callback
 else:
@@ -25,9 +26,9 @@ else:
 
 
 class AcrossCallback(Callback):
-    """Shares the Trainer's steps among the providers: `Trainer(..., callbacks=[AcrossCallback()])`.
+    """Divides the Trainer's steps among the providers: `Trainer(..., callbacks=[AcrossCallback()])`.
 
-    In a pod it saves and resumes by itself. `sync_every` is that of `dekuper.torch.across`.
+    In a pod, it saves checkpoints and resumes automatically. See `dekuper.torch.across` for `sync_every`.
     """
 
     def __init__(self, *, sync_every: int | None = None) -> None:
@@ -39,8 +40,9 @@ class AcrossCallback(Callback):
     def on_train_start(self, trainer: Any, module: Any) -> None:
         if not is_in_pod(os.environ):
             return
-        _check(trainer)
-        self._global_step, self._epoch_schedulers = 0, []
+        _validate_trainer(trainer)
+        self._global_step = 0
+        self._epoch_schedulers = []
         saved = {"optimizer": trainer.optimizers[0], "precision": trainer.precision_plugin}
         scheduler = None
         for index, config in enumerate(trainer.lr_scheduler_configs):
@@ -49,23 +51,27 @@ class AcrossCallback(Callback):
                 continue
             saved[f"scheduler {index}"] = config.scheduler
             if config.interval == "epoch" and config.frequency == 1 and not config.reduce_on_plateau:
-                config.frequency = sys.maxsize  # We step it at the epochs of the run, and not at those of this start.
+                # Stop Lightning from stepping this scheduler. It must follow the epochs of the whole run,
+                # whereas Lightning counts only those of this process since it started.
+                config.frequency = sys.maxsize
                 self._epoch_schedulers.append(config.scheduler)
         steps = int(trainer.estimated_stepping_batches)
         self._training = training = Training(trainer.model, saved, scheduler, steps, self._sync_every)
         training.start()
-        loader, accumulate = trainer.train_dataloader, trainer.accumulate_grad_batches
-        if take_over(loader, training.placement, training.own_steps, accumulate, training.loop):
+        loader = trainer.train_dataloader
+        accumulate = trainer.accumulate_grad_batches
+        if prepare_framework_loader(loader, training.placement, training.own_steps, accumulate, training.loop_index):
             with torch.random.fork_rng(devices=[]):
-                iter(trainer.fit_loop._data_fetcher)  # Lightning has already begun to read the loader.
-        shield_running_workers()
-        self._follow(trainer, training)
+                # Lightning has already prefetched from the unsharded loader, so restart its iterator.
+                iter(trainer.fit_loop._data_fetcher)
+        shield_running_workers_from_sigterm()
+        self._apply_progress(trainer, training)
 
     def on_train_batch_end(self, trainer: Any, *_: Any) -> None:
         if self._training and trainer.global_step > self._global_step:
             self._global_step = trainer.global_step
             self._training.after_step()
-            self._follow(trainer, self._training)
+            self._apply_progress(trainer, self._training)
 
     def on_train_end(self, *_: Any) -> None:
         if self._training:
@@ -74,17 +80,18 @@ class AcrossCallback(Callback):
     def on_exception(self, *_: Any) -> None:
         self.on_train_end()
 
-    def _follow(self, trainer: Any, training: Training) -> None:
-        steps_in_epoch = -(-trainer.num_training_batches // trainer.accumulate_grad_batches)
+    def _apply_progress(self, trainer: Any, training: Training) -> None:
+        """Advances the per-epoch schedulers to the run's epoch, and stops the Trainer at the run's end."""
+        steps_in_epoch = ceil_div(trainer.num_training_batches, trainer.accumulate_grad_batches)
         for scheduler in self._epoch_schedulers:
-            while scheduler.last_epoch < training.progress // steps_in_epoch:
+            while scheduler.last_epoch < training.global_steps // steps_in_epoch:
                 scheduler.step()
         if training.is_finished:
             trainer.fit_loop.min_epochs = trainer.fit_loop.epoch_loop.min_steps = None
             trainer.should_stop = True
 
 
-def _check(trainer: Any) -> None:
+def _validate_trainer(trainer: Any) -> None:
     if len(trainer.optimizers) != 1:
         raise TrainingError(f"AcrossCallback needs one optimizer, and the module has {len(trainer.optimizers)}.")
     if not isinstance(trainer.train_dataloader, DataLoader) or trainer.reload_dataloaders_every_n_epochs:

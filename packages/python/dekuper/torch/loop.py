@@ -8,34 +8,46 @@ from typing import Any, Generic, TypeVar
 
 import torch
 
-from dekuper.torch.data import Batches
+from dekuper.torch.data import ResumableBatches
 from dekuper.torch.errors import TrainingError
 from dekuper.torch.syncs import SyncStats
-from dekuper.torch.training import Training, check_counts
+from dekuper.torch.tensors import ceil_div
+from dekuper.torch.training import Training, require_positive_integers
 
 Batch = TypeVar("Batch")
 
 
 class Loop(Generic[Batch]):
-    """The batches of this process. Syncs and saves happen when the script asks for the next one."""
+    """An iterable over this process's batches.
+
+    It syncs and saves checkpoints when the script requests the next batch.
+    """
 
     def __init__(self, training: Training, data: Iterable[Batch], accumulate: int) -> None:
-        self._training, self._data, self._accumulate = training, data, accumulate
+        self._training = training
+        self._data = data
+        self._batches_per_step = accumulate
         self._has_started = False
 
     @property
     def step(self) -> int:
-        """Steps that all providers together have made. It skips numbers, and is the same at all ranks of a provider."""
-        return self._training.progress
+        """The number of steps completed by all providers together.
+
+        It can increase by more than one at a time, and is the same on all ranks of a provider.
+        """
+        return self._training.global_steps
 
     @property
     def own_steps(self) -> int:
-        """Steps of this provider. Use it to do something every so many steps."""
+        """The number of steps completed by this provider.
+
+        Use it for periodic work, such as logging every 100 steps.
+        """
         return self._training.own_steps
 
     @property
     def stats(self) -> SyncStats:
-        """What the syncs have cost."""
+        """The time and network traffic that this provider has spent on syncs."""
         return self._training.stats
 
     def __iter__(self) -> Iterator[Batch]:
@@ -43,7 +55,7 @@ class Loop(Generic[Batch]):
             yield from batches
 
     def epochs(self, count: int) -> Iterator[tuple[int, Iterator[Batch]]]:
-        """Divides the steps into equal epochs. Yields the number of each, from 0, and its batches.
+        """Divides the steps into `count` equal epochs, and yields each epoch's zero-based index and its batches.
 
             for epoch, batches in dekuper.torch.across(model, optimizer, loader, steps=3 * len(loader)).epochs(3):
                 for batch in batches:
@@ -52,30 +64,33 @@ class Loop(Generic[Batch]):
 
         After a restart it begins in the epoch that the run has reached. The last epoch ends with the final model.
         """
-        check_counts(count=count)
+        require_positive_integers(count=count)
         if self._has_started:
             raise TrainingError("This loop has already run. Call across() again, or use its epochs().")
-        self._has_started, training, epoch = True, self._training, -1
+        self._has_started = True
+        training = self._training
+        epoch = -1
         try:
             training.start()
             if training.is_finished:
                 return
-            skip, state = training.own_steps * self._accumulate, training.restored.get("data")
-            batches = Batches(self._data, training.placement, skip, training.loop, state)
-            training.data_state = batches.state_dict
-            training.restore_random()
+            skip = training.own_steps * self._batches_per_step
+            state = training.restored_state.get("data")
+            batches = ResumableBatches(self._data, training.placement, skip, training.loop_index, state)
+            training.get_data_state = batches.state_dict
+            training.restore_random_state()
             while not training.is_finished:
-                epoch = min(count - 1, max(epoch + 1, training.progress * count // training.steps))
-                end = -(-(epoch + 1) * training.steps // count) if epoch < count - 1 else float("inf")
-                yield epoch, self._until(end, batches)
-                if training.progress < end and not training.is_finished:
+                epoch = min(count - 1, max(epoch + 1, training.global_steps * count // training.steps))
+                end_step = ceil_div((epoch + 1) * training.steps, count) if epoch < count - 1 else float("inf")
+                yield epoch, self._batches_until(end_step, batches)
+                if training.global_steps < end_step and not training.is_finished:
                     raise TrainingError(f"Epoch {epoch} has batches left. To stop early, leave the loop over epochs.")
         finally:
             training.close()
 
-    def _until(self, end: float, batches: Batches) -> Iterator[Batch]:
-        while self._training.progress < end and not self._training.is_finished:
-            for _ in range(self._accumulate):
+    def _batches_until(self, end_step: float, batches: ResumableBatches) -> Iterator[Batch]:
+        while self._training.global_steps < end_step and not self._training.is_finished:
+            for _ in range(self._batches_per_step):
                 yield next(batches)
             self._training.after_step()
 
@@ -98,21 +113,25 @@ def across(
             loss(model(x), y).backward()
             optimizer.step()
 
-    In a pod it saves regularly and at SIGTERM, and resumes. At a single provider it does not change the training.
+    In a pod, the loop saves a checkpoint periodically and on SIGTERM, and resumes from it after a restart.
+    With a single provider, the result is the same as that of an ordinary training loop.
 
     Args:
-        model: A plain one, or one under DDP or FSDP2.
+        model: The model to train, optionally wrapped in DDP or sharded with FSDP2.
+        optimizer: The model's optimizer. Its state is checkpointed, but never sent to other providers.
         data: A DataLoader or another iterable of batches. It is repeated as often as needed.
-        steps: Steps of the optimizer at all providers together. Faster providers make more of them.
-        scheduler: One that the script steps after each step of the optimizer. It then follows the whole run.
-        accumulate: Batches for each step of the optimizer.
+        steps: The total number of optimizer steps across all providers. Faster providers make more of them.
+        scheduler: A learning-rate scheduler that the script steps after each optimizer step. The loop also
+            advances it by the other providers' steps.
+        accumulate: The number of batches per optimizer step, for gradient accumulation.
         state: Further objects to save, such as `{"scaler": scaler}`. They need `state_dict` and `load_state_dict`.
-        sync_every: Steps between two syncs. By default, as few as take little time.
+        sync_every: The number of steps between syncs. By default, it adapts to keep the overhead low.
 
     Raises:
-        TrainingError: A part cannot be synced or saved, the model differs from the others', or an update is absurd.
+        TrainingError: An object cannot be synced or saved, the providers' models differ, or an update is
+            implausibly large.
     """
-    check_counts(accumulate=accumulate)
+    require_positive_integers(accumulate=accumulate)
     if isinstance(scheduler, torch.optim.lr_scheduler.ReduceLROnPlateau):
         raise TrainingError("ReduceLROnPlateau does not count steps. Pass it as state={'plateau': scheduler}.")
     if scheduler is None and not state and "initial_lr" in optimizer.param_groups[0]:

@@ -1,4 +1,4 @@
-"""Reads from a pod's variables where in the run this process is."""
+"""Reads this process's provider index, peer addresses and checkpoint folder from the pod's environment variables."""
 
 from __future__ import annotations
 
@@ -8,39 +8,52 @@ from pathlib import Path
 
 from dekuper.torch.errors import TrainingError
 
-PORT = 29400
-"""Of a worker's first process. The others take the following ports."""
+DEFAULT_SYNC_PORT = 29400
+"""The port on which local rank 0 listens for syncs. Every other process adds its local rank to it."""
 
 
 @dataclass(frozen=True)
 class Placement:
+    """Describes which of the run's providers this process runs at, and how to reach the others."""
+
     provider: int = 0
-    providers: int = 1
+    provider_count: int = 1
     addresses: tuple[tuple[str, int], ...] = ()
-    """Where the process of this rank listens at each provider. Empty at a single provider."""
-    checkpoints: Path | None = None
-    """None outside of Dekuper."""
+    """The host and port of the process with this rank at each provider.
+
+    It is empty if there is only one provider.
+    """
+    checkpoint_dir: Path | None = None
+    """The folder for checkpoints, or None if the script is running outside Dekuper."""
 
 
 def is_in_pod(env: Mapping[str, str]) -> bool:
     return "DEKUPER_PROVIDERS" in env
 
 
-def read_placement(env: Mapping[str, str], rank: int, processes: int) -> Placement:
-    """Takes the rank in the default process group, and its size. Raises unless it spans exactly one provider."""
+def read_placement(env: Mapping[str, str], rank: int, world_size: int) -> Placement:
+    """Returns the placement of the process that has `rank` in torch's default process group.
+
+    Raises TrainingError unless that group spans the workers of exactly one provider.
+    """
     if not is_in_pod(env):
         return Placement()
-    providers, checkpoints = int(env["DEKUPER_PROVIDERS"]), Path(env["CHECKPOINT_DIR"])
-    if providers == 1:
-        return Placement(checkpoints=checkpoints)
+    provider_count = int(env["DEKUPER_PROVIDERS"])
+    checkpoint_dir = Path(env["CHECKPOINT_DIR"])
+    if provider_count == 1:
+        return Placement(checkpoint_dir=checkpoint_dir)
     workers = env["NODE_IPS"].split(",")
-    each = len(workers) // providers
-    if processes % each or int(env.get("GROUP_WORLD_SIZE", each)) != each:
+    workers_per_provider = len(workers) // provider_count
+    if (
+        world_size % workers_per_provider
+        or int(env.get("GROUP_WORLD_SIZE", workers_per_provider)) != workers_per_provider
+    ):
         raise TrainingError(
-            f"dekuper.torch needs one process group for the {each} workers of each provider, with as many processes "
-            "at each worker. Start the script with torchrun, without --nnodes, and call init_process_group first."
+            f"dekuper.torch needs one process group for the {workers_per_provider} workers of each provider, "
+            "with as many processes at each worker. Start the script with torchrun, without --nnodes, "
+            "and call init_process_group first."
         )
-    worker, local_rank = divmod(rank, processes // each)
-    port = int(env.get("SYNC_PORT", PORT)) + local_rank
-    addresses = tuple((host, port) for host in workers[worker::each])
-    return Placement(int(env["DEKUPER_PROVIDER"]), providers, addresses, checkpoints)
+    worker, local_rank = divmod(rank, world_size // workers_per_provider)
+    port = int(env.get("SYNC_PORT", DEFAULT_SYNC_PORT)) + local_rank
+    addresses = tuple((host, port) for host in workers[worker::workers_per_provider])
+    return Placement(int(env["DEKUPER_PROVIDER"]), provider_count, addresses, checkpoint_dir)

@@ -1,4 +1,4 @@
-"""What every process does between two steps, whichever framework drives the loop."""
+"""The framework-independent work between training steps: syncing, checkpointing and handling SIGTERM."""
 
 from __future__ import annotations
 
@@ -13,229 +13,278 @@ from typing import Any
 
 import torch
 
-from dekuper.torch.archive import Packer, Unpacker, on_host, read_object
-from dekuper.torch.checkpoint import Checkpoint, Entries
+from dekuper.torch.archive import Packer, Unpacker, allocate_on_cpu, read_object
+from dekuper.torch.checkpoint import Checkpoint, TensorsByKey
 from dekuper.torch.errors import TrainingError
-from dekuper.torch.loops import LOOPS
-from dekuper.torch.parts import Parts, random_state, set_random_state
+from dekuper.torch.loops import LOOP_REGISTRY
+from dekuper.torch.parts import TrainingState, random_state, set_random_state
 from dekuper.torch.placement import read_placement
-from dekuper.torch.ranks import Ranks, rank_and_size, say
-from dekuper.torch.syncs import Goal, Syncs, SyncStats
-from dekuper.torch.weights import Weights
+from dekuper.torch.ranks import RankGroup, log_line, rank_and_size
+from dekuper.torch.syncs import SyncConfig, SyncCoordinator, SyncStats
+from dekuper.torch.weights import SyncedWeights
 
-REPORT_SECONDS = 2.0
-EXIT_TERMINATED = 128 + signal.SIGTERM
-FORMAT = 2
+PROGRESS_LOG_INTERVAL_SECONDS = 2.0
+SIGTERM_EXIT_CODE = 128 + signal.SIGTERM
+CHECKPOINT_FORMAT_VERSION = 2
 
 
-def check_counts(**counts: int | None) -> None:
+def require_positive_integers(**counts: int | None) -> None:
     for name, count in counts.items():
         if count is not None and (not isinstance(count, int) or count < 1):
             raise TrainingError(f"{name} is {count!r}. Give a whole number above 0.")
 
 
 class Training:
-    """Call `start`, then `after_step` after each step of the optimizer until `is_finished`, and at last `close`.
+    """Syncs and checkpoints one training loop.
 
-    Outside of Dekuper it only counts. After SIGTERM, `start` and `after_step` save and raise SystemExit.
+    Call `start` first, then `after_step` after each optimizer step until `is_finished`, and finally `close`.
+
+    Outside Dekuper, it only counts steps. After SIGTERM, `start` and `after_step` save a checkpoint and raise
+    SystemExit.
     """
 
     def __init__(
-        self, model: torch.nn.Module, saved: Mapping[str, Any], scheduler: Any, steps: int, sync_every: int | None
+        self, model: torch.nn.Module, components: Mapping[str, Any], scheduler: Any, steps: int, sync_every: int | None
     ) -> None:
-        """`saved` names what belongs into the checkpoint beside model and scheduler, such as the optimizer."""
-        check_counts(steps=steps, sync_every=sync_every)
+        """Prepares a loop that checkpoints the model, the scheduler and `components` such as the optimizer."""
+        require_positive_integers(steps=steps, sync_every=sync_every)
         self.placement = read_placement(os.environ, *rank_and_size())
         self.steps = steps
-        self.progress = 0
-        """Steps of all providers together."""
+        self.global_steps = 0
+        """The number of steps completed by all providers together."""
         self.own_steps = 0
-        self.loop = 0
-        """How many loops the script has begun before this one."""
+        self.loop_index = 0
+        """The number of training loops that the script started before this one."""
         self.is_finished = False
         self.stats = SyncStats()
-        self.data_state: Callable[[], Any] = lambda: self.restored.get("data")
-        self.restored: dict[str, Any] = {}
-        """What this process has saved for itself: `random`, `data` and `syncs`."""
-        self._model, self._scheduler, self._sync_every = model, scheduler, sync_every
-        self._saved = {name: part for name, part in {**saved, "scheduler": scheduler}.items() if part is not None}
-        self._scheduled = 0  # steps of the scheduler
-        self._is_saving = False
-        self._syncs: Syncs | None = None
+        self.get_data_state: Callable[[], Any] = lambda: self.restored_state.get("data")
+        self.restored_state: dict[str, Any] = {}
+        """This rank's own state from the checkpoint, under the keys `random`, `data` and `syncs`."""
+        self._model = model
+        self._scheduler = scheduler
+        self._sync_every = sync_every
+        self._components = {
+            name: part for name, part in {**components, "scheduler": scheduler}.items() if part is not None
+        }
+        self._scheduler_steps = 0
+        self._is_checkpointing = False
+        self._syncs: SyncCoordinator | None = None
         self._is_stopping = False
-        self._previous_handler: Any = None
-        self._report_at = 0.0
+        self._previous_sigterm_handler: Any = None
+        self._next_log_at = 0.0
 
     def start(self) -> None:
-        """Loads the checkpoint, and takes the newest model from the other providers."""
+        """Restores the checkpoint, if there is one, and catches up with the other providers' model."""
         placement = self.placement
-        if placement.checkpoints is None:
+        if placement.checkpoint_dir is None:
             return
-        self._ranks = ranks = Ranks()
-        self._parts = parts = Parts(self._model, self._saved, ranks)
-        weights = Weights(parts.model, ranks) if placement.providers > 1 else None
-        self._layout = weights and weights.describe()
-        make = partial(Checkpoint, placement.checkpoints, placement.provider)
-        self.loop, self._series = LOOPS.begin(parts.trainable, parts.model.parameters(), make)
-        self._checkpoint, self._is_saving = self._series.checkpoint, True
-        parts.unchanged = self._series.unchanged = self._series.unchanged or parts.unchanged
+        self._ranks = ranks = RankGroup()
+        self._training_state = training_state = TrainingState(self._model, self._components, ranks)
+        weights = SyncedWeights(training_state.model, ranks) if placement.provider_count > 1 else None
+        self._model_layout = weights.describe_layout() if weights else None
+        create_checkpoint = partial(Checkpoint, placement.checkpoint_dir, placement.provider)
+        self.loop_index, self._loop_series = LOOP_REGISTRY.register_loop(
+            training_state.trainable_parameters, training_state.model.parameters(), create_checkpoint
+        )
+        self._checkpoint = self._loop_series.checkpoint
+        self._is_checkpointing = True
+        if not self._loop_series.frozen_checksums:
+            self._loop_series.frozen_checksums = training_state.frozen_checksums
+        training_state.frozen_checksums = self._loop_series.frozen_checksums
         steps = self._restore()
         if self.is_finished:
             return
-        self.restore_random()
+        self.restore_random_state()
         if threading.current_thread() is threading.main_thread():
-            self._previous_handler = signal.signal(signal.SIGTERM, self._note_sigterm) or signal.SIG_DFL
+            self._previous_sigterm_handler = signal.signal(signal.SIGTERM, self._handle_sigterm) or signal.SIG_DFL
         if weights:
-            goal = Goal(self.steps, self._sync_every, self.loop, lambda: self._is_stopping)
-            state = self.restored.pop("syncs", None) or {"steps": steps, "earlier": LOOPS.steps}
-            with ranks.failing_together():
-                self._syncs = Syncs(placement, ranks, weights, goal, state)
-            del state  # It would keep the saved replica in memory.
+            config = SyncConfig(self.steps, self._sync_every, self.loop_index, lambda: self._is_stopping)
+            state = self.restored_state.pop("syncs", None) or {"steps": steps, "earlier": LOOP_REGISTRY.completed_steps}
+            with ranks.propagate_errors():
+                self._syncs = SyncCoordinator(placement, ranks, weights, config, state)
+            # Drop this reference, so that the restored replica can be freed once a newer one replaces it.
+            del state
             self.stats = self._syncs.stats
             self._syncs.join()
-        self._agree(has_stepped=False)
+        self._finish_save_or_stop(has_stepped=False)
 
-    def restore_random(self) -> None:
-        """Puts the random generators where they were at the save. Call it again after skipping data."""
-        if "random" in self.restored:
-            set_random_state(self.restored["random"])
+    def restore_random_state(self) -> None:
+        """Restores the random generators from the checkpoint.
+
+        Call it again after skipping data, which advances them.
+        """
+        if "random" in self.restored_state:
+            set_random_state(self.restored_state["random"])
 
     def after_step(self) -> None:
         if self.is_finished:
             return
-        self.progress, self.own_steps, self._scheduled = self.progress + 1, self.own_steps + 1, self._scheduled + 1
-        if not self._is_saving:
-            self.is_finished = self.progress >= self.steps
+        self.global_steps += 1
+        self.own_steps += 1
+        self._scheduler_steps += 1
+        if not self._is_checkpointing:
+            self.is_finished = self.global_steps >= self.steps
             return
-        self._parts.reshard()
+        self._training_state.reshard()
         if self._syncs:
             self._syncs.step()
-        self._agree(has_stepped=True)
+        self._finish_save_or_stop(has_stepped=True)
 
     def close(self) -> None:
         if self._syncs:
             self._syncs.close()
             self._syncs = None
-        if self._is_saving:
+        if self._is_checkpointing:
             self._checkpoint.wait()
-        if self._previous_handler is not None and not self._is_stopping:
-            signal.signal(signal.SIGTERM, self._previous_handler)
-            self._previous_handler = None
+        if self._previous_sigterm_handler is not None and not self._is_stopping:
+            signal.signal(signal.SIGTERM, self._previous_sigterm_handler)
+            self._previous_sigterm_handler = None
 
-    def _note_sigterm(self, *_: object) -> None:
+    def _handle_sigterm(self, *_: object) -> None:
         self._is_stopping = True
 
-    def _agree(self, has_stepped: bool) -> None:
-        """Finishes, saves or stops. If one process has had SIGTERM, all stop at this step."""
-        syncs, checkpoint = self._syncs, self._checkpoint
-        self.is_finished = self.progress >= self.steps
-        if syncs:
-            self.is_finished = syncs.progress >= self.steps and syncs.finish()
-            self.progress, self.own_steps = syncs.progress, syncs.own_steps
-            self._series.is_missed = syncs.is_overtaken and not self.is_finished
-        if self._series.is_missed:
-            say("the other providers are in a later loop of the script, so this one skips to it")
-            self.progress, self.is_finished = self.steps, True
-        self._advance_scheduler()
-        stopping, is_writing, is_due = self._ranks.maxima(self._is_stopping, checkpoint.is_writing, checkpoint.is_due)
-        if stopping:
-            self._stop()
-        if self.is_finished and not self._series.is_missed:
-            self._report("finished at step")
-            if syncs:
-                say(str(self.stats))
-                LOOPS.steps = syncs.replica.version.earlier + syncs.replica.version.total_steps
-            checkpoint.save(self._collect, can_wait=True)
-        elif has_stepped and not self.is_finished:
-            if time.monotonic() >= self._report_at:
-                self._report("step")
-            if is_due and not is_writing:
-                checkpoint.save(self._collect, can_wait=False)
+    def _finish_save_or_stop(self, has_stepped: bool) -> None:
+        """Decides together with the other ranks whether to finish, save a checkpoint or exit.
 
-    def _stop(self) -> None:
+        If any rank has received SIGTERM, all of them exit after the same step.
+        """
+        syncs = self._syncs
+        checkpoint = self._checkpoint
+        self.is_finished = self.global_steps >= self.steps
+        if syncs:
+            self.is_finished = syncs.global_steps >= self.steps and syncs.finish()
+            self.global_steps = syncs.global_steps
+            self.own_steps = syncs.own_steps
+            self._loop_series.was_skipped = syncs.is_peer_in_later_loop and not self.is_finished
+        if self._loop_series.was_skipped:
+            log_line("the other providers are in a later loop of the script, so this one skips to it")
+            self.global_steps = self.steps
+            self.is_finished = True
+        self._advance_scheduler()
+        stopping, is_writing, is_due = self._ranks.all_reduce_max(
+            self._is_stopping, checkpoint.is_writing, checkpoint.is_due
+        )
+        if stopping:
+            self._save_and_exit()
+        if self.is_finished and not self._loop_series.was_skipped:
+            self._log_progress("finished at step")
+            if syncs:
+                log_line(str(self.stats))
+                LOOP_REGISTRY.completed_steps = syncs.replica.version.earlier + syncs.replica.version.total_steps
+            checkpoint.save(self._collect_checkpoint_entries, blocking=True)
+        elif has_stepped and not self.is_finished:
+            if time.monotonic() >= self._next_log_at:
+                self._log_progress("step")
+            if is_due and not is_writing:
+                checkpoint.save(self._collect_checkpoint_entries, blocking=False)
+
+    def _save_and_exit(self) -> None:
         self._is_stopping = True
         if self._syncs:
-            self._syncs.hand_over()
-        self._checkpoint.save(self._collect, can_wait=True)
-        self._report("saved at step")
-        self._ranks.maxima(0)  # A launcher may kill all ranks when the first one ends.
+            self._syncs.flush_before_exit()
+        self._checkpoint.save(self._collect_checkpoint_entries, blocking=True)
+        self._log_progress("saved at step")
+        # Wait until all ranks are done, because the launcher may kill the others as soon as one exits.
+        self._ranks.barrier()
         self.close()
-        raise SystemExit(EXIT_TERMINATED)
+        raise SystemExit(SIGTERM_EXIT_CODE)
 
     def _advance_scheduler(self) -> None:
-        """Adds the steps of the other providers to the schedule."""
+        """Advances the learning-rate scheduler to account for the steps that other providers have made."""
         if self._scheduler is None:
             return
         last = self.steps if self.is_finished else self.steps - 1
-        if self._scheduled > last:  # Lost steps are made again. OneCycleLR would raise beyond its end.
-            self._scheduler.last_epoch -= self._scheduled - last
-            self._scheduled = last
-        while self._scheduled < min(self.progress, last):
+        # Repeating lost steps can take the scheduler past its last step, where OneCycleLR raises, so rewind
+        # it.
+        if self._scheduler_steps > last:
+            self._scheduler.last_epoch -= self._scheduler_steps - last
+            self._scheduler_steps = last
+        while self._scheduler_steps < min(self.global_steps, last):
             with warnings.catch_warnings():
-                warnings.simplefilter("ignore", UserWarning)  # about a step before the optimizer's first
+                # Suppress torch's warning about stepping the scheduler before the optimizer's first step.
+                warnings.simplefilter("ignore", UserWarning)
                 self._scheduler.step()
-            self._scheduled += 1
+            self._scheduler_steps += 1
 
-    def _report(self, event: str) -> None:
-        self._report_at = time.monotonic() + REPORT_SECONDS
-        run = f" here, run at {self.progress}" if self._syncs else ""
-        providers = f", {self._syncs.providers} of {self.placement.providers} providers" if self._syncs else ""
-        say(f"{event} {self.own_steps}{run} of {self.steps}{providers}")
+    def _log_progress(self, event: str) -> None:
+        self._next_log_at = time.monotonic() + PROGRESS_LOG_INTERVAL_SECONDS
+        run = f" here, run at {self.global_steps}" if self._syncs else ""
+        providers = (
+            f", {self._syncs.active_providers} of {self.placement.provider_count} providers" if self._syncs else ""
+        )
+        log_line(f"{event} {self.own_steps}{run} of {self.steps}{providers}")
 
-    def _collect(self) -> tuple[Entries, Entries]:
-        changing, steady, rank, syncs = Packer(self._ranks), Packer(self._ranks), self._ranks.rank, self._syncs
-        parts = self._parts.pack(changing)
-        own = {"random": random_state(), "data": self.data_state()}
+    def _collect_checkpoint_entries(self) -> tuple[TensorsByKey, TensorsByKey]:
+        """Returns this rank's checkpoint entries: first those that training modifies, then the immutable ones."""
+        mutable = Packer(self._ranks)
+        immutable = Packer(self._ranks)
+        rank = self._ranks.rank
+        syncs = self._syncs
+        parts = self._training_state.pack(mutable)
+        rank_state = {"random": random_state(), "data": self.get_data_state()}
         packed = [
-            changing.pack(f"rank{rank}", own, rank),
-            steady.pack(f"syncs{rank}", syncs and syncs.state_dict(), rank),
+            mutable.pack(f"rank{rank}", rank_state, rank),
+            immutable.pack(f"syncs{rank}", syncs.state_dict() if syncs else None, rank),
         ]
-        steady.add(f"rank{rank}", packed)
-        head = {
-            "format": FORMAT,
-            "loop": self.loop,
-            "counts": (self.progress, self.own_steps, self._scheduled),
-            "steps": syncs.steps_by_origin() if syncs else {"0.alone": self.progress},
+        immutable.add(f"rank{rank}", packed)
+        header = {
+            "format": CHECKPOINT_FORMAT_VERSION,
+            "loop": self.loop_index,
+            "counts": (self.global_steps, self.own_steps, self._scheduler_steps),
+            "steps": syncs.steps_by_origin() if syncs else {"0.alone": self.global_steps},
             "processes": self._ranks.size,
-            "layout": self._layout,
-            "frozen": self._parts.unchanged,
+            "layout": self._model_layout,
+            "frozen": self._training_state.frozen_checksums,
             "parts": parts,
         }
         if rank == 0:
-            steady.add("head", head)
-        return changing.entries, steady.entries
+            immutable.add("head", header)
+        return mutable.entries, immutable.entries
 
     def _restore(self) -> Mapping[str, int]:
-        """Returns the steps in the model, by origin. Finishes a loop that the checkpoint has left behind."""
-        folder, ranks = self._checkpoint.folder, self._ranks
-        if not self._checkpoint.exists:
-            return self._restore_old_file() if self.loop == 0 else {}
-        head = ranks.from_first(partial(read_object, folder, "head"))
-        if head["format"] > FORMAT:
-            raise TrainingError(f"{folder} is of a newer release of Dekuper. Move the run to a newer provider.")
-        if head["loop"] < self.loop:
-            return {}
-        unpacker, self.is_finished = Unpacker(folder, ranks), head["loop"] > self.loop
-        if head["processes"] == ranks.size and not self.is_finished:
-            self._parts.check_frozen(head["frozen"])
-            with ranks.failing_together():
-                own, syncs = read_object(folder, f"rank{ranks.rank}")
-            self.restored = unpacker.unpack(own, on_host, is_own=True)
-            if not ranks.maxima(ranks.rank == 0 and head["layout"] != self._layout)[0]:
-                self.restored["syncs"] = unpacker.unpack(syncs, on_host, is_own=True)
-        self._parts.unpack(head["parts"], unpacker, only_model=self.is_finished)
-        self.progress, self.own_steps, self._scheduled = (self.steps, 0, 0) if self.is_finished else head["counts"]
-        return head["steps"]
+        """Restores the newest checkpoint, and returns the number of steps that each origin contributed to its model.
 
-    def _restore_old_file(self) -> Mapping[str, int]:
-        """Its replica is not divided among the processes, so the model becomes the base of a new one."""
-        with self._ranks.failing_together():
-            state = self._checkpoint.read_old_file()
+        If a later loop of the script saved the checkpoint, only the model is loaded and this loop is marked
+        as finished. Per-rank state is restored only if the number of processes is unchanged.
+        """
+        folder = self._checkpoint.folder
+        ranks = self._ranks
+        if not self._checkpoint.exists:
+            return self._restore_legacy_checkpoint() if self.loop_index == 0 else {}
+        header = ranks.compute_on_rank_zero(partial(read_object, folder, "head"))
+        if header["format"] > CHECKPOINT_FORMAT_VERSION:
+            raise TrainingError(f"{folder} is of a newer release of Dekuper. Move the run to a newer provider.")
+        if header["loop"] < self.loop_index:
+            return {}
+        unpacker = Unpacker(folder, ranks)
+        self.is_finished = header["loop"] > self.loop_index
+        if header["processes"] == ranks.size and not self.is_finished:
+            self._training_state.warn_if_frozen_changed(header["frozen"])
+            with ranks.propagate_errors():
+                rank_state, syncs = read_object(folder, f"rank{ranks.rank}")
+            self.restored_state = unpacker.unpack(rank_state, allocate_on_cpu, is_rank_local=True)
+            has_layout_changed = ranks.any(ranks.rank == 0 and header["layout"] != self._model_layout)
+            if not has_layout_changed:
+                self.restored_state["syncs"] = unpacker.unpack(syncs, allocate_on_cpu, is_rank_local=True)
+        self._training_state.unpack(header["parts"], unpacker, only_model=self.is_finished)
+        self.global_steps, self.own_steps, self._scheduler_steps = (
+            (self.steps, 0, 0) if self.is_finished else header["counts"]
+        )
+        return header["steps"]
+
+    def _restore_legacy_checkpoint(self) -> Mapping[str, int]:
+        """Restores a checkpoint of release 0.2.0, and returns its step counts by origin.
+
+        That format does not shard the replica among ranks, so a new replica is created from the restored
+        model.
+        """
+        with self._ranks.propagate_errors():
+            state = self._checkpoint.read_legacy_checkpoint()
         if state is None:
             return {}
-        self._parts.load(state["parts"])
-        self.progress, self.own_steps, self._scheduled = state["counts"]
+        self._training_state.load(state["parts"])
+        self.global_steps, self.own_steps, self._scheduler_steps = state["counts"]
         if not state["syncs"]:
-            return {"0.alone": self.progress}
+            return {"0.alone": self.global_steps}
         unsent = {f"{self.placement.provider}.unsent": state["syncs"]["unsent_steps"]}
         return {**state["syncs"]["replica"]["version"]["steps"], **unsent}

@@ -1,4 +1,4 @@
-"""The callback for Hugging Face's Trainer."""
+"""A callback for Hugging Face's Trainer that trains one model across several providers."""
 
 from __future__ import annotations
 
@@ -6,27 +6,29 @@ from typing import Any
 
 from transformers import TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 
-from dekuper.torch.data import take_over
+from dekuper.torch.data import prepare_framework_loader
 from dekuper.torch.errors import TrainingError
 from dekuper.torch.training import Training
 
 
 class AcrossCallback(TrainerCallback):
-    """Shares the Trainer's steps among the providers: `Trainer(..., callbacks=[AcrossCallback()])`.
+    """Divides the Trainer's steps among the providers: `Trainer(..., callbacks=[AcrossCallback()])`.
 
-    In a pod it saves and resumes by itself. `sync_every` is that of `dekuper.torch.across`.
+    In a pod, it saves checkpoints and resumes automatically. See `dekuper.torch.across` for `sync_every`.
     """
 
     def __init__(self, *, sync_every: int | None = None) -> None:
         self._sync_every = sync_every
 
     def on_train_begin(self, args: TrainingArguments, state: TrainerState, _: TrainerControl, **parts: Any) -> None:
-        optimizer, scheduler = parts["optimizer"], parts["lr_scheduler"]
+        optimizer = parts["optimizer"]
+        scheduler = parts["lr_scheduler"]
         saved = {"optimizer": optimizer, "scaler": getattr(optimizer, "scaler", None)}
         if type(scheduler).__name__ == "ReduceLROnPlateau":
-            saved["plateau"], scheduler = scheduler, None
+            saved["plateau"] = scheduler
+            scheduler = None
         self._training = training = Training(parts["model"], saved, scheduler, state.max_steps, self._sync_every)
-        if training.placement.checkpoints is None:
+        if training.placement.checkpoint_dir is None:
             return
         if args.deepspeed:
             raise TrainingError("dekuper.torch cannot sync or save under DeepSpeed. Use DDP, or version 2 of FSDP.")
@@ -34,8 +36,11 @@ class AcrossCallback(TrainerCallback):
             raise TrainingError("AcrossCallback resumes by itself. Remove resume_from_checkpoint.")
         training.start()
         loader = parts["train_dataloader"]
-        loader = getattr(loader, "base_dataloader", loader)  # inside Accelerate's
-        take_over(loader, training.placement, training.own_steps, args.gradient_accumulation_steps, training.loop)
+        # Accelerate wraps the actual loader, and exposes it as `base_dataloader`.
+        loader = getattr(loader, "base_dataloader", loader)
+        prepare_framework_loader(
+            loader, training.placement, training.own_steps, args.gradient_accumulation_steps, training.loop_index
+        )
         state.global_step = training.own_steps
 
     def on_step_end(self, _: TrainingArguments, state: TrainerState, control: TrainerControl, **parts: Any) -> None:
@@ -44,7 +49,8 @@ class AcrossCallback(TrainerCallback):
             control.should_training_stop = True
 
     def on_pre_optimizer_step(self, *_: Any, **parts: Any) -> None:
-        # Trainer makes one step also in a run that has finished. Without gradients, that changes no parameter.
+        # Trainer always makes at least one step, even if the restored run has already finished. Clearing the
+        # gradients prevents that step from changing the parameters.
         if self._training.is_finished:
             parts["model"].zero_grad(set_to_none=True)
 
