@@ -1,4 +1,4 @@
-"""Teaches distilgpt2 the lines of lines.txt with LoRA. Started again, it resumes from its last checkpoint."""
+"""Fine-tunes distilgpt2 on lines.txt with LoRA. After a restart, it resumes from its latest checkpoint."""
 
 import os
 from pathlib import Path
@@ -37,9 +37,9 @@ trainer = Trainer(
     train_dataset=[tokenizer(line) for line in Path("lines.txt").read_text().splitlines()],
     data_collator=DataCollatorForLanguageModeling(tokenizer, mlm=False),
 )
-# Trainer writes this file last, so a checkpoint that has it is whole.
-whole = [state.parent for state in Path("checkpoints").glob("checkpoint-*/trainer_state.json")]
-last = max(whole, key=lambda folder: int(folder.name.split("-")[1]), default=None)
-print(f"resuming from {last}" if last else "starting from the base model")
-trainer.train(resume_from_checkpoint=last and str(last))
+# Trainer writes trainer_state.json last, so a checkpoint that contains it is complete.
+complete_checkpoints = [state.parent for state in Path("checkpoints").glob("checkpoint-*/trainer_state.json")]
+latest = max(complete_checkpoints, key=lambda folder: int(folder.name.split("-")[1]), default=None)
+print(f"resuming from {latest}" if latest else "starting from the base model")
+trainer.train(resume_from_checkpoint=str(latest) if latest else None)
 model.save_pretrained("adapter")

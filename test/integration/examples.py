@@ -1,4 +1,7 @@
-"""Runs the examples' scripts in one pod, as forks of a process that has imported torch. Each run writes into /output/NAME."""
+"""Runs the example scripts in one pod, and writes the output of each run to /output/NAME.
+
+The scripts run in forked processes, so that torch is imported only once.
+"""
 
 import importlib
 import itertools
@@ -8,7 +11,7 @@ import runpy
 import sys
 from pathlib import Path
 
-HERE = Path.cwd()
+EXAMPLES_DIR = Path.cwd()
 ports = itertools.count(29600)
 
 
@@ -19,8 +22,12 @@ def execute(script: Path, env: dict[str, object]) -> None:
 
 
 def run(name: str, script: str, processes: int = 1, **env: int) -> None:
-    """Starts a group of processes, as torchrun does. A name that ran before finds its checkpoints."""
-    output, checkpoints = Path("/output", name), Path("/tmp", name)
+    """Runs a script in a group of processes, as torchrun does.
+
+    Runs with the same `name` share their checkpoints.
+    """
+    output = Path("/output", name)
+    checkpoints = Path("/tmp", name)
     for folder in (output, checkpoints):
         folder.mkdir(exist_ok=True)
     group = {
@@ -31,7 +38,7 @@ def run(name: str, script: str, processes: int = 1, **env: int) -> None:
     }
     running = []
     for rank in range(processes):
-        args = (HERE / script, {**group, **env, "RANK": rank})
+        args = (EXAMPLES_DIR / script, {**group, **env, "RANK": rank})
         running.append(multiprocessing.get_context("fork").Process(target=execute, args=args))
         running[-1].start()
     for process in running:
@@ -40,7 +47,8 @@ def run(name: str, script: str, processes: int = 1, **env: int) -> None:
             sys.exit(f"{name} ended with {process.exitcode}")
 
 
-importlib.import_module("torch._dynamo")  # optimisers import it when they are made
+# Creating an optimizer triggers this slow import, so do it once before forking.
+importlib.import_module("torch._dynamo")
 
 run("ddp-alone", "train-ddp/train.py")
 run("ddp-four", "train-ddp/train.py", processes=4)

@@ -1,28 +1,30 @@
-"""The text to learn: the source of the image's Python standard library, with its comments and documentation."""
+"""Builds the benchmark's training corpus from the source code of Python's standard library."""
 
 import os
 from pathlib import Path
 
 import torch
-from model import CONTEXT, VOCABULARY
+from model import CONTEXT_LENGTH, VOCABULARY_SIZE
 
 HELD_OUT_ROWS = 1024
 
 
 def read_rows() -> tuple[torch.Tensor, torch.Tensor]:
-    """Returns rows to train on, and held-out rows. No two rows overlap."""
+    """Returns the training and validation sets, as rows of tokens that do not overlap."""
     text = b"".join(file.read_bytes() for file in sorted(Path(os.__file__).parent.glob("*.py")))
-    tokens = torch.frombuffer(bytearray(text), dtype=torch.uint8).clamp(max=VOCABULARY - 1)
-    rows = tokens.unfold(0, CONTEXT + 1, CONTEXT + 1)
+    tokens = torch.frombuffer(bytearray(text), dtype=torch.uint8).clamp(max=VOCABULARY_SIZE - 1)
+    rows = tokens.unfold(0, CONTEXT_LENGTH + 1, CONTEXT_LENGTH + 1)
     rows = rows[torch.randperm(len(rows), generator=torch.Generator().manual_seed(0))].long()
     return rows[HELD_OUT_ROWS:], rows[:HELD_OUT_ROWS]
 
 
 def bigram_loss(training: torch.Tensor, held_out: torch.Tensor) -> float:
-    """Returns the loss of predicting each token from the one before, by counts over all training rows."""
+    """Returns the validation loss of a bigram model, as a baseline for the transformer."""
 
-    def pairs(rows: torch.Tensor) -> torch.Tensor:
-        return (rows[:, :-1] * VOCABULARY + rows[:, 1:]).flatten()
+    def bigram_ids(rows: torch.Tensor) -> torch.Tensor:
+        return (rows[:, :-1] * VOCABULARY_SIZE + rows[:, 1:]).flatten()
 
-    counts = torch.bincount(pairs(training), minlength=VOCABULARY**2).view(VOCABULARY, VOCABULARY) + 0.1
-    return -(counts / counts.sum(1, keepdim=True)).log().flatten()[pairs(held_out)].mean().item()
+    counts = (
+        torch.bincount(bigram_ids(training), minlength=VOCABULARY_SIZE**2).view(VOCABULARY_SIZE, VOCABULARY_SIZE) + 0.1
+    )
+    return -(counts / counts.sum(1, keepdim=True)).log().flatten()[bigram_ids(held_out)].mean().item()

@@ -1,4 +1,4 @@
-"""Plain Trainer, which saves after each step and resumes from its newest folder."""
+"""Trains with an unmodified Hugging Face Trainer that saves after each step and resumes from its newest checkpoint."""
 
 import os
 import time
@@ -7,13 +7,13 @@ import torch
 from transformers import GPT2Config, GPT2LMHeadModel, Trainer, TrainerCallback, TrainingArguments
 from transformers.trainer_utils import get_last_checkpoint
 
-FOLDER = os.environ["CHECKPOINT_DIR"]
+CHECKPOINT_DIR = os.environ["CHECKPOINT_DIR"]
 model = GPT2LMHeadModel(GPT2Config(8000, 8, 256, 1, 2))
 model.register_buffer("saved_at", torch.zeros(1))
 
 
-class Check(TrainerCallback):
-    """Trainer goes on without a word if optimizer or scheduler are missing."""
+class CheckRestoredState(TrainerCallback):
+    """Verifies that all restored state is from the same step, because Trainer silently ignores missing state files."""
 
     def on_train_begin(self, args, state, control, optimizer, lr_scheduler, **_):
         steps = {int(moments["step"]) for moments in optimizer.state.values()} or {0}
@@ -27,11 +27,13 @@ class Check(TrainerCallback):
 
 
 args = TrainingArguments(
-    FOLDER, max_steps=100_000, save_steps=1, save_total_limit=2, use_cpu=True, report_to=[], disable_tqdm=True
+    CHECKPOINT_DIR, max_steps=100_000, save_steps=1, save_total_limit=2, use_cpu=True, report_to=[], disable_tqdm=True
 )
 rows = [{"input_ids": row, "labels": row} for row in torch.randint(8000, (64, 8))]
 try:
-    Trainer(model, args, train_dataset=rows, callbacks=[Check()]).train(get_last_checkpoint(FOLDER))
+    Trainer(model, args, train_dataset=rows, callbacks=[CheckRestoredState()]).train(
+        get_last_checkpoint(CHECKPOINT_DIR)
+    )
 except Exception as error:
     print(f"PARTIAL: {error!r}", flush=True)
     raise

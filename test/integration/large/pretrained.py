@@ -7,12 +7,12 @@ import torch
 from accelerate_on_cpus import fsdp_arguments
 from dekuper.torch.transformers import AcrossCallback
 from transformers import AutoModelForCausalLM, AutoTokenizer, Trainer, TrainerCallback, TrainingArguments
-from trial import hold_for_the_kill, report
+from trial import pause_for_kill, report_final_weights
 
 
-class Hold(TrainerCallback):
+class PauseForKillCallback(TrainerCallback):
     def on_step_begin(self, args, state, control, **parts):
-        hold_for_the_kill(state.global_step)
+        pause_for_kill(state.global_step)
 
 
 def held_out_loss():
@@ -25,7 +25,7 @@ model.resize_token_embeddings(int(os.environ.get("VOCABULARY", model.config.voca
 tokens = AutoTokenizer.from_pretrained("distilgpt2")(Path(os.__file__).read_text(), return_tensors="pt").input_ids[0]
 rows = tokens[tokens < model.config.vocab_size].unfold(0, 32, 32)
 rows = rows[torch.randperm(len(rows), generator=torch.Generator().manual_seed(0))]
-before = held_out_loss()
+initial_loss = held_out_loss()
 args = TrainingArguments(
     "/tmp/out",
     max_steps=24,
@@ -38,5 +38,5 @@ args = TrainingArguments(
     **fsdp_arguments("GPT2Block"),
 )
 data = [{"input_ids": row, "labels": row} for row in rows[4:]]
-Trainer(model, args, train_dataset=data, callbacks=[AcrossCallback(sync_every=2), Hold()]).train()
-report(model, before, held_out_loss())
+Trainer(model, args, train_dataset=data, callbacks=[AcrossCallback(sync_every=2), PauseForKillCallback()]).train()
+report_final_weights(model, initial_loss, held_out_loss())

@@ -1,4 +1,7 @@
-"""Python imports this module at its start. It adds the check, and then runs the module that it hides."""
+"""Installs the check for torch's GPU support when Python starts.
+
+It then runs any other `sitecustomize` module that this one shadows.
+"""
 
 import os
 import sys
@@ -9,8 +12,8 @@ if sys.version_info >= (3, 7):  # noqa: UP036
 
     import dekuper_torch_check  # noqa: F401
 
-    others = [folder for folder in sys.path if folder != os.path.dirname(__file__)]
-    hidden = importlib.machinery.PathFinder.find_spec("sitecustomize", others)
-    if hidden is not None and hidden.loader is not None:
-        sys.modules["sitecustomize"] = importlib.util.module_from_spec(hidden)
-        hidden.loader.exec_module(sys.modules["sitecustomize"])
+    other_folders = [folder for folder in sys.path if folder != os.path.dirname(__file__)]
+    shadowed = importlib.machinery.PathFinder.find_spec("sitecustomize", other_folders)
+    if shadowed is not None and shadowed.loader is not None:
+        sys.modules["sitecustomize"] = importlib.util.module_from_spec(shadowed)
+        shadowed.loader.exec_module(sys.modules["sitecustomize"])

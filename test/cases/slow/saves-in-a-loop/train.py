@@ -1,4 +1,4 @@
-"""Saves over its only checkpoint, and knows nothing of time limits."""
+"""Overwrites its only checkpoint in an endless loop, without handling the run's time limit."""
 
 import itertools
 import time
@@ -10,6 +10,7 @@ for step in itertools.count(1):
     torch.save({"step": step, "weights": weights.fill_(step)}, "last.pt")
     if step == 1:
         print("saved once")
-        time.sleep(30)  # The node takes a whole copy meanwhile.
+        # Pause so that the provider can take a snapshot of the complete checkpoint.
+        time.sleep(30)
     elif step == 2:
         print("saving without a pause")
